@@ -1,32 +1,38 @@
 const MAX_UINT32 = 0xffff_ffff;
 
-const FIRST_BYTES = 128;
+// V8 keeps arrays up to this size on its heap, which is many times cheaper, until `.buffer` or a DataView moves them out.
+const FIRST_BYTES = 64;
 const encoder = new TextEncoder();
 
 /** Builds a record: big-endian numbers and length-prefixed bytes, in one growing buffer. */
 export class ByteBuilder {
-  private buffer = new Uint8Array(FIRST_BYTES);
-  private view = new DataView(this.buffer.buffer);
+  private buffer: Uint8Array;
   private size = 0;
+
+  /** @param expectedBytes Where it is exact, the record is built without a copy. */
+  constructor(expectedBytes = FIRST_BYTES) {
+    this.buffer = new Uint8Array(expectedBytes);
+  }
 
   u8(value: number): this {
     const at = this.grow(1); // first, for it may replace the buffer
-    this.view.setUint8(at, value);
+    this.buffer[at] = value;
     return this;
   }
 
   u32(value: number): this {
     const at = this.grow(4);
-    this.view.setUint32(at, value);
+    const { buffer } = this;
+    buffer[at] = value >>> 24;
+    buffer[at + 1] = value >>> 16;
+    buffer[at + 2] = value >>> 8;
+    buffer[at + 3] = value;
     return this;
   }
 
   /** A safe integer in 8 bytes, so that the greatest index fits. */
   u64(value: number): this {
-    const at = this.grow(8);
-    this.view.setUint32(at, Math.floor(value / 2 ** 32));
-    this.view.setUint32(at + 4, value % 2 ** 32);
-    return this;
+    return this.u32(Math.floor(value / 2 ** 32)).u32(value % 2 ** 32);
   }
 
   /** Four bytes of length, then the bytes. */
@@ -45,7 +51,7 @@ export class ByteBuilder {
   }
 
   build(): Uint8Array {
-    return this.buffer.slice(0, this.size);
+    return this.size === this.buffer.length ? this.buffer : this.buffer.slice(0, this.size);
   }
 
   /** Makes room for `bytes` more; gives where they go. */
@@ -54,9 +60,8 @@ export class ByteBuilder {
     this.size += bytes;
     if (this.size <= this.buffer.length) return at;
     const larger = new Uint8Array(Math.max(this.size, 2 * this.buffer.length));
-    larger.set(this.buffer.subarray(0, at));
+    larger.set(this.buffer);
     this.buffer = larger;
-    this.view = new DataView(larger.buffer);
     return at;
   }
 }
@@ -67,28 +72,25 @@ export class ByteBuilder {
  */
 export class ByteCursor {
   private at = 0;
-  private readonly view: DataView;
 
-  constructor(private readonly source: Uint8Array) {
-    this.view = new DataView(source.buffer, source.byteOffset, source.byteLength);
-  }
+  constructor(private readonly source: Uint8Array) {}
 
   get remaining(): number {
     return this.source.length - this.at;
   }
 
   u8(): number {
-    return this.view.getUint8(this.take(1, 'a byte'));
+    return this.source[this.take(1, 'a byte')] ?? 0;
   }
 
   u32(): number {
-    return this.view.getUint32(this.take(4, 'a number'));
+    return this.numberAt(this.take(4, 'a number'));
   }
 
   /** @throws {RangeError} Above 2^53 - 1. */
   u64(): number {
     const from = this.take(8, 'a number');
-    const value = this.view.getUint32(from) * 2 ** 32 + this.view.getUint32(from + 4);
+    const value = this.numberAt(from) * 2 ** 32 + this.numberAt(from + 4);
     if (!Number.isSafeInteger(value)) throw new RangeError(`number at byte ${from} is above 2^53 - 1`);
     return value;
   }
@@ -97,7 +99,7 @@ export class ByteCursor {
   bytes(maxBytes: number = MAX_UINT32): Uint8Array {
     const length = this.u32();
     if (length > maxBytes) throw new RangeError(`${length} bytes at byte ${this.at}, limit ${maxBytes}`);
-    const from = this.take(length, `${length} bytes`);
+    const from = this.take(length);
     return this.source.subarray(from, from + length);
   }
 
@@ -116,9 +118,17 @@ export class ByteCursor {
     if (this.remaining !== 0) throw new RangeError(`${this.remaining} bytes too many at byte ${this.at}`);
   }
 
-  private take(length: number, what: string): number {
+  private numberAt(from: number): number {
+    let value = 0;
+    for (let at = from; at < from + 4; at++) value = value * 256 + (this.source[at] ?? 0);
+    return value;
+  }
+
+  private take(length: number, what?: string): number {
     if (length > this.remaining)
-      throw new RangeError(`${what} expected at byte ${this.at}, ${this.remaining} bytes are left`);
+      throw new RangeError(
+        `${what ?? `${length} bytes`} expected at byte ${this.at}, ${this.remaining} bytes are left`,
+      );
     const from = this.at;
     this.at += length;
     return from;

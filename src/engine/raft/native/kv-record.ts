@@ -11,6 +11,8 @@ export const MAX_PLACE_BYTES = PLAIN_KEY_BYTES + 32;
 
 const VERSION = 1;
 const PLAIN = 0; // id of the encryption key: none
+/** Version, encryption key, revision and the two lengths. */
+const HEAD_BYTES = 18;
 const CRC_BYTES = 4;
 const HEX_SHOWN = 64;
 
@@ -35,19 +37,19 @@ export function placeOf(key: Uint8Array): Uint8Array {
  *     u32 length, key      u32 length, value      u32 crc32c of all before it
  */
 export function encodeRecord(record: KvRecord): Uint8Array {
-  const body = new ByteBuilder()
+  const bodyBytes = HEAD_BYTES + record.key.length + record.value.length;
+  const body = new ByteBuilder(bodyBytes)
     .u8(VERSION)
     .u8(PLAIN)
     .u64(record.revision)
     .bytes(record.key)
     .bytes(record.value)
     .build();
-  return new ByteBuilder().raw(body).u32(crc32c(body)).build();
+  return new ByteBuilder(bodyBytes + CRC_BYTES).raw(body).u32(crc32c(body)).build();
 }
 
 /** @throws {StorageDamagedError} `kv-record`, when the checksum or a length does not fit. */
 export function decodeRecord(database: string, place: Uint8Array, bytes: Uint8Array): KvRecord {
-  const where = `state/${database}, key ${hexOf(place)}`;
   try {
     if (bytes.length < CRC_BYTES) throw new RangeError(`${bytes.length} bytes`);
     const body = bytes.subarray(0, bytes.length - CRC_BYTES);
@@ -65,7 +67,9 @@ export function decodeRecord(database: string, place: Uint8Array, bytes: Uint8Ar
     return { key, value, revision };
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
-    throw new StorageDamagedError('kv-record', where, error.message, { cause: error });
+    throw new StorageDamagedError('kv-record', `state/${database}, key ${hexOf(place)}`, error.message, {
+      cause: error,
+    });
   }
 }
 
