@@ -9,7 +9,7 @@ import { CallError, type NodeStatus, type ReadLevel, type ReadToken } from '../p
 import { AddressBook, type Answered } from './address-book.ts';
 import { type Connect, Link } from './link.ts';
 import type { Done } from './proposal-pipe.ts';
-import { Deadline, mayRetry, withRetries, type Verdict } from './retry.ts';
+import { afterDoubtfulChange, afterDoubtfulCommand, Deadline, mayRetry, withRetries, type Verdict } from './retry.ts';
 import { ClientSession } from './session.ts';
 import { downloadFrom } from './snapshot-download.ts';
 import { realTiming, type Timing } from './timing.ts';
@@ -114,12 +114,7 @@ export class RaftClient {
       () => this.pace.random(),
     );
     const send = (command: Uint8Array, call: SessionCall, timeoutMs: number): Promise<Done> =>
-      this.repeatable(
-        timeoutMs,
-        (link, leftMs) => link.propose(command, leftMs, call),
-        // Done before, with an answer that was not kept: another attempt brings no other.
-        (rule) => (rule === 'too-large' ? 'give-up' : null),
-      );
+      this.repeatable(timeoutMs, (link, leftMs) => link.propose(command, leftMs, call), afterDoubtfulCommand);
     this.session =
       options.exactlyOnce === true
         ? new ClientSession(this.pace, (timeoutMs) => this.status({ timeoutMs }), send)
@@ -219,8 +214,7 @@ export class RaftClient {
         leftMs,
         'possible',
       );
-    // After an unknown outcome the change that is pending may be this very one.
-    return await this.repeatable(options.timeoutMs, send, (rule) => (rule === 'change-pending' ? 'again' : null));
+    return await this.repeatable(options.timeoutMs, send, afterDoubtfulChange);
   }
 
   /** Settles when another member leads. `to` null: the voter that is furthest. */
@@ -277,17 +271,17 @@ export class RaftClient {
   private async repeatable<T>(
     timeoutMs: number,
     send: (link: Link, leftMs: number) => Promise<T>,
-    special: (rule: CallError['rule']) => Verdict | null = () => null,
+    special: (error: CallError) => Verdict | null,
   ): Promise<T> {
     let isDoubtful = false;
     try {
       return await this.onLeader(timeoutMs, send, (error) => {
         if (error.outcome === 'unknown') isDoubtful = true;
-        return isDoubtful ? (special(error.rule) ?? (error.outcome === 'unknown' ? 'again' : null)) : null;
+        return isDoubtful ? (special(error) ?? (error.outcome === 'unknown' ? 'again' : null)) : null;
       });
     } catch (error) {
       if (!isDoubtful || !(error instanceof CallError) || error.outcome === 'unknown') throw error;
-      if (!mayRetry(error, 'write') && error.rule !== 'session-expired' && special(error.rule) === null) throw error;
+      if (!mayRetry(error, 'write') && special(error) === null) throw error;
       const message = `an earlier attempt may have taken effect; the last one: ${error.message}`;
       throw new CallError('unknown', error.rule, message, error.leader);
     }

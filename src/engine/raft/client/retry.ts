@@ -71,6 +71,19 @@ export class Deadline {
 /** What to do about a failed attempt: at once elsewhere, after a wait, or not at all. */
 export type Verdict = 'again-now' | 'again' | 'give-up';
 
+/** Once an attempt of a session's command may have taken effect, no later refusal proves that it did not. */
+export function afterDoubtfulCommand(error: CallError): Verdict | null {
+  // `too-large`: done before, with an answer that was not kept. Another attempt brings no other.
+  return error.rule === 'too-large' || (error.outcome === 'failed' && !mayRetry(error, 'write')) ? 'give-up' : null;
+}
+
+/** A leader knows a change again by its id, so its refusal settles the doubt. One that came before that look does not. */
+export function afterDoubtfulChange({ outcome, rule }: CallError): Verdict | null {
+  if (rule === 'change-pending') return 'again'; // it may be this very one
+  const wasNotLookedUp = ['storage-failed', 'wrong-lineage', 'not-authorized', 'old-member'].includes(rule);
+  return outcome === 'failed' && wasNotLookedUp ? 'give-up' : null;
+}
+
 /** Attempts that follow each other without a wait: a redirect, and one more. */
 const MAX_HOPS = 2;
 

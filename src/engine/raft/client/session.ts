@@ -2,7 +2,8 @@ import { FEATURE_LEVELS } from '../core/configuration.ts';
 import { MAX_OPEN_CALLS, type SessionCall } from '../ports/session.ts';
 import { CallError, type NodeStatus } from '../ports/node-api.ts';
 import type { Done } from './proposal-pipe.ts';
-import { Deadline, type Pace } from './retry.ts';
+import { Deadline } from './retry.ts';
+import type { Timing } from './timing.ts';
 
 type Opened = Pick<SessionCall, 'generation' | 'index'>;
 
@@ -15,10 +16,10 @@ export class ClientSession {
   private opened: Promise<Opened> | null = null;
   private lastSequence = 0;
   private readonly open = new Set<number>();
-  private readonly waiting: (() => void)[] = [];
+  private readonly waiting = new Set<() => void>();
 
   constructor(
-    private readonly pace: Pace,
+    private readonly pace: Timing,
     private readonly status: (timeoutMs: number) => Promise<NodeStatus>,
     /** Makes attempts until the outcome is known, or time is up. */
     private readonly send: (command: Uint8Array, call: SessionCall, timeoutMs: number) => Promise<Done>,
@@ -33,13 +34,9 @@ export class ClientSession {
         // What opening came to says nothing of the command, which was never sent.
         throw error instanceof CallError ? new CallError('failed', error.rule, error.message, error.leader) : error;
       });
-      while (this.open.size >= MAX_OPEN_CALLS) {
-        if (deadline.isOver)
-          throw new CallError('failed', 'timeout', `${MAX_OPEN_CALLS} calls before this one are open`);
-        await Promise.race([
-          new Promise<void>((resolve) => void this.waiting.push(resolve)),
-          this.pace.sleep(deadline.remainingMs),
-        ]);
+      while (this.room <= 0) {
+        if (deadline.isOver) throw new CallError('failed', 'timeout', 'earlier calls of this session are still open');
+        await this.waitForRoom(deadline);
       }
       if (this.opened !== opened) continue; // another call found out that it has ended
       const sequence = (this.lastSequence += 1);
@@ -53,8 +50,34 @@ export class ClientSession {
         if (error.outcome === 'unknown' || deadline.isOver) throw error;
       } finally {
         this.open.delete(sequence);
-        this.waiting.shift()?.();
+        this.wake();
       }
+    }
+  }
+
+  /** The cluster keeps every answer from the oldest open call on, also those of later calls that have ended. */
+  private get room(): number {
+    const [oldest = this.lastSequence + 1] = this.open;
+    return oldest + MAX_OPEN_CALLS - 1 - this.lastSequence;
+  }
+
+  private waitForRoom(deadline: Deadline): Promise<void> {
+    return new Promise((resolve) => {
+      const goOn = (): void => {
+        this.waiting.delete(goOn);
+        callOff();
+        resolve();
+      };
+      const callOff = this.pace.after(deadline.remainingMs, goOn);
+      this.waiting.add(goOn);
+    });
+  }
+
+  private wake(): void {
+    let { room } = this;
+    for (const goOn of this.waiting) {
+      if (room-- <= 0) return;
+      goOn();
     }
   }
 

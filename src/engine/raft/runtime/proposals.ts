@@ -34,10 +34,9 @@ export class Proposals {
       );
     if (session === undefined) return await this.append(id, 'command', command, timeoutMs);
     const earlier = this.ports.machine.earlier(session);
-    if (earlier !== null) {
-      const { log, term } = this.driver.state;
-      return { index: earlier.revision, term: termAt(log, earlier.revision) ?? term, result: resultOf(earlier) };
-    }
+    // Once that entry is compacted its term is unknown: the repeat then goes through the log and gets a place of its own.
+    const term = earlier === null ? null : termAt(this.driver.state.log, earlier.revision);
+    if (earlier !== null && term !== null) return { index: earlier.revision, term, result: resultOf(earlier) };
     this.checkSessions();
     const applied = await this.append(id, 'session', encodeSessionCall(session, command), timeoutMs);
     return { ...applied, result: resultOf(decodeSessionAnswer(applied.result)) };
