@@ -60,6 +60,7 @@ export class FakeNode implements NodeApi {
       generation: 1,
       memberId: id,
       maxFeatureLevel: 1,
+      isBehind: false,
       host: '127.0.0.1',
       port: 0,
       ...(options.tls === undefined ? { insecureLoopback: true } : {}),
@@ -142,6 +143,7 @@ export class FakeNode implements NodeApi {
       eventLoopDelayMs: 1.5,
       featureLevel: 1,
       maxFeatureLevel: 1,
+      isBehind: false,
     };
   }
 

@@ -135,16 +135,10 @@ export class Recovery {
     const untold = this.untold();
     if (untold !== undefined) return `${untold.id} was removed, asks to be elected and is not told`;
     const missed = this.clients.map((client) => client.missed).find((text) => text !== null);
-    if (missed != null && !this.isOneUnheard(leader)) return missed;
+    if (missed != null) return missed;
     const busy = this.clients.filter((client) => client.isBusy).length;
     if (busy > 0) return `${busy} clients wait for an answer`;
     return this.isOperatorIdle() ? null : 'the operator waits for an answer';
-  }
-
-  /** Who hears the leader and is not heard gets no more entries. A watch there does not notice, and is silent. */
-  private isOneUnheard(leader: Host): boolean {
-    const { network } = this.cluster;
-    return [...this.away].some((id) => network.isOpen(leader.id, id) && !network.isOpen(id, leader.id));
   }
 
   /** A removed member that does not know it, runs, and can speak with somebody who does. */

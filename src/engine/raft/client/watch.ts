@@ -80,7 +80,7 @@ const MOST_LEADERLESS = 2;
 
 /**
  * Null once, when the watch stands.
- * @throws {CallError} Also when the member was removed or hears no leader: it would stay silent forever.
+ * @throws {CallError} Also when the member was removed, hears no leader or gets no entries: it would stay silent forever.
  */
 async function* eventsOf(
   link: Link,
@@ -97,6 +97,7 @@ async function* eventsOf(
   const stop = (): void => stream.cancel();
   options.signal.addEventListener('abort', stop, { once: true });
   const heard = { since: false, leaderless: 0 };
+  let behindAt: number | null = null;
   let isLeft = false;
   // Destroying the stream is what ends the loop below, whatever it is waiting for.
   const callOff = timing.every(SILENCE_MS, () => {
@@ -106,11 +107,14 @@ async function* eventsOf(
     else void silent().catch((error: Error) => isLeft || stream.destroy(error));
   });
   const silent = async (): Promise<void> => {
-    const { isRemoved, leader } = await source.ask(link);
+    const { isRemoved, leader, isBehind, appliedIndex } = await source.ask(link);
     if (isRemoved) throw new CallError('failed', 'removed', `${link.address} was removed from the cluster`);
     heard.leaderless = leader === null ? heard.leaderless + 1 : 0;
     if (heard.leaderless >= MOST_LEADERLESS)
       throw new CallError('failed', 'unreachable', `${link.address} hears no leader`);
+    if (isBehind && behindAt === appliedIndex)
+      throw new CallError('failed', 'too-stale', `${link.address} is stuck at entry ${appliedIndex}`);
+    behindAt = isBehind ? appliedIndex : null;
   };
   try {
     for await (const { event } of stream as AsyncIterable<{ event: Uint8Array | undefined }>) {

@@ -108,6 +108,8 @@ export interface NodeStatus {
   readonly eventLoopDelayMs: number;
   readonly featureLevel: number;
   readonly maxFeatureLevel: number;
+  /** The leader has announced entries that this member has not applied yet. */
+  readonly isBehind: boolean;
 }
 
 /** What a running member offers its clients and operators. Every call takes a deadline and ends by it. */

@@ -24,6 +24,10 @@ export class Freshness {
     this.freshMs = done.at(-1)?.atMs ?? this.freshMs;
   }
 
+  get isBehind(): boolean {
+    return this.awaited.length > 0;
+  }
+
   /** Null: never fresh since the start. */
   ageMs(nowMs: number): number | null {
     return this.freshMs === null ? null : nowMs - this.freshMs;

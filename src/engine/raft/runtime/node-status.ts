@@ -17,6 +17,7 @@ interface Surroundings {
   readonly stateHash: string;
   readonly leaderSinceMs: number | null;
   readonly eventLoopDelayMs: number;
+  readonly isBehind: boolean;
 }
 
 /**
@@ -84,5 +85,6 @@ export function nodeStatus(state: RaftState, around: Surroundings): NodeStatus {
     eventLoopDelayMs: around.eventLoopDelayMs,
     featureLevel: configuration.featureLevel ?? 0,
     maxFeatureLevel: options.maxFeatureLevel,
+    isBehind: around.isBehind,
   };
 }

@@ -181,6 +181,7 @@ export class RaftNode implements NodeApi {
       stateHash: machine.stateHash(),
       leaderSinceMs: this.leaderSinceMs,
       eventLoopDelayMs: this.ticker.delayMs,
+      isBehind: this.reads.isBehind,
     });
   }
 

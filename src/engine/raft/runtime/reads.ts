@@ -47,6 +47,10 @@ export class Reads {
     private readonly countedMs: () => number,
   ) {}
 
+  get isBehind(): boolean {
+    return this.freshness.isBehind;
+  }
+
   /** The leader says up to where entries may be committed. */
   heard(newest: LogIndex): void {
     this.freshness.heard(newest, this.countedMs(), this.appliedIndex());

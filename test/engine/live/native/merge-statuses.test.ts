@@ -45,6 +45,7 @@ function status(id: string, rest: Partial<NodeStatus> = {}): NodeStatus {
     eventLoopDelayMs: 0,
     featureLevel: 0,
     maxFeatureLevel: 0,
+    isBehind: false,
     ...rest,
   };
 }

@@ -195,6 +195,8 @@ export interface GetStatusResponse {
   maxFeatureLevel: number;
   /** Ids that were removed and can never be used again. */
   removedIds: string[];
+  /** The leader has announced entries that this member has not applied yet. */
+  isBehind: boolean;
   /** Digest of whom the cluster began with, where `node init` noted it: two clusters may have one name. */
   founders: string;
   /** Name of the state machine; empty: kv, before there were others. */
@@ -1625,6 +1627,7 @@ function createBaseGetStatusResponse(): GetStatusResponse {
     featureLevel: 0,
     maxFeatureLevel: 0,
     removedIds: [],
+    isBehind: false,
     founders: "",
     machine: "",
   };
@@ -1706,6 +1709,9 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
     }
     for (const v of message.removedIds) {
       writer.uint32(202).string(v!);
+    }
+    if (message.isBehind !== false) {
+      writer.uint32(336).bool(message.isBehind);
     }
     if (message.founders !== "") {
       writer.uint32(322).string(message.founders);
@@ -1927,6 +1933,14 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
             }
 
             message.removedIds.push(reader.string());
+            continue;
+          }
+          case 42: {
+            if (tag !== 336) {
+              break;
+            }
+
+            message.isBehind = reader.bool();
             continue;
           }
           case 40: {
