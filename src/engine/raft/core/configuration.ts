@@ -29,9 +29,11 @@ export interface Configuration {
 export const FEATURE_LEVELS = {
   /** Client sessions: entries of the kind `session`, and what they leave in the state and in snapshots. */
   sessions: 2,
+  /** Snapshot files that hold only what changed since another one. */
+  increments: 3,
 } as const;
 /** The highest that this software knows. */
-export const NEWEST_FEATURE_LEVEL: number = FEATURE_LEVELS.sessions;
+export const NEWEST_FEATURE_LEVEL: number = FEATURE_LEVELS.increments;
 
 /** A configuration and the index of the entry (or snapshot) it came from. */
 export interface PlacedConfiguration {

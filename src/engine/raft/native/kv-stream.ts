@@ -1,3 +1,4 @@
+import { StorageDamagedError } from '../ports/damage.ts';
 import { ByteBuilder, ByteCursor } from './byte-cursor.ts';
 import { KV_MAX_KEY_BYTES, KV_MAX_VALUE_BYTES } from './kv-command.ts';
 
@@ -12,9 +13,12 @@ export function streamHead(hasSessions: boolean): Uint8Array {
 }
 
 /** A stored record: a pair of the state machine, or an answer kept for a client session. */
-interface KvFrame {
+export interface KvFrame {
   readonly of: 'pairs' | 'sessions';
   readonly record: Uint8Array;
+  /** Where the frame lies in the content, with its length field. */
+  readonly offset: number;
+  readonly length: number;
 }
 
 const LENGTH_BYTES = 4;
@@ -36,6 +40,7 @@ export async function* readKvStream(chunks: AsyncIterable<Uint8Array>): AsyncGen
   let held: Uint8Array[] = [];
   let heldBytes = 0;
   let wantedBytes = HEAD_BYTES;
+  let offset = HEAD_BYTES;
   let of: KvFrame['of'] | null = null;
   for await (const chunk of chunks) {
     if (chunk.length === 0) continue;
@@ -51,14 +56,26 @@ export async function* readKvStream(chunks: AsyncIterable<Uint8Array>): AsyncGen
       of = version === 2 ? 'sessions' : 'pairs';
     }
     while (bytes.length >= (wantedBytes = frameBytes(bytes))) {
-      if (wantedBytes > LENGTH_BYTES) yield { of, record: bytes.subarray(LENGTH_BYTES, wantedBytes) };
+      if (wantedBytes > LENGTH_BYTES)
+        yield { of, record: bytes.subarray(LENGTH_BYTES, wantedBytes), offset, length: wantedBytes };
       else if (of === 'sessions') of = 'pairs';
       else throw new RangeError('an empty record');
       bytes = bytes.subarray(wantedBytes);
+      offset += wantedBytes;
     }
     [held, heldBytes] = bytes.length === 0 ? [[], 0] : [[bytes], bytes.length];
   }
   if (of !== 'pairs' || heldBytes > 0) throw new RangeError(`content ends ${wantedBytes - heldBytes} bytes early`);
+}
+
+/** The same for a member's own snapshot. @throws {StorageDamagedError} When the content breaks the format. */
+export async function* readStoredKvStream(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<KvFrame> {
+  try {
+    yield* readKvStream(chunks);
+  } catch (error) {
+    if (!(error instanceof RangeError)) throw error;
+    throw new StorageDamagedError('snapshot-content', 'snapshot', error.message, { cause: error });
+  }
 }
 
 function frameBytes(bytes: Uint8Array): number {

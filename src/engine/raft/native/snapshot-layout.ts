@@ -59,6 +59,12 @@ export function chunkOffset(number: number): number {
   return SNAPSHOT_HEADER_BYTES + number * CHUNK_STRIDE;
 }
 
+/** Where the chunks of a file end, or the patches of an increment: its manifest begins there. */
+export function contentEnd({ base, chunks, bytes }: SnapshotManifest): number {
+  const stored = base?.patches.reduce((sum, patch) => sum + patch, 0) ?? chunks * CHUNK_OVERHEAD_BYTES + bytes;
+  return SNAPSHOT_HEADER_BYTES + stored;
+}
+
 export function encodeChunk(number: number, content: Uint8Array): Buffer {
   if (content.length === 0 || content.length > CHUNK_BYTES) throw new RangeError(`chunk of ${content.length} bytes`);
   const record = emptyFrame(NUMBER_BYTES + content.length);
@@ -115,7 +121,7 @@ export function decodeManifestRecord(bytes: Uint8Array, manifestOffset: number):
   if (!body.ok) return body;
   try {
     const manifest = parseManifest(body.value);
-    const end = SNAPSHOT_HEADER_BYTES + manifest.chunks * CHUNK_OVERHEAD_BYTES + manifest.bytes;
+    const end = contentEnd(manifest);
     return end === manifestOffset
       ? decoded(manifest)
       : undecodable('record-invalid', `the chunks end at byte ${end}, the manifest begins at ${manifestOffset}`);

@@ -1,12 +1,16 @@
-import type { ParseManifest, SnapshotHead, SnapshotManifest } from '../ports/snapshot-files.ts';
+import type { ParseManifest, SnapshotBase, SnapshotHead, SnapshotManifest } from '../ports/snapshot-files.ts';
 import { placedConfigurationFromJson, placedConfigurationToJson } from './configuration-json.ts';
-import { FieldError, parseFields } from './json-fields.ts';
+import { FieldError, type Fields, parseFields } from './json-fields.ts';
 import { MAX_ID_BYTES } from './position-records.ts';
 
 /** Content bytes of a whole chunk. */
 export const CHUNK_BYTES = 1024 * 1024;
 /** Largest manifest, in bytes of JSON: bounded by the longest configuration. */
 export const MAX_MANIFEST_BYTES = 16 * 1024 * 1024;
+/** Increments that may build on one full snapshot. */
+export const MAX_INCREMENTS = 8;
+/** A patch is at most its chunk and the heads of its pieces. */
+const MAX_PATCH_BYTES = 2 * CHUNK_BYTES;
 
 const HEX_64 = /^[0-9a-f]{64}$/;
 const HEX = /^[0-9a-f]*$/;
@@ -20,6 +24,20 @@ function snapshotId(head: { readonly term: number; readonly index: number }, sha
 /** Ids become file names, so their form is checked before any path is made of one. */
 export function isSnapshotId(id: string): boolean {
   return SNAPSHOT_ID.test(id);
+}
+
+export function indexOfSnapshot(id: string): number {
+  return Number(id.split('-')[1]);
+}
+
+/** Content bytes of a chunk: all but the last are whole. */
+export function chunkBytes(manifest: SnapshotManifest, number: number): number {
+  return Math.min(CHUNK_BYTES, manifest.bytes - number * CHUNK_BYTES);
+}
+
+/** The manifest of the same snapshot as one file that needs no other: how it is sent and saved. */
+export function asFull(manifest: SnapshotManifest): SnapshotManifest {
+  return { ...manifest, version: 1, base: null };
 }
 
 /** Completes a head by what only the written content tells. */
@@ -65,8 +83,9 @@ export const parseManifest: ParseManifest = (bytes) => {
 
 function manifestFromJson(bytes: Uint8Array): SnapshotManifest {
   const fields = parseFields(bytes, 'manifest');
+  const isIncrement = fields.value('version') === 2;
   const manifest: SnapshotManifest = {
-    version: fields.constant('version', 1),
+    version: isIncrement ? 2 : fields.constant('version', 1),
     id: fields.text('id', { maxBytes: 64, pattern: SNAPSHOT_ID }),
     clusterId: fields.text('clusterId', { maxBytes: MAX_ID_BYTES }),
     generation: fields.counter('generation'),
@@ -82,11 +101,11 @@ function manifestFromJson(bytes: Uint8Array): SnapshotManifest {
     chunkBytes: fields.constant('chunkBytes', CHUNK_BYTES),
     chunks: fields.counter('chunks'),
     sha256: fields.text('sha256', { maxBytes: 64, pattern: HEX_64 }),
-    base: fields.constant('base', null),
+    base: isIncrement ? baseFromJson(fields.fields('base')) : fields.constant('base', null),
     sessions: fields.constant('sessions', null),
   };
   fields.end();
-  const { id, term, index, chunks, configuration } = manifest;
+  const { id, term, index, chunks, configuration, base } = manifest;
   if (id !== snapshotId(manifest, manifest.sha256))
     throw new FieldError(`manifest: id ${id} does not fit term ${term}, index ${index} and sha256`);
   if (index === 0) throw new FieldError('manifest: index 0');
@@ -94,5 +113,19 @@ function manifestFromJson(bytes: Uint8Array): SnapshotManifest {
     throw new FieldError(`manifest: ${chunks} chunks cannot hold ${manifest.bytes} bytes`);
   if (configuration.index > index)
     throw new FieldError(`manifest: a configuration of index ${configuration.index} in a snapshot of index ${index}`);
+  if (base !== null && indexOfSnapshot(base.id) >= index)
+    throw new FieldError(`manifest: its base ${base.id} is not older than index ${index}`);
+  if (base !== null && base.patches.length !== chunks)
+    throw new FieldError(`manifest: ${base.patches.length} patches for ${chunks} chunks`);
   return manifest;
+}
+
+function baseFromJson(fields: Fields): SnapshotBase {
+  const id = fields.text('id', { maxBytes: 64, pattern: SNAPSHOT_ID });
+  const patches = fields.list('patches', MAX_MANIFEST_BYTES).map((bytes) => {
+    if (typeof bytes === 'number' && Number.isInteger(bytes) && bytes > 0 && bytes <= MAX_PATCH_BYTES) return bytes;
+    throw new FieldError(`manifest: the size of a patch is not a number from 1 to ${MAX_PATCH_BYTES}`);
+  });
+  fields.end();
+  return { id, patches };
 }

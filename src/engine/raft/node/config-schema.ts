@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { MACHINE_NAMES } from '../native/machine-names.ts';
 import { TICK_MS } from '../core/settings.ts';
+import { MAX_INCREMENTS } from '../native/snapshot-manifest.ts';
 
 /** Ids become file names, certificate names and parts of addresses: letters, digits, dots, dashes and underscores. */
 const ID = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
@@ -75,6 +76,8 @@ const snapshot = z.strictObject({
     .min(64 * KIB)
     .max(1024 * 1024 * MIB)
     .default(256 * MIB),
+  /** Increments that may follow a full snapshot. Off by default: a copy of one file of a chain is not a backup. */
+  increments: z.int().min(0).max(MAX_INCREMENTS).default(0),
 });
 
 export const nodeConfigSchema = z

@@ -37,7 +37,7 @@ export interface NodeConfig {
   readonly machine: string;
   /** Where HTTP is served, `host:port`; null: nowhere. */
   readonly http: string | null;
-  readonly snapshot: { readonly entries: number; readonly bytes: number };
+  readonly snapshot: { readonly entries: number; readonly bytes: number; readonly increments?: number };
   readonly limits: { readonly maxCommandBytes: number; readonly compactionMargin: number };
   readonly ballastBytes: number;
   readonly isLab: boolean;

@@ -68,6 +68,10 @@ export class MemberLog implements NodeObserver {
     this.log.write('info', 'state replaced by a snapshot', { index, stateHash });
   }
 
+  chainBroken(problem: string): void {
+    this.log.write('warn', 'an older snapshot is damaged, so this one is written in full. Check the disk', { problem });
+  }
+
   /**
    * One line at once, then at most one every ten seconds for the same rule and sender: whoever sends garbage must not
    * fill the disk.

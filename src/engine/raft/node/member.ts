@@ -150,6 +150,7 @@ async function openNode(
     maxFeatureLevel: NEWEST_FEATURE_LEVEL,
     snapshotEntries: config.snapshot.entries,
     snapshotBytes: config.snapshot.bytes,
+    snapshotIncrements: config.snapshot.increments ?? 0,
     compactionMargin: config.limits.compactionMargin,
     maxCommandBytes: config.limits.maxCommandBytes,
   };

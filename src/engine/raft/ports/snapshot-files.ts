@@ -17,16 +17,24 @@ export interface SnapshotHead {
   readonly takenAtMs: number;
 }
 
-/** Head and content. `sha256` is over the content, `base` is the place of a later version's increments. */
+/** What an increment builds on. */
+export interface SnapshotBase {
+  readonly id: string;
+  /** For each chunk of the content, the bytes that its patch takes in the file. */
+  readonly patches: readonly number[];
+}
+
+/** Head and content. `id`, `bytes` and `sha256` describe the whole content, also where the file is an increment. */
 export interface SnapshotManifest extends SnapshotHead {
-  readonly version: 1;
+  /** 2: an increment. */
+  readonly version: 1 | 2;
   /** `<term>-<index>-<first 16 of sha256>`. */
   readonly id: string;
   readonly bytes: number;
   readonly chunkBytes: number;
   readonly chunks: number;
   readonly sha256: string;
-  readonly base: null;
+  readonly base: SnapshotBase | null;
   readonly sessions: null;
 }
 
@@ -57,13 +65,23 @@ export interface SnapshotReceiver {
 /** Snapshot files of one member: written aside, fsynced, renamed. A file counts only once the storage names it. */
 export interface SnapshotFiles {
   write(head: SnapshotHead, content: AsyncIterable<Uint8Array>): Promise<SnapshotManifest>;
+  /**
+   * Stores only what differs from the snapshot `base.id`, which is verified on the way. The content must be that of a
+   * built-in machine. Null: a full snapshot is due, because the chain has `maxIncrements` or has grown too large.
+   * @throws {StorageDamagedError} When the base does not verify. Nothing is left behind.
+   */
+  writeIncrement(
+    head: SnapshotHead,
+    content: AsyncIterable<Uint8Array>,
+    base: { readonly id: string; readonly maxIncrements: number },
+  ): Promise<SnapshotManifest | null>;
   receive(manifest: SnapshotManifest): Promise<SnapshotReceiver>;
   /** @throws {StorageDamagedError} When head, manifest or size do not fit. */
   open(id: string): Promise<SnapshotReader>;
-  /** Removes every other snapshot and all that was left half-way. */
+  /** Removes every snapshot but these and their bases, and all that was left half-way. */
   keepOnly(ids: readonly string[]): Promise<void>;
   /**
-   * The bytes of the file, for `snapshot save`, with the manifest of `lineage`: that of the member whose history it is
+   * The bytes of a full snapshot file, for `snapshot save`, with the manifest of `lineage`: that of the member whose history it is
    * now.
    */
   raw(id: string, lineage: { readonly clusterId: string; readonly generation: number }): AsyncIterable<Uint8Array>;

@@ -28,6 +28,8 @@ export interface NodeOptions {
   /** A snapshot is taken after this many entries, or this many payload bytes, since the last one. */
   readonly snapshotEntries: number;
   readonly snapshotBytes: number;
+  /** Increments that may follow a full snapshot; absent or 0: every snapshot is full. */
+  readonly snapshotIncrements?: number;
   /** Entries kept behind the older snapshot for slow followers. */
   readonly compactionMargin: number;
   readonly maxCommandBytes: number;
@@ -39,6 +41,8 @@ export interface NodeObserver {
   /** After the state machine took it; `result` is null for entries that are not commands. */
   applied?(entry: Entry, result: Uint8Array | null): void;
   restored?(index: number, stateHash: string): void;
+  /** An increment was due, but its base does not verify: a full snapshot is written instead. */
+  chainBroken?(problem: string): void;
   /** A refused envelope: which rule, from whom. */
   refused?(rule: string, from: string): void;
 }

@@ -119,6 +119,7 @@ export class RaftNode implements NodeApi {
       stored.snapshots,
       () => this.incoming.isBusy || this.applyLoop.isRestoring,
       () => this.sender.oldestIndex,
+      observer,
     );
     this.sender = new SnapshotSender(clock, snapshots, stored.identity, {
       send: (chunk) => driver.send({ ...chunk, from: stored.identity.memberId, term: driver.state.term }),

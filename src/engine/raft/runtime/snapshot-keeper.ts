@@ -1,13 +1,16 @@
 import { configurationAt } from '../core/active-configuration.ts';
 import { compactionIndex, USUAL_MARGIN } from '../core/compaction.ts';
+import { FEATURE_LEVELS } from '../core/configuration.ts';
 import { bytesBetween, termAt } from '../core/log.ts';
 import type { SnapshotPosition } from '../core/message.ts';
 import type { LogIndex } from '../core/types.ts';
+import { isBuiltIn } from '../native/machine-names.ts';
+import { StorageDamagedError } from '../ports/damage.ts';
 import { CallError } from '../ports/node-api.ts';
 import type { SnapshotHead, SnapshotManifest } from '../ports/snapshot-files.ts';
 import type { StateView } from '../ports/state-machine.ts';
 import type { NamedSnapshot } from '../ports/storage.ts';
-import type { NodeOptions, NodePorts } from './contract.ts';
+import type { NodeObserver, NodeOptions, NodePorts } from './contract.ts';
 import type { Driver } from './driver.ts';
 
 /** Snapshots that stay named: the newest, and the one before it in case the newest cannot be read. */
@@ -31,6 +34,7 @@ export class SnapshotKeeper {
     private readonly isBusy: () => boolean,
     /** Index of the oldest snapshot on its way to a peer; null: none is. */
     private readonly sendingIndex: () => LogIndex | null,
+    private readonly observer: NodeObserver,
   ) {
     this.named = named;
   }
@@ -124,7 +128,25 @@ export class SnapshotKeeper {
       throw new CallError('failed', 'bad-request', 'nothing was applied yet: there is nothing to take a snapshot of');
     if (newest !== null && newest.index >= view.index) return newest;
     const head = this.headOf(view);
-    return nameOf(await this.ports.snapshots.write(head, view.chunks()));
+    return nameOf((await this.writeIncrement(head, view)) ?? (await this.ports.snapshots.write(head, view.chunks())));
+  }
+
+  /**
+   * Builds on the older named snapshot, whose place the new one takes. So the two named ones never share a file, and one
+   * damaged file never costs both. Null: this one has to be full.
+   */
+  private async writeIncrement(head: SnapshotHead, view: StateView): Promise<SnapshotManifest | null> {
+    const base = this.named[KEPT - 1];
+    const maxIncrements = this.options.snapshotIncrements ?? 0;
+    if (base === undefined || maxIncrements === 0 || !isBuiltIn(head.machine)) return null;
+    if (head.featureLevel < FEATURE_LEVELS.increments) return null;
+    try {
+      return await this.ports.snapshots.writeIncrement(head, view.chunks(), { id: base.id, maxIncrements });
+    } catch (error) {
+      if (!(error instanceof StorageDamagedError)) throw error;
+      this.observer.chainBroken?.(error.message);
+      return null;
+    }
   }
 
   private headOf(view: StateView): SnapshotHead {

@@ -137,6 +137,7 @@ export class IncomingSnapshot {
       const { clusterId, generation, machine } = this.identity;
       const fits =
         manifest.id === chunk.snapshotId &&
+        manifest.base === null &&
         manifest.clusterId === clusterId &&
         manifest.generation === generation &&
         manifest.machine === machine;

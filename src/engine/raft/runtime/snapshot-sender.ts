@@ -1,6 +1,6 @@
 import type { MemberId } from '../core/types.ts';
 import { crc32c } from '../native/crc32c.ts';
-import { encodeManifest } from '../native/snapshot-manifest.ts';
+import { asFull, encodeManifest } from '../native/snapshot-manifest.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 import { StorageDamagedError } from '../ports/damage.ts';
 import type { SnapshotFiles, SnapshotManifest, SnapshotReader } from '../ports/snapshot-files.ts';
@@ -181,7 +181,7 @@ export class SnapshotSender {
 
   private vouchedFor(manifest: SnapshotManifest): Uint8Array {
     const { clusterId, generation } = this.lineage;
-    return encodeManifest({ ...manifest, clusterId, generation });
+    return encodeManifest({ ...asFull(manifest), clusterId, generation });
   }
 
   private break(sending: Sending, error: unknown): void {

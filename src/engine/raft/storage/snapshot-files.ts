@@ -1,6 +1,14 @@
 import { SNAPSHOT_DIRECTORY } from '../native/layout.ts';
-import { encodeSnapshotEnd, PART_SUFFIX, SNAPSHOT_SUFFIX } from '../native/snapshot-layout.ts';
-import { isSnapshotId, manifestOf } from '../native/snapshot-manifest.ts';
+import { SnapshotContent } from '../native/snapshot-content.ts';
+import {
+  contentEnd,
+  encodeChunk,
+  encodeSnapshotEnd,
+  encodeSnapshotHeader,
+  PART_SUFFIX,
+  SNAPSHOT_SUFFIX,
+} from '../native/snapshot-layout.ts';
+import { asFull, indexOfSnapshot, isSnapshotId, manifestOf, MAX_INCREMENTS } from '../native/snapshot-manifest.ts';
 import { StorageDamagedError, StorageMisuseError } from '../ports/damage.ts';
 import type { Disk, DiskFile } from '../ports/disk.ts';
 import type {
@@ -11,11 +19,14 @@ import type {
   SnapshotReceiver,
 } from '../ports/snapshot-files.ts';
 import { ChunkWriter } from './chunk-writer.ts';
+import { writeIncrement } from './increment-writer.ts';
 import { ChunkedSnapshotReader, readSnapshotEnd } from './snapshot-reader.ts';
 import { PartReceiver } from './snapshot-receiver.ts';
 import { toStorageFailure } from './storage-failure.ts';
 
 const RAW_BYTES = 1024 * 1024;
+/** A chain ends once its files take this many times the space of a full snapshot. */
+const MAX_CHAIN_GROWTH = 2;
 
 /**
  * The snapshot files of one member, in one directory of a `Disk`. A file is written under another name, fsynced,
@@ -35,14 +46,39 @@ export class SnapshotFileStore implements SnapshotFiles {
   }
 
   write(head: SnapshotHead, content: AsyncIterable<Uint8Array>): Promise<SnapshotManifest> {
+    return this.#writeAside(head, async (file) => {
+      const writer = await ChunkWriter.begin(file);
+      for await (const piece of labelled(content)) await writer.add(piece);
+      return await writer.end((written) => manifestOf(head, written));
+    });
+  }
+
+  writeIncrement(
+    head: SnapshotHead,
+    content: AsyncIterable<Uint8Array>,
+    { id, maxIncrements }: { readonly id: string; readonly maxIncrements: number },
+  ): Promise<SnapshotManifest | null> {
+    return this.#guarded('writing a snapshot', async () => {
+      const base = await this.#openChain(id);
+      const reader = new ChunkedSnapshotReader(base, this.#pathOf(id));
+      try {
+        const chainBytes = base.chain.reduce((sum, { manifest }) => sum + contentEnd(manifest), 0);
+        const isTooLarge = chainBytes > MAX_CHAIN_GROWTH * contentEnd(asFull(base.manifest));
+        if (isTooLarge || base.chain.length > Math.min(maxIncrements, MAX_INCREMENTS)) return null;
+        return await this.#writeAside(head, (file) => writeIncrement(file, head, labelled(content), reader));
+      } finally {
+        await reader.close();
+      }
+    });
+  }
+
+  #writeAside(head: SnapshotHead, fill: (file: DiskFile) => Promise<SnapshotManifest>): Promise<SnapshotManifest> {
     const part = `local-${head.term}-${head.index}${PART_SUFFIX}`;
     return this.#guarded('writing a snapshot', async () => {
       const file = await this.#openPart(part, 'create');
       let isOpen = true;
       try {
-        const writer = await ChunkWriter.begin(file);
-        for await (const piece of labelled(content)) await writer.add(piece);
-        const manifest = await writer.end((written) => manifestOf(head, written));
+        const manifest = await fill(file);
         isOpen = false;
         await file.close();
         await this.#publish(part, manifest.id);
@@ -83,19 +119,10 @@ export class SnapshotFileStore implements SnapshotFiles {
   }
 
   open(id: string): Promise<SnapshotReader> {
-    return this.#guarded('opening a snapshot', async () => {
-      const path = this.#pathOf(id);
-      const file = await this.#openFinished(path);
-      try {
-        const reader = await ChunkedSnapshotReader.over(file, path);
-        if (reader.manifest.id !== id)
-          throw new StorageDamagedError('record-invalid', path, `the file holds snapshot ${reader.manifest.id}`);
-        return reader;
-      } catch (error) {
-        await file.close();
-        throw error;
-      }
-    });
+    return this.#guarded(
+      'opening a snapshot',
+      async () => new ChunkedSnapshotReader(await this.#openChain(id), this.#pathOf(id)),
+    );
   }
 
   keepOnly(ids: readonly string[]): Promise<void> {
@@ -104,10 +131,13 @@ export class SnapshotFileStore implements SnapshotFiles {
       const names = await this.#disk.list(this.#directory);
       const begun = newestPart(names, ids);
       if (begun !== null) kept.add(begun);
-      const useless = names.filter(
+      const unnamed = names.filter(
         (name) =>
           (name.endsWith(SNAPSHOT_SUFFIX) || name.endsWith(PART_SUFFIX)) && !kept.has(name) && !this.#active.has(name),
       );
+      const finished = unnamed.filter((name) => name.endsWith(SNAPSHOT_SUFFIX));
+      const bases = finished.length === 0 ? [] : await this.#basesOf(ids, finished);
+      const useless = unnamed.filter((name) => !bases.includes(name));
       for (const name of useless) await this.#disk.remove(this.#path(name));
       if (useless.length > 0) await this.#disk.syncDirectory(this.#directory);
     });
@@ -122,6 +152,7 @@ export class SnapshotFileStore implements SnapshotFiles {
     try {
       const size = await file.size();
       const { manifest, manifestOffset } = await readSnapshotEnd(file, path, size);
+      if (manifest.base !== null) return yield* this.#rawOfChain(id, lineage);
       for (let at = 0; at < manifestOffset;) {
         const bytes = await file.read(at, Math.min(RAW_BYTES, manifestOffset - at));
         if (bytes.length === 0)
@@ -139,6 +170,56 @@ export class SnapshotFileStore implements SnapshotFiles {
     } finally {
       await file.close();
     }
+  }
+
+  async *#rawOfChain(
+    id: string,
+    { clusterId, generation }: Pick<SnapshotHead, 'clusterId' | 'generation'>,
+  ): AsyncGenerator<Uint8Array> {
+    const reader = await this.open(id);
+    try {
+      yield encodeSnapshotHeader();
+      let number = 0;
+      for await (const chunk of reader.chunks()) yield encodeChunk(number++, chunk);
+      const manifest = { ...asFull(reader.manifest), clusterId, generation };
+      yield encodeSnapshotEnd(manifest, contentEnd(manifest));
+    } finally {
+      await reader.close();
+    }
+  }
+
+  /** Opens a snapshot and its bases; header, trailer, manifest and size of each are checked. */
+  async #openChain(id: string, depth = 0): Promise<SnapshotContent<DiskFile>> {
+    const path = this.#pathOf(id);
+    if (depth > MAX_INCREMENTS)
+      throw new StorageDamagedError('record-invalid', path, `more than ${MAX_INCREMENTS} increments build on it`);
+    const file = await this.#openFinished(path);
+    try {
+      const { manifest } = await readSnapshotEnd(file, path, await file.size());
+      if (manifest.id !== id)
+        throw new StorageDamagedError('record-invalid', path, `the file holds snapshot ${manifest.id}`);
+      return new SnapshotContent(file, manifest, manifest.base && (await this.#openChain(manifest.base.id, depth + 1)));
+    } catch (error) {
+      await file.close();
+      throw error;
+    }
+  }
+
+  /** Files that these snapshots build on. Where damage hides that, every older one of `candidates` may be one. */
+  async #basesOf(ids: readonly string[], candidates: readonly string[]): Promise<string[]> {
+    const bases: string[] = [];
+    for (const id of ids) {
+      try {
+        for (const { file, manifest } of (await this.#openChain(id)).chain) {
+          bases.push(`${manifest.id}${SNAPSHOT_SUFFIX}`);
+          await file.close();
+        }
+      } catch (error) {
+        if (!(error instanceof StorageDamagedError)) throw error;
+        bases.push(...candidates.filter((name) => indexOfSnapshot(name) < indexOfSnapshot(id)));
+      }
+    }
+    return bases;
   }
 
   /** Makes the directory, with its own name durable, and claims the part. */
@@ -225,10 +306,9 @@ async function* labelled(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uin
 
 /** What a leader had begun to send goes on after a restart, as long as it is newer than all that are kept. */
 function newestPart(names: readonly string[], kept: readonly string[]): string | null {
-  const indexOf = (id: string): number => Number(id.split('-')[1]);
   const parts = names
     .filter((name) => name.endsWith(PART_SUFFIX) && isSnapshotId(name.slice(0, -PART_SUFFIX.length)))
-    .toSorted((a, b) => indexOf(b) - indexOf(a));
+    .toSorted((a, b) => indexOfSnapshot(b) - indexOfSnapshot(a));
   const [newest] = parts;
-  return newest !== undefined && kept.every((id) => indexOf(id) < indexOf(newest)) ? newest : null;
+  return newest !== undefined && kept.every((id) => indexOfSnapshot(id) < indexOfSnapshot(newest)) ? newest : null;
 }

@@ -2,39 +2,27 @@ import { createHash } from 'node:crypto';
 import type { Decoded } from '../native/decoded.ts';
 import {
   checkSnapshotHeader,
-  CHUNK_OVERHEAD_BYTES,
-  chunkOffset,
-  decodeChunk,
   decodeManifestRecord,
   decodeTrailer,
   SNAPSHOT_HEADER_BYTES,
   TRAILER_BYTES,
 } from '../native/snapshot-layout.ts';
+import type { SnapshotContent } from '../native/snapshot-content.ts';
 import { CHUNK_BYTES } from '../native/snapshot-manifest.ts';
 import { StorageDamagedError } from '../ports/damage.ts';
 import type { DiskFile } from '../ports/disk.ts';
 import type { SnapshotManifest, SnapshotReader } from '../ports/snapshot-files.ts';
 
-/** A finished snapshot file. Holds one chunk in memory: streams ask for pieces of the same chunk one after another. */
+/** A finished snapshot, with the files of its chain open. Chunks are checked as they are read. */
 export class ChunkedSnapshotReader implements SnapshotReader {
   readonly manifest: SnapshotManifest;
-  readonly #file: DiskFile;
+  readonly #content: SnapshotContent<DiskFile>;
   readonly #path: string;
-  #held: { readonly number: number; readonly content: Uint8Array } | null = null;
 
-  private constructor(file: DiskFile, path: string, manifest: SnapshotManifest) {
-    this.#file = file;
+  constructor(content: SnapshotContent<DiskFile>, path: string) {
+    this.#content = content;
     this.#path = path;
-    this.manifest = manifest;
-  }
-
-  /**
-   * Checks header, trailer, manifest and size; chunks are checked as they are read. The file stays the caller's until
-   * this returns.
-   */
-  static async over(file: DiskFile, path: string): Promise<ChunkedSnapshotReader> {
-    const { manifest } = await readSnapshotEnd(file, path, await file.size());
-    return new ChunkedSnapshotReader(file, path, manifest);
+    this.manifest = content.manifest;
   }
 
   async read(offset: number, maxBytes: number): Promise<Uint8Array> {
@@ -67,22 +55,14 @@ export class ChunkedSnapshotReader implements SnapshotReader {
   }
 
   async close(): Promise<void> {
-    await this.#file.close();
+    for (const { file } of this.#content.chain) await file.close();
   }
 
   async #chunk(number: number): Promise<Uint8Array> {
-    if (this.#held?.number === number) return this.#held.content;
-    const bytes = chunkBytes(this.manifest, number);
-    const record = await this.#file.read(chunkOffset(number), bytes + CHUNK_OVERHEAD_BYTES);
-    const content = check(`${this.#path}, chunk ${number}`, decodeChunk(record, number));
-    if (content.length !== bytes)
-      throw new StorageDamagedError(
-        'record-invalid',
-        `${this.#path}, chunk ${number}`,
-        `it holds ${content.length} bytes instead of ${bytes}`,
-      );
-    this.#held = { number, content };
-    return content;
+    const reading = this.#content.chunk(number);
+    let step = reading.next();
+    while (!step.done) step = reading.next(await step.value.file.read(step.value.offset, step.value.length));
+    return check(`${this.#path}, chunk ${number}`, step.value);
   }
 }
 
@@ -106,11 +86,6 @@ export async function readSnapshotEnd(
     manifest: check(path, decodeManifestRecord(await file.read(manifestOffset, manifestBytes), manifestOffset)),
     manifestOffset,
   };
-}
-
-/** Content bytes of a chunk: all but the last are whole. */
-export function chunkBytes(manifest: SnapshotManifest, number: number): number {
-  return Math.min(CHUNK_BYTES, manifest.bytes - number * CHUNK_BYTES);
 }
 
 function check<T>(path: string, result: Decoded<T>): T {

@@ -7,11 +7,11 @@ import {
   decodeChunk,
   SNAPSHOT_HEADER_BYTES,
 } from '../native/snapshot-layout.ts';
+import { chunkBytes } from '../native/snapshot-manifest.ts';
 import { StorageDamagedError, StorageMisuseError } from '../ports/damage.ts';
 import type { DiskFile } from '../ports/disk.ts';
 import type { SnapshotManifest, SnapshotReceiver } from '../ports/snapshot-files.ts';
 import { ChunkWriter, type ChunkProgress } from './chunk-writer.ts';
-import { chunkBytes } from './snapshot-reader.ts';
 
 const FRAME_HEADER_BYTES = 8;
 

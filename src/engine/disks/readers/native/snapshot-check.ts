@@ -1,22 +1,24 @@
 import { createHash } from 'node:crypto';
+import path from 'node:path';
+import { UnreadableError } from '../../../errors.ts';
 import type { SnapshotManifest } from '../../../raft/ports/snapshot-files.ts';
+import type { Decoded } from '../../../raft/native/decoded.ts';
 import { BODY_OFFSET } from '../../../raft/native/record-frame.ts';
+import { SnapshotContent } from '../../../raft/native/snapshot-content.ts';
 import {
   checkSnapshotHeader,
-  CHUNK_OVERHEAD_BYTES,
-  chunkOffset,
-  decodeChunk,
   decodeManifestRecord,
   decodeTrailer,
   SNAPSHOT_HEADER_BYTES,
+  SNAPSHOT_SUFFIX,
   TRAILER_BYTES,
 } from '../../../raft/native/snapshot-layout.ts';
-import { CHUNK_BYTES } from '../../../raft/native/snapshot-manifest.ts';
-import type { FileSource } from '../file-source.ts';
+import { chunkBytes, MAX_INCREMENTS } from '../../../raft/native/snapshot-manifest.ts';
+import { FileSource } from '../file-source.ts';
 
 /** Something in a snapshot file that does not hold. */
 export interface SnapshotProblem {
-  readonly check: 'trailer' | 'manifest' | 'chunks' | 'sha256';
+  readonly check: 'trailer' | 'manifest' | 'base' | 'chunks' | 'sha256';
   readonly byteOffset: number;
   readonly problem: string;
 }
@@ -27,46 +29,111 @@ export interface CheckedSnapshot {
   readonly problems: readonly SnapshotProblem[];
 }
 
+/** A snapshot file and, for an increment, the files beside it that it builds on. */
+class OpenChain {
+  readonly problems: SnapshotProblem[] = [];
+  readonly manifest: SnapshotManifest | null;
+  /** Null when a manifest or a base cannot be read. */
+  readonly content: SnapshotContent<FileSource> | null;
+  /** Nearest first. */
+  readonly bases: FileSource[] = [];
+
+  constructor(source: FileSource) {
+    this.manifest = readManifest(source, this.problems);
+    this.content = this.manifest && this.link(source, this.manifest);
+  }
+
+  [Symbol.dispose](): void {
+    for (const base of this.bases) base[Symbol.dispose]();
+  }
+
+  private link(source: FileSource, manifest: SnapshotManifest): SnapshotContent<FileSource> | null {
+    if (manifest.base === null) return new SnapshotContent(source, manifest, null);
+    const name = `${manifest.base.id}${SNAPSHOT_SUFFIX}`;
+    const broken = (reason: string): null => {
+      this.problems.push({
+        check: 'base',
+        byteOffset: 0,
+        problem: `this increment needs ${name} beside it (${reason})`,
+      });
+      return null;
+    };
+    if (this.bases.length === MAX_INCREMENTS) return broken(`more than ${MAX_INCREMENTS} increments build on it`);
+    try {
+      const file = FileSource.open(path.join(path.dirname(source.path), name));
+      this.bases.push(file);
+      const problems: SnapshotProblem[] = [];
+      const found = readManifest(file, problems);
+      if (problems[0] !== undefined) return broken(problems[0].problem);
+      if (found?.id !== manifest.base.id) return broken(`that file holds snapshot ${found?.id}`);
+      const base = this.link(file, found);
+      return base && new SnapshotContent(source, manifest, base);
+    } catch (error) {
+      if (!(error instanceof UnreadableError)) throw error;
+      return broken(error.problem);
+    }
+  }
+}
+
 /**
  * Verifies a snapshot file: header, trailer, manifest, each chunk's checksum, and the SHA-256 of the content. Holds one
- * chunk.
- * @param content Takes the content in pieces, in order, as long as every chunk so far holds.
+ * chunk for each file of its chain.
  */
-export function checkSnapshotFile(source: FileSource, content: (piece: Buffer) => void = () => {}): CheckedSnapshot {
-  const problems: SnapshotProblem[] = [];
-  const bad = (check: SnapshotProblem['check'], byteOffset: number, problem: string): CheckedSnapshot => {
+export function checkSnapshotFile(source: FileSource): CheckedSnapshot {
+  using chain = new OpenChain(source);
+  if (chain.content !== null) checkContent(chain.content, chain.problems);
+  return { manifest: chain.manifest, problems: chain.problems };
+}
+
+/** Paths of the files that a snapshot builds on, as far as they can be followed. */
+export function baseFilesOf(source: FileSource): string[] {
+  using chain = new OpenChain(source);
+  return chain.bases.map((base) => base.path);
+}
+
+/** The content of a snapshot that was checked. @throws {RangeError} When it has changed since. */
+export async function* readSnapshotContent(source: FileSource): AsyncGenerator<Uint8Array> {
+  using chain = new OpenChain(source);
+  if (chain.content === null) throw new RangeError(chain.problems[0]?.problem);
+  for (let number = 0; number < chain.content.manifest.chunks; number++) {
+    const chunk = readChunk(chain.content, number);
+    if (!chunk.ok) throw new RangeError(chunk.problem);
+    yield chunk.value;
+  }
+}
+
+function readManifest(source: FileSource, problems: SnapshotProblem[]): SnapshotManifest | null {
+  const bad = (check: SnapshotProblem['check'], byteOffset: number, problem: string): null => {
     problems.push({ check, byteOffset, problem });
-    return { manifest: null, problems };
+    return null;
   };
   const header = checkSnapshotHeader(source.read(0, SNAPSHOT_HEADER_BYTES));
-  if (!header.ok) problems.push({ check: 'chunks', byteOffset: 0, problem: header.problem });
+  if (!header.ok) bad('chunks', 0, header.problem);
   const trailerAt = Math.max(0, source.size - TRAILER_BYTES);
   const trailer = decodeTrailer(source.read(trailerAt, TRAILER_BYTES), source.size);
   if (!trailer.ok) return bad('trailer', trailerAt, trailer.problem);
   const { manifestOffset, manifestBytes } = trailer.value;
   const manifest = decodeManifestRecord(source.read(manifestOffset, manifestBytes), manifestOffset);
-  if (!manifest.ok) return bad('manifest', manifestOffset, manifest.problem);
-  checkContent(source, manifest.value, content, problems);
-  return { manifest: manifest.value, problems };
+  return manifest.ok ? manifest.value : bad('manifest', manifestOffset, manifest.problem);
 }
 
-/** Every chunk is looked at, whatever the ones before it were: each bad one is named. */
-function checkContent(
-  source: FileSource,
-  manifest: SnapshotManifest,
-  content: (piece: Buffer) => void,
-  problems: SnapshotProblem[],
-): void {
+function readChunk(content: SnapshotContent<FileSource>, number: number): Decoded<Uint8Array> {
+  const reading = content.chunk(number);
+  let step = reading.next();
+  while (!step.done) step = reading.next(step.value.file.read(step.value.offset, step.value.length));
+  return step.value;
+}
+
+/** Each bad chunk of a full snapshot is named. An increment ends at its first: nothing stands in for a bad patch. */
+function checkContent(content: SnapshotContent<FileSource>, problems: SnapshotProblem[]): void {
+  const { file, manifest, base } = content;
   const hash = createHash('sha256');
   for (let number = 0; number < manifest.chunks; number++) {
-    const bytes = Math.min(CHUNK_BYTES, manifest.bytes - number * CHUNK_BYTES);
-    const at = chunkOffset(number);
-    const raw = source.read(at, CHUNK_OVERHEAD_BYTES + bytes);
-    const chunk = decodeChunk(raw, number);
-    if (!chunk.ok) problems.push({ check: 'chunks', byteOffset: at, problem: chunk.problem });
-    const piece = chunk.ok ? chunk.value : raw.subarray(BODY_OFFSET + 4, Math.max(BODY_OFFSET + 4, raw.length - 4));
-    hash.update(piece);
-    if (problems.length === 0) content(piece);
+    const byteOffset = content.offsetOf(number);
+    const chunk = readChunk(content, number);
+    if (!chunk.ok) problems.push({ check: 'chunks', byteOffset, problem: chunk.problem });
+    if (!chunk.ok && base !== null) return;
+    hash.update(chunk.ok ? chunk.value : file.read(byteOffset + BODY_OFFSET + 4, chunkBytes(manifest, number)));
   }
   const digest = hash.digest('hex');
   if (digest !== manifest.sha256) {

@@ -149,10 +149,11 @@ export function snapshotFindings(
   { areNamesKnown, lineages, isRunning }: SnapshotSurroundings,
 ): Finding[] {
   const findings: Finding[] = [];
+  const needed = neededIds(snapshots);
   for (const snapshot of snapshots) {
     const { file, problem, named, manifest } = snapshot;
     if (problem !== null) {
-      const isCounted = named !== null || !areNamesKnown;
+      const isCounted = needed.has(snapshot.id) || !areNamesKnown;
       const fix = isCounted
         ? 'Do not start this member: compare it with the others, and replace it where they are whole'
         : 'Nothing to do: no start reads it';
@@ -163,7 +164,7 @@ export function snapshotFindings(
           fix,
         }),
       );
-    } else if (named === null && areNamesKnown && !isRunning) {
+    } else if (!needed.has(snapshot.id) && areNamesKnown && !isRunning) {
       findings.push(
         finding(
           'snapshot-orphan',
@@ -202,6 +203,16 @@ export function snapshotFindings(
     );
   }
   return findings;
+}
+
+/** The named snapshots and all that they build on. `snapshots` are newest first, and a base is older. */
+function neededIds(snapshots: readonly MemberSnapshot[]): Set<string> {
+  const needed = new Set<string>();
+  for (const { id, named, manifest } of snapshots) {
+    if (named !== null) needed.add(id);
+    if (needed.has(id) && manifest?.base) needed.add(manifest.base.id);
+  }
+  return needed;
 }
 
 function isOneOf(lineages: readonly Lineage[] | null, { clusterId, generation }: Lineage): boolean {

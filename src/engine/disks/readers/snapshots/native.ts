@@ -6,21 +6,17 @@ import { decodeRecord } from '../../../raft/native/kv-record.ts';
 import { isBuiltIn } from '../../../raft/native/machine-names.ts';
 import { KvStateHash } from '../../../raft/native/kv-state-hash.ts';
 import { readKvStream } from '../../../raft/native/kv-stream.ts';
-import {
-  CHUNK_OVERHEAD_BYTES,
-  chunkOffset,
-  decodeChunk,
-  PART_SUFFIX,
-  SNAPSHOT_SUFFIX,
-} from '../../../raft/native/snapshot-layout.ts';
-import { CHUNK_BYTES } from '../../../raft/native/snapshot-manifest.ts';
+import { chunkOffset, PART_SUFFIX, SNAPSHOT_SUFFIX } from '../../../raft/native/snapshot-layout.ts';
 import type { FileSource } from '../file-source.ts';
-import { checkSnapshotFile } from '../native/snapshot-check.ts';
+import { checkSnapshotFile, readSnapshotContent } from '../native/snapshot-check.ts';
 import { blankReport, CheckList, concluded, type Verified } from './check-list.ts';
 import type { VerifyOptions } from './options.ts';
 
+const FIX_BASE =
+  'Copy the whole snapshots directory of the member. raft-inspector snapshot save writes one file that needs no other';
+
 /**
- * A snapshot file of our own engine: trailer, manifest, the checksum of each chunk and SHA-256 over all; the kv content
+ * A snapshot file of the embedded engine: trailer, manifest, the checksum of each chunk and SHA-256 over all; the kv content
  * is counted, and in a trial restore its digest is computed anew.
  */
 export async function verifyNativeSnapshot(
@@ -39,13 +35,19 @@ export async function verifyNativeSnapshot(
       'is named as one that was being written or received',
       'Nothing to do: the member continues it, or removes it',
     );
-  for (const { check, byteOffset, problem } of problems) list.fail(check, problem, byteOffset);
+  for (const { check, byteOffset, problem } of problems)
+    list.fail(check, problem, byteOffset, check === 'base' ? { fix: FIX_BASE } : {});
   if (manifest === null) return concluded(blank, list);
   if (problems.length === 0) {
     list.pass(
       'manifest',
       `cluster ${manifest.clusterId}, generation ${manifest.generation}, machine ${manifest.machine}`,
     );
+    if (manifest.base !== null)
+      list.pass(
+        'base',
+        `an increment on ${manifest.base.id}${SNAPSHOT_SUFFIX}: keep the files of this directory together`,
+      );
     list.pass('chunks', `the checksums of ${manifest.chunks} chunks hold`);
     list.pass('sha256', 'the SHA-256 of the content is that of the manifest');
     checkName(list, path.basename(file), manifest);
@@ -93,7 +95,7 @@ async function countKeys(
   const isTrial = depth === 'restore';
   let [keys, sessions, revision] = [0, 0, 0];
   try {
-    for await (const { of, record } of readKvStream(chunksOf(source, manifest))) {
+    for await (const { of, record } of readKvStream(readSnapshotContent(source))) {
       const pair = decodeRecord(`snapshot ${manifest.id}`, new Uint8Array(), record);
       if (isTrial) hash.add(pair.key, pair.value, pair.revision);
       if (of === 'pairs') records?.put('key', Buffer.from(pair.key).toString('utf8'), pair.value);
@@ -124,13 +126,4 @@ async function countKeys(
       chunkOffset(0),
     );
   return { keys, revision };
-}
-
-async function* chunksOf(source: FileSource, manifest: SnapshotManifest): AsyncGenerator<Uint8Array> {
-  for (let number = 0; number < manifest.chunks; number++) {
-    const bytes = Math.min(CHUNK_BYTES, manifest.bytes - number * CHUNK_BYTES);
-    const chunk = decodeChunk(source.read(chunkOffset(number), CHUNK_OVERHEAD_BYTES + bytes), number);
-    if (!chunk.ok) throw new RangeError(chunk.problem);
-    yield chunk.value;
-  }
 }

@@ -6,7 +6,7 @@ import type { Command } from '../../ports/state-machine.ts';
 import type { LayeredState } from './layered-state.ts';
 
 /** Sessions that a cluster keeps; beyond it the one that was used longest ago ends. */
-const MAX_SESSIONS = 4096;
+export const MAX_SESSIONS = 4096;
 /** Longest answer that is kept. */
 const MAX_ANSWER_BYTES = 64 * 1024;
 /** All answers together, with what a row costs beside them. */
@@ -43,6 +43,7 @@ export class SessionTable {
   constructor(
     private readonly rows: SessionRows,
     private readonly hash: KvStateHash,
+    private readonly maxSessions = MAX_SESSIONS,
   ) {
     const last = new Map<string, number>();
     for (const [, { key, value, revision }] of rows.range(new Uint8Array(0), undefined)) {
@@ -140,7 +141,7 @@ export class SessionTable {
 
   private endOldest(): void {
     for (const [id, session] of this.sessions) {
-      if (this.sessions.size <= MAX_SESSIONS && this.bytes <= MAX_BYTES) return;
+      if (this.sessions.size <= this.maxSessions && this.bytes <= MAX_BYTES) return;
       for (const sequence of session.answers.keys()) this.drop(id, session, sequence);
       this.sessions.delete(id);
     }

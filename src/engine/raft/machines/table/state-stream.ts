@@ -1,7 +1,7 @@
 import { compareBytes, decodeRecord, placeOf } from '../../native/kv-record.ts';
 import { KvStateHash } from '../../native/kv-state-hash.ts';
 import { sessionsOf, type StateRecord } from '../../native/kv-state-record.ts';
-import { END_OF_SESSIONS, frameOf, readKvStream, streamHead } from '../../native/kv-stream.ts';
+import { END_OF_SESSIONS, frameOf, readStoredKvStream, streamHead } from '../../native/kv-stream.ts';
 import { StorageDamagedError } from '../../ports/damage.ts';
 import type { KvOperation, KvStore, KvView } from '../../ports/kv-store.ts';
 import type { StateView } from '../../ports/state-machine.ts';
@@ -20,7 +20,7 @@ export async function fillState(store: KvStore, database: string, chunks: AsyncI
     of: 'sessions',
     key: new Uint8Array(0),
   };
-  for await (const { of, record: value } of wellFormed(readKvStream(chunks))) {
+  for await (const { of, record: value } of readStoredKvStream(chunks)) {
     const record = decodeRecord('snapshot', new Uint8Array(0), value);
     const key = placeOf(record.key).slice();
     if (last.of === of && last.key.length > 0 && compareBytes(last.key, key) >= 0)
@@ -35,16 +35,6 @@ export async function fillState(store: KvStore, database: string, chunks: AsyncI
   }
   if (operations.length > 0) await store.transact(operations);
   return hash.toString();
-}
-
-/** Content that breaks the format is a damaged snapshot. */
-async function* wellFormed<T>(records: AsyncIterable<T>): AsyncGenerator<T> {
-  try {
-    yield* records;
-  } catch (error) {
-    if (!(error instanceof RangeError)) throw error;
-    throw new StorageDamagedError('snapshot-content', 'snapshot', error.message, { cause: error });
-  }
 }
 
 /** Sessions and pairs of one flush, read in pieces from a view of the store: writes go on beside it. */

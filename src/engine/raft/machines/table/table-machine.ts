@@ -5,7 +5,7 @@ import { StorageDamagedError } from '../../ports/damage.ts';
 import type { KvOperation, KvStore } from '../../ports/kv-store.ts';
 import { CallError } from '../../ports/node-api.ts';
 import type { Command, StateMachine, StateView } from '../../ports/state-machine.ts';
-import { SessionTable } from './session-table.ts';
+import { MAX_SESSIONS, SessionTable } from './session-table.ts';
 import { LeaseBook } from './lease-book.ts';
 import { OpenTable } from './open-table.ts';
 import type { Program } from './program.ts';
@@ -30,6 +30,8 @@ export interface TableOptions {
   /** Changes held for watches that start in the past. */
   readonly maxEvents: number;
   readonly maxEventBytes: number;
+  /** Decides what the state holds, so it must be equal on all members. */
+  readonly maxSessions: number;
 }
 
 const DEFAULTS: TableOptions = {
@@ -37,6 +39,7 @@ const DEFAULTS: TableOptions = {
   flushBytes: 1024 * 1024,
   maxEvents: 16_384,
   maxEventBytes: 8 * 1024 * 1024,
+  maxSessions: MAX_SESSIONS,
 };
 // Applying waits for the disk when this many flushes' worth of changes are waiting.
 const MAX_WAITING_FLUSHES = 4;
@@ -79,7 +82,7 @@ export class TableMachine implements StateMachine {
     this.state = new LayeredState(store, `${DATA_PREFIX}1`);
     this.table = new OpenTable(this.state, this.hash);
     this.sessionRows = new LayeredState(store, sessionsOf(this.state.database));
-    this.sessions = new SessionTable(this.sessionRows, this.hash);
+    this.sessions = new SessionTable(this.sessionRows, this.hash, this.options.maxSessions);
     this.events = new EventRing(0, this.options.maxEvents, this.options.maxEventBytes);
   }
 
@@ -195,7 +198,7 @@ export class TableMachine implements StateMachine {
     this.hash = KvStateHash.parse(record.stateHash);
     this.table = new OpenTable(this.state, this.hash);
     this.sessionRows = new LayeredState(this.store, sessionsOf(record.database));
-    this.sessions = new SessionTable(this.sessionRows, this.hash);
+    this.sessions = new SessionTable(this.sessionRows, this.hash, this.options.maxSessions);
     this.applied = this.storedIndex = record.appliedIndex;
     this.waitingCommands = 0;
     this.leases?.reset(this.table);

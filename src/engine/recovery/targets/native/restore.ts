@@ -12,7 +12,7 @@ import { SNAPSHOT_SUFFIX } from '../../../raft/native/snapshot-layout.ts';
 import type { SnapshotManifest } from '../../../raft/ports/snapshot-files.ts';
 import type { Identity } from '../../../raft/ports/storage.ts';
 import { FileSource } from '../../../disks/readers/file-source.ts';
-import { checkSnapshotFile } from '../../../disks/readers/native/snapshot-check.ts';
+import { baseFilesOf, checkSnapshotFile } from '../../../disks/readers/native/snapshot-check.ts';
 import { recoveredId } from '../../../raft/storage/bootstrap.ts';
 import { type NativeRestore, planNativeRestore } from '../../../raft/storage/restore-plan.ts';
 import { TERM_STEP } from './draft.ts';
@@ -91,12 +91,14 @@ export async function restoreNativeSnapshot(
 
 /**
  * Copies the archive to where a member keeps its snapshots, verifies the copy, and gives it the name its content asks
- * for.
+ * for. An increment brings the files that it builds on.
  */
 async function takeSnapshot(archive: string, directory: string): Promise<SnapshotManifest> {
   const copy = path.join(directory, 'restored.part');
   await copyFile(archive, copy);
-  fs.chmodSync(copy, 0o600);
+  using source = FileSource.open(archive, archive);
+  for (const base of baseFilesOf(source)) await copyFile(base, path.join(directory, path.basename(base)));
+  for (const name of fs.readdirSync(directory)) fs.chmodSync(path.join(directory, name), 0o600);
   const manifest = verified(archive, copy);
   fs.renameSync(copy, path.join(directory, `${manifest.id}${SNAPSHOT_SUFFIX}`));
   return manifest;
