@@ -1,5 +1,5 @@
 // The deterministic simulator from the command line.
-//   node scripts/sim.mjs campaign [--seeds N] [--from S] [--jobs J] [--bug <name>]
+//   node scripts/sim.mjs campaign [--seeds N] [--from S] [--jobs J] [--keep <file>] [--bug <name>]
 //   node scripts/sim.mjs bugs [--seeds N] [--only <name>,<name>] [--anew]   plants each bug of test/sim/bugs, writes docs/planted-bugs.md
 //   node scripts/sim.mjs replay <seed> [lines]
 //   node scripts/sim.mjs shrink <seed> [--bug <name>]

@@ -37,12 +37,12 @@ function plant(edits: readonly Edit[], planted: Set<Edit>): Plugin {
 }
 
 /**
- * Imports a module of the tests. With bugs, it and all it imports are built anew with those changes; the sources stay as they are.
+ * Imports a module of the tests. It and all it imports are bundled with those changes; the sources stay as they are. A
+ * bundle also runs faster than what the loader makes of single files.
  * @param file From the root of the repository.
  */
 export async function importWithBugs<Module>(file: string, ids: readonly string[]): Promise<Module> {
   const source = path.join(ROOT, file);
-  if (ids.length === 0) return (await import(pathToFileURL(source).href)) as Module;
   const edits = ids.flatMap((id) => {
     const bug = PLANTED_BUGS[id];
     assert.ok(bug !== undefined, `there is no bug ${id}; there are ${Object.keys(PLANTED_BUGS).join(', ')}`);

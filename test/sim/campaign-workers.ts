@@ -1,33 +1,61 @@
-import { fork } from 'node:child_process';
-import { importWithBugs } from '../helpers/planted-bugs.ts';
+import { type ChildProcess, fork } from 'node:child_process';
+import path from 'node:path';
+import { ROOT } from '../helpers/cli.ts';
 import type { CampaignPart } from './campaign-part.ts';
 import { mergeReports, type CampaignReport } from './campaign.ts';
 
-async function runInChild(part: CampaignPart): Promise<CampaignReport> {
-  const child = fork(import.meta.filename, [JSON.stringify(part)], {
-    execArgv: ['--import', 'tsx'],
-    env: { ...process.env, SIM_CAMPAIGN_PART: '1' },
-  });
-  return new Promise((resolve, reject) => {
-    child.once('message', (report) => resolve(report as CampaignReport));
-    child.once('exit', (code) => reject(new Error(`the worker for seeds from ${part.from} ended with ${code}`)));
-  });
+/** Runs make much short-lived garbage, and every core has a worker already. */
+const NODE_FLAGS = ['--import', 'tsx', '--min-semi-space-size=32', '--max-semi-space-size=32', '--single-threaded-gc'];
+const SLICE_SEEDS = 100;
+
+/** A process that runs seeds, with these bugs planted in its engine. */
+export class SimWorker {
+  private readonly child: ChildProcess;
+
+  constructor(bugs: readonly string[]) {
+    this.child = fork(path.join(ROOT, 'test/sim/worker.ts'), bugs, { execArgv: NODE_FLAGS });
+  }
+
+  run(from: number, seeds: number): Promise<CampaignReport> {
+    return new Promise((resolve, reject) => {
+      const ended = (code: number | null, signal: string | null): void =>
+        reject(new Error(`the worker for seeds from ${from} ended with ${code ?? signal}`));
+      this.child.once('exit', ended).once('message', (report) => {
+        this.child.off('exit', ended);
+        resolve(report as CampaignReport);
+      });
+      this.child.send({ from, seeds });
+    });
+  }
+
+  end(): void {
+    this.child.kill('SIGKILL');
+  }
 }
 
-/** Runs a campaign in `jobs` processes beside each other. */
-export async function runInWorkers({ from, seeds, bugs }: CampaignPart, jobs: number): Promise<CampaignReport> {
-  const size = Math.ceil(seeds / jobs);
-  const parts = Array.from({ length: jobs }, (_, at) => ({
-    from: from + at * size,
-    seeds: Math.max(0, Math.min(size, seeds - at * size)),
-    bugs,
-  }));
-  return mergeReports(await Promise.all(parts.map(runInChild)));
+/** Where the reports of slices are kept, so that a campaign that was stopped goes on. */
+export interface Slices {
+  find(from: number, seeds: number): CampaignReport | undefined;
+  keep(from: number, report: CampaignReport): void;
 }
 
-if (process.env['SIM_CAMPAIGN_PART'] === '1' && process.send !== undefined) {
-  const part = JSON.parse(process.argv[2] ?? '{}') as CampaignPart;
-  const { runPart } = await importWithBugs<typeof import('./campaign-part.ts')>('test/sim/campaign-part.ts', part.bugs);
-  process.send(await runPart(part));
-  process.disconnect();
+/** Runs a campaign slice by slice, in `jobs` processes. */
+export async function runInWorkers(part: CampaignPart, jobs: number, slices?: Slices): Promise<CampaignReport> {
+  const end = part.from + part.seeds;
+  const size = Math.min(SLICE_SEEDS, Math.ceil(part.seeds / jobs));
+  const reports: CampaignReport[] = [];
+  let next = part.from;
+  const work = async (worker: SimWorker): Promise<void> => {
+    while (next < end) {
+      const [from, seeds] = [next, Math.min(size, end - next)];
+      next += seeds;
+      const kept = slices?.find(from, seeds);
+      const report = kept ?? (await worker.run(from, seeds));
+      if (kept === undefined) slices?.keep(from, report);
+      reports.push(report);
+    }
+  };
+  const workers = Array.from({ length: jobs }, () => new SimWorker(part.bugs));
+  await Promise.all(workers.map(work)).finally(() => workers.forEach((worker) => worker.end()));
+  return mergeReports(reports);
 }

@@ -1,4 +1,4 @@
-import { Counters, NOT_YET_CHECKED, NOT_YET_COUNTED } from './counters.ts';
+import { Counters } from './counters.ts';
 import { runSeed } from './simulation.ts';
 import type { SimulationResult } from './simulation-options.ts';
 import type { Violation } from './world.ts';
@@ -54,7 +54,7 @@ export function emptyReport(): CampaignReport {
   return { seeds: 0, events: 0, virtualUs: 0, elapsedMs: 0, operations: 0, counters: {}, failures: [] };
 }
 
-/** Parts that ran beside each other, as one. */
+/** Slices as one; the time is that of all workers together. */
 export function mergeReports(parts: readonly CampaignReport[]): CampaignReport {
   const counters = new Counters();
   const merged = emptyReport();
@@ -63,7 +63,7 @@ export function mergeReports(parts: readonly CampaignReport[]): CampaignReport {
     merged.events += part.events;
     merged.virtualUs += part.virtualUs;
     merged.operations += part.operations;
-    merged.elapsedMs = Math.max(merged.elapsedMs, part.elapsedMs);
+    merged.elapsedMs += part.elapsedMs;
     merged.failures.push(...part.failures);
     counters.add(part.counters);
   }
@@ -87,8 +87,6 @@ export function renderReport(report: CampaignReport): string {
       `${operations} client operations, ${(elapsedMs / 1000).toFixed(1)} s`,
     'What happened:',
     ...Object.entries(counters).map(([name, count]) => `  ${name} ${count}`),
-    `Not yet counted (later features): ${NOT_YET_COUNTED.join(', ')}`,
-    `Not yet checked: ${NOT_YET_CHECKED.join(', ')}`,
   ];
   const zeros = missingCounters(report);
   if (zeros.length > 0) lines.push(`NEVER HAPPENED, so not tested: ${zeros.join(', ')}`);

@@ -52,7 +52,7 @@ export function noop(index: number, term: number): Entry {
 }
 
 export function put(index: number, term: number, value: string): Entry {
-  const [key, bytes] = [Uint8Array.from(Buffer.from('k')), Uint8Array.from(Buffer.from(value))];
+  const [key, bytes] = [new Uint8Array(Buffer.from('k')), Uint8Array.from(Buffer.from(value))];
   return { index, term, kind: 'command', wallClockMs: 7, payload: encodeKvCommand({ op: 'put', key, value: bytes }) };
 }
 

@@ -2,6 +2,8 @@ import type { Entry } from '../../src/engine/raft/core/entry.ts';
 import type { Input } from '../../src/engine/raft/core/input.ts';
 import type { Ready, Write } from '../../src/engine/raft/core/ready.ts';
 import type { RaftState } from '../../src/engine/raft/core/state.ts';
+import { decodeSessionCall } from '../../src/engine/raft/native/session-call.ts';
+import type { SessionCall } from '../../src/engine/raft/ports/session.ts';
 import type { KvOperation } from '../../src/engine/raft/ports/kv-store.ts';
 import type { Envelope } from '../../src/engine/raft/ports/transport.ts';
 import { ApplyChecks } from './checkers/apply-checks.ts';
@@ -10,6 +12,7 @@ import { CommitChecks } from './checkers/commit-checks.ts';
 import { DurabilityChecks, type SnapshotSize } from './checkers/durability-checks.ts';
 import { ElectionChecks } from './checkers/election-checks.ts';
 import { IsolationChecks } from './checkers/isolation-checks.ts';
+import { LevelChecks } from './checkers/level-checks.ts';
 import { LogChecks } from './checkers/log-checks.ts';
 import { ReadChecks } from './checkers/read-checks.ts';
 import { StalenessChecks } from './checkers/staleness-checks.ts';
@@ -22,6 +25,7 @@ import type { ReferenceModel } from './reference-model.ts';
  */
 export class CheckBoard {
   readonly applies: ApplyChecks;
+  readonly levels: LevelChecks;
   readonly staleness: StalenessChecks;
   private readonly checkers: readonly Checker[];
 
@@ -31,6 +35,7 @@ export class CheckBoard {
     sizeOf: SnapshotSize,
   ) {
     this.applies = new ApplyChecks(truth, model);
+    this.levels = new LevelChecks(truth);
     this.staleness = new StalenessChecks(truth);
     this.checkers = [
       new LogChecks(truth),
@@ -40,6 +45,7 @@ export class CheckBoard {
       this.applies,
       new ReadChecks(truth),
       new IsolationChecks(truth),
+      this.levels,
       this.staleness,
     ];
   }
@@ -87,11 +93,25 @@ export class CheckBoard {
   /** Which operation each proposal carries is known by the object its bytes are in: the driver hands it on as it is. */
   readonly operationOf = new WeakMap<Uint8Array, string>();
 
+  /** A session wraps the bytes anew, so its calls are known by their numbers. */
+  private readonly operationOfCall = new Map<string, string>();
+
+  calledInSession(call: SessionCall, operation: string): void {
+    this.operationOfCall.set(nameOf(call), operation);
+    this.truth.inSessions.add(operation);
+  }
+
   private place(ready: Ready, input: Input & { kind: 'propose' }): void {
-    const payloads = new Map(input.proposals.map((proposal) => [proposal.id, proposal.payload]));
+    const operations = new Map(
+      input.proposals.map(({ id, kind, payload }) => [
+        id,
+        kind === 'session'
+          ? this.operationOfCall.get(nameOf(decodeSessionCall(payload).call))
+          : this.operationOf.get(payload),
+      ]),
+    );
     for (const outcome of ready.proposals) {
-      const payload = payloads.get(outcome.id);
-      const operation = payload === undefined ? undefined : this.operationOf.get(payload);
+      const operation = operations.get(outcome.id);
       if (outcome.kind === 'accepted' && operation !== undefined)
         this.truth.operationAt.set(`${outcome.value.index}:${outcome.value.term}`, operation);
     }
@@ -127,4 +147,8 @@ export class CheckBoard {
       this.truth.learn(member, entry.index, entry.term, view.append(entry));
     }
   }
+}
+
+function nameOf({ generation, index, sequence }: SessionCall): string {
+  return `${generation}/${index}/${sequence}`;
 }

@@ -150,7 +150,7 @@ const cases: readonly CheckCase[] = [
     name: 'I10: a write that takes effect twice',
     rule: 'I10',
     run: (bench) => {
-      bench.truth.committedOperations.set('c1:1', [3, 4]);
+      bench.truth.effects.set('c1:1', [3, 4]);
       bench.clients.finish();
     },
   },
@@ -159,7 +159,7 @@ const cases: readonly CheckCase[] = [
     rule: 'I10',
     run: (bench) => {
       bench.clients.failed('c1:1');
-      bench.truth.committedOperations.set('c1:1', [3]);
+      bench.truth.effects.set('c1:1', [3]);
       bench.clients.finish();
     },
   },

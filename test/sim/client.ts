@@ -1,5 +1,5 @@
-import { decodeKvAnswer } from '../../src/engine/raft/native/kv-query.ts';
-import { encodeKvQuery } from '../../src/engine/raft/native/kv-query.ts';
+import { FEATURE_LEVELS } from '../../src/engine/raft/core/configuration.ts';
+import { decodeKvAnswer, encodeKvQuery } from '../../src/engine/raft/native/kv-query.ts';
 import { decodeKvResult, encodeKvCommand, type KvCommand } from '../../src/engine/raft/native/kv-command.ts';
 import { CallError, type ReadLevel } from '../../src/engine/raft/ports/node-api.ts';
 import type { RaftClient } from '../../src/engine/raft/client/raft-client.ts';
@@ -49,7 +49,7 @@ function valueOf(result: Uint8Array): string | null {
 }
 
 function bytes(text: string): Uint8Array {
-  return Uint8Array.from(Buffer.from(text, 'latin1'));
+  return new Uint8Array(Buffer.from(text, 'latin1'));
 }
 
 /**
@@ -192,7 +192,9 @@ export class Client {
       if (op !== 'get') {
         const { index, term, result } = await client.propose(payload, { timeoutMs });
         this.checks.wrote(this.name, id, index, term);
-        return this.succeed(operation, index, this.resultOf(op, result), term);
+        // A repeat may be answered from its own entry: the history wants the one that took effect.
+        const [effect = index] = this.cluster.truth.effects.get(id) ?? [];
+        return this.succeed(operation, effect, this.resultOf(op, result), term);
       }
       const asked: ReadLevel =
         level === 'follower' ? { kind: level, maxStalenessMs: MAX_STALENESS_MS } : { kind: level };
@@ -292,7 +294,8 @@ export class Client {
 
   private end(t: 'fail' | 'info', { id, p, op, k }: Operation, failure: CallError): void {
     this.history.add({ t, ts: this.cluster.world.nowUs * 1000, p, op, k, id, err: failure.rule });
-    this.failure = `${op} ${k}: ${failure.message}`;
+    const hasSessions = (this.cluster.configuration()?.featureLevel ?? 0) >= FEATURE_LEVELS.sessions;
+    this.failure = failure.rule === 'no-sessions' && !hasSessions ? null : `${op} ${k}: ${failure.message}`;
     this.cluster.world.note(this.name, t, p, 0, () => `${id} ${op} ${k}: ${failure.rule}`);
     this.isBusy = false;
   }

@@ -7,6 +7,7 @@ import { huntAll } from './bugs/findings.ts';
 import { missingCounters, renderReport } from './campaign.ts';
 import { parseHistory } from '../../src/engine/practice/histories/history.ts';
 import { renderHistory } from './history-recorder.ts';
+import { slicesIn } from './kept-slices.ts';
 import { checkLogOrder } from './log-order-check.ts';
 import { checkBySearch } from '../../src/engine/practice/histories/search-check.ts';
 import { runSeed } from './simulation.ts';
@@ -38,7 +39,12 @@ async function campaign(): Promise<number> {
     Number(option('from', '1')),
     Number(option('jobs', '2')),
   ];
-  const report = await runInWorkers({ from, seeds, bugs: bugs() }, jobs);
+  const keep = option('keep', '');
+  const report = await runInWorkers(
+    { from, seeds, bugs: bugs() },
+    jobs,
+    keep === '' ? undefined : slicesIn(keep, commit()),
+  );
   process.stdout.write(renderReport(report));
   if (report.failures.length > 0) process.stdout.write(`commit ${commit()}\n`);
   return report.failures.length > 0 || (seeds >= SEEDS_FOR_COUNTERS && missingCounters(report).length > 0) ? 1 : 0;

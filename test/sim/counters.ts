@@ -105,24 +105,17 @@ export const REQUIRED_COUNTERS = [
   'unknown-later-done',
   'unknown-later-never-done',
   'quorum-lost-and-regained',
+  'session-done',
+  'session-repeated',
+  'session-evicted',
+  'session-expired',
+  'session-from-snapshot',
+  'repeat-found-before-the-log',
+  'increment-written',
+  'increment-chain-broken',
+  'feature-level-refused',
+  'feature-level-raised',
 ] as const;
-
-/**
- * Events that a campaign has to show, but the engine does not have the feature yet. Shown with every campaign, so that
- * nobody forgets.
- */
-export const NOT_YET_COUNTED = [
-  'session evicted',
-  'session expired',
-  'session replayed from a snapshot',
-  'duplicate answered from the cache',
-  'duplicate answered from the table',
-  'increment chain broken',
-  'feature level raised in mid-traffic',
-] as const;
-
-/** Invariants that wait for a feature. */
-export const NOT_YET_CHECKED = ['I14 exactly once (sessions)', 'I23 feature level'] as const;
 
 export class Counters {
   private readonly counts = new Map<string, number>();

@@ -1,4 +1,8 @@
-import { encodeConfiguration, type Configuration } from '../../src/engine/raft/core/configuration.ts';
+import {
+  encodeConfiguration,
+  NEWEST_FEATURE_LEVEL,
+  type Configuration,
+} from '../../src/engine/raft/core/configuration.ts';
 import type { Input } from '../../src/engine/raft/core/input.ts';
 import type { Ready } from '../../src/engine/raft/core/ready.ts';
 import type { RaftState } from '../../src/engine/raft/core/state.ts';
@@ -32,6 +36,10 @@ export class MemberTruth {
   /** Newest index its state machine took, in this life. */
   applied: LogIndex = 0;
   refusals = 0;
+  /** Highest feature level that its software knows. */
+  maxFeatureLevel = NEWEST_FEATURE_LEVEL;
+  /** Index of the snapshot that its state was last restored from. */
+  restoredAt: LogIndex = 0;
 
   constructor(
     readonly id: MemberId,
@@ -75,8 +83,10 @@ export class GroundTruth {
   /** Chain hash by index and term. */
   private readonly chain: (Map<Term, number> | undefined)[] = [];
   readonly operationAt = new Map<string, string>();
-  /** Where an operation was committed; more than one place would be a doubled effect. */
-  readonly committedOperations = new Map<string, LogIndex[]>();
+  /** Operations sent in a session may be in the log many times: for them the model says which entry took effect. */
+  readonly inSessions = new Set<string>();
+  /** Where an operation took effect; more than one place would be a doubled effect. */
+  readonly effects = new Map<string, LogIndex[]>();
 
   constructor(private readonly world: World) {}
 
@@ -152,8 +162,17 @@ export class GroundTruth {
       const opId = this.operationAt.get(`${at}:${term}`) ?? null;
       this.committed.push({ term, hash, byTerm, opId });
       this.world.note(member.id, 'commit', at, term);
-      if (opId !== null) this.committedOperations.set(opId, [...(this.committedOperations.get(opId) ?? []), at]);
+      if (opId !== null && !this.inSessions.has(opId)) this.tookEffect(at);
     }
+  }
+
+  tookEffect(index: LogIndex): void {
+    const opId = this.committed[index]?.opId;
+    if (opId != null) this.effects.set(opId, [...(this.effects.get(opId) ?? []), index]);
+  }
+
+  count(name: string): void {
+    this.world.counters.hit(name);
   }
 
   /**

@@ -19,6 +19,7 @@ import { KvEnvironment } from './kv.ts';
 import type { Network } from './network.ts';
 import { ObservedFiles, ObservedMachine } from './observed-ports.ts';
 import type { Prng } from './prng.ts';
+import { MAX_SIM_SESSIONS } from './session-model.ts';
 import { SimProcess, type CrashPoint } from './sim-process.ts';
 import { isSimulated } from './simulated-fault.ts';
 import { StepCounts } from './step-counts.ts';
@@ -30,6 +31,7 @@ export interface HostSettings {
   readonly generation: number;
   readonly settings: Settings;
   readonly snapshotEntries: number;
+  readonly snapshotIncrements: number;
   readonly compactionMargin: number;
   /** Below 1: snapshots travel more slowly than links allow. */
   readonly snapshotBandwidth: number;
@@ -139,7 +141,7 @@ export class Host {
     this.world.note(this.id, 'boot', this.lives, 0);
     this.board.booted(this.truth);
     this.counts.booted();
-    this.machine = new KvMachine(this.state.open(process));
+    this.machine = new KvMachine(this.state.open(process), { maxSessions: MAX_SIM_SESSIONS });
     const ports = this.ports(process, this.machine);
     RaftNode.start(ports, this.options(), this.observer(process)).then(
       (node) => {
@@ -222,7 +224,7 @@ export class Host {
   /** What the member's own state machine has under a key now. */
   read(key: string): string | null {
     const answer = decodeKvAnswer(
-      this.machine?.query(encodeKvQuery({ kind: 'get', key: Uint8Array.from(Buffer.from(key, 'latin1')) })) ??
+      this.machine?.query(encodeKvQuery({ kind: 'get', key: new Uint8Array(Buffer.from(key, 'latin1')) })) ??
         new Uint8Array(0),
     );
     return answer.kind === 'value' && answer.found !== null ? Buffer.from(answer.found.value).toString('latin1') : null;
@@ -236,7 +238,8 @@ export class Host {
     return {
       settings: this.common.settings,
       version: '0.0.0-sim',
-      maxFeatureLevel: 1,
+      maxFeatureLevel: this.truth.maxFeatureLevel,
+      snapshotIncrements: this.common.snapshotIncrements,
       snapshotEntries: this.common.snapshotEntries,
       snapshotBytes: 64 * 1024 * 1024,
       compactionMargin: this.common.compactionMargin,
@@ -255,6 +258,7 @@ export class Host {
       storage: new LogStorage(this.raft.open(process)),
       snapshots: new ObservedFiles(new SnapshotFileStore(this.disk.open(process)), {
         writing: (change) => ifAlive(() => this.writingSnapshot(change)),
+        wroteIncrement: (manifest) => ifAlive(() => this.board.levels.wroteIncrement(this.truth, manifest)),
         receiving: () =>
           ifAlive(() => {
             this.crashSoonPerhaps(0.04);
@@ -268,10 +272,12 @@ export class Host {
           return forUs > 0 ? process.waitFor(forUs, () => undefined) : null;
         },
         stateAt: (index, hash) => ifAlive(() => this.board.applies.stateAt(this.truth, index, hash)),
+        answeredFromState: () => this.world.counters.hit('repeat-found-before-the-log'),
         viewed: (index, hash) => ifAlive(() => this.board.applies.snapshotAt(this.truth, index, hash)),
         restored: (index, hash) =>
           ifAlive(() => {
             this.board.applies.startsAt(this.truth, index);
+            this.truth.restoredAt = index;
             this.board.applies.snapshotAt(this.truth, index, hash);
           }),
       }),
@@ -290,6 +296,10 @@ export class Host {
       },
       applied: (entry, result) => {
         if (process.isAlive) this.board.applied(this.truth, entry, result);
+      },
+      chainBroken: (problem) => {
+        if (this.isDamaged) this.world.counters.hit('increment-chain-broken');
+        else this.world.violate('damage', this.id, `found a broken chain on a disk that was never damaged: ${problem}`);
       },
       refused: () => {
         if (process.isAlive) this.truth.refusals += 1;

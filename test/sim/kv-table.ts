@@ -6,7 +6,7 @@ export function keyText(key: Uint8Array): string {
 }
 
 export function keyBytes(text: string): Uint8Array {
-  return Uint8Array.from(Buffer.from(text, 'latin1'));
+  return new Uint8Array(Buffer.from(text, 'latin1'));
 }
 
 /** One ordered database of a simulated environment. Copied only when somebody still looks at the old content. */
@@ -63,7 +63,7 @@ export class KvTable {
       at += isReverse ? -1 : 1, left -= 1
     ) {
       const key = keys[at] as string;
-      yield [keyBytes(key), Uint8Array.from(values.get(key) as Uint8Array)];
+      yield [keyBytes(key), new Uint8Array(values.get(key) as Uint8Array)];
     }
   }
 

@@ -49,10 +49,11 @@ export function beginProposals(
     send(METHODS.proposeStream.response.encode({ outcomes: [{ id, outcome }] }).finish());
   return (bytes, operations) => {
     const { proposals } = METHODS.proposeStream.request.decode(toPlain(bytes));
-    for (const [at, { id, command, deadlineMs }] of proposals.entries()) {
+    for (const [at, { id, command, deadlineMs, session }] of proposals.entries()) {
       const operation = operations[at];
       if (operation !== undefined) cluster.board.operationOf.set(command, operation);
-      api?.propose(command, { timeoutMs: deadlineMs }).then(
+      if (operation !== undefined && session !== undefined) cluster.board.calledInSession(session, operation);
+      api?.propose(command, { timeoutMs: deadlineMs, session }).then(
         ({ index, term, result }) => answer(id, { $case: 'done', value: { index, term, result } }),
         (error: CallError) => answer(id, { $case: 'failure', value: toFailure(error) }),
       );

@@ -15,6 +15,7 @@ export interface MachineListener {
   /** Settles when the machine may go on; null: at once. */
   hanging(): Promise<void> | null;
   stateAt(index: LogIndex, stateHash: string): void;
+  answeredFromState(): void;
   viewed(index: LogIndex, stateHash: string): void;
   restored(index: LogIndex, stateHash: string): void;
 }
@@ -45,7 +46,9 @@ export class ObservedMachine implements StateMachine {
   }
 
   earlier(call: SessionCall): ReturnType<StateMachine['earlier']> {
-    return this.inside.earlier(call);
+    const earlier = this.inside.earlier(call);
+    if (earlier !== null) this.listener.answeredFromState();
+    return earlier;
   }
 
   query(request: Uint8Array): Uint8Array {
@@ -83,6 +86,7 @@ export class ObservedMachine implements StateMachine {
 /** What is told of snapshot files. */
 export interface FilesListener {
   writing(change: 1 | -1): void;
+  wroteIncrement(manifest: SnapshotManifest): void;
   receiving(): void;
 }
 
@@ -97,6 +101,17 @@ export class ObservedFiles implements SnapshotFiles {
     this.listener.writing(1);
     try {
       return await this.inside.write(head, content);
+    } finally {
+      this.listener.writing(-1);
+    }
+  }
+
+  async writeIncrement(...given: Parameters<SnapshotFiles['writeIncrement']>): Promise<SnapshotManifest | null> {
+    this.listener.writing(1);
+    try {
+      const manifest = await this.inside.writeIncrement(...given);
+      if (manifest !== null) this.listener.wroteIncrement(manifest);
+      return manifest;
     } finally {
       this.listener.writing(-1);
     }

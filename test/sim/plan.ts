@@ -28,6 +28,9 @@ export interface Plan {
   readonly endsInQuorumLoss: boolean;
   /** Nothing goes wrong but what is rehearsed, one thing at a time: then everything has to work at once. */
   readonly isCalm: boolean;
+  /** The members begin in the old version, and are upgraded during the trouble. */
+  readonly beginsOld: boolean;
+  readonly snapshotIncrements: number;
   /** One run in five has members that talk in small pieces, so that windows are full and batches are split. */
   readonly limits: Partial<Pick<Settings, 'maxInflightMessages' | 'maxEntriesPerMessage'>>;
 }
@@ -61,6 +64,8 @@ export function drawPlan(prng: Prng, seed: string): Plan {
     cutsAtElection: world.chance(0.6),
     endsInQuorumLoss: BigInt(seed) % 10n === 9n,
     isCalm,
+    beginsOld: !isCalm && prng.split('version').chance(0.25),
+    snapshotIncrements: prng.split('increments').pick([0, 2, 8]),
     limits: BigInt(seed) % 5n === 4n ? prng.split('limits').pick(NARROW) : {},
   };
   return isCalm ? calmed(plan, world.pick([3, 3, 4, 5, 6])) : plan;

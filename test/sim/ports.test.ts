@@ -8,7 +8,7 @@ import { diskConformance, kvConformance, storageConformance } from '../engine/ra
 import type { KvBed } from '../engine/raft/storage/kv-conformance.ts';
 import { PortBench } from './port-bench.ts';
 
-const bytes = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text));
+const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text));
 const put = (key: string, value: string) =>
   ({ kind: 'put', database: 'a', key: bytes(key), value: bytes(value) }) as const;
 

@@ -1,4 +1,5 @@
 import { decodeKvCommand } from '../../src/engine/raft/native/kv-command.ts';
+import { SessionModel } from './session-model.ts';
 
 /** What one command must do, by what the commands promise; written apart from the state machine it judges. */
 export interface ModelResult {
@@ -32,8 +33,10 @@ export class ReferenceModel {
   /** In the order of their indexes. */
   private readonly changes: ModelChange[] = [];
 
+  constructor(readonly sessions = new SessionModel<ModelResult>()) {}
+
   clone(): ReferenceModel {
-    const copy = new ReferenceModel();
+    const copy = new ReferenceModel(this.sessions.clone());
     for (const [key, versions] of this.versions) copy.versions.set(key, [...versions]);
     copy.changes.push(...this.changes);
     return copy;

@@ -33,11 +33,12 @@ export function timingOf(world: World, prng: Prng): Timing {
 }
 
 /** The client that users get, over a wire of this run. It knows the members there are now, and learns of others. */
-export function shippedClient(cluster: Cluster, name: string, timing: Timing): RaftClient {
+export function shippedClient(cluster: Cluster, name: string, timing: Timing, exactlyOnce = false): RaftClient {
   return new RaftClient({
     endpoints: [...cluster.hosts.values()].map((host) => host.address),
     insecureLoopback: true,
     name,
+    exactlyOnce,
     pace: timing,
     connect: (address) => wireTo(cluster, address),
   });

@@ -1,4 +1,5 @@
-import type { Configuration } from '../../src/engine/raft/core/configuration.ts';
+import { setImmediate } from 'node:timers/promises';
+import { type Configuration, NEWEST_FEATURE_LEVEL } from '../../src/engine/raft/core/configuration.ts';
 import { FAST } from '../../src/engine/raft/core/settings.ts';
 import type { Role } from '../../src/engine/raft/core/state.ts';
 import { crc32c } from '../../src/engine/raft/native/crc32c.ts';
@@ -22,6 +23,7 @@ import { Nemesis } from './nemesis.ts';
 import { Operator } from './operator.ts';
 import { drawPlan, type Plan } from './plan.ts';
 import { Prng } from './prng.ts';
+import { OLD_FEATURE_LEVEL, upgradeUnderLoad } from './rolling-upgrade.ts';
 import { checkBySearch } from '../../src/engine/practice/histories/search-check.ts';
 import { shippedClient, timingOf } from './shipped-client.ts';
 import { Trace } from './trace.ts';
@@ -29,8 +31,6 @@ import { Watcher } from './watcher.ts';
 import type { SimulationOptions, SimulationResult } from './simulation-options.ts';
 import { World } from './world.ts';
 
-/** A real macrotask, taken before a run forbids it: all waiting microtasks run before it does. */
-const nextTurn = globalThis.setImmediate;
 /** Events carried out before the run looks whether anything went wrong. */
 const MAX_EVENTS = 600_000;
 const CLUSTER_ID = 'sim';
@@ -63,7 +63,7 @@ export class Simulation {
     const classes = new Set<FaultClass>(this.plan.faults);
     const faults = new Faults(this.prng.split('faults'), classes, options.keep ?? null, this.counters);
     this.world = new World(this.prng.split('world'), faults, this.counters, new Trace(options.keepLines ?? 0));
-    const { snapshotEntries, compactionMargin } = this.plan;
+    const { snapshotEntries, snapshotIncrements, compactionMargin } = this.plan;
     const { past } = options;
     this.hosts = past === undefined ? 0 : past.generation * IDS_OF_A_GENERATION;
     this.cluster = new Cluster(
@@ -73,6 +73,7 @@ export class Simulation {
         generation: past?.generation ?? 1,
         settings: { ...FAST, ...this.plan.limits },
         snapshotEntries,
+        snapshotIncrements,
         compactionMargin,
         snapshotBandwidth: this.plan.isBulky ? 0.15 : 1,
       },
@@ -110,6 +111,7 @@ export class Simulation {
 
   async run(): Promise<SimulationResult> {
     const { world } = this;
+    await setImmediate(); // the process gets a turn between runs, and every run begins within a microtask
     crc32c(new Uint8Array(65_536)); // loads its native part, which no run may do
     // Refusals are errors with a stack, thousands of them; a replay, which keeps lines, shows the stacks.
     const stackDepth = Error.stackTraceLimit;
@@ -153,9 +155,11 @@ export class Simulation {
       members: ids.map((id) => ({ id, name: id, address: `${id}:7000`, role: 'voter' })),
       tombstones: [],
       changes: [],
+      ...(this.plan.beginsOld ? {} : { featureLevel: NEWEST_FEATURE_LEVEL }),
     };
     if (past === undefined) this.cluster.truth.begin(configuration);
     for (const id of ids) await this.setUpHost(this.cluster.addHost(id), configuration);
+    if (this.plan.beginsOld) for (const id of ids) this.cluster.truth.member(id).maxFeatureLevel = OLD_FEATURE_LEVEL;
     this.world.faults.isSuspended = false;
     for (const host of this.cluster.hosts.values()) host.boot();
     for (let at = 0; at < this.plan.clients; at += 1) {
@@ -163,7 +167,9 @@ export class Simulation {
       const chance = this.prng.split(`shipped ${name}`);
       const isShipped = chance.chance(0.25);
       const timing = timingOf(this.world, chance);
-      const shipped = isShipped ? shippedClient(this.cluster, name, timing) : null;
+      const shipped = isShipped
+        ? shippedClient(this.cluster, name, timing, chance.split('sessions').chance(0.6))
+        : null;
       const watched = `${this.keyPrefix}${chance.chance(0.5) ? '' : chance.between(0, this.plan.keys)}`;
       const options = {
         keyPrefix: this.keyPrefix,
@@ -189,6 +195,7 @@ export class Simulation {
     }
     for (const client of this.clients) client.start();
     this.operator.start();
+    upgradeUnderLoad(this.cluster, this.calls, this.prng.split('upgrade'));
     this.nemesis.start();
     this.drills?.start();
     this.watchQuorum(true);
@@ -338,7 +345,7 @@ export class Simulation {
   private phaseThree(): void {
     const { truth } = this.cluster;
     this.checks.finish();
-    for (const [id, places] of [...truth.committedOperations].sort(([, a], [, b]) => (a[0] ?? 0) - (b[0] ?? 0))) {
+    for (const [id, places] of [...truth.effects].sort(([, a], [, b]) => (a[0] ?? 0) - (b[0] ?? 0))) {
       for (const index of places) this.history.add({ t: 'applied', index, id });
     }
     const byLog = checkLogOrder(this.history);
@@ -350,14 +357,13 @@ export class Simulation {
   private async runUntil(untilUs: number, isOver: () => boolean): Promise<void> {
     const { world } = this;
     const maxEvents = this.options.maxEvents ?? MAX_EVENTS;
-    while (world.violations.length === 0 && !isOver() && world.events < maxEvents) {
-      if (!world.next(untilUs)) break;
+    while (world.violations.length === 0 && !isOver() && world.events < maxEvents && world.next(untilUs))
       await this.drain();
-    }
   }
 
-  private async drain(): Promise<void> {
-    await new Promise<void>((resolve) => void nextTurn(resolve));
+  /** A tick asked for within a microtask comes when no microtask is left, and costs no turn of the event loop. */
+  private drain(): Promise<void> {
+    return new Promise<void>((resolve) => process.nextTick(resolve));
   }
 }
 

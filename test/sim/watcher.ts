@@ -39,7 +39,7 @@ export class Watcher {
 
   private async watch(): Promise<void> {
     const kv = new KvClient(this.client);
-    const prefix = Uint8Array.from(Buffer.from(this.prefix));
+    const prefix = new Uint8Array(Buffer.from(this.prefix));
     while (!this.end.signal.aborted) {
       try {
         const options = { prefix, fromRevision: this.seen + 1, signal: this.end.signal };

@@ -1,5 +1,5 @@
-import { fork } from 'node:child_process';
-import { importWithBugs } from '../../helpers/planted-bugs.ts';
+import { setTimeout } from 'node:timers/promises';
+import { SimWorker } from '../campaign-workers.ts';
 import { PLANTED_BUGS } from './all.ts';
 
 /** What caught the bugs that were planted together, and where. */
@@ -30,30 +30,21 @@ interface Hunt {
 const SILENCE_MS = 600_000;
 
 /** Plants bugs in a process of their own and runs seeds one after the other, up to the first violation. */
-async function hunt(order: Hunt): Promise<Catch | null> {
-  if (order.from > order.to) return null;
-  const child = fork(import.meta.filename, [JSON.stringify(order)], {
-    execArgv: ['--import', 'tsx'],
-    env: { ...process.env, SIM_BUG_HUNT: '1' },
-  });
-  return await new Promise((resolve, reject) => {
-    let seed = order.from;
-    const giveUp = (): void => {
-      resolve({ rule: 'hangs', seed, events: 0, message: 'the run does not end' });
-      child.kill('SIGKILL');
-    };
-    let timer = setTimeout(giveUp, SILENCE_MS);
-    child.on('message', (word: { readonly seed: number } | { readonly caught: Catch | null }) => {
-      clearTimeout(timer);
-      if ('caught' in word) return resolve(word.caught);
-      seed = word.seed;
-      timer = setTimeout(giveUp, SILENCE_MS);
-    });
-    child.once('exit', (code, signal) => {
-      clearTimeout(timer);
-      reject(new Error(`the hunt for ${order.bugs.join(' and ')} ended with ${code ?? signal}`));
-    });
-  });
+async function hunt({ bugs, from, to }: Hunt): Promise<Catch | null> {
+  if (from > to) return null;
+  const worker = new SimWorker(bugs);
+  try {
+    for (let seed = from; seed <= to; seed += 1) {
+      const report = await Promise.race([worker.run(seed, 1), setTimeout(SILENCE_MS, null, { ref: false })]);
+      if (report === null) return { rule: 'hangs', seed, events: 0, message: 'the run does not end' };
+      const first = report.failures[0]?.violations[0];
+      if (first !== undefined)
+        return { rule: first.rule, seed, events: first.event, message: first.message.split('\n')[0] ?? '' };
+    }
+    return null;
+  } finally {
+    worker.end();
+  }
 }
 
 /** Begins with the seed that caught it the last time: engine and simulator change, and most often it still does. */
@@ -80,21 +71,4 @@ export async function huntOne(id: string, seeds: number, known: Finding | null, 
   const last = known?.unguarded;
   const unguarded = !anew && last != null ? last : await huntAgain([id, ...without], seeds, last);
   return { caught, seeds: run, unguarded };
-}
-
-async function runSeeds({ bugs, from, to }: Hunt): Promise<Catch | null> {
-  const { runPart } = await importWithBugs<typeof import('../campaign-part.ts')>('test/sim/campaign-part.ts', bugs);
-  for (let seed = from; seed <= to; seed += 1) {
-    process.send?.({ seed });
-    const [failure] = (await runPart({ from: seed, seeds: 1, bugs: [] })).failures;
-    const [first] = failure?.violations ?? [];
-    if (first !== undefined)
-      return { rule: first.rule, seed, events: first.event, message: first.message.split('\n')[0] ?? '' };
-  }
-  return null;
-}
-
-if (process.env['SIM_BUG_HUNT'] === '1' && process.send !== undefined) {
-  const caught = await runSeeds(JSON.parse(process.argv[2] ?? '{}') as Hunt);
-  process.send({ caught }, () => process.exit(0));
 }

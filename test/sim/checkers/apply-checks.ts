@@ -1,6 +1,7 @@
 import type { Entry } from '../../../src/engine/raft/core/entry.ts';
 import type { LogIndex } from '../../../src/engine/raft/core/types.ts';
 import { decodeKvResult } from '../../../src/engine/raft/native/kv-command.ts';
+import { decodeSessionAnswer, decodeSessionCall } from '../../../src/engine/raft/native/session-call.ts';
 import { bytesHash, contentHash } from '../content-hash.ts';
 import type { GroundTruth, MemberTruth, StepEvent } from '../ground-truth.ts';
 import type { ModelResult, ReferenceModel } from '../reference-model.ts';
@@ -13,7 +14,7 @@ interface Applied {
 
 /**
  * I5 everybody applies the same entries in order with the same results, those the reference model gives; I19 snapshots
- * hold the state of their index.
+ * hold the state of their index; I14 a call of a session takes effect once, and its repeats get the first result.
  */
 export class ApplyChecks implements Checker {
   private readonly known: (Applied | undefined)[] = [];
@@ -55,6 +56,8 @@ export class ApplyChecks implements Checker {
           `committed is ${committed === undefined ? 'nothing' : `one of term ${committed.term}`}`,
       );
     const mine: Applied = { content: contentHash(entry), result: result === null ? null : bytesHash(result, 0) };
+    const opened = entry.kind === 'session' ? decodeSessionCall(entry.payload).call.index : 0;
+    if (opened > 0 && opened <= member.restoredAt) this.truth.count('session-from-snapshot');
     const first = this.known[entry.index];
     if (first !== undefined) {
       if (first.content !== mine.content)
@@ -72,6 +75,7 @@ export class ApplyChecks implements Checker {
             .members,
         ),
       });
+    if (entry.kind === 'session') this.checkSession(member, entry, result);
     if (entry.kind !== 'command') return;
     const expected = this.model.apply(entry.index, entry.payload);
     if (result === null || !isAsExpected(result, expected, entry.index))
@@ -80,6 +84,20 @@ export class ApplyChecks implements Checker {
         member,
         `the command at ${entry.index} gave another result than its meaning: ${expected.status} expected`,
       );
+  }
+
+  private checkSession(member: MemberTruth, { index, payload }: Entry, result: Uint8Array | null): void {
+    const { call, command } = decodeSessionCall(payload);
+    const expected = this.model.sessions.take(index, call, () => this.model.apply(index, command));
+    this.truth.count(`session-${expected.kind}`);
+    if (expected.kind === 'opened' && expected.hasEvicted) this.truth.count('session-evicted');
+    if (expected.kind === 'done') this.truth.tookEffect(index);
+    const answer = result === null ? null : decodeSessionAnswer(result);
+    const isRight =
+      'result' in expected
+        ? answer?.kind === 'done' && isAsExpected(answer.result, expected.result, expected.index)
+        : answer?.kind === (expected.kind === 'opened' ? 'done' : expected.kind);
+    if (!isRight) this.truth.violate('I14', member, `the session call at ${index} is not answered as ${expected.kind}`);
   }
 
   stateAt(member: MemberTruth, index: LogIndex, stateHash: string): void {

@@ -87,13 +87,17 @@ export class ClientChecks {
       if (this.truth.committed[index]?.opId !== id)
         this.truth.violate('I10', 'cluster', `${id} was acknowledged at ${index} and is no longer committed there`);
     }
-    for (const [id, places] of this.truth.committedOperations) {
+    for (const [id, places] of this.truth.effects) {
       if (places.length > 1)
-        this.truth.violate('I10', 'cluster', `${id} took effect ${places.length} times, at ${places.join(', ')}`);
+        this.truth.violate(
+          this.truth.inSessions.has(id) ? 'I14' : 'I10',
+          'cluster',
+          `${id} took effect ${places.length} times, at ${places.join(', ')}`,
+        );
       if (this.failures.has(id))
         this.truth.violate('I10', 'cluster', `${id} was reported as failed and took effect at ${places.join(', ')}`);
     }
     for (const id of this.unknowns)
-      this.counters.hit(this.truth.committedOperations.has(id) ? 'unknown-later-done' : 'unknown-later-never-done');
+      this.counters.hit(this.truth.effects.has(id) ? 'unknown-later-done' : 'unknown-later-never-done');
   }
 }

@@ -8,7 +8,7 @@ const FROM = Number(process.env['RAFT_INSPECTOR_SIM_FROM'] ?? '1');
 const EVENTS_PER_SEED = 5_000_000 / 400;
 
 describe('simulator campaign', () => {
-  it(`${SEEDS} seeds keep I1-I13, I15-I22 and I24, meet every fault, and recovery tells the truth`, async function () {
+  it(`${SEEDS} seeds keep I1 to I24, meet every fault, and recovery tells the truth`, async function () {
     this.timeout(Math.max(600_000, SEEDS * 3_000));
     const report = await runInWorkers({ from: FROM, seeds: SEEDS, bugs: [] }, 2);
     const text = renderReport(report);
