@@ -60,7 +60,6 @@ export class FakeNode implements NodeApi {
       generation: 1,
       memberId: id,
       maxFeatureLevel: 1,
-      isBehind: false,
       host: '127.0.0.1',
       port: 0,
       ...(options.tls === undefined ? { insecureLoopback: true } : {}),
