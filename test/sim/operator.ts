@@ -221,6 +221,8 @@ export class Operator {
   /** Whoever asked believes this: then nothing of the change may ever show. */
   private checkRefusal(changeId: string, node: string, { rule, message }: CallError): void {
     const { cluster } = this;
+    // Until a recovered member has committed, the truth holds the changes of the generation before, under the same ids.
+    if (cluster.memberIds().every((id) => !cluster.hosts.has(id))) return;
     const done = cluster.configuration()?.changes.find((change) => change.changeId === changeId);
     if (done === undefined) return;
     const text = `refused ${changeId} for good (${rule}, ${message}), which took effect at ${done.index}`;

@@ -5,6 +5,7 @@ import { LOG_BUGS } from './log.ts';
 import { MEMBERSHIP_BUGS } from './membership.ts';
 import type { PlantedBugs } from './planted-bug.ts';
 import { READ_BUGS } from './reads.ts';
+import { SESSION_BUGS } from './sessions.ts';
 import { SNAPSHOT_BUGS } from './snapshots.ts';
 import { STORAGE_BUGS } from './storage.ts';
 
@@ -17,6 +18,7 @@ export const BUGS_BY_MECHANISM: Readonly<Record<string, PlantedBugs>> = {
   snapshots: SNAPSHOT_BUGS,
   storage: STORAGE_BUGS,
   'state machine and answers': APPLY_BUGS,
+  'sessions and feature levels': SESSION_BUGS,
   client: CLIENT_BUGS,
 };
 

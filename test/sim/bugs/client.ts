@@ -47,6 +47,10 @@ export const CLIENT_BUGS: PlantedBugs = {
       ),
     ],
   },
+  'watches-a-stuck-member': {
+    what: 'a watch stays with a member that hears the leader and gets no entries',
+    edits: [edit(WATCH, 'isBehind && behindAt === appliedIndex', 'false')],
+  },
   'watches-a-removed-member': {
     what: 'a watch stays with a member that nobody tells anything any more',
     edits: [

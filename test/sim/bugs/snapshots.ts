@@ -130,6 +130,14 @@ export const SNAPSHOT_BUGS: PlantedBugs = {
     ],
     harmless: { why: 'every piece has a checksum, and no two snapshots are mixed', without: ['mixes-two-snapshots'] },
   },
+  'cleans-up-bases': {
+    what: 'removes the files that an increment builds on',
+    edits: [edit('storage/snapshot-files.ts', '!bases.includes(name)', 'true')],
+  },
+  'sends-increments': {
+    what: 'offers an increment to a member that lacks its base',
+    edits: [edit('runtime/snapshot-sender.ts', '...asFull(manifest)', '...manifest')],
+  },
   'cleans-up-what-is-needed': {
     what: 'only the newest snapshot file is kept, though two are named',
     edits: [

@@ -93,6 +93,9 @@ export class ApplyChecks implements Checker {
     if (expected.kind === 'opened' && expected.hasEvicted) this.truth.count('session-evicted');
     if (expected.kind === 'done') this.truth.tookEffect(index);
     const answer = result === null ? null : decodeSessionAnswer(result);
+    // A conflict carries the value that was found, and of answers above 64 KiB a session keeps only that they were given.
+    const foundBytes = expected.kind === 'repeated' ? (expected.result.found?.value.length ?? 0) : 0;
+    if (answer?.kind === 'unkept' && foundBytes > 65_500) return;
     const isRight =
       'result' in expected
         ? answer?.kind === 'done' && isAsExpected(answer.result, expected.result, expected.index)
