@@ -16,7 +16,7 @@ const PROGRESS = [
 async function writeMember(
   directory: string,
   { id, newer, commit }: { id: string; newer: number; commit: number },
-  featureLevel?: 2,
+  featureLevel?: 2 | 3,
 ): Promise<void> {
   const writer = await NativeWriter.create(
     directory,
@@ -37,12 +37,14 @@ async function writeMember(
   );
   await writer.snapshot();
   for (let i = 0; i < 16; i++) await writer.puts(1, [[`job/${i}`, 'queued']], { commit: 38 });
+  if (featureLevel === 3) await writer.snapshot();
   for (let i = 0; i < newer; i++)
     await writer.puts(2, [[`user/${i}`, `second ${i}`]], {
       noop: i === 0,
       commit: Math.min(commit, 40 + i),
       ...opened,
     });
+  if (featureLevel === 3) await writer.snapshot(8);
   await writer.vote(2, 'n1');
   await writer.close();
   for (const environment of ['raft', 'state'])
@@ -64,10 +66,11 @@ function damage(directory: string): void {
   fs.writeFileSync(file, bytes);
 }
 
-/** `v1`: as 0.1.0 wrote it. `level-2`: with client sessions. */
+/** `v1`: as 0.1.0 wrote it. `level-2`: with client sessions. `level-3`: with an increment. */
 export async function makeFixtures(root: string): Promise<void> {
   const [first] = PROGRESS;
   if (first !== undefined) await writeMember(path.join(root, 'level-2-sessions', first.id), first, 2);
+  if (first !== undefined) await writeMember(path.join(root, 'level-3-increments', first.id), first, 3);
   for (const member of PROGRESS) await writeMember(path.join(root, 'v1-healthy', member.id), member);
   fs.mkdirSync(path.join(root, 'v1-damaged'), { recursive: true });
   fs.cpSync(path.join(root, 'v1-healthy/n1'), path.join(root, 'v1-damaged/n1'), { recursive: true });

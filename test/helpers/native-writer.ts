@@ -158,8 +158,8 @@ export class NativeWriter {
     await this.storage.commit({ hardState: null, truncateFrom: from, entries: [], install: null });
   }
 
-  /** A snapshot at the commit index, named by the storage. */
-  async snapshot(): Promise<SnapshotManifest> {
+  /** A snapshot at the commit index, named by the storage; `maxIncrements` as in a member's configuration. */
+  async snapshot(maxIncrements = 0): Promise<SnapshotManifest> {
     const view = await this.machine.snapshot();
     const { index } = view;
     const [entry] = this.storage.entries(index, index + 1, 1);
@@ -180,7 +180,9 @@ export class NativeWriter {
       stateHash: view.stateHash,
       takenAtMs: Date.UTC(2026, 0, 3),
     };
-    const manifest = await this.files.write(head, view.chunks());
+    const base = maxIncrements === 0 ? undefined : this.names[1];
+    const increment = base && (await this.files.writeIncrement(head, view.chunks(), { id: base.id, maxIncrements }));
+    const manifest = increment ?? (await this.files.write(head, view.chunks()));
     view.release();
     this.names = [{ id: manifest.id, index, term: entry.term, chainHash, configuration }, ...this.names].slice(0, 2);
     await this.storage.commit({

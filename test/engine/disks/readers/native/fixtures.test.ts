@@ -9,12 +9,26 @@ import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
 
 const FIXTURES = path.resolve(import.meta.dirname, '../../../../../fixtures/native');
 
-/** What each directory must go on saying, in every later version of the tool. */
-const EXPECTED: Record<string, { last: LogPosition; commit: number; health: string; lost: number[]; keys?: number }> = {
+/** What each directory must go on saying, in every later version of the tool. `later`: term, index and keys of more snapshots. */
+const EXPECTED: Record<
+  string,
+  { last: LogPosition; commit: number; health: string; lost: number[]; keys?: number; later?: number[][] }
+> = {
   'v1-healthy/n1': { last: { term: 2, index: 53 }, commit: 48, health: 'ok', lost: [] },
   'v1-healthy/n2': { last: { term: 2, index: 50 }, commit: 46, health: 'ok', lost: [] },
   'v1-healthy/n3': { last: { term: 2, index: 47 }, commit: 44, health: 'ok', lost: [] },
   'level-2-sessions/n1': { last: { term: 2, index: 53 }, commit: 48, health: 'ok', lost: [], keys: 17 },
+  'level-3-increments/n1': {
+    last: { term: 2, index: 53 },
+    commit: 48,
+    health: 'ok',
+    lost: [],
+    keys: 17,
+    later: [
+      [2, 48, 37],
+      [1, 38, 34],
+    ],
+  },
   'v1-damaged/n1': { last: { term: 1, index: 27 }, commit: 48, health: 'damaged', lost: [28] },
 };
 
@@ -30,6 +44,7 @@ describe('native fixtures: directories of every format version', () => {
   for (const [name, expected] of Object.entries(EXPECTED)) {
     it(name, async () => {
       const directory = path.join(FIXTURES, name);
+      const snapshots = [...(expected.later ?? []), [1, 20, expected.keys ?? 18]];
       const before = treeFingerprint(directory, 'bytes');
       const reader = detectReader(directory);
       assert.equal(reader?.store, 'native');
@@ -39,7 +54,7 @@ describe('native fixtures: directories of every format version', () => {
       assert.deepEqual(report.hardState, { currentTerm: 2, votedFor: 'n1', commitIndex: expected.commit });
       assert.deepEqual(
         report.snapshots.map((snapshot) => [snapshot.term, snapshot.index, snapshot.status]),
-        [[1, 20, 'verified']],
+        snapshots.slice(0, 2).map(([term, index]) => [term, index, 'verified']),
       );
       const end = report.damage[0]?.tail?.index ?? expected.last.index;
       assert.equal(end, name === 'v1-damaged/n1' ? 53 : expected.last.index);
@@ -53,7 +68,7 @@ describe('native fixtures: directories of every format version', () => {
       const { reports, findings } = await verifySnapshotPath(directory, { depth: 'restore' });
       assert.deepEqual(
         [reports.map((report) => [report.format, report.verdict, report.state?.keys]), findings],
-        [[['native', 'verified', expected.keys ?? 18]], []],
+        [snapshots.map(([, , keys]) => ['native', 'verified', keys]), []],
       );
       assert.deepEqual(treeFingerprint(directory, 'bytes'), before);
     });
