@@ -9,20 +9,24 @@ const LOOK_MS = 1000;
  */
 export class Expiry {
   private readonly seen = new Map<string, { readonly revision: number; readonly endsAtMs: number }>();
+  private term: number | null = null;
   private isAsked = false;
   private timer: Timer | null = null;
 
   constructor(
     private readonly clock: Clock,
     private readonly leases: NonNullable<StateMachine['leases']>,
-    private readonly isLeading: () => boolean,
+    /** The term in which this member leads; null: it does not. */
+    private readonly leadingTerm: () => number | null,
     private readonly propose: (command: Uint8Array) => Promise<unknown>,
   ) {}
 
   start(): void {
     this.timer = this.clock.after(LOOK_MS, () => {
-      if (this.isLeading()) this.look();
-      else this.seen.clear();
+      const term = this.leadingTerm();
+      if (term !== this.term) this.seen.clear();
+      this.term = term;
+      if (term !== null) this.look();
       this.start();
     });
   }

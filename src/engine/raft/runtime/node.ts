@@ -149,9 +149,9 @@ export class RaftNode implements NodeApi {
       failed: fail,
     });
     this.ticker = new Ticker(clock, (ticks) => driver.input({ kind: 'tick', ticks, wallClockMs: clock.wallClockMs() }));
-    const isLeading = (): boolean => driver.state.role === 'leader';
+    const leadingTerm = (): Term | null => (driver.state.role === 'leader' ? driver.state.term : null);
     const propose = (command: Uint8Array): Promise<unknown> => this.propose(command, { timeoutMs: EXPIRY_MS });
-    this.expiry = machine.leases === undefined ? null : new Expiry(clock, machine.leases, isLeading, propose);
+    this.expiry = machine.leases === undefined ? null : new Expiry(clock, machine.leases, leadingTerm, propose);
   }
 
   async propose(command: Uint8Array, options: ProposeOptions): Promise<LogPosition & { readonly result: Uint8Array }> {
