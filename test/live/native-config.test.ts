@@ -1,54 +1,24 @@
 import assert from 'node:assert/strict';
-import fs from 'node:fs';
-import os from 'node:os';
-import path from 'node:path';
-import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
-import { ChildServer } from '../../src/engine/practice/servers/child-server.ts';
-import { BIN, ensureBuilt } from '../helpers/cli.ts';
-import { cli } from '../helpers/lab.ts';
+import { ensureBuilt } from '../helpers/cli.ts';
+import { TestLab } from '../helpers/lab.ts';
 
 describe('live: configuration by HTTP', function () {
   this.timeout(120_000);
-  let root: string;
-  let url: string;
-  let server: ChildServer | undefined;
+  let lab: TestLab;
+  let calls = 0;
+  let gateways: (string | undefined)[];
 
   before(async () => {
     ensureBuilt();
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-config-'));
-    const [raft, http] = await freePorts(2);
-    const address = `127.0.0.1:${raft}`;
-    url = `http://127.0.0.1:${http}/v1`;
-    const config = path.join(root, 'n1.json');
-    const ready = path.join(root, 'ready');
-    const member = { id: 'n1', address };
-    fs.writeFileSync(
-      config,
-      JSON.stringify({
-        ...{ clusterId: 'c', member: { id: 'n1' }, dataDir: 'data', listen: address, initialMembers: [member] },
-        ...{ insecureLoopback: true, machine: 'config', http: { listen: `127.0.0.1:${http}` }, ballastBytes: 0 },
-      }),
-    );
-    assert.equal((await cli('node', 'init', '--config', config)).code, 0);
-    server = ChildServer.start('n1', process.execPath, [
-      BIN,
-      'node',
-      'start',
-      '--config',
-      config,
-      '--ready-file',
-      ready,
-    ]);
-    await server.ready(async () => fs.existsSync(ready), 60_000);
+    lab = await TestLab.up(3, '--sm', 'config');
+    gateways = (await lab.status()).members.map(({ http }) => http);
   });
-  after(async () => {
-    await server?.kill();
-    fs.rmSync(root, { recursive: true, force: true });
-  });
+  after(() => lab?.end());
 
+  /** Each call goes to the next member. */
   const ask = async (method: string, place: string, body?: unknown) => {
     const sent = body === undefined ? {} : { body: JSON.stringify(body) };
-    const response = await fetch(`${url}/${place}`, { method, ...sent });
+    const response = await fetch(`http://${gateways[calls++ % 3]}/v1/${place}`, { method, ...sent });
     const text = await response.text();
     const isJson = response.headers.get('content-type') === 'application/json';
     return { status: response.status, index: response.headers.get('x-index'), body: isJson ? JSON.parse(text) : text };
@@ -72,6 +42,39 @@ describe('live: configuration by HTTP', function () {
     assert.equal((await ask('GET', 'config-history/db/main')).body.versions.length, 3);
   });
 
+  it('shows a write at every member at once, though each has answered the same question before', async () => {
+    for (let value = 0; value < 30; value++) {
+      await ask('PUT', 'config/fresh', value);
+      const reads = await Promise.all(gateways.map(() => ask('GET', 'config/fresh')));
+      assert.deepEqual(
+        reads.map(({ body }) => body.value),
+        [value, value, value],
+      );
+    }
+  });
+
+  it('answers long polls when their prefix or key changes, and not for others', async () => {
+    const { index } = await ask('GET', 'config?prefix=app/');
+    const byPrefix = Promise.all(Array.from({ length: 300 }, () => ask('GET', `config?prefix=app/&index=${index}`)));
+    const byKey = ask('GET', `config/app/a?index=${(await ask('GET', 'config/app/a')).index}`);
+    await ask('PUT', 'config/apple', 0);
+    const put = await ask('PUT', 'config/app/a', 1);
+    assert.deepEqual(new Set((await byPrefix).map((poll) => poll.index)), new Set([put.index]));
+    assert.equal((await byKey).body.value, 1);
+    assert.equal((await ask('GET', `config?prefix=app/&index=${put.index}&wait=50ms`)).index, put.index);
+    const emptied = ask('GET', `config?prefix=app/&index=${put.index}`);
+    await ask('DELETE', 'config/app/a');
+    assert.deepEqual((await emptied).body.items, []);
+  });
+
+  it('keeps a request past a limit out of the log', async () => {
+    const before = await lab.settled();
+    assert.equal((await ask('PUT', 'config/large', 'x'.repeat(600 * 1024))).status, 413);
+    assert.equal((await ask('DELETE', `config/${'k'.repeat(901)}`)).status, 400);
+    // A refusal by the state machine would be kept for the session, and so change the hash.
+    assert.equal((await lab.settled()).members[0]?.stateHash, before.members[0]?.stateHash);
+  });
+
   it('takes only values that the schema allows', async () => {
     const schema = { type: 'object', required: ['port'], properties: { port: { type: 'integer' } } };
     assert.equal((await ask('PUT', 'config-schema/web/', schema)).status, 200);
@@ -91,7 +94,7 @@ describe('live: configuration by HTTP', function () {
       ['PUT', 'config/a?expected=x', 1, 400, /expected/],
       ['GET', 'config/%ff', undefined, 400, /encoded/],
       ['PUT', 'config/a', 'x'.repeat(1024 * 1024), 413, /at most/],
-      ['PUT', 'config/a', 'x'.repeat(600 * 1024), 409, /at most/],
+      ['PUT', 'config/a', 'x'.repeat(600 * 1024), 413, /at most/],
     ] as const;
     for (const [method, place, body, status, says] of wrong) {
       const got = await ask(method, place, body);

@@ -66,7 +66,9 @@ stops by itself after --lifetime.`;
       ...(flags.timing === undefined ? {} : { timing: flags.timing }),
       ...(flags['snapshot-entries'] === undefined ? {} : { snapshotEntries: flags['snapshot-entries'] }),
     });
+    const http = status.members[0]?.http;
     const next = [
+      ...(http === undefined ? [] : [commandLine('curl', `http://${http}/v1/openapi.json`)]),
       ...(status.machine === 'kv'
         ? [commandLine('raft-inspector', 'kv', 'put', 'hello', 'world', '--lab', flags.dir)]
         : []),

@@ -13,6 +13,7 @@ import {
   writeLabFile,
 } from './lab-file.ts';
 import { freePorts } from '../../raft/adapters/free-ports.ts';
+import { hasGateway } from '../../raft/native/machine-names.ts';
 
 /** A recovered member's data in the lab's directory, which `lab.json` does not know yet. */
 export interface Recovered {
@@ -75,12 +76,13 @@ export async function adoptMember(
       `${holder.id} runs at ${labAddress(holder)}, the address that ${id} took over`,
       `End it first: raft-inspector lab kill ${holder.id}`,
     );
-  const ports = await freePorts(1 + 2 * others.length);
+  const ports = await freePorts(2 + 2 * others.length);
   const next = (): number => ports.pop() ?? 0;
   const member: LabMember = {
     id,
     name,
     port,
+    ...(hasGateway(lab.machine) ? { httpPort: replaces?.httpPort ?? next() } : {}),
     links: Object.fromEntries(others.map((member) => [member.id, next()])),
     pid: null,
     origin: 'recovered',

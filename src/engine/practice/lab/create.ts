@@ -5,7 +5,7 @@ import { dump } from 'js-yaml';
 import { issueClient, issueMember, type IssuedCertificate, makeAuthority } from '../../raft/adapters/certificates.ts';
 import { RefusedError } from '../../errors.ts';
 import { readNodeConfig } from '../../raft/node/config.ts';
-import type { MachineName } from '../../raft/native/machine-names.ts';
+import { hasGateway, type MachineName } from '../../raft/native/machine-names.ts';
 import { initMember } from '../../raft/node/init.ts';
 import {
   LAB_CA,
@@ -13,6 +13,7 @@ import {
   labAddress,
   type LabFile,
   type LabMember,
+  labHttp,
   labPaths,
   readLabFile,
   writeLabFile,
@@ -60,12 +61,13 @@ export async function createLab(dir: string, plan: LabPlan): Promise<LabFile> {
 async function layOut(aside: string, plan: LabPlan): Promise<LabFile> {
   const clusterId = plan.clusterId ?? `lab-${randomBytes(6).toString('hex')}`;
   const ids = Array.from({ length: plan.nodes }, (_, at) => `n${at + 1}`);
-  const ports = await freePorts(plan.nodes * plan.nodes);
+  const ports = await freePorts(plan.nodes * (plan.nodes + 1));
   const next = (): number => ports.pop() ?? 0;
   const members: LabMember[] = ids.map((id) => ({
     id,
     name: id,
     port: next(),
+    ...(hasGateway(plan.machine) ? { httpPort: next() } : {}),
     links: Object.fromEntries(ids.filter((other) => other !== id).map((other) => [other, next()])),
     pid: null,
     origin: 'initial',
@@ -100,13 +102,14 @@ async function layOut(aside: string, plan: LabPlan): Promise<LabFile> {
  */
 export async function addLabMember(dir: string, lab: LabFile, id: string): Promise<LabFile> {
   const others = lab.members.map((member) => member.id);
-  const ports = await freePorts(1 + 2 * others.length);
+  const ports = await freePorts(2 + 2 * others.length);
   const next = (): number => ports.pop() ?? 0;
   const generation = lab.generation === undefined ? {} : { generation: lab.generation };
   const member: LabMember = {
     id,
     name: id,
     port: next(),
+    ...(hasGateway(lab.machine) ? { httpPort: next() } : {}),
     links: Object.fromEntries(others.map((other) => [other, next()])),
     pid: null,
     origin: 'joined',
@@ -140,6 +143,7 @@ function writePair(dir: string, name: string, pair: IssuedCertificate): void {
  * the log.
  */
 export function writeConfig(dir: string, lab: LabFile, member: LabMember, snapshotEntries: number | undefined): void {
+  const { http } = labHttp(member);
   const config = {
     clusterId: lab.clusterId,
     member: { id: member.id, name: member.name },
@@ -150,6 +154,7 @@ export function writeConfig(dir: string, lab: LabFile, member: LabMember, snapsh
     tls: { ca: `../tls/${LAB_CA}.crt`, cert: `../tls/${member.id}.crt`, key: `../tls/${member.id}.key` },
     timing: lab.timing,
     machine: lab.machine,
+    ...(http === undefined ? {} : { http: { listen: http, insecureLoopback: true } }),
     ...(snapshotEntries === undefined ? {} : { snapshot: { entries: snapshotEntries } }),
     ballastBytes: LAB_BALLAST_BYTES,
     lab: {},

@@ -13,6 +13,8 @@ const labMemberSchema = z.strictObject({
   name: z.string().min(1),
   /** Port of its own listener on 127.0.0.1; peers reach it through their links, clients directly. */
   port,
+  /** Where it serves plain HTTP; absent for machines without a gateway. */
+  httpPort: port.optional(),
   /** Port of the proxy on the way from each other member to this one, by the id of that other one. */
   links: z.record(z.string(), port),
   /** Null: not running. Only as good as the supervisor that wrote it. */
@@ -240,4 +242,9 @@ function readPem(file: string): string {
       { cause: error },
     );
   }
+}
+
+/** The `http` field of a member's status, where it has one. */
+export function labHttp({ httpPort }: LabMember): { readonly http?: string } {
+  return httpPort === undefined ? {} : { http: `127.0.0.1:${httpPort}` };
 }

@@ -34,6 +34,8 @@ export const memberFaultsSchema = z.strictObject({
   messages: z.array(messageFault).max(32).default([]),
   disk: z.array(diskFault).max(3).default([]),
   clock: clockFault.prefault({}),
+  /** Committed entries wait in front of the state machine. */
+  holdsApplying: z.boolean().optional(),
 });
 
 export type MessageFault = z.output<typeof messageFault>;
@@ -57,6 +59,7 @@ export function showMemberFaults(faults: MemberFaults): string[] {
         .filter((word) => word !== '')
         .join(' '),
     ),
+    ...(faults.holdsApplying === true ? ['hold applying'] : []),
     ...(faults.clock.rate === 1 ? [] : [`clock x${faults.clock.rate}`]),
     ...(faults.clock.wallOffsetMs === 0
       ? []

@@ -39,6 +39,8 @@ export interface LabMemberStatus {
   readonly id: string;
   readonly name: string;
   readonly address: string;
+  /** `host:port` of its gateway, with the machines config and registry. */
+  readonly http?: string;
   readonly dataDir: string;
   readonly origin: 'initial' | 'joined' | 'recovered';
   readonly generation: number;

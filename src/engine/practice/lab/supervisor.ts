@@ -9,6 +9,7 @@ import { ControlServer, LabOrderError } from './control.ts';
 import {
   labAddress,
   labDataDir,
+  labHttp,
   type LabFile,
   type LabMember,
   labPaths,
@@ -338,6 +339,7 @@ export class LabSupervisor {
       id: member.id,
       name: member.name,
       address: labAddress(member),
+      ...labHttp(member),
       dataDir: labDataDir(this.options.dir, member),
       generation: member.generation ?? 1,
       origin: member.origin,

@@ -22,15 +22,16 @@ export class JsonClient {
 
   /** @throws {RefusedCommandError} When it was not done. @throws {CallError} When it could not be asked for. */
   async do(command: JsonObject, options: CallTime): Promise<JsonObject> {
-    return checked((await this.client.propose(encode(command), options)).result);
+    return decodeAnswer((await this.client.propose(encodeJson(command), options)).result);
   }
 
   async ask(question: JsonObject, options: ReadOptions): Promise<JsonObject> {
-    return checked((await this.client.query(encode(question), options)).result);
+    return decodeAnswer((await this.client.query(encodeJson(question), options)).result);
   }
 }
 
-function checked(result: Uint8Array): JsonObject {
+/** @throws {RefusedCommandError} When the answer is a refusal. */
+export function decodeAnswer(result: Uint8Array): JsonObject {
   let answer: JsonObject;
   try {
     answer = JSON.parse(new TextDecoder().decode(result)) as JsonObject;
@@ -42,6 +43,6 @@ function checked(result: Uint8Array): JsonObject {
   return answer;
 }
 
-function encode(value: JsonObject): Uint8Array {
+export function encodeJson(value: JsonObject): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(value));
 }

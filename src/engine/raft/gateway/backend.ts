@@ -1,69 +1,76 @@
-import type { JsonClient, JsonObject } from '../client/json-client.ts';
+import { setImmediate } from 'node:timers/promises';
+import { decodeAnswer, encodeJson, type JsonObject, RefusedCommandError } from '../client/json-client.ts';
 import { Deadline, mayRetry, withRetries } from '../client/retry.ts';
 import { realTiming } from '../client/timing.ts';
 import type { RaftClient } from '../client/raft-client.ts';
+import type { Program, Table } from '../machines/table/program.ts';
 import { decodeKvEvents, encodeKvWatch } from '../native/kv-query.ts';
 import type { NodeApi } from '../ports/node-api.ts';
+import { LongPolls } from './long-polls.ts';
+import type { Reading } from './query-fields.ts';
+import { type Rendered, ReplyCache } from './reply-cache.ts';
+import type { Reply } from './route.ts';
 
 export const TIMEOUT_MS = 10_000;
 const MAX_WAIT_MS = 600_000;
 const WAIT_MS = 300_000;
+const NO_ROWS: Table = { get: () => null, range: () => [], put: () => undefined, delete: () => undefined };
 
-/** How fresh an answer has to be, and for which change a caller waits. */
-export interface Reading {
-  readonly stale: boolean;
-  /** Index of the last answer: waits for a newer one. */
-  readonly index: number;
-  readonly waitMs: number | null;
+/** A reply that stays the same until certain rows change. */
+export interface View {
+  /** Tells views of the same question apart. */
+  readonly name: string;
+  /** Its answer has an `index`. */
+  readonly question: JsonObject;
+  /** What the keys of those rows begin with; `markOfRow` for a single one. */
+  readonly mark: string;
+  readonly render: (answer: JsonObject) => Reply;
+}
+
+export function markOfRow(key: string): string {
+  return `${key}\0`;
 }
 
 /** What routes work with: reads from this member, writes wherever the leader is. */
 export class Backend {
-  private readonly waiting = new Map<string, Set<() => void>>();
+  private readonly polls = new LongPolls();
+  private readonly cache = new ReplyCache();
+  private nextRead: Promise<unknown> | null = null;
   private stopWatching: () => void = () => undefined;
 
   constructor(
     readonly node: NodeApi,
     readonly cluster: RaftClient,
-    private readonly json: JsonClient,
-    /** Rows that say by a change that what they stand for has changed. */
+    private readonly program: Program,
+    /** What every mark begins with. */
     private readonly marks: string,
   ) {
     this.watch();
   }
 
-  do(command: JsonObject): Promise<JsonObject> {
-    return this.json.do(command, { timeoutMs: TIMEOUT_MS });
+  async do(command: JsonObject): Promise<JsonObject> {
+    const payload = encodeJson(command);
+    this.checkLimits(payload);
+    return decodeAnswer((await this.cluster.propose(payload, { timeoutMs: TIMEOUT_MS })).result);
   }
 
   async ask(question: JsonObject, { stale }: Pick<Reading, 'stale'>): Promise<JsonObject> {
-    const request = new TextEncoder().encode(JSON.stringify(question));
-    const level = stale ? ({ kind: 'stale' } as const) : ({ kind: 'linearizable' } as const);
-    const deadline = new Deadline(realTiming, TIMEOUT_MS);
-    // While a leader is elected, the answer only takes longer.
-    const attempt = () => this.node.query(request, { level, timeoutMs: Math.max(1, deadline.remainingMs) });
-    const { result } = await withRetries(deadline, realTiming, attempt, (error) =>
-      mayRetry(error, 'read') ? 'again' : 'give-up',
-    );
-    return JSON.parse(new TextDecoder().decode(result)) as JsonObject;
+    return decodeAnswer(await this.query(question, stale ? 'stale' : 'linearizable'));
   }
 
-  /** The answer once its index is above that of `reading`, or the time is up. `mark`: the row whose change wakes it. */
-  async askAfter(
-    question: JsonObject,
-    reading: Reading,
-    mark: string,
-    signal: AbortSignal,
-  ): Promise<{ readonly answer: JsonObject; readonly index: number }> {
-    const endsAtMs = performance.now() + Math.min(MAX_WAIT_MS, reading.waitMs ?? WAIT_MS);
+  /** The view once its index is above that of `reading`, the time is up, or the caller has gone. */
+  async show(view: View, reading: Reading, gone: () => AbortSignal): Promise<Reply> {
+    const endsAtMs = performance.now() + Math.min(MAX_WAIT_MS, reading.wait ?? WAIT_MS);
+    if (!reading.stale) await this.caughtUp();
+    if (reading.index === 0) return await this.rendered(view);
+    const signal = gone();
     for (;;) {
-      // Before the question: a change in between must not be slept through.
-      const change = this.changeOf(mark);
+      // Before the look: a change in between must not be slept through.
+      const change = this.polls.expect(view.mark);
       try {
-        const answer = await this.ask(question, reading);
-        const index = Math.max(1, Number(answer['index'] ?? 0));
+        const reply = await this.rendered(view);
         const leftMs = endsAtMs - performance.now();
-        if (reading.index === 0 || index > reading.index || leftMs <= 0 || signal.aborted) return { answer, index };
+        if (reply.index > reading.index || leftMs <= 0 || signal.aborted) return reply;
         await change.within(leftMs, signal);
       } finally {
         change.forget();
@@ -76,41 +83,68 @@ export class Backend {
     this.cluster.close();
   }
 
-  private changeOf(mark: string): { within(ms: number, signal: AbortSignal): Promise<void>; forget(): void } {
-    let wake = (): void => undefined;
-    const changed = new Promise<void>((resolve) => (wake = resolve));
-    const waiting = this.waiting.get(mark) ?? new Set();
-    this.waiting.set(mark, waiting.add(wake));
-    return {
-      within: async (ms, signal) => {
-        const timer = setTimeout(wake, ms);
-        signal.addEventListener('abort', wake, { once: true });
-        await changed;
-        clearTimeout(timer);
-        signal.removeEventListener('abort', wake);
-      },
-      forget: () => {
-        waiting.delete(wake);
-        if (waiting.size === 0 && this.waiting.get(mark) === waiting) this.waiting.delete(mark);
-      },
-    };
+  /** Form and size do not depend on the state: a trial on an empty table keeps what breaks them out of the log. */
+  private checkLimits(payload: Uint8Array): void {
+    try {
+      decodeAnswer(this.program.apply({ index: 0, term: 0, wallClockMs: 0, payload }, NO_ROWS));
+    } catch (error) {
+      if (!(error instanceof RefusedCommandError) || ['bad-request', 'too-large'].includes(error.rule)) throw error;
+    }
   }
 
-  /** One watch for all callers, however many wait. */
+  /**
+   * Settles when this member has applied all that was acknowledged before now. The callers of one turn share a
+   * linearizable read, which begins after the last of them came; its answer does not matter.
+   */
+  private caughtUp(): Promise<unknown> {
+    return (this.nextRead ??= setImmediate().then(() => {
+      this.nextRead = null;
+      return this.query({}, 'linearizable');
+    }));
+  }
+
+  private async query(question: JsonObject, kind: 'stale' | 'linearizable'): Promise<Uint8Array> {
+    const request = encodeJson(question);
+    const deadline = new Deadline(realTiming, TIMEOUT_MS);
+    // While a leader is elected, the answer only takes longer.
+    const attempt = () => this.node.query(request, { level: { kind }, timeoutMs: Math.max(1, deadline.remainingMs) });
+    const { result } = await withRetries(deadline, realTiming, attempt, (error) =>
+      mayRetry(error, 'read') ? 'again' : 'give-up',
+    );
+    return result;
+  }
+
+  private rendered({ name, question, mark, render }: View): Promise<Rendered> {
+    return this.cache.get(mark, name + JSON.stringify(question), async () => {
+      const answer = await this.ask(question, { stale: true });
+      const reply = render(answer);
+      return { ...reply, index: Math.max(1, Number(answer['index'])), body: Buffer.from(JSON.stringify(reply.body)) };
+    });
+  }
+
+  /** One watch for all callers. It hears of a change while that is applied, so the cache is never behind the state. */
   private watch(): void {
     const request = encodeKvWatch({ prefix: Buffer.from(this.marks), fromRevision: null });
     this.stopWatching = this.node.watch(request, (bytes) => {
       for (const event of decodeKvEvents(bytes)) {
-        if (event.kind !== 'lost') {
-          const mark = Buffer.from(event.key).toString();
-          // Who waits for any of them waits at the prefix.
-          for (const key of [mark, this.marks]) for (const wake of this.waiting.get(key) ?? []) wake();
-          continue;
-        }
-        // The whole state was replaced: who waits looks again.
-        setImmediate(() => this.watch());
-        for (const waiting of this.waiting.values()) for (const wake of waiting) wake();
+        if (event.kind === 'lost') this.replaced();
+        else this.changed(markOfRow(Buffer.from(event.key).toString()));
       }
     });
+  }
+
+  private changed(row: string): void {
+    for (let length = this.marks.length; length <= row.length; length++) {
+      const mark = row.slice(0, length);
+      this.cache.drop(mark);
+      this.polls.wake(mark);
+    }
+  }
+
+  /** A snapshot replaced the whole state, which ends the watch. */
+  private replaced(): void {
+    this.cache.clear();
+    this.polls.wakeAll();
+    this.watch();
   }
 }

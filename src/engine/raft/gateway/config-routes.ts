@@ -3,19 +3,15 @@ import { z } from 'zod';
 import { RefusedCommandError, type JsonObject } from '../client/json-client.ts';
 import type { ConfigSchema, ConfigVersion } from '../machines/config/config-program.ts';
 import { valueKey } from '../machines/config/config-program.ts';
-import type { Backend } from './backend.ts';
+import { type Backend, markOfRow, type View } from './backend.ts';
 import { HttpError } from './http-server.ts';
-import { queryFlag } from './query-flag.ts';
+import { reading } from './query-fields.ts';
 import { route, type Route } from './route.ts';
 
 const ATTEMPTS = 5;
 const expecting = z.object({ expected: z.coerce.number().int().min(0).optional() });
-const reading = z.object({ version: z.coerce.number().int().min(1).optional(), stale: queryFlag.default(false) });
-const listing = z.object({
-  prefix: z.string().default(''),
-  after: z.string().optional(),
-  stale: queryFlag.default(false),
-});
+const getting = reading.extend({ version: z.coerce.number().int().min(1).optional() });
+const listing = reading.extend({ prefix: z.string().default(''), after: z.string().optional() });
 const any = z.unknown().refine((value) => value !== undefined, 'is missing: the value, as JSON');
 
 /** Values with versions, by HTTP. */
@@ -37,22 +33,15 @@ export function configRoutes(backend: Backend): Route[] {
     }
   };
   return [
-    route('GET', '/v1/config', 'Values below a prefix', { query: listing, body: null }, async ({ query }) => {
-      const { stale, ...question } = query;
-      return { body: await backend.ask({ op: 'list', ...question }, { stale }) };
-    }),
+    route('GET', '/v1/config', 'Values below a prefix', { query: listing, body: null }, ({ query, gone }) =>
+      backend.show(values(query), query, gone),
+    ),
     route(
       'GET',
       '/v1/config/*key',
       'One value, or an older version of it',
-      { query: reading, body: null },
-      async ({ params, query }) => {
-        const { stale, ...question } = query;
-        const answer = await backend.ask({ op: 'get', key: params['key'], ...question }, { stale });
-        const found = answer['found'] as ConfigVersion | null;
-        if (found === null) throw new HttpError(404, `there is no ${params['key']}`);
-        return { index: found.index, body: { key: params['key'], ...found } };
-      },
+      { query: getting, body: null },
+      ({ params, query, gone }) => backend.show(oneValue(params['key'] ?? '', query.version), query, gone),
     ),
     route('PUT', '/v1/config/*key', 'Set a value', { query: expecting, body: any }, async ({ params, query, body }) => {
       const answer = await set(params['key'] ?? '', body, query.expected);
@@ -73,7 +62,7 @@ export function configRoutes(backend: Backend): Route[] {
       'GET',
       '/v1/config-history/*key',
       'The newest versions of a value',
-      { query: reading, body: null },
+      { query: reading.pick({ stale: true }), body: null },
       async ({ params, query }) => ({
         body: await backend.ask({ op: 'history', key: params['key'] }, query),
       }),
@@ -89,6 +78,26 @@ export function configRoutes(backend: Backend): Route[] {
       },
     ),
   ];
+}
+
+function values({ prefix, after }: z.output<typeof listing>): View {
+  return {
+    name: 'list',
+    question: { op: 'list', prefix, after },
+    mark: valueKey(prefix),
+    render: (body) => ({ body }),
+  };
+}
+
+/** A missing key has an index too, so that a caller can wait for it. */
+function oneValue(key: string, version: number | undefined): View {
+  return {
+    name: 'get',
+    question: { op: 'get', key, version },
+    mark: markOfRow(valueKey(key)),
+    render: ({ found }) =>
+      found === null ? { status: 404, body: { key, error: 'no-key' } } : { body: { key, ...(found as ConfigVersion) } },
+  };
 }
 
 /** Row whose changes tell of a value: what a watch of `config` looks for. */

@@ -6,11 +6,12 @@ import { identityOf } from '../adapters/grpc/identity.ts';
 import { RefusedCommandError } from '../client/json-client.ts';
 import { CallError } from '../ports/node-api.ts';
 import { openApi } from './open-api.ts';
-import { match, type Reply, type Route } from './route.ts';
+import { match, type Reply, route, type Route } from './route.ts';
 
 const MAX_BODY_BYTES = 1024 * 1024;
 /** Also the number of long polls. */
 const MAX_CONNECTIONS = 20_000;
+const STATUS_OF_RULE: Readonly<Record<string, number>> = { 'bad-request': 400, 'too-large': 413 };
 
 export interface HttpOptions {
   readonly host: string;
@@ -72,29 +73,38 @@ async function answer(
   request: http.IncomingMessage,
   response: http.ServerResponse,
 ): Promise<void> {
-  const gone = new AbortController();
-  response.once('close', () => gone.abort());
+  const gone = (): AbortSignal => {
+    if (response.destroyed) return AbortSignal.abort();
+    const caller = new AbortController();
+    response.once('close', () => response.writableEnded || caller.abort());
+    return caller.signal;
+  };
   try {
     checkCaller(options, request);
-    send(response, await serve(routes, request, gone.signal));
+    send(response, await serve(routes, request, gone));
   } catch (error) {
-    if (gone.signal.aborted) return;
+    if (response.destroyed) return;
     const { status, message } = toHttp(error, options.onBug);
     response.writeHead(status, { 'content-type': 'text/plain; charset=utf-8' }).end(`${message}\n`);
   }
 }
 
+/** Connections whose certificate was checked: reading one takes longer than most replies. */
+const admitted = new WeakSet<object>();
+
 function checkCaller({ tls, clusterId }: HttpOptions, request: http.IncomingMessage): void {
-  if (tls === null) return;
+  if (tls === null || admitted.has(request.socket)) return;
   const identity = identityOf((request.socket as TLSSocket).getPeerCertificate());
   if (identity?.clusterId !== clusterId)
     throw new HttpError(403, `the certificate names nobody of cluster ${clusterId}`);
+  admitted.add(request.socket);
 }
 
-async function serve(routes: readonly Route[], request: http.IncomingMessage, signal: AbortSignal): Promise<Reply> {
+async function serve(routes: readonly Route[], request: http.IncomingMessage, gone: () => AbortSignal): Promise<Reply> {
   const url = new URL(request.url ?? '/', 'http://gateway');
+  const parts = url.pathname.split('/');
   const there = routes.flatMap((route) => {
-    const params = pathOf(route, url);
+    const params = pathOf(route, parts);
     return params === null ? [] : [{ route, params }];
   });
   if (there.length === 0) throw new HttpError(404, `there is no ${url.pathname}: see /v1/openapi.json`);
@@ -104,12 +114,12 @@ async function serve(routes: readonly Route[], request: http.IncomingMessage, si
   const { route, params } = found;
   const query = parsed(route.query, Object.fromEntries(url.searchParams), 'query');
   const body = route.body === null ? null : parsed(route.body, await bodyOf(request), 'body');
-  return await route.handle({ params, query, body, signal });
+  return await route.handle({ params, query, body, gone });
 }
 
-function pathOf(route: Route, url: URL): Record<string, string> | null {
+function pathOf(route: Route, parts: readonly string[]): Record<string, string> | null {
   try {
-    return match(route.path, url.pathname);
+    return match(route.parts, parts);
   } catch {
     throw new HttpError(400, 'the path is not well encoded');
   }
@@ -142,7 +152,10 @@ function send(response: http.ServerResponse, { status = 200, index, body }: Repl
   const headers: http.OutgoingHttpHeaders = { 'x-consul-knownleader': 'true', 'x-consul-lastcontact': '0' };
   if (index !== undefined) headers['x-index'] = headers['x-consul-index'] = String(Math.max(1, index));
   if (body === undefined) return void response.writeHead(status, headers).end();
-  response.writeHead(status, { ...headers, 'content-type': 'application/json' }).end(JSON.stringify(body));
+  const json = Buffer.isBuffer(body) ? body : JSON.stringify(body);
+  headers['content-type'] = 'application/json';
+  headers['content-length'] = Buffer.byteLength(json);
+  response.writeHead(status, headers).end(json);
 }
 
 /** Refusals by what a caller can do about them. Bugs of ours say nothing of their inside. */
@@ -150,7 +163,7 @@ function toHttp(error: unknown, onBug: HttpOptions['onBug']): { readonly status:
   if (error instanceof HttpError) return error;
   if (error instanceof RefusedCommandError) {
     const isMissing = error.rule.startsWith('no-');
-    return { status: isMissing ? 404 : error.rule === 'bad-request' ? 400 : 409, message: error.message };
+    return { status: isMissing ? 404 : (STATUS_OF_RULE[error.rule] ?? 409), message: error.message };
   }
   if (!(error instanceof CallError)) {
     onBug(error);
@@ -163,14 +176,7 @@ function toHttp(error: unknown, onBug: HttpOptions['onBug']): { readonly status:
 
 function describing(routes: readonly Route[]): Route {
   const description = openApi(routes);
-  const [first] = routes;
-  if (first === undefined) throw new RangeError('a gateway without routes');
-  return {
-    method: 'GET',
-    path: '/v1/openapi.json',
-    summary: 'This description',
-    query: description.anyQuery,
-    body: null,
-    handle: () => Promise.resolve({ body: description.document }),
-  };
+  return route('GET', '/v1/openapi.json', 'This description', { query: description.anyQuery, body: null }, () =>
+    Promise.resolve({ body: description.document }),
+  );
 }

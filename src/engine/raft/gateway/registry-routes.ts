@@ -1,33 +1,13 @@
 import { z } from 'zod';
 import type { Check, Instance } from '../machines/registry/registry-program.ts';
 import { serviceKey } from '../machines/registry/registry-program.ts';
-import type { Backend, Reading } from './backend.ts';
+import { type Backend, markOfRow, type View } from './backend.ts';
 import { HttpError } from './http-server.ts';
-import { queryFlag } from './query-flag.ts';
+import { duration, queryFlag, reading } from './query-fields.ts';
 import { route, type Route } from './route.ts';
 
-const UNIT_MS = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 } as const;
-
-/** `15s`, `1m30s`; a number alone means seconds. */
-const duration = z
-  .string()
-  .regex(/^(\d+|(\d+(\.\d+)?(ms|s|m|h))+)$/, 'is a duration such as 15s or 1m30s')
-  .transform((text) => {
-    if (/^\d+$/.test(text)) return 1000 * Number(text);
-    const parts = text.matchAll(/(\d+(?:\.\d+)?)(ms|s|m|h)/g);
-    return Math.round(
-      [...parts].reduce((sum, [, n, unit]) => sum + Number(n) * UNIT_MS[unit as keyof typeof UNIT_MS], 0),
-    );
-  });
-
 const inNamespace = { ns: z.string().default('default') };
-const read = z.object({
-  ...inNamespace,
-  passing: queryFlag.default(false),
-  stale: queryFlag.default(false),
-  index: z.coerce.number().int().min(0).default(0),
-  wait: duration.optional(),
-});
+const read = reading.extend({ ...inNamespace, passing: queryFlag.default(false) });
 const inSpace = z.object(inNamespace);
 const withNote = z.object({ ...inNamespace, note: z.string().default('') });
 
@@ -66,13 +46,8 @@ export const registryMarks = 'service/';
 /** The part of Consul's API that services and their agents use, over the registry. */
 export function registryRoutes(backend: Backend): Route[] {
   const report = async (ns: string, id: string, status: Check['status'], output: string) => {
-    const { index } = await backend.do({ op: 'report', ns, check: id, status, output: output.slice(0, 1000) });
+    const { index } = await backend.do({ op: 'report', ns, check: id, status, output: shortened(output) });
     return { index: Number(index) };
-  };
-  const health = async (ns: string, service: string, passing: boolean, reading: Reading, signal: AbortSignal) => {
-    const question = { op: 'health', ns, service, passing };
-    const { answer, index } = await backend.askAfter(question, reading, serviceKey(ns, service), signal);
-    return { index, instances: answer['instances'] as readonly Instance[] };
   };
   const setters = [
     { word: 'pass', status: 'passing' },
@@ -136,36 +111,17 @@ export function registryRoutes(backend: Backend): Route[] {
       '/v1/health/service/:service',
       'Instances with their checks',
       { query: read, body: null },
-      async ({ params, query, signal }) => {
-        const service = params['service'] ?? '';
-        const { index, instances } = await health(query.ns, service, query.passing, readingOf(query), signal);
-        return {
-          index,
-          body: instances.map((instance) => ({ Node: nodeOf(instance), ...entryOf(service, instance) })),
-        };
-      },
+      ({ params, query, gone }) => backend.show(instances('health', params['service'] ?? '', query), query, gone),
     ),
     route(
       'GET',
       '/v1/catalog/service/:service',
       'Instances without their checks',
       { query: read, body: null },
-      async ({ params, query, signal }) => {
-        const service = params['service'] ?? '';
-        const { index, instances } = await health(query.ns, service, false, readingOf(query), signal);
-        return { index, body: instances.map((instance) => catalogOf(service, instance)) };
-      },
+      ({ params, query, gone }) => backend.show(instances('catalog', params['service'] ?? '', query), query, gone),
     ),
-    route(
-      'GET',
-      '/v1/catalog/services',
-      'Services and their tags',
-      { query: read, body: null },
-      async ({ query, signal }) => {
-        const question = { op: 'services', ns: query.ns };
-        const { answer, index } = await backend.askAfter(question, readingOf(query), registryMarks, signal);
-        return { index, body: answer['services'] };
-      },
+    route('GET', '/v1/catalog/services', 'Services and their tags', { query: read, body: null }, ({ query, gone }) =>
+      backend.show(services(query.ns), query, gone),
     ),
     route('GET', '/v1/agent/service/:id', 'One instance', { query: read, body: null }, async ({ params, query }) => {
       const { service, instance } = await backend.ask({ op: 'instance', ns: query.ns, id: params['id'] }, query);
@@ -175,8 +131,29 @@ export function registryRoutes(backend: Backend): Route[] {
   ];
 }
 
-function readingOf({ stale, index, wait }: z.output<typeof read>): Reading {
-  return { stale, index, waitMs: wait ?? null };
+function instances(name: 'health' | 'catalog', service: string, { ns, passing }: z.output<typeof read>): View {
+  const shown = (instance: Instance): object =>
+    name === 'health' ? { Node: nodeOf(instance), ...entryOf(service, instance) } : catalogOf(service, instance);
+  return {
+    name,
+    question: { op: 'health', ns, service, passing: passing && name === 'health' },
+    mark: markOfRow(serviceKey(ns, service)),
+    render: (answer) => ({ body: (answer['instances'] as readonly Instance[]).map(shown) }),
+  };
+}
+
+function services(ns: string): View {
+  return {
+    name: 'services',
+    question: { op: 'services', ns },
+    mark: serviceKey(ns, ''),
+    render: (answer) => ({ body: answer['services'] }),
+  };
+}
+
+/** A long output must not cost a check its renewal. The limit counts bytes; a character is never cut in two. */
+function shortened(output: string): string {
+  return output.slice(0, new TextEncoder().encodeInto(output, new Uint8Array(1000)).read);
 }
 
 /** Consul tells hosts and services apart; here an instance stands for both. */
@@ -187,19 +164,27 @@ function nodeOf({ id, address }: Instance): object {
 function entryOf(service: string, { id, address, port, tags, meta, checks, created }: Instance) {
   return {
     Service: {
-      ...{ ID: id, Service: service, Tags: tags, Address: address, Port: port, Meta: meta },
-      ...{ Weights: { Passing: 1, Warning: 1 }, EnableTagOverride: false, CreateIndex: created },
+      ID: id,
+      Service: service,
+      Tags: tags,
+      Address: address,
+      Port: port,
+      Meta: meta,
+      Weights: { Passing: 1, Warning: 1 },
+      EnableTagOverride: false,
+      CreateIndex: created,
     },
     Checks: checks.map((check) => ({
-      ...{
-        Node: address || id,
-        CheckID: check.id,
-        Name: check.name,
-        Status: check.status,
-        Notes: '',
-        Output: check.output,
-      },
-      ...{ ServiceID: id, ServiceName: service, ServiceTags: tags, Type: check.ttlMs === null ? '' : 'ttl' },
+      Node: address || id,
+      CheckID: check.id,
+      Name: check.name,
+      Status: check.status,
+      Notes: '',
+      Output: check.output,
+      ServiceID: id,
+      ServiceName: service,
+      ServiceTags: tags,
+      Type: check.ttlMs === null ? '' : 'ttl',
     })),
   };
 }

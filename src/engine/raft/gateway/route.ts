@@ -6,8 +6,8 @@ export interface Incoming<Query, Body> {
   readonly params: Readonly<Record<string, string>>;
   readonly query: Query;
   readonly body: Body;
-  /** Aborted when the caller has gone. */
-  readonly signal: AbortSignal;
+  /** Makes a signal that is aborted when the caller has gone. It costs as much as a short reply, so only waits ask. */
+  readonly gone: () => AbortSignal;
 }
 
 export interface Reply {
@@ -15,7 +15,7 @@ export interface Reply {
   readonly status?: number;
   /** Index of the last change of what was asked for: `X-Index`, and `X-Consul-Index` beside it. */
   readonly index?: number;
-  /** JSON; absent: nothing. */
+  /** Sent as JSON, which a Buffer is already; absent: nothing. */
   readonly body?: unknown;
 }
 
@@ -23,6 +23,8 @@ export interface Reply {
 export interface Route {
   readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE';
   readonly path: string;
+  /** `path`, split at its slashes. */
+  readonly parts: readonly string[];
   readonly summary: string;
   readonly query: z.ZodType;
   readonly body: z.ZodType | null;
@@ -37,12 +39,11 @@ export function route<Query extends z.ZodType, Body extends z.ZodType | null>(
   schemas: { readonly query: Query; readonly body: Body },
   handle: (incoming: Incoming<z.output<Query>, Body extends z.ZodType ? z.output<Body> : null>) => Promise<Reply>,
 ): Route {
-  return { method, path, summary, ...schemas, handle: handle as Route['handle'] };
+  return { method, path, parts: path.split('/'), summary, ...schemas, handle: handle as Route['handle'] };
 }
 
-/** The parts of `path` that a route's pattern names; null when it is another path. */
-export function match(pattern: string, path: string): Record<string, string> | null {
-  const [wanted, given] = [pattern.split('/'), path.split('/')];
+/** The parts of a path that a route's pattern names, both split at their slashes; null when it is another path. */
+export function match(wanted: readonly string[], given: readonly string[]): Record<string, string> | null {
   const params: Record<string, string> = {};
   for (const [at, part] of wanted.entries()) {
     if (part.startsWith('*')) {

@@ -1,6 +1,7 @@
 import type { TlsMaterial } from '../adapters/grpc/credentials.ts';
-import { JsonClient } from '../client/json-client.ts';
 import { RaftClient } from '../client/raft-client.ts';
+import { CONFIG } from '../machines/config/config-program.ts';
+import { REGISTRY } from '../machines/registry/registry-program.ts';
 import type { NodeApi } from '../ports/node-api.ts';
 import { Backend } from './backend.ts';
 import { clusterRoutes } from './cluster-routes.ts';
@@ -16,13 +17,15 @@ export interface GatewayOptions {
   /** This member's own gRPC port, from which the others are learned. */
   readonly member: string;
   readonly tls: TlsMaterial | null;
+  /** HTTP is plain text even where the member has certificates. */
+  readonly insecureLoopback: boolean;
   readonly onBug: (error: unknown) => void;
 }
 
 /** The machines that speak HTTP, and the rows whose changes wake long polls. */
 const MACHINES = {
-  registry: { marks: registryMarks, routes: registryRoutes },
-  config: { marks: configMarks, routes: configRoutes },
+  registry: { program: REGISTRY, marks: registryMarks, routes: registryRoutes },
+  config: { program: CONFIG, marks: configMarks, routes: configRoutes },
 } as const;
 
 export type GatewayMachine = keyof typeof MACHINES;
@@ -31,14 +34,17 @@ export type GatewayMachine = keyof typeof MACHINES;
 export async function startGateway(
   machine: GatewayMachine,
   node: NodeApi,
-  { member, tls, ...options }: GatewayOptions,
+  { member, tls, insecureLoopback, ...options }: GatewayOptions,
 ): Promise<() => Promise<void>> {
   const security = tls === null ? { insecureLoopback: true } : { tls };
   const client = new RaftClient({ endpoints: [member], ...security, exactlyOnce: true, name: 'gateway' });
-  const { marks, routes } = MACHINES[machine];
-  const backend = new Backend(node, client, new JsonClient(client), marks);
+  const { program, marks, routes } = MACHINES[machine];
+  const backend = new Backend(node, client, program, marks);
   try {
-    const server = await HttpServer.start([...routes(backend), ...clusterRoutes(backend)], { ...options, tls });
+    const server = await HttpServer.start([...routes(backend), ...clusterRoutes(backend)], {
+      ...options,
+      tls: insecureLoopback ? null : tls,
+    });
     return async () => {
       await server.close();
       backend.close();

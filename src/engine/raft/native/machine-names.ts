@@ -7,3 +7,8 @@ export type MachineName = (typeof MACHINE_NAMES)[number];
 export function isBuiltIn(machine: string): boolean {
   return (MACHINE_NAMES as readonly string[]).includes(machine);
 }
+
+/** Whether a member that runs it can serve HTTP. */
+export function hasGateway(machine: string): boolean {
+  return machine === 'config' || machine === 'registry';
+}

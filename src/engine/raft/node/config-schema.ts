@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { MACHINE_NAMES } from '../native/machine-names.ts';
 import { TICK_MS } from '../core/settings.ts';
 import { MAX_INCREMENTS } from '../native/snapshot-manifest.ts';
+import { hasGateway } from '../native/machine-names.ts';
 
 /** Ids become file names, certificate names and parts of addresses: letters, digits, dots, dashes and underscores. */
 const ID = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
@@ -104,8 +105,8 @@ export const nodeConfigSchema = z
     insecureLoopback: z.boolean().default(false),
     timing: z.union([z.enum(['fast', 'calm']), explicitTiming]).default('fast'),
     machine: z.enum(MACHINE_NAMES).default('kv'),
-    /** Serves the state machine by HTTP as well. */
-    http: z.strictObject({ listen: addressSchema }).optional(),
+    /** Serves the state machine by HTTP as well. `insecureLoopback`: in plain text, though the member has certificates. */
+    http: z.strictObject({ listen: addressSchema, insecureLoopback: z.boolean().default(false) }).optional(),
     snapshot: snapshot.prefault({}),
     limits: limits.prefault({}),
     /** Space set aside so that a full disk leaves room to recover. */
@@ -118,13 +119,17 @@ export const nodeConfigSchema = z
     lab: z.strictObject({}).optional(),
   })
   .superRefine((config, context) => {
-    if (config.http !== undefined && !['config', 'registry'].includes(config.machine))
+    if (config.http !== undefined && !hasGateway(config.machine))
       context.addIssue({
         code: 'custom',
         path: ['http'],
         message: `is for the machines config and registry, not ${config.machine}`,
       });
-    if (config.http !== undefined && config.insecureLoopback && !isLoopback(config.http.listen))
+    if (
+      config.http !== undefined &&
+      (config.insecureLoopback || config.http.insecureLoopback) &&
+      !isLoopback(config.http.listen)
+    )
       context.addIssue({
         code: 'custom',
         path: ['http', 'listen'],

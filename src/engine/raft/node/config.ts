@@ -36,7 +36,7 @@ export interface NodeConfig {
   /** Name of the state machine: `kv`, or that of the service the member runs in. */
   readonly machine: string;
   /** Where HTTP is served, `host:port`; null: nowhere. */
-  readonly http: string | null;
+  readonly http: { readonly listen: string; readonly insecureLoopback: boolean } | null;
   readonly snapshot: { readonly entries: number; readonly bytes: number; readonly increments?: number };
   readonly limits: { readonly maxCommandBytes: number; readonly compactionMargin: number };
   readonly ballastBytes: number;
@@ -106,7 +106,7 @@ export function parseNodeConfig(file: string, text: string, hostname = os.hostna
           },
     settings: toSettings(raw),
     machine: raw.machine,
-    http: raw.http?.listen ?? null,
+    http: raw.http ?? null,
     snapshot: raw.snapshot,
     limits: raw.limits,
     ballastBytes: raw.ballastBytes,

@@ -1,6 +1,7 @@
 import type { Clock } from '../ports/clock.ts';
 import type { Disk } from '../ports/disk.ts';
 import type { KvStore } from '../ports/kv-store.ts';
+import type { StateMachine } from '../ports/state-machine.ts';
 import type { Transport } from '../ports/transport.ts';
 
 /** Wraps the world of a member. Only a practice cluster supplies one: a member outside of it has no way to get it. */
@@ -11,6 +12,7 @@ export interface Decorators {
   /** Snapshot files. */
   disk(inner: Disk): Disk;
   clock(inner: Clock): Clock;
+  machine?(inner: StateMachine): StateMachine;
 }
 
 export const UNDECORATED: Decorators = {

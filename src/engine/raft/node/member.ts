@@ -133,6 +133,7 @@ async function openNode(
     ...(around.dial === undefined ? {} : { dial: around.dial }),
     observer: { refused: (rule, from) => observer.refused(rule, from) },
   });
+  const machine = (around.machine ?? builtIn(config))(decorators.kvStore(state, 'state'));
   const snapshots = new SnapshotFileStore(decorators.disk(new NodeDisk(dataDir)));
   await checkSnapshots(raft, snapshots);
   const ports = {
@@ -141,7 +142,7 @@ async function openNode(
     proc: { fatal: around.fatal },
     storage: new LogStorage(decorators.kvStore(raft, 'raft')),
     snapshots,
-    machine: (around.machine ?? builtIn(config))(decorators.kvStore(state, 'state')),
+    machine: decorators.machine?.(machine) ?? machine,
     transport: decorators.transport(transport),
   };
   const options = {
@@ -163,7 +164,7 @@ async function openNode(
 
 async function serveHttp(
   config: NodeConfig,
-  listen: string,
+  { listen, insecureLoopback }: NonNullable<NodeConfig['http']>,
   node: RaftNode,
   tls: TlsMaterial | null,
   log: Log,
@@ -176,7 +177,14 @@ async function serveHttp(
   const machine = config.machine === 'registry' ? 'registry' : 'config';
   const onBug = (error: unknown): void =>
     log.write('error', 'a request by HTTP failed', { stack: error instanceof Error ? error.stack : String(error) });
-  return startGateway(machine, node, { clusterId: config.clusterId, ...splitAddress(listen), member, tls, onBug });
+  return startGateway(machine, node, {
+    clusterId: config.clusterId,
+    ...splitAddress(listen),
+    member,
+    tls,
+    insecureLoopback,
+    onBug,
+  });
 }
 
 /** @throws {RefusedError} `unknown-machine`, when it is that of a service. */

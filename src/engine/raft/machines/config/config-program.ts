@@ -69,20 +69,23 @@ export const CONFIG = jsonProgram({
       const key = configKey(fields);
       const version = fields.has('version') ? fields.counter('version') : null;
       fields.end();
-      if (version === null) return { key, found: present(rows, key) };
-      return { key, found: rows.get<ConfigVersion>(historyKey(key, version)) };
+      const found = version === null ? present(rows, key) : rows.get<ConfigVersion>(historyKey(key, version));
+      return { key, found, index: rows.revisionOf(valueKey(key)) ?? 0 };
     },
+    /** `index`: the newest change below the prefix, from `after` on; deletions and later pages count. */
     list(fields, rows) {
       const prefix = fields.text('prefix', { ...KEY, mayBeEmpty: true });
       const after = fields.has('after') ? configKey(fields, 'after') : '';
       fields.end();
       const items: Answer[] = [];
+      let [index, more] = [0, false];
       for (const { key, value } of rows.range<ConfigVersion>(valueKey(prefix), after === '' ? '' : valueKey(after))) {
+        index = Math.max(index, value.index);
         if (value.value === undefined) continue;
-        if (items.length === MAX_LISTED) return { items, more: true };
-        items.push({ key: key.slice(valueKey('').length), ...value });
+        more = items.length === MAX_LISTED;
+        if (!more) items.push({ key: key.slice(valueKey('').length), ...value });
       }
-      return { items, more: false };
+      return { items, more, index };
     },
     history(fields, rows) {
       const key = configKey(fields);
@@ -138,7 +141,7 @@ function configKey(fields: Fields, name = 'key'): string {
   return fields.text(name, KEY);
 }
 
-/** The version that the caller has seen; null: he does not care. */
+/** The version that the caller has seen; null: any. */
 function expectedVersion(fields: Fields): number | null {
   return fields.has('expected') ? fields.counter('expected') : null;
 }

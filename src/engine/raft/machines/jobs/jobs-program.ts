@@ -19,7 +19,7 @@ const MAX_LISTED = 1000;
 const STATES: readonly string[] = ['waiting', 'assigned', 'finished'] satisfies Job['state'][];
 
 /**
- * Jobs for runners. A job is given to one runner, who renews it while he works; one that nobody renewed goes back to the
+ * Jobs for runners. A job is given to one runner, which renews it while it works; one that nobody renewed goes back to the
  * end of the queue. Rows: `job/<id>`, `queue/<index>/<id>`, `lease/<id>`.
  */
 export const JOBS = jsonProgram({
@@ -82,13 +82,14 @@ export const JOBS = jsonProgram({
     },
     list(fields, rows) {
       const [state, after] = [textOr(fields, 'state', ''), textOr(fields, 'after', '')];
+      const prefix = fields.has('prefix') ? fields.text('prefix', { ...NAME, mayBeEmpty: true }) : '';
       fields.end();
       if (state !== '' && !STATES.includes(state)) return refused('bad-request', `state is ${STATES.join(', ')}`);
       const jobs: Answer[] = [];
-      for (const { key, value } of rows.range<Job>(jobKey(''), after === '' ? '' : jobKey(after))) {
+      for (const { key, value, revision } of rows.range<Job>(jobKey(prefix), after === '' ? '' : jobKey(after))) {
         if (state !== '' && value.state !== state) continue;
         if (jobs.length === MAX_LISTED) return { jobs, more: true };
-        jobs.push(shown(key.slice(jobKey('').length), value));
+        jobs.push({ ...shown(key.slice(jobKey('').length), value), index: revision });
       }
       return { jobs, more: false };
     },
@@ -116,7 +117,7 @@ function next(rows: JsonReader): string | null {
   return null;
 }
 
-/** For who has the job. A runner whose lease ran out is told so, however late he is. */
+/** For the runner that has the job. One whose lease ran out is refused. */
 function held(fields: Fields, rows: JsonTable, act: (id: string, job: Job) => Answer): Answer {
   const [id, runner] = [jobId(fields), fields.text('runner', NAME)];
   fields.end();

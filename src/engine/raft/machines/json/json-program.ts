@@ -25,6 +25,7 @@ export interface JsonOperations {
   readonly expire?: (name: string, rows: JsonTable, place: Place) => void;
 }
 
+const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 const LEASES = 'lease/';
 const MAX_EXPIRED = 1000;
 
@@ -101,7 +102,7 @@ function encodeJson(value: unknown): Uint8Array {
 }
 
 function bytesOf(text: string): Uint8Array {
-  return new TextEncoder().encode(text);
+  return encoder.encode(text);
 }
 
 /** Rows by textual key, their values JSON objects. */
@@ -125,7 +126,7 @@ export class JsonReader {
   ): Generator<{ readonly key: string; readonly value: T; readonly revision: number }> {
     const from = after === '' ? null : bytesOf(`${after}\0`);
     for (const [, record] of this.reader.range(bytesOf(prefix), from))
-      yield { key: new TextDecoder().decode(record.key), value: valueOf<T>(record), revision: record.revision };
+      yield { key: decoder.decode(record.key), value: valueOf<T>(record), revision: record.revision };
   }
 }
 
@@ -160,5 +161,5 @@ export class JsonTable extends JsonReader {
 }
 
 function valueOf<T>({ value }: KvRecord): T {
-  return JSON.parse(new TextDecoder().decode(value)) as T;
+  return JSON.parse(decoder.decode(value)) as T;
 }

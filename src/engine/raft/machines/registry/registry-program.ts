@@ -86,7 +86,7 @@ export const REGISTRY = jsonProgram({
       rows.put(serviceKey(ns, owner.service), { index });
       return { index };
     },
-    /** What somebody found out about an instance; for a check with a TTL it also says that he still looks. */
+    /** The result of a check. For one with a TTL it also renews the lease. */
     report(fields, rows, { index }) {
       const [ns, id, status] = [namespaceOf(fields), fields.text('check', NAME), statusOf(fields.value('status'))];
       const output = fields.has('output') ? fields.text('output', OUTPUT) : '';
@@ -112,15 +112,15 @@ export const REGISTRY = jsonProgram({
     services(fields, rows) {
       const ns = namespaceOf(fields);
       fields.end();
-      const services: Record<string, string[]> = {};
+      const services = new Map<string, string[]>();
       let index = 0;
       for (const { key, value } of rows.range<{ index: number }>(serviceKey(ns, ''))) {
         const name = plain(key.slice(serviceKey(ns, '').length));
         const tags = [...rows.range<Instance>(instanceKey(ns, name))].map((instance) => instance.value.tags);
-        if (tags.length > 0) services[name] = [...new Set(tags.flat())].sort();
+        if (tags.length > 0) services.set(name, [...new Set(tags.flat())].sort());
         index = Math.max(index, value.index);
       }
-      return { index, services };
+      return { index, services: Object.fromEntries(services) };
     },
     instance(fields, rows) {
       const [ns, id] = [namespaceOf(fields), fields.text('id', NAME)];
