@@ -31,6 +31,10 @@ describe(`lab: drills on real processes, each loss of a majority ${RUNS} time${R
     });
   }
 
+  for (const machine of ASKED === 'all' ? ['jobs', 'config', 'registry'] : ['registry'])
+    it(`members of ${machine} lose their majority and come back`, async () =>
+      checkQuorumLoss(await drills.run('quorum-loss-3', { machine }), 3));
+
   it('real etcd: the survivor of three is recovered in place and grown back, with equal hashes', async function () {
     skipWithout(this, programMissing('etcd', '--version'));
     const checks = ['test -n "$RAFT_INSPECTOR_ENDPOINTS"'];

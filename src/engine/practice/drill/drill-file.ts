@@ -2,6 +2,7 @@ import { load } from 'js-yaml';
 import { z } from 'zod';
 import { UsageError } from '../../errors.ts';
 import { isRecord } from '../../model/is-record.ts';
+import { MACHINE_NAMES } from '../../raft/native/machine-names.ts';
 import { ENGINES } from './engines.ts';
 import { faultSchema, MAX_DRILL_MS } from './fault.ts';
 import { fieldError } from './field-error.ts';
@@ -57,6 +58,8 @@ export const drillSchema = z.strictObject({
   scenario: z.string().regex(/^[a-z0-9][a-z0-9-]{0,62}$/),
   title: text.optional(),
   engine: z.enum(ENGINES).default('native'),
+  /** The state machine of the embedded engine; default: kv. */
+  machine: z.enum(MACHINE_NAMES).optional(),
   nodes: z.literal([3, 5, 7]).optional(),
   /** Decides which members are hit, where the file leaves it open. A number or a word; default: drawn. */
   seed: z

@@ -139,6 +139,10 @@ function filledIn(file: DrillFile, scenario: Scenario): Filled {
   if (file.backup !== undefined && scenario.takesBackup !== true)
     refuse('backup', `${name} does not start from a backup`, 'Use scenario: backup-only');
   refuseEngine(scenario, file.engine);
+  if (file.machine !== undefined && file.engine !== 'native')
+    refuse('machine', `machine is for the embedded engine, not for ${file.engine}`, 'Leave machine out');
+  if (file.machine !== undefined && scenario.machines?.includes(file.machine) === false)
+    refuse('machine', `${name} does not run with ${file.machine}`, `Use machine: ${scenario.machines.join(' or ')}`);
   if (nodes < scenario.nodes)
     refuse('nodes', `${name} needs at least ${scenario.nodes} members, but nodes is ${nodes}`, 'Leave nodes out');
   if (nodes !== scenario.nodes && scenario.scales !== true)

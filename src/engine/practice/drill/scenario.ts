@@ -1,3 +1,4 @@
+import type { MachineName } from '../../raft/native/machine-names.ts';
 import type { DrillLimits, DrillLoad } from './drill-file.ts';
 import type { Measure } from './judge.ts';
 import type { ClusterStage } from './stage/stage.ts';
@@ -41,6 +42,8 @@ export interface Scenario {
   readonly limits: DrillLimits;
   readonly load?: Partial<DrillLoad>;
   readonly snapshotEntries?: number;
+  /** The state machines that it runs with; left out: all. */
+  readonly machines?: readonly MachineName[];
   /** Whether it can start from a copy of the operator's own backup. */
   readonly takesBackup?: boolean;
   /** Who is stopped and started again, step by step, where that is all it does: then it runs on any cluster. */

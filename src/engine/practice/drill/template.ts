@@ -1,3 +1,4 @@
+import { MACHINE_NAMES } from '../../raft/native/machine-names.ts';
 import { drillSchema } from './drill-file.ts';
 import type { Engine } from './engines.ts';
 import { limitsOn } from './limits.ts';
@@ -7,7 +8,8 @@ import { refuseEngine, scenarioOf } from './scenarios/index.ts';
 
 /** The drill file of a run on the operator's own cluster that was started without one. */
 export function stagingTemplate(name: string, engine: Engine, command: string): string {
-  const isOurs = (line: string): boolean => !/^(?:# native:|# Either way|engine:|nodes:|# fast:|timing:)/.test(line);
+  const isOurs = (line: string): boolean =>
+    !/^(?:# native:|# Either way|engine:|# machine:|nodes:|# fast:|timing:)/.test(line);
   const [title = '', , ...fields] = drillTemplate(name, engine, 'calm').split('\n').filter(isOurs);
   return [title, `# Run on a cluster of your own, as: ${command.replaceAll(/\s+/g, ' ')}`, ...fields].join('\n');
 }
@@ -71,6 +73,7 @@ export function drillTemplate(name: string, engine: Engine = 'native', timing?: 
           '# Either way they are started for the drill and ended with it. Limits differ: drill init has --engine.',
         ]),
     `engine: ${engine}`,
+    ...(engine === 'native' ? [`# machine: kv    # one of: ${(scenario.machines ?? MACHINE_NAMES).join(', ')}`] : []),
     `nodes: ${scenario.nodes}`,
     '# The same seed hits the same members. Without one, a random seed is used.',
     '# seed: 4711',

@@ -10,11 +10,12 @@ export const leaderKillInflight: Scenario = {
   title: 'the leader is killed with writes in flight',
   seconds: 12,
   scales: true,
+  machines: ['kv', 'jobs'],
   limits: { ...NOTHING_LOST, electionMs: 1000 },
   async run(stage) {
     const { recorder } = stage;
-    const jobs = new RetriedJobs(stage.connection());
-    await stage.until('clients with jobs are signed on', () => Promise.resolve(jobs.isReady));
+    using jobs = new RetriedJobs(stage.connection());
+    await jobs.signOn();
     // The appends of the leader are held at its own port: writes from now on are on its disk alone.
     const held = new Map<string, { readonly atMs: number; readonly lastIndex: number }>();
     const { old, report, inFlight, heldAt } = await recorder.phase('hold', () =>
@@ -24,7 +25,7 @@ export const leaderKillInflight: Scenario = {
           const atMs = recorder.fault(`appends of ${id} held`);
           await stage.afflict([id], NO_APPENDS);
           held.set(id, { atMs, lastIndex: (await stage.member(id)).lastIndex ?? 0 });
-          jobs.send();
+          if (held.size === 1) jobs.send();
         }
         const { atMs = 0, lastIndex = 0 } = held.get(id) ?? {};
         const member = await stage.member(id);
@@ -61,11 +62,11 @@ export const leaderKillInflight: Scenario = {
       true,
       `${old} follows ${next}, ${(backMs / 1000).toFixed(1)} s after it was started`,
     );
-    const { count, wrong } = await jobs.audit();
+    const wrong = await jobs.audit();
     recorder.check(
       'each job is assigned exactly once over retries',
       wrong.length === 0,
-      wrong.length === 0 ? `${count} jobs asked for through the failure, until answered` : wrong.join(', '),
+      wrong.length === 0 ? `${jobs.count} jobs asked for through the failure, until answered` : wrong.join(', '),
     );
     const election = stage.election(killedAt);
     return {

@@ -50,6 +50,7 @@ async function knock(stage: LabStage, ids: readonly string[], isOver: () => bool
 export const partition32: Scenario = {
   ...USUAL,
   name: 'partition-3-2',
+  machines: ['kv'],
   topic: 'network partition',
   title: 'five members split into three and two, with the leader on the smaller side',
   seconds: 16,

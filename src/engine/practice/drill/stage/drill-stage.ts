@@ -49,9 +49,12 @@ export abstract class DrillStage extends ClusterStage {
     for (const record of reading.records()) {
       const entry = record.type === 'entry' ? decode(record) : null;
       // A mark is in the value, and on some servers in the key as well. Consul writes transactions.
-      for (const { key, value } of entry === null ? [] : [entry, ...(entry.nested ?? [])])
-        if (key?.startsWith(DRILL_PREFIX) && value !== undefined)
-          found.add(`${key.split('/').slice(0, 3).join('/')} ${marksOf(value)[0]}`);
+      for (const { key, value } of entry === null ? [] : [entry, ...(entry.nested ?? [])]) {
+        if (!key?.startsWith(DRILL_PREFIX)) continue;
+        const parts = key.split('/');
+        const mark = (this.file.machine ?? 'kv') === 'kv' ? value && marksOf(value)[0] : parts[3];
+        if (mark !== undefined) found.add(`${parts.slice(0, 3).join('/')} ${mark}`);
+      }
     }
     return found;
   }

@@ -1,7 +1,6 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import type { RecoveryPlan } from '../../../model/plan.ts';
-import { KvClient } from '../../../raft/client/kv-client.ts';
 import { RaftClient } from '../../../raft/client/raft-client.ts';
 import { OFFLINE_WORLD } from '../../../recovery/apply/world.ts';
 import { giveOrder } from '../../lab/control.ts';
@@ -9,8 +8,9 @@ import { labDown } from '../../lab/down.ts';
 import { isLabRunning, labConnection, type LabConnection, labPaths, readLabFile } from '../../lab/lab-file.ts';
 import type { LabMemberStatus, LabStatus, Order } from '../../lab/orders.ts';
 import { labUp } from '../../lab/up.ts';
-import { DRILL_PREFIX, type KvPort, marksOf } from '../traffic.ts';
+import type { KvPort } from '../traffic.ts';
 import { DrillStage } from './drill-stage.ts';
+import { machineClients } from './machine-clients.ts';
 import { CouldNotRunError, type Signal, type Standing } from './stage.ts';
 
 const LIFETIME_MS = 3_600_000;
@@ -20,7 +20,6 @@ const STATUS_MS = 2000;
 /** The share of its time that a client waits for one member while others could answer. */
 const ATTEMPT_SHARE = 0.15;
 const LEAST_ATTEMPT_MS = 200;
-const PAGE_ITEMS = 512;
 /** What leaders send to replicate entries is held back; their heartbeats are not, so that they go on leading. */
 export const NO_APPENDS = { messages: [{ action: 'hold' as const, kinds: ['append'] }] };
 
@@ -30,10 +29,11 @@ export class LabStage extends DrillStage {
   readonly flags = ' --lab lab';
   readonly gap = { gapMs: 60, withinMs: 400 };
   readonly dir = path.join(this.options.scratch, 'lab');
+  readonly machine = this.file.machine ?? 'kv';
   readonly environment = { RAFT_INSPECTOR_LAB: this.dir };
 
   get software(): string {
-    return `native ${this.options.tool.version}`;
+    return `native ${this.options.tool.version}${this.machine === 'kv' ? '' : `, state machine ${this.machine}`}`;
   }
 
   /** Of the members that take part, and of those alone. */
@@ -125,13 +125,14 @@ export class LabStage extends DrillStage {
 
   /** Of a cluster that takes in a backup one member makes the beginning, and is ended again. */
   protected async create(clusterId?: string): Promise<void> {
-    const { dir, options } = this;
+    const { dir, options, machine } = this;
     const { timing } = this.file;
     const nodes = clusterId === undefined ? this.file.nodes : 1;
     const { signal, snapshotEntries } = options;
     const times = { lifetimeMs: LIFETIME_MS, timeoutMs: UP_MS };
-    await this.recorder.step(`raft-inspector lab up --dir lab --nodes ${nodes} --timing ${timing}`, () =>
-      labUp({ ...options.tool, ...times, dir, nodes, timing, machine: 'kv', signal, snapshotEntries, clusterId }),
+    await this.recorder.step(
+      `raft-inspector lab up --dir lab --nodes ${nodes} --timing ${timing} --sm ${machine}`,
+      () => labUp({ ...options.tool, ...times, dir, nodes, timing, machine, signal, snapshotEntries, clusterId }),
     );
     if (clusterId !== undefined) await this.end(['n1'], 'SIGTERM');
   }
@@ -150,27 +151,10 @@ export class LabStage extends DrillStage {
     return this.order({ kind: 'kill', ids: [...ids], signal });
   }
 
-  /** A list is a value that marks are appended to. */
   protected clients(): KvPort {
     const { endpoints, clusterId, tls } = this.connection();
     const attemptMs = Math.max(LEAST_ATTEMPT_MS, this.file.load.timeoutMs * ATTEMPT_SHARE);
     const client = new RaftClient({ endpoints, tls, clusterId, name: 'drill', attemptMs });
-    const kv = new KvClient(client);
-    const level = { kind: 'linearizable' } as const;
-    return {
-      append: async (key, _mark, value, timeoutMs) =>
-        (await kv.append(Buffer.from(key), value, { timeoutMs })).revision,
-      async read(key, timeoutMs) {
-        const { found, index } = await kv.get(Buffer.from(key), { level, timeoutMs });
-        return { marks: found === null ? null : marksOf(found.value), index };
-      },
-      async readAll(timeoutMs) {
-        const state = new Map<string, string[]>();
-        const pairs = kv.range(Buffer.from(DRILL_PREFIX), { level, timeoutMs, pageItems: PAGE_ITEMS });
-        for await (const { key, value } of pairs) state.set(Buffer.from(key).toString('utf8'), marksOf(value));
-        return state;
-      },
-      close: () => client.close(),
-    };
+    return machineClients(this.machine, client);
   }
 }
