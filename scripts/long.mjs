@@ -38,6 +38,16 @@ const runs = [
     env: { RAFT_INSPECTOR_PARTITIONS: '5', RAFT_INSPECTOR_PARTITION_MS: '10000', RAFT_INSPECTOR_JUDGE_TIME: '1' },
   },
   {
+    title: 'lab: the leader of jobs killed inside a proposal, 20 times in each of three windows',
+    files: ['test/lab/long/kill-in-proposal.test.ts'],
+    env: { RAFT_INSPECTOR_CHAOS_RUNS: '20', RAFT_INSPECTOR_JUDGE_TIME: '1' },
+  },
+  {
+    title: 'lab: kills inside membership changes, 5 times for each change, victim and moment',
+    files: ['test/lab/long/kill-in-change.test.ts'],
+    env: { RAFT_INSPECTOR_CHAOS_RUNS: '5', RAFT_INSPECTOR_JUDGE_TIME: '1' },
+  },
+  {
     title: 'drills: each loss of a majority 20 times, every other scenario once',
     files: ['test/lab/long/drills.test.ts'],
     env: { RAFT_INSPECTOR_DRILLS: '20', RAFT_INSPECTOR_DRILL_SCENARIOS: 'all', RAFT_INSPECTOR_JUDGE_TIME: '1' },

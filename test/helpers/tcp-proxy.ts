@@ -33,6 +33,11 @@ export class TcpProxy {
     for (const { client, server } of this.pairs) for (const socket of [client, server]) socket.pause();
   }
 
+  /** Requests still arrive on the connections of now; what the server answers is lost. */
+  dropReplies(): void {
+    for (const { server } of this.pairs) server.removeAllListeners('data').resume();
+  }
+
   resume(): void {
     this.isHolding = false;
     for (const { client, server } of this.pairs) for (const socket of [client, server]) socket.resume();
