@@ -1,25 +1,29 @@
-// The registry by HTTP, with its client in this process: registrations and health queries a second, and what many long polls cost. Three members, plain
-// text on loopback. The base of the ratios is bare HTTP of the same Node in the same run.
-// Usage: npm run build && node --import tsx test/bench/registry.ts [--seconds 5] [--polls 10000] [--instances 100000]
+// The registry by HTTP, with its client in this process: calls a second, and what many instances, agents and long polls
+// cost. Three members, plain text on loopback. The base of the ratios is bare HTTP of the same Node in the same run.
+// Usage: npm run bench:registry -- [--seconds 3] [--rounds 5] [--polls 10000] [--instances 100000] [--agents 1000]
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import http from 'node:http';
 import type { AddressInfo } from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { ChildServer } from '../../src/engine/practice/servers/child-server.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 
 const { values } = parseArgs({
   options: {
-    seconds: { type: 'string', default: '5' },
+    seconds: { type: 'string', default: '3' },
+    rounds: { type: 'string', default: '5' },
+    agents: { type: 'string', default: '1000' },
     polls: { type: 'string', default: '10000' },
     instances: { type: 'string', default: '100000' },
   },
 });
 const SECONDS = Number(values.seconds);
 const IN_FLIGHT = 100;
+const RENEW_MS = 15_000;
 const BIN = path.resolve(import.meta.dirname, '../../bin/run.js');
 const agent = new http.Agent({ keepAlive: true, maxSockets: Infinity });
 
@@ -41,29 +45,47 @@ function ask(port: number, method: string, place: string, body?: unknown): Promi
   });
 }
 
-/** Calls a second with so many in flight, and the time that 99 of 100 take. */
+function quantile(all: readonly number[], share: number): number {
+  return Math.round(10 * (all.toSorted((a, b) => a - b)[Math.floor(share * (all.length - 1))] ?? 0)) / 10;
+}
+
+async function timed(call: () => Promise<Answer>): Promise<number> {
+  const began = performance.now();
+  const { status } = await call();
+  if (status !== 200) throw new Error(`status ${status}`);
+  return performance.now() - began;
+}
+
+/** Calls a second with so many in flight, and the time that 99 of 100 take. With a `count` it takes as long as that needs. */
 async function rate(
   call: (n: number) => Promise<Answer>,
-  count = Infinity,
+  count?: number,
 ): Promise<{ perSecond: number; p99Ms: number }> {
   const times: number[] = [];
   const started = performance.now();
   let n = 0;
   const worker = async (): Promise<void> => {
-    while (n < count && performance.now() - started < SECONDS * 1000) {
-      const began = performance.now();
-      const { status } = await call(n++);
-      if (status !== 200) throw new Error(`status ${status}`);
-      times.push(performance.now() - began);
-    }
+    while (count === undefined ? performance.now() - started < SECONDS * 1000 : n < count)
+      times.push(await timed(() => call(n++)));
   };
   await Promise.all(Array.from({ length: IN_FLIGHT }, worker));
-  times.sort((a, b) => a - b);
-  const seconds = (performance.now() - started) / 1000;
-  return {
-    perSecond: Math.round(times.length / seconds),
-    p99Ms: Math.round(times[Math.floor(0.99 * times.length)] ?? 0),
-  };
+  return { perSecond: Math.round((1000 * times.length) / (performance.now() - started)), p99Ms: quantile(times, 0.99) };
+}
+
+/** Runs the calls in turn, round after round, and prints their medians. The first is the base of the ratios. */
+async function compare(calls: Record<string, (n: number) => Promise<Answer>>): Promise<void> {
+  const runs: { name: string; perSecond: number; p99Ms: number }[] = [];
+  for (let round = 0; round < Number(values.rounds); round++)
+    for (const [name, call] of Object.entries(calls)) runs.push({ name, ...(await rate(call)) });
+  const median = (name: string | undefined, of: 'perSecond' | 'p99Ms'): number =>
+    quantile(
+      runs.filter((run) => run.name === name).map((run) => run[of]),
+      0.5,
+    );
+  for (const name of Object.keys(calls)) {
+    const ratio = median(name, 'perSecond') / median(runs[0]?.name, 'perSecond');
+    console.log(`${name}: ${median(name, 'perSecond')}/s, ratio ${ratio.toFixed(2)}, p99 ${median(name, 'p99Ms')} ms`);
+  }
 }
 
 const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-bench-'));
@@ -73,11 +95,14 @@ const gateways = ports.slice(3);
 const servers: ChildServer[] = [];
 const memory = (): string =>
   servers
-    .map(
-      ({ pid }) =>
-        `${Math.round(Number(/VmRSS:\s+(\d+)/.exec(fs.readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024)} MiB`,
-    )
-    .join(', ');
+    .map(({ pid }) => {
+      const status = fs.readFileSync(`/proc/${pid}/status`, 'utf8');
+      const mib = (field: string): number =>
+        Math.round(Number(new RegExp(`${field}:\\s+(\\d+)`).exec(status)?.[1]) / 1024);
+      return `${mib('RssAnon')} + ${mib('RssFile')} MiB`;
+    })
+    .join(', ')
+    .concat(' (own + mapped files)');
 try {
   for (const [at, { id, address }] of members.entries()) {
     const config = path.join(root, `${id}.json`);
@@ -104,52 +129,67 @@ try {
     await server.ready(async () => fs.existsSync(ready), 60_000);
   }
   const port = (n: number): number => gateways[n % 3] ?? 0;
-  const register = (n: number, check = {}): Promise<Answer> =>
+  const register = (n: number, TTL = '1h'): Promise<Answer> =>
     ask(port(n), 'PUT', '/v1/agent/service/register', {
       Name: `s${n % 1000}`,
       ID: `i${n}`,
       Address: '10.0.0.1',
       Port: 80,
-      ...check,
+      Check: { TTL, Status: 'passing' },
     });
   const bare = http.createServer((request, response) => void request.resume().once('end', () => response.end('{}')));
   await new Promise<void>((resolve) => void bare.listen(0, '127.0.0.1', resolve));
   const barePort = (bare.address() as AddressInfo).port;
 
-  const table: Record<string, { perSecond: number; p99Ms: number }> = {};
-  table['bare HTTP'] = await rate(() => ask(barePort, 'GET', '/'));
-  bare.close();
-  table['registrations'] = await rate((n) => register(n));
+  bare.unref().keepAliveTimeout = 0;
   const query = (n: number, more = ''): Promise<Answer> =>
     ask(port(n), 'GET', `/v1/health/service/s${n % 1000}?passing=1${more}`);
-  table['health queries, linearizable'] = await rate((n) => query(n));
-  table['health queries, ?stale'] = await rate((n) => query(n, '&stale'));
-  console.table(table);
-
-  const instances = Number(values.instances);
-  const filling = performance.now();
-  for (let n = 0; n < instances; n += 1000)
-    await Promise.all(
-      Array.from({ length: Math.min(1000, instances - n) }, (_, at) =>
-        register(n + at, { Check: { TTL: '10m', Status: 'passing' } }),
-      ),
-    );
+  const queries = {
+    'bare HTTP': () => ask(barePort, 'GET', '/'),
+    'health queries, linearizable': (n: number) => query(n),
+    'health queries, ?stale': (n: number) => query(n, '&stale'),
+  };
   console.log(
-    `${instances} instances in ${Math.round((performance.now() - filling) / 1000)} s; members take ${memory()}`,
+    `${os.availableParallelism()} cores of ${os.cpus()[0]?.model}, Node ${process.version}, load average ${os.loadavg()[0]}`,
   );
+  let registered = 0;
+  await rate(() => register(registered++), 5000);
+  console.log(`\n${registered} instances of 1000 services; members take ${memory()}`);
+  await compare(queries);
+  await compare({ 'bare HTTP': queries['bare HTTP'], registrations: () => register(registered++) });
+
+  const filling = await rate(() => register(registered++), Number(values.instances) - registered);
+  console.log(`\n${registered} instances, filled at ${filling.perSecond}/s; members take ${memory()}`);
+  await compare({ ...queries, 'health queries, one service': (n) => query(1000 * n) });
+
+  const agents = Number(values.agents);
+  await rate((n) => register(n, '60s'), agents);
+  const renewals = await Promise.all(
+    Array.from({ length: 2 * agents }, async (_, n) => {
+      await setTimeout((n * RENEW_MS) / agents);
+      return await timed(() => ask(port(n), 'PUT', `/v1/agent/check/pass/service:i${n % agents}`));
+    }),
+  );
+  console.log(
+    `\n${agents} agents renew every 15 s: p50 ${quantile(renewals, 0.5)} ms, p99 ${quantile(renewals, 0.99)} ms`,
+  );
+  console.log(`members take ${memory()}`);
 
   const { index } = await query(1);
-  const polls = Array.from({ length: Number(values.polls) }, (_, at) =>
-    ask(port(at), 'GET', `/v1/health/service/s1?index=${index}&wait=5m`).then(() => performance.now()),
-  );
-  await new Promise((resolve) => setTimeout(resolve, 5000));
-  console.log(`${polls.length} long polls wait; members take ${memory()}`);
+  const polls: Promise<number>[] = [];
+  for (let n = 0; n < Number(values.polls); n++) {
+    polls.push(timed(() => query(1000 * n + 1, `&index=${index}&wait=5m`)).then(() => performance.now()));
+    if (n % IN_FLIGHT === 0) await setTimeout(50); // no faster than connections are accepted
+  }
+  await setTimeout(2000);
+  console.log(`\n${polls.length} long polls wait for one service; members take ${memory()}`);
   const changed = performance.now();
   await register(100_000_001);
-  const told = (await Promise.all(polls)).map((at) => at - changed).sort((a, b) => a - b);
+  const waits = (await Promise.all(polls)).map((at) => at - changed);
   console.log(
-    `all told of a change after ${Math.round(told.at(-1) ?? 0)} ms, half of them after ${Math.round(told[told.length >> 1] ?? 0)} ms`,
+    `answered after a change: first ${quantile(waits, 0)} ms, half ${quantile(waits, 0.5)} ms, all ${quantile(waits, 1)} ms`,
   );
+  console.log(await (await fetch(`http://127.0.0.1:${port(0)}/v1/raft/stats`)).text());
 } finally {
   agent.destroy();
   await Promise.all(servers.map((server) => server.kill()));
