@@ -92,6 +92,14 @@ export function retryPeers(state: RaftState, out: Outbox): RaftState {
     if (peer === undefined || peer.state === 'snapshot') continue;
     const waited = next.now - peer.activeTick;
     if (peer.state === 'replicate' && peer.inflight.length > 0 && waited >= next.settings.electionMinTicks) {
+      // A member that answers heartbeats may only have a slow disk or link. An empty append behind the others finds out
+      // whether any was lost, without sending them all again.
+      const inflight = withRoom(peer.inflight, next.settings.maxInflightMessages);
+      const isAnswering = peer.contactTick !== null && next.now - peer.contactTick <= 2 * next.settings.heartbeatTicks;
+      if (isAnswering && inflight !== null) {
+        next = order(next, withProgress(peer, { inflight, activeTick: next.now }), peer.next, out) ?? next;
+        continue;
+      }
       peer = withProgress(toProbe(peer, peer.match + 1), { activeTick: next.now - next.settings.heartbeatTicks });
       next = withPeer(next, peer);
     }
@@ -100,4 +108,11 @@ export function retryPeers(state: RaftState, out: Outbox): RaftState {
     next = order(next, peer, peer.next, out) ?? next;
   }
   return next;
+}
+
+/** In a full window the two oldest count as one: an answer to the second settles both. Null: it holds only one. */
+function withRoom(inflight: Progress['inflight'], maxMessages: number): Progress['inflight'] | null {
+  if (inflight.length < maxMessages) return inflight;
+  const [first, second, ...rest] = inflight;
+  return first && second ? [{ ...second, bytes: first.bytes + second.bytes }, ...rest] : null;
 }

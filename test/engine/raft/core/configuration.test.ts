@@ -49,8 +49,8 @@ describe('core: configuration', () => {
     },
     {
       name: 'a later feature level',
-      payload: bytes({ version: 2, featureLevel: 3, members: [], tombstones: [], changes: [] }),
-      says: /feature level 3/,
+      payload: bytes({ version: 2, featureLevel: 99, members: [], tombstones: [], changes: [] }),
+      says: /feature level 99/,
     },
     { name: 'no members', payload: bytes({ version: 1, tombstones: [], changes: [] }), says: /members is not a list/ },
     {
