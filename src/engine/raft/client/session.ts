@@ -2,7 +2,7 @@ import { FEATURE_LEVELS } from '../core/configuration.ts';
 import { MAX_OPEN_CALLS, type SessionCall } from '../ports/session.ts';
 import { CallError, type NodeStatus } from '../ports/node-api.ts';
 import type { Done } from './proposal-pipe.ts';
-import { Deadline } from './retry.ts';
+import { Deadline, mayRetry } from './retry.ts';
 import type { Timing } from './timing.ts';
 
 type Opened = Pick<SessionCall, 'generation' | 'index'>;
@@ -14,6 +14,8 @@ type Opened = Pick<SessionCall, 'generation' | 'index'>;
  */
 export class ClientSession {
   private opened: Promise<Opened> | null = null;
+  /** What `opened` came to. */
+  private id: Opened | null = null;
   private lastSequence = 0;
   private readonly open = new Set<number>();
   private readonly waiting = new Set<() => void>();
@@ -28,13 +30,11 @@ export class ClientSession {
   async propose(command: Uint8Array, timeoutMs: number): Promise<Done> {
     const deadline = new Deadline(this.pace, timeoutMs);
     for (;;) {
+      const isOpener = this.opened === null;
       const opened = (this.opened ??= this.begin(deadline.remainingMs));
-      const id = await opened.catch((error: unknown) => {
-        if (this.opened === opened) this.opened = null;
-        // What opening came to says nothing of the command, which was never sent.
-        throw error instanceof CallError ? new CallError('failed', error.rule, error.message, error.leader) : error;
-      });
-      while (this.room <= 0) {
+      const id = this.id ?? (await this.awaitOpened(opened, deadline, isOpener));
+      if (id === null) continue;
+      while (this.opened === opened && this.room <= 0) {
         if (deadline.isOver) throw new CallError('failed', 'timeout', 'earlier calls of this session are still open');
         await this.waitForRoom(deadline);
       }
@@ -46,13 +46,41 @@ export class ClientSession {
         return await this.send(command, { ...id, sequence, lowestOpen }, Math.max(1, deadline.remainingMs));
       } catch (error) {
         if (!(error instanceof CallError) || error.rule !== 'session-expired') throw error;
-        if (this.opened === opened) this.opened = null;
+        if (this.opened === opened) this.forget();
         if (error.outcome === 'unknown' || deadline.isOver) throw error;
       } finally {
         this.open.delete(sequence);
         this.wake();
       }
     }
+  }
+
+  /** Each call waits by its own deadline. Null: another call failed to open it, and this one has time to try. */
+  private async awaitOpened(opened: Promise<Opened>, deadline: Deadline, isOpener: boolean): Promise<Opened | null> {
+    let callOff = (): void => undefined;
+    try {
+      if (isOpener) return (this.id = await opened);
+      const late = new Promise<never>((_, reject) => {
+        callOff = this.pace.after(deadline.remainingMs, () =>
+          reject(new CallError('failed', 'timeout', 'the session was not opened in time')),
+        );
+      });
+      return await Promise.race([opened, late]);
+    } catch (error) {
+      if (isOpener) this.forget();
+      if (!(error instanceof CallError)) throw error;
+      // What opening came to says nothing of the command, which was never sent.
+      const failure = new CallError('failed', error.rule, error.message, error.leader);
+      if (isOpener || deadline.isOver || !mayRetry(failure, 'write')) throw failure;
+      return null;
+    } finally {
+      callOff();
+    }
+  }
+
+  private forget(): void {
+    this.opened = this.id = null;
+    for (const goOn of this.waiting) goOn();
   }
 
   /** The cluster keeps every answer from the oldest open call on, also those of later calls that have ended. */
