@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { RaftClient } from '../../src/engine/raft/client/raft-client.ts';
 import { ensureBuilt } from '../helpers/cli.ts';
 import { TestLab } from '../helpers/lab.ts';
 
@@ -75,6 +76,38 @@ describe('live: configuration by HTTP', function () {
     assert.equal((await lab.settled()).members[0]?.stateHash, before.members[0]?.stateHash);
   });
 
+  it('refuses what it could not store also when the gateway is bypassed, and goes on', async () => {
+    const client = new RaftClient({ ...lab.connection, exactlyOnce: true });
+    try {
+      for (const [command, says] of [
+        [`{"op":"set","key":"d","value":${'['.repeat(20_000)}${']'.repeat(20_000)}}`, /nested/],
+        ['{"op":"set","key":"d","value":[1e999]}', /too large/],
+        [`{"op":"schema","prefix":"d","schema":{"title":"${'x'.repeat(1_500_000)}"}}`, /at most/],
+      ] as const) {
+        const { result } = await client.propose(Buffer.from(command), { timeoutMs: 60_000 });
+        assert.match(Buffer.from(result).toString(), says);
+      }
+    } finally {
+      client.close();
+    }
+  });
+
+  it('ends a page of large values early', async () => {
+    for (let key = 0; key < 10; key++) await ask('PUT', `config/large/${key}`, 'x'.repeat(500_000));
+    const [first, second] = [
+      await ask('GET', 'config?prefix=large/'),
+      await ask('GET', 'config?prefix=large/&after=large/7'),
+    ];
+    assert.deepEqual(
+      [first, second].map(({ body }) => [body.items.length, body.more]),
+      [
+        [8, true],
+        [2, false],
+      ],
+    );
+    assert.equal(first.index, second.index, 'the first page tells of changes on later ones');
+  });
+
   it('takes only values that the schema allows', async () => {
     const schema = { type: 'object', required: ['port'], properties: { port: { type: 'integer' } } };
     assert.equal((await ask('PUT', 'config-schema/web/', schema)).status, 200);
@@ -92,6 +125,8 @@ describe('live: configuration by HTTP', function () {
       ['POST', 'config/a', 1, 405, /takes GET, PUT, DELETE/],
       ['PUT', 'config/a', undefined, 400, /the value, as JSON/],
       ['PUT', 'config/a?expected=x', 1, 400, /expected/],
+      ['PUT', 'config/a?expect=5', 1, 400, /expect/],
+      ['PUT', 'config/a', JSON.parse('['.repeat(300) + ']'.repeat(300)), 400, /nested/],
       ['GET', 'config/%ff', undefined, 400, /encoded/],
       ['PUT', 'config/a', 'x'.repeat(1024 * 1024), 413, /at most/],
       ['PUT', 'config/a', 'x'.repeat(600 * 1024), 413, /at most/],

@@ -3,16 +3,21 @@ import { z } from 'zod';
 import { RefusedCommandError, type JsonObject } from '../client/json-client.ts';
 import type { ConfigSchema, ConfigVersion } from '../machines/config/config-program.ts';
 import { valueKey } from '../machines/config/config-program.ts';
+import { whyNotStorable } from '../native/storable-json.ts';
 import { type Backend, markOfRow, type View } from './backend.ts';
 import { HttpError } from './http-server.ts';
 import { reading } from './query-fields.ts';
 import { route, type Route } from './route.ts';
 
 const ATTEMPTS = 5;
-const expecting = z.object({ expected: z.coerce.number().int().min(0).optional() });
+// Strict: a mistyped condition must not turn into a write without one.
+const expecting = z.strictObject({ expected: z.coerce.number().int().min(0).optional() });
 const getting = reading.extend({ version: z.coerce.number().int().min(1).optional() });
 const listing = reading.extend({ prefix: z.string().default(''), after: z.string().optional() });
-const any = z.unknown().refine((value) => value !== undefined, 'is missing: the value, as JSON');
+const any = z.unknown().superRefine((value, context) => {
+  const message = value === undefined ? 'is missing: the value, as JSON' : whyNotStorable(value);
+  if (message !== null) context.addIssue({ code: 'custom', message });
+});
 
 /** Values with versions, by HTTP. */
 export function configRoutes(backend: Backend): Route[] {

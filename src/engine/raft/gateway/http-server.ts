@@ -112,9 +112,16 @@ async function serve(routes: readonly Route[], request: http.IncomingMessage, go
   if (found === undefined)
     throw new HttpError(405, `${url.pathname} takes ${there.map(({ route }) => route.method).join(', ')}`);
   const { route, params } = found;
-  const query = parsed(route.query, Object.fromEntries(url.searchParams), 'query');
+  const query = parsed(route.query, queryOf(url), 'query');
   const body = route.body === null ? null : parsed(route.body, await bodyOf(request), 'body');
   return await route.handle({ params, query, body, gone });
+}
+
+/** `tag` may be repeated; of any other name the last value counts. */
+function queryOf({ searchParams }: URL): Record<string, unknown> {
+  const query: Record<string, unknown> = Object.fromEntries(searchParams);
+  if (searchParams.has('tag')) query['tag'] = searchParams.getAll('tag');
+  return query;
 }
 
 function pathOf(route: Route, parts: readonly string[]): Record<string, string> | null {

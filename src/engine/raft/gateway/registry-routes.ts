@@ -7,7 +7,16 @@ import { duration, queryFlag, reading } from './query-fields.ts';
 import { route, type Route } from './route.ts';
 
 const inNamespace = { ns: z.string().default('default') };
-const read = reading.extend({ ...inNamespace, passing: queryFlag.default(false) });
+// To ignore one of these would send a caller to instances that it ruled out.
+const unsupported = z.literal('', 'is not supported by this registry; select with tag, passing or ns').optional();
+const read = reading.extend({
+  ...inNamespace,
+  passing: queryFlag.default(false),
+  tag: z.array(z.string()).default([]),
+  filter: unsupported,
+  'node-meta': unsupported,
+  dc: z.literal(['', 'dc1'], 'must be dc1, the only datacenter').optional(),
+});
 const inSpace = z.object(inNamespace);
 const withNote = z.object({ ...inNamespace, note: z.string().default('') });
 
@@ -62,7 +71,8 @@ export function registryRoutes(backend: Backend): Route[] {
       { query: inSpace, body: registration },
       async ({ query, body }) => {
         const { Name, ID, Address, Port, Tags, Meta, Check, Checks } = body;
-        const checks = [...(Check ? [Check] : []), ...(Checks ?? [])].map(({ CheckID, Name, Status, TTL }) => ({
+        const given = [Check ?? {}, ...(Checks ?? [])].filter((fields) => Object.keys(fields).length > 0);
+        const checks = given.map(({ CheckID, Name, Status, TTL }) => ({
           ...(CheckID ? { id: CheckID } : {}),
           ...(Name ? { name: Name } : {}),
           ...(Status === undefined ? {} : { status: Status }),
@@ -131,12 +141,18 @@ export function registryRoutes(backend: Backend): Route[] {
   ];
 }
 
-function instances(name: 'health' | 'catalog', service: string, { ns, passing }: z.output<typeof read>): View {
+function instances(name: 'health' | 'catalog', service: string, { ns, passing, tag }: z.output<typeof read>): View {
   const shown = (instance: Instance): object =>
     name === 'health' ? { Node: nodeOf(instance), ...entryOf(service, instance) } : catalogOf(service, instance);
   return {
     name,
-    question: { op: 'health', ns, service, passing: passing && name === 'health' },
+    question: {
+      op: 'health',
+      ns,
+      service,
+      passing: passing && name === 'health',
+      tags: tag.filter((text) => text !== ''),
+    },
     mark: markOfRow(serviceKey(ns, service)),
     render: (answer) => ({ body: (answer['instances'] as readonly Instance[]).map(shown) }),
   };

@@ -2,6 +2,7 @@ import { decodeConfiguration, learnersOf, votersOf } from '../../../raft/core/co
 import type { DecodedEntry, EntryDecoder } from '../../../model/reading.ts';
 import { decodeKvCommand, type KvCommand } from '../../../raft/native/kv-command.ts';
 import { recoveryOf, type RecoveryMark } from '../../../raft/native/recovery-record.ts';
+import { whyNotStorable } from '../../../raft/native/storable-json.ts';
 
 /** Entries of our own log with commands of the kv state machine: operation, key and sizes; values only in `value`. */
 export const decodeNativeEntry: EntryDecoder = ({ kind, data }) => {
@@ -32,7 +33,7 @@ export const decodeJsonEntry: EntryDecoder = (entry) => {
     const key = ['job', 'key', 'id', 'check', 'prefix'].map(text).find((name) => name !== null) ?? null;
     const of = ['service', 'runner', 'status'].flatMap((name) => text(name) ?? []).join(' ');
     const value = command['value'] ?? command['payload'] ?? command['result'];
-    const bytes = value === undefined ? null : Buffer.from(JSON.stringify(value));
+    const bytes = value === undefined || whyNotStorable(value) !== null ? null : Buffer.from(JSON.stringify(value));
     return { op, key, valueBytes: bytes?.length ?? null, detail: of, ...(bytes === null ? {} : { value: bytes }) };
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;

@@ -1,6 +1,8 @@
 import type { Fields } from '../../native/json-fields.ts';
+import { whyNotStorable } from '../../native/storable-json.ts';
 import {
   jsonProgram,
+  Page,
   refused,
   type Answer,
   type JsonReader,
@@ -28,7 +30,6 @@ export interface ConfigSchema {
 const KEY = { maxBytes: 900, pattern: /^[^\0]*$/ };
 const VALUE_BYTES = 512 * 1024;
 const KEPT_VERSIONS = 64;
-const MAX_LISTED = 1000;
 
 /**
  * Configuration with versions. Rows: `value/<key>` holds the present version, `history/<key>/<version>` the newest 64,
@@ -42,8 +43,8 @@ export const CONFIG = jsonProgram({
       const [key, value, expected] = [configKey(fields), fields.value('value'), expectedVersion(fields)];
       const checked = fields.has('schema') ? fields.counter('schema') : 0;
       fields.end();
-      if (Buffer.byteLength(JSON.stringify(value)) > VALUE_BYTES)
-        return refused('too-large', `a value has at most ${VALUE_BYTES} bytes of JSON`);
+      const refusal = refusalOf('value', value);
+      if (refusal !== null) return refusal;
       const schema = schemaFor(rows, key)?.revision ?? 0;
       if (schema !== checked)
         return refused('schema-moved', `the schema for ${key} has changed: check the value again`);
@@ -58,6 +59,8 @@ export const CONFIG = jsonProgram({
     schema(fields, rows) {
       const [prefix, schema] = [fields.text('prefix', { ...KEY, mayBeEmpty: true }), fields.value('schema')];
       fields.end();
+      const refusal = refusalOf('schema', schema);
+      if (refusal !== null) return refusal;
       if (schema === null) rows.delete(schemaKey(prefix));
       else if (typeof schema === 'object' && !Array.isArray(schema)) rows.put(schemaKey(prefix), { schema });
       else return refused('bad-request', 'a schema is an object, or null for none');
@@ -72,20 +75,20 @@ export const CONFIG = jsonProgram({
       const found = version === null ? present(rows, key) : rows.get<ConfigVersion>(historyKey(key, version));
       return { key, found, index: rows.revisionOf(valueKey(key)) ?? 0 };
     },
-    /** `index`: the newest change below the prefix, from `after` on; deletions and later pages count. */
+    /** `index`: the newest change or deletion. That of the first page covers the whole prefix, for callers that watch it. */
     list(fields, rows) {
       const prefix = fields.text('prefix', { ...KEY, mayBeEmpty: true });
       const after = fields.has('after') ? configKey(fields, 'after') : '';
       fields.end();
-      const items: Answer[] = [];
-      let [index, more] = [0, false];
-      for (const { key, value } of rows.range<ConfigVersion>(valueKey(prefix), after === '' ? '' : valueKey(after))) {
-        index = Math.max(index, value.index);
-        if (value.value === undefined) continue;
-        more = items.length === MAX_LISTED;
-        if (!more) items.push({ key: key.slice(valueKey('').length), ...value });
+      const page = new Page();
+      let index = 0;
+      for (const row of rows.range<ConfigVersion>(valueKey(prefix), after === '' ? '' : valueKey(after))) {
+        if (page.hasMore && after !== '') break;
+        index = Math.max(index, row.revision);
+        const found = page.hasMore ? null : row.value;
+        if (found?.value !== undefined) page.add({ key: row.key.slice(valueKey('').length), ...found }, row.bytes);
       }
-      return { items, more, index };
+      return { items: page.items, more: page.hasMore, index };
     },
     history(fields, rows) {
       const key = configKey(fields);
@@ -100,6 +103,13 @@ export const CONFIG = jsonProgram({
     },
   },
 });
+
+function refusalOf(what: 'value' | 'schema', json: unknown): Answer | null {
+  const problem = whyNotStorable(json);
+  if (problem !== null) return refused('bad-request', `the ${what} ${problem}`);
+  const isTooLarge = Buffer.byteLength(JSON.stringify(json)) > VALUE_BYTES;
+  return isTooLarge ? refused('too-large', `a ${what} has at most ${VALUE_BYTES} bytes of JSON`) : null;
+}
 
 function change(
   rows: JsonTable,

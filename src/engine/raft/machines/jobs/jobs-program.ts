@@ -1,5 +1,5 @@
 import type { Fields } from '../../native/json-fields.ts';
-import { jsonProgram, refused, type Answer, type JsonReader, type JsonTable } from '../json/json-program.ts';
+import { jsonProgram, Page, refused, type Answer, type JsonReader, type JsonTable } from '../json/json-program.ts';
 
 /** Work that one runner does at a time. `attempts`: how often it was given out. */
 export interface Job {
@@ -15,7 +15,6 @@ export interface Job {
 
 const NAME = { maxBytes: 255 };
 const TEXT = { maxBytes: 64 * 1024, mayBeEmpty: true };
-const MAX_LISTED = 1000;
 const STATES: readonly string[] = ['waiting', 'assigned', 'finished'] satisfies Job['state'][];
 
 /**
@@ -85,13 +84,16 @@ export const JOBS = jsonProgram({
       const prefix = fields.has('prefix') ? fields.text('prefix', { ...NAME, mayBeEmpty: true }) : '';
       fields.end();
       if (state !== '' && !STATES.includes(state)) return refused('bad-request', `state is ${STATES.join(', ')}`);
-      const jobs: Answer[] = [];
-      for (const { key, value, revision } of rows.range<Job>(jobKey(prefix), after === '' ? '' : jobKey(after))) {
+      const page = new Page();
+      for (const { key, value, revision, bytes } of rows.range<Job>(
+        jobKey(prefix),
+        after === '' ? '' : jobKey(after),
+      )) {
         if (state !== '' && value.state !== state) continue;
-        if (jobs.length === MAX_LISTED) return { jobs, more: true };
-        jobs.push({ ...shown(key.slice(jobKey('').length), value), index: revision });
+        page.add({ ...shown(key.slice(jobKey('').length), value), index: revision }, bytes);
+        if (page.hasMore) break;
       }
-      return { jobs, more: false };
+      return { jobs: page.items, more: page.hasMore };
     },
   },
   /** The runner is gone: another one gets the job, after those that wait already. */

@@ -28,6 +28,8 @@ export interface JsonOperations {
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 const LEASES = 'lease/';
 const MAX_EXPIRED = 1000;
+const PAGE_ITEMS = 1000;
+const PAGE_BYTES = 4 * 1024 * 1024;
 
 /** A program whose commands, queries, answers and rows are JSON objects. */
 export function jsonProgram(operations: JsonOperations): Program {
@@ -71,7 +73,7 @@ function expireAll(
   let expired = 0;
   for (const lease of due) {
     const [key, revision] = [lease.text('key', { maxBytes: 4096 }), lease.counter('revision')];
-    if (rows.revisionOf(key) !== revision) continue;
+    if (!key.startsWith(LEASES) || rows.revisionOf(key) !== revision) continue;
     rows.delete(key);
     expire(key.slice(LEASES.length), rows, place);
     expired += 1;
@@ -105,6 +107,38 @@ function bytesOf(text: string): Uint8Array {
   return encoder.encode(text);
 }
 
+/** A part of a listing, bounded in items and bytes. */
+export class Page {
+  readonly items: Answer[] = [];
+  /** An item did not fit. */
+  hasMore = false;
+  private bytes = 0;
+
+  add(item: Answer, bytes: number): void {
+    this.hasMore ||= this.items.length === PAGE_ITEMS || (this.bytes += bytes) > PAGE_BYTES;
+    if (!this.hasMore) this.items.push(item);
+  }
+}
+
+/** Key and value are decoded when they are read. */
+export class Row<T> {
+  readonly revision: number;
+  readonly bytes: number;
+
+  constructor(private readonly record: KvRecord) {
+    this.revision = record.revision;
+    this.bytes = record.key.length + record.value.length;
+  }
+
+  get key(): string {
+    return decoder.decode(this.record.key);
+  }
+
+  get value(): T {
+    return valueOf<T>(this.record);
+  }
+}
+
 /** Rows by textual key, their values JSON objects. */
 export class JsonReader {
   constructor(private readonly reader: TableReader) {}
@@ -120,13 +154,9 @@ export class JsonReader {
   }
 
   /** In the order of their keys, behind `after`. */
-  *range<T>(
-    prefix: string,
-    after = '',
-  ): Generator<{ readonly key: string; readonly value: T; readonly revision: number }> {
+  *range<T>(prefix: string, after = ''): Generator<Row<T>> {
     const from = after === '' ? null : bytesOf(`${after}\0`);
-    for (const [, record] of this.reader.range(bytesOf(prefix), from))
-      yield { key: decoder.decode(record.key), value: valueOf<T>(record), revision: record.revision };
+    for (const [, record] of this.reader.range(bytesOf(prefix), from)) yield new Row<T>(record);
   }
 }
 

@@ -37,6 +37,7 @@ const STATUSES: readonly CheckStatus[] = ['passing', 'warning', 'critical'];
 const MAX_ITEMS = 64;
 const MAX_CHECKS = 32;
 const MAX_LISTED = 10_000;
+const MAX_LISTED_BYTES = 8 * 1024 * 1024;
 
 /**
  * Services, their instances and checks, by namespace. Rows: `instance/<ns>/<service>/<id>` with its checks inside,
@@ -56,7 +57,7 @@ export const REGISTRY = jsonProgram({
         id,
         address: fields.text('address', { ...NAME, mayBeEmpty: true }),
         port: portOf(fields),
-        tags: fields.has('tags') ? fields.list('tags', MAX_ITEMS).map((tag) => textOf(tag, 'tag')) : [],
+        tags: tagsOf(fields),
         meta: metaOf(fields),
         checks: checksOf(fields, id, old?.checks ?? []),
         created: old?.created ?? index,
@@ -100,10 +101,14 @@ export const REGISTRY = jsonProgram({
     health(fields, rows) {
       const [ns, service] = [namespaceOf(fields), fields.text('service', NAME)];
       const onlyPassing = fields.has('passing') && fields.value('passing') === true;
+      const tags = tagsOf(fields);
       fields.end();
       const instances: Instance[] = [];
-      for (const { value } of rows.range<Instance>(instanceKey(ns, service))) {
+      let listedBytes = 0;
+      for (const { value, bytes } of rows.range<Instance>(instanceKey(ns, service))) {
+        if (!tags.every((tag) => value.tags.includes(tag))) continue;
         if (onlyPassing && value.checks.some(({ status }) => status !== 'passing')) continue;
+        if ((listedBytes += bytes) > MAX_LISTED_BYTES) break;
         instances.push(value);
         if (instances.length === MAX_LISTED) break;
       }
@@ -191,6 +196,10 @@ function checksOf(fields: Fields, instance: string, old: readonly Check[]): Chec
   });
   if (new Set(checks.map(({ id }) => id)).size < checks.length) throw new FieldError('command: two checks have one id');
   return checks;
+}
+
+function tagsOf(fields: Fields): string[] {
+  return fields.has('tags') ? fields.list('tags', MAX_ITEMS).map((tag) => textOf(tag, 'tag')) : [];
 }
 
 function metaOf(fields: Fields): Record<string, string> {

@@ -1,0 +1,14 @@
+const MAX_DEPTH = 256;
+
+/**
+ * Why parsed JSON cannot be written again as it came; null: it can. `JSON.stringify` recurses, and where the stack ends
+ * differs between members, so the depth has a fixed limit.
+ */
+export function whyNotStorable(value: unknown): string | null {
+  for (let [level, depth] = [[value], 0]; level.length > 0; depth++) {
+    if (depth > MAX_DEPTH) return `is nested more than ${MAX_DEPTH} levels deep`;
+    if (level.includes(Infinity) || level.includes(-Infinity)) return 'holds a number that is too large';
+    level = level.flatMap((item): unknown[] => (typeof item === 'object' && item !== null ? Object.values(item) : []));
+  }
+  return null;
+}
