@@ -8,40 +8,106 @@ import { ensureBuilt } from '../helpers/cli.ts';
 import { hashicorpBinary, HashicorpServers, olderBinary } from '../helpers/hashicorp-servers.ts';
 import { itWhenLong } from '../helpers/it-when-long.ts';
 import { runKilled, toolIn } from '../helpers/killed-runbook.ts';
+import { cli, until } from '../helpers/lab.ts';
 import { RestartAgent } from '../helpers/restart-agent.ts';
 import { skipSaying } from '../helpers/skip-without.ts';
 
-describe('live: runbooks of Nomad and Vault, killed in every step and resumed', function () {
-  this.timeout(600_000);
-  before(ensureBuilt);
-
-  for (const product of ['nomad', 'vault'] as const)
-    itWhenLong(`an upgrade of ${product}`, async function () {
+for (const product of ['nomad', 'vault'] as const)
+  describe(`live: runbooks of ${product}, killed in every step and resumed`, function () {
+    this.timeout(900_000);
+    let root: string;
+    let servers: HashicorpServers | undefined;
+    let agent: RestartAgent | undefined;
+    let [binary, older] = ['', ''];
+    before(function () {
       const [old, recent] = [olderBinary(product), hashicorpBinary(product)];
       if ('missing' in old) return skipSaying(this, old.missing);
       if ('missing' in recent) return skipSaying(this, recent.missing);
-      const root = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-runbooks-')));
-      const servers = await HashicorpServers.start(product, old.binary);
-      const placeOf = (name: string): number => Number(/^s(\d)/.exec(name)?.[1]) - 1;
-      const agent = await RestartAgent.start((name) => servers.restart(placeOf(name), recent.binary));
-      try {
-        fs.writeFileSync(path.join(root, 'token'), servers.token ?? '');
-        const token = servers.token === null ? [] : ['--token-file', path.join(root, 'token')];
-        const cluster = ['--endpoint', servers.endpoints.join(','), '--cluster-kind', product, ...token];
-        const to = /v(\d+\.\d+\.\d+)/.exec(execFileSync(recent.binary, ['version'], { encoding: 'utf8' }))?.[1] ?? '';
-        await toolIn(root, 'upgrade', 'plan', '--to', to, ...cluster, '--hook-restart', agent.hook(), '-o', 'up.yaml');
-        await toolIn(root, 'runbook', 'render', 'up.yaml', '-o', 'upgrade.yaml');
-        await runKilled(path.join(root, 'upgrade.yaml'), {});
-        const { members } = await toolIn<MemberList>(root, 'member', 'list', ...cluster);
-        assert.deepEqual(
-          members.map(({ version, healthy }) => `${version} ${healthy}`),
-          Array.from({ length: 3 }, () => `${to} true`),
-        );
-        assert.equal(agent.restarts.length, 3, 'each server was restarted once');
-      } finally {
-        agent.end();
-        await servers.end();
-        fs.rmSync(root, { recursive: true, force: true });
-      }
+      [binary, older] = [recent.binary, old.binary];
+      ensureBuilt();
     });
-});
+    beforeEach(() => (root = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-runbooks-')))));
+    afterEach(async () => {
+      agent?.end();
+      await servers?.end();
+      fs.rmSync(root, { recursive: true, force: true });
+    });
+
+    const nameOf = (at: number): string => `s${at + 1}${product === 'nomad' ? '.global' : ''}`;
+    const tool = <T = unknown>(...words: string[]): Promise<T> => toolIn<T>(root, ...words);
+
+    /** Three servers and the place for a fourth; `hook` starts one in the recent version. */
+    async function start(first: string) {
+      const trio = (servers = await HashicorpServers.start(product, first, null, 1));
+      // A log may know a server by its address alone.
+      const placeOf = (name: string): number =>
+        [0, 1, 2, 3].findIndex((at) => name.startsWith(`s${at + 1}`) || name === trio.address(at));
+      agent = await RestartAgent.start((name) => trio.restart(placeOf(name), binary));
+      fs.writeFileSync(path.join(root, 'token'), trio.token ?? '');
+      const token = trio.token === null ? [] : ['--token-file', path.join(root, 'token')];
+      const cluster = ['--endpoint', trio.endpoints.slice(0, 3).join(','), '--cluster-kind', product, ...token];
+      return { trio, cluster, hook: agent.hook() };
+    }
+
+    async function renderAndRun(words: readonly string[], byHand = {}): Promise<void> {
+      await tool('runbook', 'render', ...words, '-o', 'runbook.yaml');
+      await runKilled(path.join(root, 'runbook.yaml'), byHand);
+    }
+
+    async function assertVoters(
+      cluster: readonly string[],
+      places: readonly number[],
+      starts: number,
+    ): Promise<MemberList> {
+      const list = await tool<MemberList>('member', 'list', ...cluster);
+      assert.deepEqual(
+        list.members.map(({ name, role, healthy }) => `${name} ${role} ${healthy}`).toSorted(),
+        places.map((at) => `${nameOf(at)} voter true`),
+      );
+      assert.equal(agent?.restarts.length, starts, 'no server was started twice');
+      return list;
+    }
+
+    itWhenLong('an upgrade', async () => {
+      const { cluster, hook } = await start(older);
+      const to = /v(\d+\.\d+\.\d+)/.exec(execFileSync(binary, ['version'], { encoding: 'utf8' }))?.[1] ?? '';
+      await tool('upgrade', 'plan', '--to', to, ...cluster, '--hook-restart', hook, '-o', 'up.yaml');
+      await renderAndRun(['up.yaml']);
+      const { members } = await assertVoters(cluster, [0, 1, 2], 3);
+      assert.deepEqual(
+        members.map(({ version }) => version),
+        [to, to, to],
+      );
+    });
+
+    itWhenLong('the replacement of a server that lost its disk', async () => {
+      const { trio, cluster, hook } = await start(binary);
+      await trio.stop(2);
+      fs.rmSync(trio.directory(2), { recursive: true });
+      await until('the server is seen to be down', async () => {
+        const { leader, members } = (await cli<MemberList>('member', 'list', ...cluster, '--json')).envelope.data;
+        return leader !== null && members.every(({ name, healthy }) => healthy === (name !== nameOf(2)));
+      });
+      await renderAndRun(['--replace', nameOf(2), ...cluster, '--hook-start', hook]);
+      await assertVoters(cluster, [0, 1, 2], 1);
+    });
+
+    itWhenLong('the replacement of a server that is up: it leaves last', async () => {
+      const { trio, cluster, hook } = await start(binary);
+      const by = ['--by', nameOf(3), '--address', trio.address(3)];
+      await renderAndRun(['--replace', nameOf(0), ...by, ...cluster, '--hook-start', hook], {
+        'stop-old': () => trio.stop(0),
+      });
+      await assertVoters(cluster, [1, 2, 3], 1);
+    });
+
+    itWhenLong('a recovery, from the last survivor back to three servers', async () => {
+      const { trio, cluster, hook } = await start(binary);
+      await assertVoters(cluster, [0, 1, 2], 0);
+      for (const at of [0, 1, 2]) await trio.stop(at);
+      for (const at of [0, 1]) fs.rmSync(trio.directory(at), { recursive: true });
+      await tool('recover', 'plan', `s3=${trio.directory(2)}`, '-o', 'plan.json');
+      await renderAndRun(['plan.json', ...cluster, '--hook-start', hook]);
+      await assertVoters(cluster, [0, 1, 2], 3);
+    });
+  });

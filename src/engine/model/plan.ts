@@ -239,6 +239,15 @@ export function liveKind({ store, product }: Pick<RecoveryPlan, 'store' | 'produ
   return product === 'consul' || product === 'nomad' || product === 'vault' ? product : null;
 }
 
+/** Why no rehearsal of this plan starts a server, on any host; null: it does where the program is there. */
+export function whyRehearsedOffline(plan: RecoveryPlan): string | null {
+  const { length } = plan.outcome.voters;
+  if (keepsVoters(plan) && length > 1)
+    return `a single copy cannot elect a leader, and the plan keeps all ${length} voters`;
+  if (plan.store === 'native' || plan.store === 'etcd' || plan.product === 'consul') return null;
+  return `a rehearsal with a server is not supported for ${plan.product ?? plan.store} yet`;
+}
+
 /** Whether this tool can query the running cluster of such a plan. */
 export function canBeAsked(plan: Pick<RecoveryPlan, 'store' | 'product'>): boolean {
   return liveKind(plan) !== null;

@@ -1,5 +1,5 @@
 import { mdText } from '../model/markdown-text.ts';
-import { calledIn, ownTools, type RecoveryPlan, shortPlanId, startHints } from '../model/plan.ts';
+import { calledIn, ownTools, type RecoveryPlan, shortPlanId, startHints, whyRehearsedOffline } from '../model/plan.ts';
 import type { LossVerdict } from '../model/pick-report.ts';
 import { addressBlank, grow } from './growth-steps.ts';
 import { type Blank, blank, type RunbookStep } from './runbook.ts';
@@ -104,18 +104,33 @@ function agree(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
       otherwise: 'make a new plan; never edit one by hand',
       gate: `Do two people agree to ${mdText(lossWords(plan))}? Which two?`,
     },
-    {
-      id: 'rehearse',
-      title: 'Rehearse on a copy',
-      text: ['The whole plan runs on copies; the data itself is not touched.'],
-      commands: [command('rehearse', words)],
-      isResumable: true,
-      expect: 'PASSED, exit 0',
-      otherwise:
-        'read which phase failed. Unverifiable (exit 11) means that no server was there to start the copy with: ' +
-        'decide whether that is enough',
-    },
+    rehearse(plan, words),
   ];
+}
+
+/** Where no server can be started on the copy, exit 11 is the best result there is, and people decide on it. */
+function rehearse(plan: RecoveryPlan, words: RunbookWords): RunbookStep {
+  const line = command('rehearse', words);
+  const step: RunbookStep = {
+    id: 'rehearse',
+    title: 'Rehearse on a copy',
+    text: ['The whole plan runs on copies; the data itself is not touched.'],
+    commands: [line],
+    isResumable: true,
+    expect: 'PASSED, exit 0',
+    otherwise:
+      'read which phase failed. Unverifiable (exit 11) means that no server was there to start the copy with: ' +
+      'decide whether that is enough',
+  };
+  const why = whyRehearsedOffline(plan);
+  if (why === null) return step;
+  const offline: RunbookStep = {
+    ...step,
+    expect: `UNVERIFIABLE, exit 11, because ${mdText(why)}`,
+    otherwise: 'read which phase failed',
+    gate: 'No server was started on the copy. Is the offline check enough? Who decides?',
+  };
+  return { ...offline, pieces: [{ ...offline, commands: [`${line} || test $? -eq 11`] }] };
 }
 
 const LOSSES: Readonly<Record<LossVerdict, string>> = {

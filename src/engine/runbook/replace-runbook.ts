@@ -170,5 +170,15 @@ function remove(old: LiveMember, target: string, { kind, list }: Replacement, wo
     otherwise: 'the refusal names the rule and what to do',
   };
   if (!old.healthy) return [gone];
-  return leave === null ? [gone, stop] : [stop, gone];
+  if (leave === null) return [gone, stop];
+  const noticed: RunbookStep = {
+    id: 'old-down',
+    title: `The cluster sees that ${name} is down`,
+    text: ['Gossip can take a minute to notice. This command is a preview, and changes nothing.'],
+    wait: liveCommand(`member remove ${words.quote(target)} --ignore-not-found --if-down`, words),
+    timeout: '5m',
+    expect: 'exit 0',
+    otherwise: 'its server still runs, or was started again',
+  };
+  return [stop, noticed, gone];
 }

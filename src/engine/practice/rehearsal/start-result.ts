@@ -6,7 +6,7 @@ import { openNativeCluster } from '../../live/native/native-cluster.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
 import { listFiles } from '../../files/tree.ts';
 import type { CheckLine } from '../../model/check-line.ts';
-import { keepsVoters, type RecoveryPlan } from '../../model/plan.ts';
+import { whyRehearsedOffline, type RecoveryPlan } from '../../model/plan.ts';
 import { detectReader } from '../../disks/readers/index.ts';
 import { isBuiltIn } from '../../raft/native/machine-names.ts';
 import { findConsul, startConsul } from '../servers/consul.ts';
@@ -58,15 +58,11 @@ export type Starter = { readonly software: string; start(): Promise<StartedResul
  * the whole cluster, which is that of its oldest member.
  */
 export async function starterFor(plan: RecoveryPlan, directory: string, options: StartOptions): Promise<Starter> {
-  const { voters } = plan.outcome;
-  if (keepsVoters(plan) && voters.length > 1)
-    return {
-      why: `a single copy cannot elect a leader, and the plan keeps all ${voters.length} voters. ${OFFLINE}`,
-    };
+  const why = whyRehearsedOffline(plan);
+  if (why !== null) return { why: `${why}. ${OFFLINE}` };
   if (plan.store === 'native') return nativeStarter(plan, directory, options);
   if (plan.store === 'etcd') return etcdStarter(plan, directory, options);
-  if (plan.product === 'consul') return consulStarter(plan, directory, options);
-  return { why: `a rehearsal with a server is not supported for ${plan.product ?? plan.store} yet. ${OFFLINE}` };
+  return consulStarter(plan, directory, options);
 }
 
 function nativeStarter(plan: RecoveryPlan, dataDir: string, options: StartOptions): Starter {

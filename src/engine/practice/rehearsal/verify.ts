@@ -208,6 +208,15 @@ async function fencesCheck(
     .toSorted()
     .join(', ');
   const back = fences.filter((fence) => fence.id !== null && list.members.some((member) => member.id === fence.id));
+  // Vault takes its id from its configuration, and only a node without data can join.
+  const follows = ({ id }: (typeof fences)[number]): boolean =>
+    list.members.some((member) => member.id === id && member.healthy);
+  if (cluster.kind === 'vault' && back.length > 0 && back.every(follows))
+    return {
+      name,
+      ok: true,
+      detail: `${back.map(({ member }) => member).join(', ')} joined again with the same node_id`,
+    };
   if (back.length > 0)
     return {
       name,
