@@ -50,7 +50,7 @@ export function* verifyScreen(reports: readonly SnapshotFileReport[], notes: rea
 
 function* problemLines(report: SnapshotFileReport, style: Style): Lines {
   for (const { name, ok, detail } of report.checks)
-    if (style.verbose || ok !== true || name === 'against')
+    if (style.verbose || ok !== true || name === 'against' || name === 'base')
       yield* hang(style, `  ${path.basename(report.path)}  `, `${name}: ${detail}`);
 }
 

@@ -86,7 +86,9 @@ async function collect(member: OpenedMember, nowMs: number, rows: SnapshotRow[],
   }
   const { report } = member.reading;
   const root = fs.statSync(member.path, { throwIfNoEntry: false })?.isDirectory() ? member.path : null;
-  const own = await judgeRows(report, snapshotRows(report, root, nowMs));
+  const listed = snapshotRows(report, root, nowMs);
+  // Inside an archive a snapshot has no path of its own to verify: the reader's verdict stands.
+  const own = root === null ? { rows: listed, findings: [] } : await judgeRows(report, listed);
   rows.push(...own.rows);
   findings.push(
     ...member.reading.findings.filter((finding) => finding.rule.startsWith('snap')),

@@ -231,6 +231,12 @@ function waysOut({ surveys, resort }: Omit<PickOutcome, 'report'>): string[] {
         `The db of ${member.label} is whole up to revision ${report.state?.revision}: snapshot ` +
           'restore makes a new cluster of it. What was written after that revision is lost then',
       );
+    const snapshot = report.snapshots.find(({ status }) => status === 'verified');
+    if (report.store === 'native' && !report.startable.ok && snapshot !== undefined)
+      ways.push(
+        `${snapshot.file} of ${member.label} is whole: snapshot restore makes a new cluster of it. ` +
+          `What was written after entry ${snapshot.index} is lost then`,
+      );
   }
   if (ways.length === 0 && surveys.length > 0 && resort === null)
     ways.push('Without another disk or a backup, no member can be rebuilt from these files');

@@ -12,6 +12,10 @@ import { checkSnapshotFile, readSnapshotContent } from '../native/snapshot-check
 import { blankReport, CheckList, concluded, type Verified } from './check-list.ts';
 import type { VerifyOptions } from './options.ts';
 
+type Part = Verified['report']['parts'][number];
+
+/** Kinds of rows that are counted apart; no machine has as many. */
+const MAX_PARTS = 32;
 const FIX_BASE =
   'Copy the whole snapshots directory of the member. raft-inspector snapshot save writes one file that needs no other';
 
@@ -66,7 +70,7 @@ export async function verifyNativeSnapshot(
     term: manifest.term,
     index: manifest.index,
     confState: { voters: votersOf(configuration), learners: learnersOf(configuration) },
-    parts: keys === null ? [] : [{ type: 'keys', count: keys.keys, bytes: manifest.bytes }],
+    parts: keys?.parts ?? [],
     state: { revision: keys?.revision ?? null, keys: keys?.keys ?? null, hash: manifest.stateHash },
     formatVersion: manifest.version,
     takenAt: new Date(Math.min(manifest.takenAtMs, 253_402_300_799_999)).toISOString(),
@@ -90,8 +94,9 @@ async function countKeys(
   manifest: SnapshotManifest,
   list: CheckList,
   { depth, records }: VerifyOptions,
-): Promise<{ keys: number; revision: number } | null> {
+): Promise<{ keys: number; revision: number; parts: Part[] } | null> {
   const hash = KvStateHash.empty();
+  const parts = new Map<string, Part>();
   const isTrial = depth === 'restore';
   let [keys, sessions, revision] = [0, 0, 0];
   try {
@@ -102,6 +107,8 @@ async function countKeys(
       else records?.put('session', Buffer.from(pair.key).toString('hex'), pair.value);
       if (of === 'pairs') keys++;
       else sessions++;
+      if (manifest.machine !== 'kv')
+        countRow(parts, of === 'pairs' ? kindOfRow(manifest, pair.key) : 'session answer', record);
       revision = Math.max(revision, pair.revision);
     }
   } catch (error) {
@@ -125,5 +132,17 @@ async function countKeys(
         `${manifest.stateHash.slice(0, 16)}…`,
       chunkOffset(0),
     );
-  return { keys, revision };
+  if (manifest.machine === 'kv') parts.set('keys', { type: 'keys', count: keys, bytes: manifest.bytes });
+  return { keys, revision, parts: [...parts.values()] };
+}
+
+/** Keys of jobs, config and registry begin with what the row is: `job/`, `instance/`. */
+function kindOfRow({ machine }: SnapshotManifest, key: Uint8Array): string {
+  return `${machine}: ${/^[a-z]*/.exec(Buffer.from(key.subarray(0, 16)).toString('latin1'))?.[0]}`;
+}
+
+function countRow(parts: Map<string, Part>, type: string, record: Uint8Array): void {
+  const part = parts.get(type);
+  if (part === undefined && parts.size === MAX_PARTS) return;
+  parts.set(type, { type, count: (part?.count ?? 0) + 1, bytes: (part?.bytes ?? 0) + record.length });
 }
