@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import { alike, HEALTH, PRODUCTS } from '../../src/engine/live/hashicorp/products.ts';
 import { ChildServer } from '../../src/engine/practice/servers/child-server.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import { ROOT } from './cli.ts';
@@ -76,6 +77,7 @@ export class HashicorpServers {
       for (const at of [0, 1, 2]) await servers.run(at);
       if (product === 'vault') await servers.openVault();
       await servers.until('a leader', async () => (await servers.voters()) === 3);
+      await servers.until('three healthy servers', () => servers.areHealthy());
     } catch (error) {
       await servers.end();
       throw error;
@@ -217,6 +219,16 @@ export class HashicorpServers {
       return /"leader":\s*true/i.test(answer) ? [...answer.matchAll(/"voter":\s*true/gi)].length : 0;
     } catch {
       return 0;
+    }
+  }
+
+  /** The leader's view of the others lags by seconds, and commands refuse a cluster that is not well by that view. */
+  private async areHealthy(): Promise<boolean> {
+    try {
+      const { servers } = HEALTH.parse(alike(await this.call(0, PRODUCTS[this.product].health)));
+      return servers?.filter(({ healthy, isAlive }) => healthy && isAlive).length === 3;
+    } catch {
+      return false;
     }
   }
 
