@@ -36,7 +36,7 @@ async function writeMember(
     { commit: 20 },
   );
   await writer.snapshot();
-  for (let i = 0; i < 16; i++) await writer.puts(1, [[`job/${i}`, 'queued']], { commit: 38 });
+  for (let i = 0; i < 16; i++) await writer.puts(1, [[`job/${i}`, 'queued']], { commit: Math.min(38, 25 + i) });
   if (featureLevel === 3) await writer.snapshot();
   for (let i = 0; i < newer; i++)
     await writer.puts(2, [[`user/${i}`, `second ${i}`]], {
