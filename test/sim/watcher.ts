@@ -40,9 +40,10 @@ export class Watcher {
   private async watch(): Promise<void> {
     const kv = new KvClient(this.client);
     const prefix = new Uint8Array(Buffer.from(this.prefix));
+    const onResume = (why: string): void => this.cluster.world.note(this.name, 'watch-moves', this.seen, 0, () => why);
     while (!this.end.signal.aborted) {
       try {
-        const options = { prefix, fromRevision: this.seen + 1, signal: this.end.signal };
+        const options = { prefix, fromRevision: this.seen + 1, signal: this.end.signal, onResume };
         for await (const event of kv.watch(options)) this.take(event);
       } catch (error) {
         if (!(error instanceof CallError) || error.rule !== 'compacted') throw error;

@@ -48,7 +48,7 @@ export async function* watchFrom(options: WatchOptions, pace: Timing, source: Wa
       // Without a place to resume from, a break before the first event would lose what happened meanwhile: note where
       // "now" is.
       const start = next ?? (await source.ask(link)).appliedIndex + 1;
-      for await (const event of eventsOf(link, options, next, source, pace)) {
+      for await (const event of eventsOf(link, options, next, source, pace, failures > 0)) {
         failures = 0;
         next ??= start;
         if (event === null) continue;
@@ -88,6 +88,7 @@ async function* eventsOf(
   from: number | null,
   source: WatchSource,
   timing: Timing,
+  hasMoved: boolean,
 ): AsyncGenerator<Uint8Array | null> {
   const { stream, toError } = link.serverStream(
     METHODS.watch,
@@ -104,8 +105,9 @@ async function* eventsOf(
     const wasHeard = heard.since;
     heard.since = false;
     if (wasHeard) heard.leaderless = 0;
-    else void silent().catch((error: Error) => isLeft || stream.destroy(error));
+    else check();
   });
+  const check = (): void => void silent().catch((error: Error) => isLeft || stream.destroy(error));
   const silent = async (): Promise<void> => {
     const { isRemoved, leader, isBehind, appliedIndex } = await source.ask(link);
     if (isRemoved) throw new CallError('failed', 'removed', `${link.address} was removed from the cluster`);
@@ -118,7 +120,9 @@ async function* eventsOf(
   };
   try {
     for await (const { event } of stream as AsyncIterable<{ event: Uint8Array | undefined }>) {
-      heard.since = true;
+      if (event !== undefined) heard.since = true;
+      // The next member may be cut off as well, and every one that is would cost the full wait again.
+      else if (hasMoved) check();
       yield event ?? null;
     }
   } catch (error) {
