@@ -11,6 +11,7 @@ import { setTimeout } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { ChildServer } from '../../src/engine/practice/servers/child-server.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
+import { type Answer, LeanHttp } from './lean-http.ts';
 
 const { values } = parseArgs({
   options: {
@@ -25,25 +26,8 @@ const SECONDS = Number(values.seconds);
 const IN_FLIGHT = 100;
 const RENEW_MS = 15_000;
 const BIN = path.resolve(import.meta.dirname, '../../bin/run.js');
-const agent = new http.Agent({ keepAlive: true, maxSockets: Infinity });
-
-interface Answer {
-  readonly status: number;
-  readonly index: number;
-}
-
-function ask(port: number, method: string, place: string, body?: unknown): Promise<Answer> {
-  return new Promise((resolve, reject) => {
-    const request = http.request({ host: '127.0.0.1', port, method, path: place, agent }, (response) => {
-      response.resume();
-      response.once('end', () =>
-        resolve({ status: response.statusCode ?? 0, index: Number(response.headers['x-index']) }),
-      );
-    });
-    request.once('error', reject);
-    request.end(body === undefined ? undefined : JSON.stringify(body));
-  });
-}
+const client = new LeanHttp();
+const ask = client.ask.bind(client);
 
 function quantile(all: readonly number[], share: number): number {
   return Math.round(10 * (all.toSorted((a, b) => a - b)[Math.floor(share * (all.length - 1))] ?? 0)) / 10;
@@ -191,7 +175,7 @@ try {
   );
   console.log(await (await fetch(`http://127.0.0.1:${port(0)}/v1/raft/stats`)).text());
 } finally {
-  agent.destroy();
+  client.close();
   await Promise.all(servers.map((server) => server.kill()));
   fs.rmSync(root, { recursive: true, force: true });
 }

@@ -36,6 +36,7 @@ export class Backend {
   private readonly polls = new LongPolls();
   private readonly cache = new ReplyCache();
   private nextRead: Promise<unknown> | null = null;
+  private lastTurn = Promise.resolve();
   private stopWatching: () => void = () => undefined;
 
   constructor(
@@ -116,6 +117,8 @@ export class Backend {
 
   private rendered({ name, question, mark, render }: View): Promise<Rendered> {
     return this.cache.get(mark, name + JSON.stringify(question), async () => {
+      // One in each turn of the event loop: a burst of them must not hold up heartbeats.
+      await (this.lastTurn = this.lastTurn.then(() => setImmediate()));
       const answer = await this.ask(question, { stale: true });
       const reply = render(answer);
       return { ...reply, index: Math.max(1, Number(answer['index'])), body: Buffer.from(JSON.stringify(reply.body)) };

@@ -158,7 +158,7 @@ async function bodyOf(request: http.IncomingMessage): Promise<unknown> {
 function send(response: http.ServerResponse, { status = 200, index, body }: Reply): void {
   const headers: http.OutgoingHttpHeaders = { 'x-consul-knownleader': 'true', 'x-consul-lastcontact': '0' };
   if (index !== undefined) headers['x-index'] = headers['x-consul-index'] = String(Math.max(1, index));
-  if (body === undefined) return void response.writeHead(status, headers).end();
+  if (body === undefined) return void response.writeHead(status, { ...headers, 'content-length': 0 }).end();
   const json = Buffer.isBuffer(body) ? body : JSON.stringify(body);
   headers['content-type'] = 'application/json';
   headers['content-length'] = Buffer.byteLength(json);
