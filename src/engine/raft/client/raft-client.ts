@@ -10,7 +10,7 @@ import { AddressBook, type Answered } from './address-book.ts';
 import { type Connect, Link } from './link.ts';
 import type { Done } from './proposal-pipe.ts';
 import { afterDoubtfulChange, afterDoubtfulCommand, Deadline, mayRetry, withRetries, type Verdict } from './retry.ts';
-import { ClientSession } from './session.ts';
+import { ClientSession, ofLeader } from './session.ts';
 import { downloadFrom } from './snapshot-download.ts';
 import { realTiming, type Timing } from './timing.ts';
 import { watchFrom, type WatchOptions } from './watch.ts';
@@ -115,10 +115,9 @@ export class RaftClient {
     );
     const send = (command: Uint8Array, call: SessionCall, timeoutMs: number): Promise<Done> =>
       this.repeatable(timeoutMs, (link, leftMs) => link.propose(command, leftMs, call), afterDoubtfulCommand);
-    this.session =
-      options.exactlyOnce === true
-        ? new ClientSession(this.pace, (timeoutMs) => this.status({ timeoutMs }), send)
-        : null;
+    const status = (timeoutMs: number): Promise<NodeStatus> =>
+      this.onLeader(timeoutMs, async (link, leftMs) => ofLeader(await this.addressBook.ask(link, leftMs / 2)));
+    this.session = options.exactlyOnce === true ? new ClientSession(this.pace, status, send) : null;
   }
 
   /** Where this client has written or read last. */

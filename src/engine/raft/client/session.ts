@@ -7,6 +7,12 @@ import type { Timing } from './timing.ts';
 
 type Opened = Pick<SessionCall, 'generation' | 'index'>;
 
+/** Another member may not have heard yet that sessions were switched on. @throws {CallError} `not-leader`. */
+export function ofLeader(status: NodeStatus): NodeStatus {
+  if (status.role === 'leader') return status;
+  throw new CallError('failed', 'not-leader', `${status.memberId} does not lead`);
+}
+
 /**
  * A client's session: numbers its calls, so that an attempt whose outcome is unknown can be made again and is done once.
  * Opened with the first call, and anew when the cluster has ended it. More calls than the cluster keeps answers for wait

@@ -81,8 +81,8 @@ export interface SnapshotFiles {
   /** Removes every snapshot but these and their bases, and all that was left half-way. */
   keepOnly(ids: readonly string[]): Promise<void>;
   /**
-   * The bytes of a full snapshot file, for `snapshot save`, with the manifest of `lineage`: that of the member whose history it is
-   * now.
+   * The bytes of a full snapshot file, for `snapshot save`, with the manifest of `lineage`: that of the member
+   * whose history it is now.
    */
   raw(id: string, lineage: { readonly clusterId: string; readonly generation: number }): AsyncIterable<Uint8Array>;
 }
