@@ -144,6 +144,8 @@ export class Drills {
     const isWhole =
       leader !== null &&
       hasCommitted(leader) &&
+      // A leader that is milliseconds old rightly refuses to hand over to a member whose first answer is under way.
+      leader.truth.state?.leading?.peers.every(({ match }) => match > 0) === true &&
       members.every((host) => host?.node != null && host.truth.state?.leader === leader.id && isClose(host, leader));
     if (isWhole) return run(leader);
     if (world.nowUs - sinceUs <= WHOLE_US) return void world.after(POLL_US, null, () => this.whenWhole(sinceUs, run));
