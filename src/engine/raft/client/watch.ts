@@ -104,8 +104,10 @@ async function* eventsOf(
   const callOff = timing.every(SILENCE_MS, () => {
     const wasHeard = heard.since;
     heard.since = false;
-    if (wasHeard) heard.leaderless = 0;
-    else check();
+    if (!wasHeard) return check();
+    heard.leaderless = 0;
+    // A busy watch has to learn of new members too: this one may be the last of those that it knows.
+    void source.ask(link).catch(() => undefined);
   });
   const check = (): void => void silent().catch((error: Error) => isLeft || stream.destroy(error));
   const silent = async (): Promise<void> => {
