@@ -1,6 +1,7 @@
 import { quorumOf } from '../../src/engine/raft/core/types.ts';
 import type { Cluster } from './cluster.ts';
 import type { Counters } from './counters.ts';
+import type { Host } from './host.ts';
 import { votersOf } from './log-copy.ts';
 import type { Prng } from './prng.ts';
 
@@ -26,6 +27,10 @@ export function cutMinorityOff(cluster: Cluster, prng: Prng, counters: Counters)
     )
   )
     return new Set();
+  if (isBlockedByLearner(cluster, away)) {
+    counters.hit('minority-needed-for-a-lost-promotion');
+    return new Set();
+  }
   const direction = prng.pick(['both', 'both', 'in', 'out']);
   for (const from of cluster.hosts.keys()) {
     for (const to of cluster.hosts.keys()) {
@@ -35,4 +40,19 @@ export function cutMinorityOff(cluster: Cluster, prng: Prng, counters: Counters)
   }
   counters.hit('run-healed-without-a-minority');
   return away;
+}
+
+/**
+ * A limit of the protocol (docs/simulator.md, seed 5268): a deposed leader counts a learner as a voter, and that learner
+ * holds entries of a later term than any connected voter. It grants no vote and never stands itself. Where its vote is
+ * needed nobody is elected before one more voter is back, so such a run is healed completely.
+ */
+function isBlockedByLearner(cluster: Cluster, away: ReadonlySet<string>): boolean {
+  const there = [...cluster.hosts.values()].filter(
+    ({ id, status, truth }) => !away.has(id) && status !== 'gone' && !truth.isLost,
+  );
+  const lastTerm = ({ truth: { view } }: Host): number => view.term(view.last) ?? 0;
+  const candidates = there.filter(({ id, truth }) => votersOf(truth.view.configuration?.configuration).includes(id));
+  const newest = Math.max(...candidates.map(lastTerm));
+  return !cluster.isQuorum((id) => there.some((host) => host.id === id && lastTerm(host) <= newest));
 }
