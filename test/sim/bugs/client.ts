@@ -27,7 +27,7 @@ export const CLIENT_BUGS: PlantedBugs = {
   },
   'learns-no-addresses': {
     what: 'knows only the members it was given',
-    edits: [edit(BOOK, 'this.learned = [...new Set([...fresh, ...this.learned])].slice(0, MAX_LEARNED);', '')],
+    edits: [edit(BOOK, 'this.learned = [...new Set([...this.learned, ...fresh])].slice(-MAX_LEARNED);', '')],
   },
   'tells-the-last-event-again': {
     what: 'a watch that moves on tells its last event again',

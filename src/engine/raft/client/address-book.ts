@@ -163,7 +163,8 @@ export class AddressBook {
       .map(({ id, address }) => [id, this.dial(id, address)] as const);
     for (const [id, address] of addresses) this.addresses.set(id, address);
     const fresh = addresses.map(([, address]) => address).filter((address) => !this.given.includes(address));
-    this.learned = [...new Set([...fresh, ...this.learned])].slice(0, MAX_LEARNED);
+    // Known addresses keep their places: members with different views would otherwise pass a caller back and forth.
+    this.learned = [...new Set([...this.learned, ...fresh])].slice(-MAX_LEARNED);
     const leader = status.leader === null ? undefined : this.addresses.get(status.leader);
     if (leader !== undefined) this.leaderAddress = leader;
   }

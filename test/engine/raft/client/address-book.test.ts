@@ -1,0 +1,29 @@
+import assert from 'node:assert/strict';
+import { AddressBook } from '../../../../src/engine/raft/client/address-book.ts';
+import type { Link } from '../../../../src/engine/raft/client/link.ts';
+
+describe('the address book of a client', () => {
+  it('comes to every member in turn, whatever each of them says of the others', async () => {
+    const views: Record<string, string[]> = { a: ['b', 'c', 'd'], b: ['d', 'c', 'b'], c: ['d', 'c', 'b'], d: ['d'] };
+    const linkTo = (address: string): Link => {
+      const members = views[address]?.map((id) => ({ id, address: id }));
+      const status = async () => ({ clusterId: 'c', generation: 1, founders: '', leader: null, members });
+      return { address, status } as unknown as Link;
+    };
+    const book = new AddressBook(
+      ['a'],
+      linkTo,
+      (_id, address) => address,
+      null,
+      () => 0,
+    );
+    const asked: string[] = [];
+    for (let turn = 0; turn < 4; turn++) {
+      const link = book.current;
+      asked.push(link.address);
+      await book.ask(link, 1000);
+      book.turn(link);
+    }
+    assert.deepEqual(asked, ['a', 'b', 'c', 'd']);
+  });
+});
