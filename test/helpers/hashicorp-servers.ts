@@ -77,7 +77,7 @@ export class HashicorpServers {
       for (const at of [0, 1, 2]) await servers.run(at);
       if (product === 'vault') await servers.openVault();
       await servers.until('a leader', async () => (await servers.voters()) === 3);
-      await servers.until('three healthy servers', () => servers.areHealthy());
+      await servers.until('three healthy servers', async () => (await servers.healthy()) === 3);
     } catch (error) {
       await servers.end();
       throw error;
@@ -120,6 +120,19 @@ export class HashicorpServers {
     this.running.delete(at);
   }
 
+  /** A server dies with its disk. Settles once the leader knows that it is down; autopilot leaves it to the operator. */
+  async lose(at: number): Promise<void> {
+    if (this.product !== 'vault') {
+      const route = '/v1/operator/autopilot/configuration';
+      const body = JSON.stringify({ ...(await this.call(0, route)), CleanupDeadServers: false });
+      const reply = await fetch(`${this.endpoints[0] ?? ''}${route}`, { method: 'PUT', body });
+      if (!reply.ok) throw new Error(`${route}: ${reply.status} ${await reply.text()}`);
+    }
+    await this.stop(at);
+    fs.rmSync(this.directory(at), { recursive: true });
+    await this.until('server that is seen to be down', async () => (await this.healthy()) === 2);
+  }
+
   /** As `consul leave` does: the others drop it, and it ends by itself. */
   async leave(at: number): Promise<void> {
     const headers: Record<string, string> = this.token === null ? {} : { Authorization: `Bearer ${this.token}` };
@@ -139,7 +152,8 @@ export class HashicorpServers {
     const headers: Record<string, string> = this.token === null ? {} : { Authorization: `Bearer ${this.token}` };
     const request = body === undefined ? { headers } : { method: 'PUT', headers, body: JSON.stringify(body) };
     const reply = await fetch(`${this.endpoints[at] ?? ''}${route}`, request);
-    if (!reply.ok) throw new Error(`${route}: ${reply.status} ${await reply.text()}`);
+    // 429 is how autopilot says that a server is unhealthy.
+    if (!reply.ok && reply.status !== 429) throw new Error(`${route}: ${reply.status} ${await reply.text()}`);
     return (await reply.json()) as Record<string, unknown>;
   }
 
@@ -223,12 +237,12 @@ export class HashicorpServers {
   }
 
   /** The leader's view of the others lags by seconds, and commands refuse a cluster that is not well by that view. */
-  private async areHealthy(): Promise<boolean> {
+  private async healthy(): Promise<number> {
     try {
       const { servers } = HEALTH.parse(alike(await this.call(0, PRODUCTS[this.product].health)));
-      return servers?.filter(({ healthy, isAlive }) => healthy && isAlive).length === 3;
+      return servers?.filter(({ healthy, isAlive }) => healthy && isAlive).length ?? 0;
     } catch {
-      return false;
+      return 0;
     }
   }
 

@@ -82,8 +82,7 @@ describe('live: runbooks of Consul, killed in every step and resumed', function 
     const cluster = ['--endpoint', trio.endpoints.join(','), '--cluster-kind', 'consul'];
     await tool('kv', 'put', 'kept', 'yes', ...cluster);
     agent = await RestartAgent.start((name) => trio.run(placeOf(name)));
-    await trio.stop(2);
-    fs.rmSync(trio.directory(2), { recursive: true });
+    await trio.lose(2);
     const start = ['--hook-start', agent.hook()];
     await tool('runbook', 'render', '--replace', 's3', ...cluster, ...start, '-o', 'gone.yaml');
     await run('gone.yaml');

@@ -8,7 +8,6 @@ import { ensureBuilt } from '../helpers/cli.ts';
 import { hashicorpBinary, HashicorpServers, olderBinary } from '../helpers/hashicorp-servers.ts';
 import { itWhenLong } from '../helpers/it-when-long.ts';
 import { runKilled, toolIn } from '../helpers/killed-runbook.ts';
-import { cli, until } from '../helpers/lab.ts';
 import { RestartAgent } from '../helpers/restart-agent.ts';
 import { skipSaying } from '../helpers/skip-without.ts';
 
@@ -82,12 +81,7 @@ for (const product of ['nomad', 'vault'] as const)
 
     itWhenLong('the replacement of a server that lost its disk', async () => {
       const { trio, cluster, hook } = await start(binary);
-      await trio.stop(2);
-      fs.rmSync(trio.directory(2), { recursive: true });
-      await until('the server is seen to be down', async () => {
-        const { leader, members } = (await cli<MemberList>('member', 'list', ...cluster, '--json')).envelope.data;
-        return leader !== null && members.every(({ name, healthy }) => healthy === (name !== nameOf(2)));
-      });
+      await trio.lose(2);
       await renderAndRun(['--replace', nameOf(2), ...cluster, '--hook-start', hook]);
       await assertVoters(cluster, [0, 1, 2], 1);
     });
