@@ -52,7 +52,8 @@ describe('live: runbooks of etcd, killed in every step and resumed', function ()
       (await (await fetch(`${at('rack 3')}/version`)).text()).includes('"etcdcluster":"3.4'),
     );
     await trio.kill('n5'); // it misses what comes now
-    await toolIn(root, 'kv', 'put', 'kept', 'yes', '--endpoint', at('rack 3')); // waits for a leader
+    // If n5 led, etcd forwards the first try to it and lets it time out.
+    await until('a write', () => toolIn(root, 'kv', 'put', 'kept', 'yes', '--endpoint', at('rack 3')));
     for (const name of ['n1', 'n2', 'n4']) await trio.kill(name, { wipe: true });
     await trio.kill('rack 3');
 

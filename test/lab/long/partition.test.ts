@@ -112,8 +112,9 @@ describe(`lab: five members parted 3 | 2 (F2), ${RUNS} run${RUNS > 1 ? 's' : ''}
         minorityTerms,
         'terms do not grow without a majority',
       );
-      const ruling = parting.members.find((member) => majority.includes(member.id) && member.role === 'leader');
-      assert.ok(ruling !== undefined, 'the majority has a leader');
+      const ruling = await until('a leader in the majority', async () =>
+        (await lab.status()).members.find((member) => majority.includes(member.id) && member.role === 'leader'),
+      );
       isOver = true;
       const seen = await knocking;
       await lab.order({ kind: 'heal' });
