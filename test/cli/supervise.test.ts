@@ -58,7 +58,8 @@ describe('a command that only reads', function () {
     return new Promise((resolve) => {
       const child = spawn(process.execPath, [bin, 'inspect', 'log', ...argv], {
         stdio: ['ignore', 'pipe', 'pipe'],
-        env: { ...process.env, TMPDIR: scratch },
+        // From version 22 on, Node keeps compiled code there on purpose.
+        env: { ...process.env, TMPDIR: scratch, NODE_DISABLE_COMPILE_CACHE: '1' },
       });
       let [stdout, stderr, sentAt] = ['', '', 0];
       if (reading === 'reads') child.stdout.on('data', (chunk: Buffer) => (stdout += chunk.toString()));
