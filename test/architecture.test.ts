@@ -22,7 +22,15 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   'engine/raft/runtime': ['engine/raft/storage', ...FORMATS],
   'engine/raft/adapters': FORMATS,
   'engine/raft/client': ['engine/raft/adapters', ...FORMATS],
-  'engine/raft/gateway': ['engine/raft/client', 'engine/raft/machines', 'engine/raft/adapters', ...FORMATS],
+  'engine/raft/access': FORMATS,
+  'engine/raft/telemetry': ['engine/raft/runtime', ...FORMATS],
+  'engine/raft/gateway': [
+    'engine/raft/access',
+    'engine/raft/client',
+    'engine/raft/machines',
+    'engine/raft/adapters',
+    ...FORMATS,
+  ],
   'engine/raft/node': ['engine/files', 'engine/raft'],
 
   'engine/disks/readers': ['engine/files', 'engine/model', ...FORMATS],

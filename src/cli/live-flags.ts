@@ -8,6 +8,7 @@ import { CLIENT_KINDS, type ClientEnvironment, clientEnvironment, isNamedIn } fr
 import { flagsIn, listOf } from './flags.ts';
 import { quote } from './quote.ts';
 import { respell, type Values } from './respell.ts';
+import { nativeToken } from './native-token.ts';
 
 const { certificates, text, texts } = flagsIn('CLUSTER');
 const MAX_PEM_BYTES = 1024 * 1024;
@@ -27,7 +28,7 @@ export const liveFlags = {
     summary: 'Type of the cluster (default: detected)',
   }),
   ...certificates,
-  'token-file': text('<file>', 'File with the token for Consul, Nomad or Vault (default: their own variables)'),
+  'token-file': text('<file>', 'File with the token (default: RAFT_INSPECTOR_TOKEN, or that of Consul, Nomad, Vault)'),
 };
 
 export type LiveFlagValues = Values<typeof liveFlags>;
@@ -91,6 +92,7 @@ async function withProfile(flags: LiveFlagValues, env: NodeJS.ProcessEnv): Promi
   const profile = await readProfile(name, env);
   const kind = (flags['cluster-kind'] ?? profile['cluster-kind']) as ClusterKind | undefined;
   const client = kind === undefined || kind === 'native' ? null : clientEnvironment(kind, env);
+  const hasToken = Boolean(client === null ? env['RAFT_INSPECTOR_TOKEN'] : client.token);
   return {
     ...flags,
     'cluster-kind': kind,
@@ -98,7 +100,7 @@ async function withProfile(flags: LiveFlagValues, env: NodeJS.ProcessEnv): Promi
     cacert: flags.cacert ?? (client?.cacert == null ? profile.cacert : undefined),
     cert: flags.cert ?? (client?.cert == null ? profile.cert : undefined),
     key: flags.key ?? (client?.key == null ? profile.key : undefined),
-    'token-file': flags['token-file'] ?? (client?.token == null ? profile['token-file'] : undefined),
+    'token-file': flags['token-file'] ?? (hasToken ? undefined : profile['token-file']),
   };
 }
 
@@ -183,6 +185,7 @@ function connectionOfKind(
     user: client?.user ?? null,
     token: isNative || kind === 'etcd' ? null : tokenFrom(flags['token-file'], client),
     serverName: client?.serverName ?? null,
+    ...(isNative && { currentToken: nativeToken(flags['token-file'], env), traceparent: env['TRACEPARENT'] }),
   };
 }
 

@@ -23,6 +23,7 @@ export class NativeTrio {
     readonly root: string,
     readonly endpoints: readonly string[],
     readonly tls: TlsMaterial,
+    readonly certificates: ClusterCertificates,
   ) {}
 
   /** @param bin `bin/run.js` of a build. `asSeen`: what a member's own configuration says of the initial members. */
@@ -32,17 +33,20 @@ export class NativeTrio {
       asSeen = (members: InitialMember[], _by: string): InitialMember[] => members,
       machine = 'kv',
       http = [],
+      settings = () => ({}),
     }: {
       asSeen?: (members: InitialMember[], by: string) => InitialMember[];
       machine?: string;
       /** Where each member serves HTTP. */
       http?: readonly string[];
+      /** More keys for the configuration of each member. */
+      settings?: (at: number) => object;
     } = {},
   ): Promise<NativeTrio> {
     const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-native-'));
     const endpoints = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
     const certificates = await ClusterCertificates.make('shop');
-    const trio = new NativeTrio(root, endpoints, await certificates.client('operator'));
+    const trio = new NativeTrio(root, endpoints, await certificates.client('operator'), certificates);
     trio.write('client', trio.tls);
     const members = trio.names.map((id, at) => ({ id, name: id, address: endpoints[at] ?? '' }));
     for (const [at, id] of trio.names.entries()) {
@@ -52,6 +56,7 @@ export class NativeTrio {
         ...{ clusterId: 'shop', member: { id }, dataDir: `${id}.data`, listen: endpoints[at], initialMembers, machine },
         ...(http[at] === undefined ? {} : { http: { listen: http[at] } }),
         ...{ tls: { ca: `${id}.ca`, cert: `${id}.crt`, key: `${id}.key` }, ballastBytes: 0 },
+        ...settings(at),
       };
       fs.writeFileSync(trio.config(id), JSON.stringify(config));
       await promisify(execFile)(process.execPath, [bin, 'node', 'init', '--config', trio.config(id)]);
@@ -80,6 +85,14 @@ export class NativeTrio {
     return this.running.get(id);
   }
 
+  /** The latest lines of a member's log, or of all members. */
+  log(...ids: string[]): Record<string, unknown>[] {
+    return (ids.length > 0 ? ids : this.names)
+      .flatMap((id) => this.server(id)?.lastWords().split('\n').slice(0, -1) ?? [])
+      .filter((line) => line.startsWith('{"time"'))
+      .map((line) => JSON.parse(line) as Record<string, unknown>);
+  }
+
   async restart(id: string, bin: string): Promise<void> {
     await this.running.get(id)?.stop();
     await this.run(id, bin);
@@ -90,11 +103,11 @@ export class NativeTrio {
     fs.rmSync(this.root, { recursive: true, force: true });
   }
 
-  private config(id: string): string {
+  config(id: string): string {
     return path.join(this.root, `${id}.json`);
   }
 
-  private write(name: string, { ca, certificate, key }: TlsMaterial): void {
+  write(name: string, { ca, certificate, key }: TlsMaterial): void {
     for (const [ending, text] of Object.entries({ ca, crt: certificate, key }))
       fs.writeFileSync(path.join(this.root, `${name}.${ending}`), text, { mode: 0o600 });
   }

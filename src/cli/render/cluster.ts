@@ -1,5 +1,11 @@
 import type { StepdownReport } from '../../engine/live/leader-gap.ts';
-import { type LeaderView, type LiveMember, type MemberList, nameOf } from '../../engine/live/member-list.ts';
+import {
+  certificateWarning,
+  type LeaderView,
+  type LiveMember,
+  type MemberList,
+  nameOf,
+} from '../../engine/live/member-list.ts';
 import type { MemberDiff } from '../../engine/live/membership-effect.ts';
 import type { MembershipPlan } from '../../engine/live/membership-plan.ts';
 import type { RunReport } from '../../engine/live/membership-run.ts';
@@ -51,8 +57,9 @@ export function* memberListLines(list: MemberList, kind: string, style: Style, w
   ]);
   if (pendingChange !== null)
     yield `  ${style.caution('NOW')}  a membership change is not committed yet (entry ${pendingChange.index})`;
-  for (const { name, problem } of shortList(style, members))
-    if (problem !== null) yield* hang(style, `  ${name}  `, problem);
+  for (const member of shortList(style, members))
+    for (const remark of [member.problem, certificateWarning(member)])
+      if (remark !== null) yield* hang(style, `  ${member.name}  `, remark);
   for (const alarm of list.alarms ?? [])
     yield* hang(style, `  ${style.bad('ALARM')}  `, `${alarm}: writes are refused`);
   for (const event of watch?.events ?? []) yield style.dim(`  ${event}`);

@@ -12,7 +12,7 @@ import { prometheusLines } from '../../cli/render/prometheus.ts';
 import { StreamCommand } from '../../cli/stream-command.ts';
 import { EXIT, type ExitCode, InspectorError, UsageError } from '../../engine/errors.ts';
 import { type ClusterKind, JOINS_BY_ITSELF } from '../../engine/live/cluster.ts';
-import { type MemberList as List, nameOf } from '../../engine/live/member-list.ts';
+import { certificateWarning, type MemberList as List, nameOf } from '../../engine/live/member-list.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 
 const TIMEOUT_MS = 5000;
@@ -181,6 +181,11 @@ export function findingsOf(list: List): Finding[] {
         fix: 'Check that its process is running and can be reached',
       }),
     );
+  for (const member of list.members) {
+    const warning = certificateWarning(member);
+    const fix = 'Replace its certificate and key; the member reloads them by itself';
+    if (warning !== null) findings.push(finding('certificate-ends', 'warn', warning, { member: member.id, fix }));
+  }
   if (list.leader !== null && list.failuresTolerated === 0)
     findings.push(
       finding('no-margin', 'warn', 'the cluster cannot lose another member', {

@@ -39,6 +39,12 @@ A complete configuration:
   timing: fast                      # or: calm
   machine: kv                       # or: jobs, config, registry
 
+Optional:
+
+  auth: {keys: jwks.json, issuer: https://login.example.org}
+  metrics: {listen: 0.0.0.0:7001}
+  tracing: {otlp: http://127.0.0.1:4318/v1/traces}
+
 In Kubernetes, initialMembers can be {dns: {service: shop.default.svc, name: shop, port: 7000, replicas: 3}}. timing
 also takes {heartbeatMs, electionMinMs, electionMaxMs}.
 

@@ -26,6 +26,10 @@ export interface Connection {
   readonly user?: { readonly name: string; readonly password: string } | null;
   /** For kinds that know their clients by a token. */
   readonly token?: string | null;
+  /** The same for the embedded engine, whose tokens may be renewed while a command runs. */
+  readonly currentToken?: () => string | undefined;
+  /** W3C trace context for writes to the embedded engine. */
+  readonly traceparent?: string | undefined;
   /** Name that the certificates carry, where that is not the host of the endpoint. */
   readonly serverName?: string | null;
 }

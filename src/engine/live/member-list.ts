@@ -22,6 +22,8 @@ export interface LiveMember {
   readonly clientUrls?: readonly string[];
   /** False: it was added and has never run. Left out where that cannot be known. */
   readonly hasStarted?: boolean;
+  /** When its certificate expires, ISO 8601. Left out where the member does not say. */
+  readonly certificateEnds?: string;
 }
 
 /** What a running cluster says of itself (`member list`). */
@@ -53,6 +55,16 @@ export interface LeaderView {
   readonly term: Term;
   /** Since when it leads, ISO 8601 by the wall clock of the member that was asked; null where that is unknown. */
   readonly since: string | null;
+}
+
+const CERTIFICATE_WARNING_MS = 30 * 86_400_000;
+
+/** Null while the certificate of a member has 30 days or more left. */
+export function certificateWarning({ certificateEnds }: LiveMember, nowMs = Date.now()): string | null {
+  if (certificateEnds === undefined) return null;
+  const leftMs = Date.parse(certificateEnds) - nowMs;
+  if (leftMs >= CERTIFICATE_WARNING_MS) return null;
+  return `its certificate ${leftMs < 0 ? 'expired' : 'expires'} on ${certificateEnds.slice(0, 16).replace('T', ' at ')} UTC`;
 }
 
 /** Voters of a set of members, a quorum of them, and how many may still fail. */

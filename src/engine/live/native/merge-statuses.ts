@@ -99,6 +99,7 @@ function toLiveMember(member: MemberProgress, known: Known): LiveMember {
   // Of a member it has not heard yet a new leader knows nothing: its 0 is no place.
   const matchIndex = known.hasLeaderStatus && (isLeader || member.lastContactMs !== null) ? member.matchIndex : null;
   const problem = problemOf(member, known);
+  const endsMs = known.own?.certificateEndsMs;
   return {
     id: member.id,
     name: member.name,
@@ -111,6 +112,7 @@ function toLiveMember(member: MemberProgress, known: Known): LiveMember {
     healthy: problem === null,
     lastContactMs: isLeader ? 0 : known.hasLeaderStatus ? member.lastContactMs : null,
     problem,
+    ...(endsMs === undefined ? {} : { certificateEnds: new Date(endsMs).toISOString() }),
   };
 }
 

@@ -34,7 +34,10 @@ const LOOK_AGAIN = 'Check with raft-inspector member list. You can run the same 
 class NativeCluster implements LiveCluster {
   readonly kind = 'native';
 
-  constructor(private readonly client: RaftClient) {}
+  constructor(
+    private readonly client: RaftClient,
+    private readonly traceparent: string | undefined,
+  ) {}
 
   async memberList(options: CallOptions): Promise<MemberList> {
     return mergeStatuses(await this.statuses(options));
@@ -116,7 +119,7 @@ class NativeCluster implements LiveCluster {
   }
 
   kv(): KvAccess {
-    return nativeKv(this.client);
+    return nativeKv(this.client, this.traceparent);
   }
 
   close(): Promise<void> {
@@ -174,7 +177,9 @@ export async function openNativeCluster(connection: Connection): Promise<LiveClu
         ...(tls === null ? { insecureLoopback: true } : { tls }),
         ...(clusterId === null ? {} : { clusterId }),
         dial,
+        token: connection.currentToken,
       }),
+      connection.traceparent,
     );
   } catch (cause) {
     throw new UsageError(

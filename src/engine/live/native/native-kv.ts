@@ -5,7 +5,7 @@ import { failureOf } from '../failures.ts';
 import type { KvAccess } from '../cluster.ts';
 
 /** The kv service of a cluster of the embedded engine, with the errors that commands end with. */
-export function nativeKv(client: RaftClient): KvAccess {
+export function nativeKv(client: RaftClient, traceparent?: string): KvAccess {
   const kv = new KvClient(client);
   let isKv = false;
   /** A state machine of a service could take these commands for some of its own. */
@@ -24,10 +24,11 @@ export function nativeKv(client: RaftClient): KvAccess {
     }
   };
   return {
-    put: (...call) => asked('put', call[2].timeoutMs, () => kv.put(...call)),
+    put: (key, value, { timeoutMs }) => asked('put', timeoutMs, () => kv.put(key, value, { timeoutMs, traceparent })),
     get: (...call) => asked(`get (${call[1].level.kind})`, call[1].timeoutMs, () => kv.get(...call)),
-    delete: (...call) => asked('delete', call[1].timeoutMs, () => kv.delete(...call)),
-    cas: (...call) => asked('cas', call[3].timeoutMs, () => kv.cas(...call)),
+    delete: (key, { timeoutMs }) => asked('delete', timeoutMs, () => kv.delete(key, { timeoutMs, traceparent })),
+    cas: (key, expected, value, { timeoutMs }) =>
+      asked('cas', timeoutMs, () => kv.cas(key, expected, value, { timeoutMs, traceparent })),
     async *watch(options) {
       let { fromRevision } = options;
       while (!options.signal.aborted) {

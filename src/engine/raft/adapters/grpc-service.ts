@@ -34,7 +34,10 @@ export class GrpcService {
   private readonly guard: CallGuard;
   private api: NodeApi | null = null;
 
-  constructor(private readonly options: CallGuardOptions) {
+  constructor(
+    private readonly options: CallGuardOptions,
+    private readonly certificateEndsMs: () => number | undefined,
+  ) {
     this.guard = new CallGuard(options);
   }
 
@@ -50,9 +53,9 @@ export class GrpcService {
   get implementation(): UntypedServiceImplementation {
     return {
       // For clients in other languages: a call a command, without the stream that our own client keeps open.
-      propose: this.unary(METHODS.propose, 'possible', (api, { command, session }, permit) => {
-        this.guard.judge(permit, 'propose', command);
-        return api.propose(command, { timeoutMs: permit.timeoutMs, session });
+      propose: this.unary(METHODS.propose, 'possible', (api, { command, session, traceparent }, permit) => {
+        this.guard.judgeProposal(permit, command, session);
+        return api.propose(command, { timeoutMs: permit.timeoutMs, session, traceparent });
       }),
       query: this.unary(METHODS.query, 'none', async (api, request, permit) => {
         this.guard.judge(permit, 'query', request.request);
@@ -65,7 +68,10 @@ export class GrpcService {
         };
       }),
       getStatus: this.unary(METHODS.getStatus, 'none', (api) =>
-        Promise.resolve(encodeStatus(api.status(), this.options.founders)),
+        Promise.resolve({
+          ...encodeStatus(api.status(), this.options.founders),
+          certificateEndsMs: this.certificateEndsMs(),
+        }),
       ),
       changeMembership: this.unary(METHODS.changeMembership, 'possible', (api, request, permit) => {
         this.guard.judge(permit, 'changeMembership');
@@ -88,9 +94,11 @@ export class GrpcService {
         return api.compact();
       }),
       proposeStream: (call: ServerDuplexStream<Buffer, wire.ProposeStreamResponse>) =>
-        new ProposalStream(call, this.guard, () => this.running()).start(),
-      watch: (call: ServerWritableStream<Buffer, wire.WatchResponse>) => this.watch(call),
-      readSnapshot: (call: ServerWritableStream<Buffer, wire.ReadSnapshotResponse>) => this.readSnapshot(call),
+        this.guard.afterToken(call, () => new ProposalStream(call, this.guard, () => this.running()).start()),
+      watch: (call: ServerWritableStream<Buffer, wire.WatchResponse>) =>
+        this.guard.afterToken(call, () => this.watch(call)),
+      readSnapshot: (call: ServerWritableStream<Buffer, wire.ReadSnapshotResponse>) =>
+        this.guard.afterToken(call, () => this.readSnapshot(call)),
     };
   }
 
@@ -104,12 +112,13 @@ export class GrpcService {
     effect: 'none' | 'possible',
     answer: (api: NodeApi, request: Request, permit: Permit) => Promise<Response>,
   ): (call: ServerUnaryCall<Buffer, Response>, callback: sendUnaryData<Response>) => void {
-    return (call, callback) => {
-      this.answered(call, method, effect, answer).then(
-        (response) => callback(null, response),
-        (error: unknown) => callback(toStatus(error)),
-      );
-    };
+    return (call, callback) =>
+      this.guard.afterToken(call, () => {
+        this.answered(call, method, effect, answer).then(
+          (response) => callback(null, response),
+          (error: unknown) => callback(toStatus(error)),
+        );
+      });
   }
 
   private async answered<Request extends { header: Header }, Response>(
@@ -150,7 +159,7 @@ export class GrpcService {
     try {
       const api = this.running();
       const request = decoded(METHODS.watch, call.request);
-      permit = this.guard.admit(call, request.header, 'must-name', 'endless');
+      permit = this.guard.admit(call, request.header, 'must-name', 'endless', end);
       this.guard.judge(permit, 'watch', request.request);
       call.write({ event: undefined });
       stop = api.watch(request.request, (event) => {
@@ -177,7 +186,9 @@ export class GrpcService {
     const send = async (): Promise<void> => {
       const api = this.running();
       const request = decoded(METHODS.readSnapshot, call.request);
-      const permit = this.guard.admit(call, request.header, 'must-name');
+      const permit = this.guard.admit(call, request.header, 'must-name', 'by-deadline', (refusal) =>
+        call.emit('error', toStatus(refusal)),
+      );
       try {
         this.guard.judge(permit, 'readSnapshot');
         await sendSnapshot(call, api.readSnapshot(request.id ?? null), LIMITS.downloadPieceBytes);

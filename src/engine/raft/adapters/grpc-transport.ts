@@ -4,8 +4,9 @@ import type { NodeApi } from '../ports/node-api.ts';
 import type { MemberId } from '../core/types.ts';
 import { PROTOCOL_VERSION, type Envelope, type Lane, type Transport } from '../ports/transport.ts';
 import type { MayCall } from '../ports/caller.ts';
+import type { Tokens } from '../ports/tokens.ts';
 import { GrpcService } from './grpc-service.ts';
-import { contextOf, securityOf, type TlsMaterial } from './grpc/credentials.ts';
+import { certificateEndsMs, contextOf, securityOf, type TlsMaterial } from './grpc/credentials.ts';
 import type { Dialer } from './grpc/dialer.ts';
 import { type Founders, NO_FOUNDERS } from './grpc/founders.ts';
 import { SERVER_OPTIONS } from './grpc/limits.ts';
@@ -36,6 +37,9 @@ export interface GrpcTransportOptions {
   /** Calls of clients in work at one time; more are refused as overloaded. Default 4096. */
   readonly maxClientCalls?: number;
   readonly mayCall?: MayCall | undefined;
+  readonly tokens?: Tokens | undefined;
+  /** Larger commands are refused before the member sees them. */
+  readonly maxCommandBytes?: number;
   /** A connection to a member that is no peer closes after this silence. Default 10 s. */
   readonly guestIdleMs?: number;
   readonly observer?: TransportObserver;
@@ -47,6 +51,8 @@ interface TransportObserver {
   refused?(rule: string, from: string): void;
   /** Messages that never left. */
   dropped?(to: MemberId, lane: Lane, messages: number): void;
+  /** A heartbeat was due for a peer to which there is no connection. */
+  heartbeatFailed?(): void;
 }
 
 interface TransportCounters {
@@ -81,6 +87,7 @@ export class GrpcTransport implements Transport {
   };
   private listener: Listener | null = null;
   private sweepTimer: NodeJS.Timeout | null = null;
+  private certificateEndsMs: number | undefined;
   private isStopped = false;
   private readonly guestIdleMs: number;
 
@@ -102,16 +109,22 @@ export class GrpcTransport implements Transport {
       address: options.dial ?? ((_id, address) => address),
       advertised: () => options.advertise ?? `${options.host}:${this.port}`,
     };
-    this.service = new GrpcService({
-      clusterId: options.clusterId,
-      generation: options.generation,
-      founders: options.founders?.isNoted === true ? options.founders.digest : '',
-      memberId: options.memberId,
-      security: security.kind,
-      maxCalls: options.maxClientCalls ?? 4_096,
-      mayCall: options.mayCall,
-      refused: (rule, from) => this.refused(rule, from),
-    });
+    this.certificateEndsMs = options.tls && certificateEndsMs(options.tls);
+    this.service = new GrpcService(
+      {
+        clusterId: options.clusterId,
+        generation: options.generation,
+        founders: options.founders?.isNoted === true ? options.founders.digest : '',
+        memberId: options.memberId,
+        security: security.kind,
+        maxCalls: options.maxClientCalls ?? 4_096,
+        mayCall: options.mayCall,
+        tokens: options.tokens,
+        maxCommandBytes: options.maxCommandBytes,
+        refused: (rule, from) => this.refused(rule, from),
+      },
+      () => this.certificateEndsMs,
+    );
   }
 
   /** The port that is listened on; 0 before `start`. */
@@ -126,6 +139,13 @@ export class GrpcTransport implements Transport {
   /** Answers clients from `api`, from now on; before, they are told to try elsewhere. */
   serve(api: NodeApi): void {
     this.service.attach(api);
+  }
+
+  /** New connections in both directions use this certificate and authority; open ones stay. */
+  renewCertificate(material: TlsMaterial): void {
+    this.dialer.context = contextOf(material);
+    this.listener?.renew(material);
+    this.certificateEndsMs = certificateEndsMs(material);
   }
 
   async start(receive: (envelope: Envelope) => void): Promise<void> {
@@ -154,6 +174,7 @@ export class GrpcTransport implements Transport {
   send(envelope: Envelope): void {
     const peer = this.isStopped ? undefined : (this.peers.get(envelope.to) ?? this.guest(envelope.to));
     if (peer === undefined) return this.dropped(envelope.to, 'control', 1);
+    if (envelope.body.kind === 'heartbeat' && !peer.isConnected) this.options.observer?.heartbeatFailed?.();
     this.counts.sent += 1;
     peer.send(envelope);
   }

@@ -23,7 +23,9 @@ const overGrpc: Connect = (address, credentials) => new Client(address, credenti
 /** What every connection of one client has in common. */
 export interface LinkContext {
   readonly security: Security;
-  readonly context: tls.SecureContext | null;
+  /** Replaced when the certificate is renewed. */
+  context: tls.SecureContext | null;
+  readonly token?: () => string | undefined;
   readonly pace: Timing;
   /** Default: over gRPC. */
   readonly connect?: Connect | undefined;
@@ -53,12 +55,24 @@ function wireOf<Request, Response>({ path, request, response }: ClientMethod<Req
   ] as const;
 }
 
+/** @throws {CallError} When no header could carry the token: gRPC's own error would quote it. */
+function metadataOf(token: string | undefined): Metadata {
+  const metadata = new Metadata();
+  if (token === undefined) return metadata;
+  if (!/^[!-~]{1,8192}$/.test(token.trim()))
+    throw new CallError('failed', 'not-authorized', 'the token is not a JSON Web Token');
+  metadata.set('authorization', `Bearer ${token.trim()}`);
+  return metadata;
+}
+
 /** The connection to one member. It is made when needed, and anew after each failure of the way. */
 export class Link {
   private channel: {
     readonly client: Wire;
     readonly credentials: DialCredentials;
     pipe: ProposalPipe | null;
+    /** The token that the pipe was opened with. */
+    pipeToken?: string | undefined;
     readonly objection: { text: string | null };
     readonly openedAtMs: number;
     hasAnswered: boolean;
@@ -102,7 +116,7 @@ export class Link {
       channel.client.makeUnaryRequest(
         ...wireOf(method),
         asked,
-        new Metadata(),
+        metadataOf(lineage === 'known' ? this.options.token?.() : undefined),
         { deadline: this.options.pace.deadline(timeoutMs) },
         (error, response) => {
           if (error === null && response !== undefined) {
@@ -116,16 +130,19 @@ export class Link {
   }
 
   /** Many proposals in flight. Call `vouch` first. @throws {CallError} */
-  async propose(command: Uint8Array, timeoutMs: number, session?: SessionCall): Promise<Done> {
+  async propose(command: Uint8Array, timeoutMs: number, session?: SessionCall, traceparent?: string): Promise<Done> {
     const channel = this.open();
+    const token = this.options.token?.();
+    if (token !== channel.pipeToken) channel.pipe?.retire();
+    channel.pipeToken = token;
     if (channel.pipe === null || channel.pipe.isEnded)
       channel.pipe = new ProposalPipe(
-        channel.client.makeBidiStreamRequest(...wireOf(METHODS.proposeStream), new Metadata(), {}),
+        channel.client.makeBidiStreamRequest(...wireOf(METHODS.proposeStream), metadataOf(token), {}),
         (timeoutMs) => this.header(timeoutMs, 'known'),
         (error) => this.failed(channel, error, 'possible'),
         this.options.pace,
       );
-    const done = await channel.pipe.propose(command, timeoutMs, session);
+    const done = await channel.pipe.propose(command, timeoutMs, session, traceparent);
     this.answered(channel);
     return done;
   }
@@ -139,11 +156,14 @@ export class Link {
     const channel = this.open();
     const asked = request(this.header(timeoutMs ?? 0, 'known'));
     const options = timeoutMs === null ? {} : { deadline: this.options.pace.deadline(timeoutMs) };
-    const stream = channel.client.makeServerStreamRequest(...wireOf(method), asked, new Metadata(), options);
-    return {
-      stream,
-      toError: (error) => (error instanceof CallError ? error : this.failed(channel, error as ServiceError, 'none')),
+    const token = this.options.token?.();
+    const stream = channel.client.makeServerStreamRequest(...wireOf(method), asked, metadataOf(token), options);
+    const toError = (error: unknown): CallError => {
+      const failure = error instanceof CallError ? error : this.failed(channel, error as ServiceError, 'none');
+      const isRenewed = failure.rule === 'not-authorized' && this.options.token?.() !== token;
+      return isRenewed ? new CallError('failed', 'unreachable', 'the token was renewed') : failure;
     };
+    return { stream, toError };
   }
 
   close(): void {

@@ -52,7 +52,7 @@ export class ProposalPipe {
     stream.on('end', () => this.ended(new CallError('unknown', 'unreachable', 'the member ended the stream')));
   }
 
-  propose(command: Uint8Array, leftMs: number, session?: SessionCall): Promise<Done> {
+  propose(command: Uint8Array, leftMs: number, session?: SessionCall, traceparent?: string): Promise<Done> {
     if (this.isEnded) return Promise.reject(new CallError('failed', 'unreachable', 'the stream has ended'));
     const id = (this.lastId += 1);
     const timeoutMs = Math.max(1, Math.ceil(leftMs));
@@ -61,7 +61,7 @@ export class ProposalPipe {
         this.settle(id)?.reject(new CallError('unknown', 'timeout', `no answer within ${timeoutMs} ms`)),
       );
       this.waiting.set(id, { resolve, reject, callOff });
-      this.send({ id, deadlineMs: timeoutMs, command, session });
+      this.send({ id, deadlineMs: timeoutMs, command, session, traceparent });
     });
   }
 
@@ -81,6 +81,13 @@ export class ProposalPipe {
     if (proposals.length === 0 || this.isEnded) return;
     this.stream.write({ header: this.isOpened ? undefined : this.header(proposals[0]?.deadlineMs ?? 1), proposals });
     this.isOpened = true;
+  }
+
+  /** No more proposals follow; those in flight still get their answers. */
+  retire(): void {
+    this.flush();
+    if (!this.isEnded) this.stream.end();
+    this.isEnded = true;
   }
 
   close(): void {

@@ -7,7 +7,8 @@ import type { LogIndex, MemberId, Term } from '../core/types.ts';
 import type { SessionCall } from '../ports/session.ts';
 import { CallError, type NodeStatus, type ReadLevel, type ReadToken } from '../ports/node-api.ts';
 import { AddressBook, type Answered } from './address-book.ts';
-import { type Connect, Link } from './link.ts';
+import type { RaftClientOptions } from './client-options.ts';
+import { Link, type LinkContext } from './link.ts';
 import type { Done } from './proposal-pipe.ts';
 import { afterDoubtfulChange, afterDoubtfulCommand, Deadline, mayRetry, withRetries, type Verdict } from './retry.ts';
 import { ClientSession, ofLeader } from './session.ts';
@@ -15,38 +16,15 @@ import { downloadFrom } from './snapshot-download.ts';
 import { realTiming, type Timing } from './timing.ts';
 import { watchFrom, type WatchOptions } from './watch.ts';
 
-export interface RaftClientOptions {
-  /** `host:port` of some members; the others are learned. */
-  readonly endpoints: readonly string[];
-  /** Exactly one of `tls` and `insecureLoopback`. */
-  readonly tls?: TlsMaterial | undefined;
-  readonly insecureLoopback?: boolean | undefined;
-  /** Cluster that must answer; default: that of the first answer. */
-  readonly clusterId?: string | undefined;
-  /** How this client calls itself. Default `client`. */
-  readonly name?: string | undefined;
-  /** Where a member is really dialled, when not at its address; `id` null for a given endpoint. */
-  readonly dial?: ((id: MemberId | null, address: string) => string) | undefined;
-  /**
-   * Longest wait for one member to answer a status or a read, in milliseconds, while others could be asked. Default: 1000,
-   * or an eighth of the call's time.
-   */
-  readonly attemptMs?: number | undefined;
-  readonly pace?: Timing | undefined;
-  /** What carries the calls. Default: gRPC. */
-  readonly connect?: Connect | undefined;
-  /**
-   * Commands are done once, however often they have to be sent: an unknown outcome is asked for again, in a session that
-   * the cluster keeps. Needs feature level 2. Default: no, and an unknown outcome is passed on.
-   */
-  readonly exactlyOnce?: boolean | undefined;
-}
+export type { RaftClientOptions };
 
 const ATTEMPT_MS = 1_000;
 
 export interface CallTime {
   /** Milliseconds from the call on, all attempts together. */
   readonly timeoutMs: number;
+  /** W3C trace context. Members with `tracing` follow a sampled write; other calls ignore it. */
+  readonly traceparent?: string | undefined;
 }
 
 /** Which member; absent: the leader. */
@@ -84,6 +62,7 @@ export interface TakenSnapshot {
  */
 export class RaftClient {
   private readonly addressBook: AddressBook;
+  private readonly shared: LinkContext;
   private readonly pace: Timing;
   private readonly attemptMs: number | null;
   private token: ReadToken | null = null;
@@ -97,7 +76,9 @@ export class RaftClient {
     const context = security.kind === 'mtls' ? contextOf(security.material) : null;
     this.pace = options.pace ?? realTiming;
     this.attemptMs = options.attemptMs ?? null;
-    const shared = {
+    const { token } = options;
+    this.shared = {
+      token: typeof token === 'function' ? token : () => token,
       security,
       context,
       pace: this.pace,
@@ -108,13 +89,17 @@ export class RaftClient {
     };
     this.addressBook = new AddressBook(
       options.endpoints,
-      (address) => new Link(address, shared),
+      (address) => new Link(address, this.shared),
       options.dial ?? ((_id, address) => address),
       options.clusterId ?? null,
       () => this.pace.random(),
     );
-    const send = (command: Uint8Array, call: SessionCall, timeoutMs: number): Promise<Done> =>
-      this.repeatable(timeoutMs, (link, leftMs) => link.propose(command, leftMs, call), afterDoubtfulCommand);
+    const send = (command: Uint8Array, call: SessionCall, timeoutMs: number, traceparent?: string): Promise<Done> =>
+      this.repeatable(
+        timeoutMs,
+        (link, leftMs) => link.propose(command, leftMs, call, traceparent),
+        afterDoubtfulCommand,
+      );
     const status = (timeoutMs: number): Promise<NodeStatus> =>
       this.onLeader(timeoutMs, async (link, leftMs) => ofLeader(await this.addressBook.ask(link, leftMs / 2)));
     this.session = options.exactlyOnce === true ? new ClientSession(this.pace, status, send) : null;
@@ -126,15 +111,15 @@ export class RaftClient {
   }
 
   /** A command for the state machine. Settles when it is applied. Many calls may be in flight. */
-  async propose(command: Uint8Array, { timeoutMs }: CallTime): Promise<Done> {
+  async propose(command: Uint8Array, { timeoutMs, traceparent }: CallTime): Promise<Done> {
     if (command.length > LIMITS.messageBytes)
       throw new CallError(
         'failed',
         'too-large',
         `a command of ${command.length} bytes, at most ${LIMITS.messageBytes}`,
       );
-    const done = await (this.session?.propose(command, timeoutMs) ??
-      this.onLeader(timeoutMs, (link, leftMs) => link.propose(command, leftMs)));
+    const done = await (this.session?.propose(command, timeoutMs, traceparent) ??
+      this.onLeader(timeoutMs, (link, leftMs) => link.propose(command, leftMs, undefined, traceparent)));
     this.saw(done.index);
     return done;
   }
@@ -257,6 +242,12 @@ export class RaftClient {
       ask: (link) => this.addressBook.ask(link, this.attemptMs ?? ATTEMPT_MS),
       turn: (link) => this.addressBook.turn(link),
     });
+  }
+
+  /** New connections use this certificate and authority; open ones stay. */
+  renewCertificate(tls: TlsMaterial): void {
+    if (this.shared.context === null) throw new RangeError('This client was created without certificates');
+    this.shared.context = contextOf(tls);
   }
 
   close(): void {

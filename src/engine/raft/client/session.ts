@@ -30,10 +30,15 @@ export class ClientSession {
     private readonly pace: Timing,
     private readonly status: (timeoutMs: number) => Promise<NodeStatus>,
     /** Makes attempts until the outcome is known, or time is up. */
-    private readonly send: (command: Uint8Array, call: SessionCall, timeoutMs: number) => Promise<Done>,
+    private readonly send: (
+      command: Uint8Array,
+      call: SessionCall,
+      timeoutMs: number,
+      traceparent?: string,
+    ) => Promise<Done>,
   ) {}
 
-  async propose(command: Uint8Array, timeoutMs: number): Promise<Done> {
+  async propose(command: Uint8Array, timeoutMs: number, traceparent?: string): Promise<Done> {
     const deadline = new Deadline(this.pace, timeoutMs);
     for (;;) {
       const isOpener = this.opened === null;
@@ -49,7 +54,12 @@ export class ClientSession {
       this.open.add(sequence);
       try {
         const lowestOpen = Math.min(...this.open);
-        return await this.send(command, { ...id, sequence, lowestOpen }, Math.max(1, deadline.remainingMs));
+        return await this.send(
+          command,
+          { ...id, sequence, lowestOpen },
+          Math.max(1, deadline.remainingMs),
+          traceparent,
+        );
       } catch (error) {
         if (!(error instanceof CallError) || error.rule !== 'session-expired') throw error;
         if (this.opened === opened) this.forget();

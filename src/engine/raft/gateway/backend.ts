@@ -49,10 +49,10 @@ export class Backend {
     this.watch();
   }
 
-  async do(command: JsonObject): Promise<JsonObject> {
+  async do(command: JsonObject, traceparent: string | undefined): Promise<JsonObject> {
     const payload = encodeJson(command);
     this.checkLimits(payload);
-    return decodeAnswer((await this.cluster.propose(payload, { timeoutMs: TIMEOUT_MS })).result);
+    return decodeAnswer((await this.cluster.propose(payload, { timeoutMs: TIMEOUT_MS, traceparent })).result);
   }
 
   async ask(question: JsonObject, { stale }: Pick<Reading, 'stale'>): Promise<JsonObject> {

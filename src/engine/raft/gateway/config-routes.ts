@@ -7,7 +7,7 @@ import { whyNotStorable } from '../native/storable-json.ts';
 import { type Backend, markOfRow, type View } from './backend.ts';
 import { HttpError } from './http-server.ts';
 import { reading } from './query-fields.ts';
-import { route, type Route } from './route.ts';
+import { type Incoming, route, type Route } from './route.ts';
 
 const ATTEMPTS = 5;
 // Strict: a mistyped condition must not turn into a write without one.
@@ -22,7 +22,12 @@ const any = z.unknown().superRefine((value, context) => {
 /** Values with versions, by HTTP. */
 export function configRoutes(backend: Backend): Route[] {
   const valid = validator();
-  const set = async (key: string, value: unknown, expected: number | undefined): Promise<JsonObject> => {
+  const set = async (
+    key: string,
+    value: unknown,
+    expected: number | undefined,
+    traceparent: string | undefined,
+  ): Promise<JsonObject> => {
     for (let attempt = 1; ; attempt++) {
       const { schema } = (await backend.ask({ op: 'schema', key }, { stale: false })) as {
         schema: ConfigSchema | null;
@@ -30,7 +35,10 @@ export function configRoutes(backend: Backend): Route[] {
       if (schema !== null) valid(schema, value);
       try {
         const checked = schema === null ? {} : { schema: schema.revision };
-        return await backend.do({ op: 'set', key, value, ...checked, ...(expected === undefined ? {} : { expected }) });
+        return await backend.do(
+          { op: 'set', key, value, ...checked, ...(expected === undefined ? {} : { expected }) },
+          traceparent,
+        );
       } catch (error) {
         if (!(error instanceof RefusedCommandError) || error.rule !== 'schema-moved' || attempt === ATTEMPTS)
           throw error;
@@ -48,18 +56,24 @@ export function configRoutes(backend: Backend): Route[] {
       { query: getting, body: null },
       ({ params, query, gone }) => backend.show(oneValue(params['key'] ?? '', query.version), query, gone),
     ),
-    route('PUT', '/v1/config/*key', 'Set a value', { query: expecting, body: any }, async ({ params, query, body }) => {
-      const answer = await set(params['key'] ?? '', body, query.expected);
-      return { index: Number(answer['index']), body: answer };
-    }),
+    route(
+      'PUT',
+      '/v1/config/*key',
+      'Set a value',
+      { query: expecting, body: any },
+      async ({ params, query, body, traceparent }) => {
+        const answer = await set(params['key'] ?? '', body, query.expected, traceparent);
+        return { index: Number(answer['index']), body: answer };
+      },
+    ),
     route(
       'DELETE',
       '/v1/config/*key',
       'Delete a value',
       { query: expecting, body: null },
-      async ({ params, query }) => {
+      async ({ params, query, traceparent }) => {
         const expected = query.expected === undefined ? {} : { expected: query.expected };
-        const answer = await backend.do({ op: 'delete', key: params['key'], ...expected });
+        const answer = await backend.do({ op: 'delete', key: params['key'], ...expected }, traceparent);
         return { index: Number(answer['index']), body: answer };
       },
     ),
@@ -77,12 +91,17 @@ export function configRoutes(backend: Backend): Route[] {
       '/v1/config-schema/*prefix',
       'Set the JSON schema of all values below a prefix; null removes it',
       { query: z.object({}), body: any },
-      async ({ params, body }) => {
+      async ({ params, body, traceparent }) => {
         if (body !== null) valid({ prefix: '', schema: body, revision: -1 }, undefined, 'compile');
-        return { body: await backend.do({ op: 'schema', prefix: params['prefix'], schema: body }) };
+        return { body: await backend.do({ op: 'schema', prefix: params['prefix'], schema: body }, traceparent) };
       },
     ),
   ];
+}
+
+/** The key that a token has to cover. A schema can keep a member busy, so it takes the right to every key. */
+export function configKeyOf({ params, query }: Incoming<unknown, unknown>): string {
+  return params['key'] ?? (query as Partial<z.output<typeof listing>>).prefix ?? '';
 }
 
 function values({ prefix, after }: z.output<typeof listing>): View {

@@ -5,6 +5,7 @@ import type { TlsMaterial } from '../adapters/grpc/credentials.ts';
 import { identityOf } from '../adapters/grpc/identity.ts';
 import { RefusedCommandError } from '../client/json-client.ts';
 import { CallError } from '../ports/node-api.ts';
+import { bearerOf } from '../ports/tokens.ts';
 import { openApi } from './open-api.ts';
 import { match, type Reply, route, type Route } from './route.ts';
 
@@ -21,6 +22,7 @@ export interface HttpOptions {
   readonly tls: TlsMaterial | null;
   /** An error that no caller can do anything about. */
   readonly onBug: (error: unknown) => void;
+  readonly refused: (rule: string, from: string) => void;
 }
 
 /** A request that cannot be served as it is. The text is for whoever sent it. */
@@ -42,13 +44,10 @@ export class HttpServer {
     const listener = (request: http.IncomingMessage, response: http.ServerResponse): void =>
       void answer(all, options, request, response);
     const { tls } = options;
-    const server =
-      tls === null
-        ? http.createServer(listener)
-        : https.createServer(
-            { ca: tls.ca, cert: tls.certificate, key: tls.key, requestCert: true, minVersion: 'TLSv1.2' },
-            listener,
-          );
+    const server = tls === null ? http.createServer(listener) : https.createServer(serverOptions(tls), listener);
+    server.on('tlsClientError', (_error, socket: TLSSocket) =>
+      options.refused('http:tls-handshake', socket.remoteAddress ?? 'unknown'),
+    );
     server.maxConnections = MAX_CONNECTIONS;
     server.requestTimeout = 30_000;
     // Longer than callers keep their own: one that is closed while it is used again looks like a failure.
@@ -60,11 +59,19 @@ export class HttpServer {
     return new HttpServer(server);
   }
 
+  renewCertificate(tls: TlsMaterial): void {
+    if (this.server instanceof https.Server) this.server.setSecureContext(serverOptions(tls));
+  }
+
   async close(): Promise<void> {
     const closed = new Promise<void>((resolve) => void this.server.close(() => resolve()));
     this.server.closeAllConnections();
     await closed;
   }
+}
+
+function serverOptions({ ca, certificate, key }: TlsMaterial): https.ServerOptions {
+  return { ca, cert: certificate, key, requestCert: true, minVersion: 'TLSv1.2' };
 }
 
 async function answer(
@@ -80,27 +87,37 @@ async function answer(
     return caller.signal;
   };
   try {
-    checkCaller(options, request);
-    send(response, await serve(routes, request, gone));
+    send(response, await serve(routes, request, callerOf(options, request), gone));
   } catch (error) {
     if (response.destroyed) return;
     const { status, message } = toHttp(error, options.onBug);
+    if (status === 401) response.setHeader('www-authenticate', 'Bearer');
+    if (status === 413) options.refused('http:too-large', admitted.get(response.socket ?? request) ?? 'loopback');
     response.writeHead(status, { 'content-type': 'text/plain; charset=utf-8' }).end(`${message}\n`);
   }
 }
 
 /** Connections whose certificate was checked: reading one takes longer than most replies. */
-const admitted = new WeakSet<object>();
+const admitted = new WeakMap<object, string>();
 
-function checkCaller({ tls, clusterId }: HttpOptions, request: http.IncomingMessage): void {
-  if (tls === null || admitted.has(request.socket)) return;
-  const identity = identityOf((request.socket as TLSSocket).getPeerCertificate());
-  if (identity?.clusterId !== clusterId)
+function callerOf({ tls, clusterId, refused }: HttpOptions, { socket }: http.IncomingMessage): string {
+  const known = tls === null ? 'loopback' : admitted.get(socket);
+  if (known !== undefined) return known;
+  const identity = identityOf((socket as TLSSocket).getPeerCertificate());
+  if (identity?.clusterId !== clusterId) {
+    refused('http:certificate-cluster', identity?.name ?? 'unknown');
     throw new HttpError(403, `the certificate names nobody of cluster ${clusterId}`);
-  admitted.add(request.socket);
+  }
+  admitted.set(socket, identity.name);
+  return identity.name;
 }
 
-async function serve(routes: readonly Route[], request: http.IncomingMessage, gone: () => AbortSignal): Promise<Reply> {
+async function serve(
+  routes: readonly Route[],
+  request: http.IncomingMessage,
+  caller: string,
+  gone: () => AbortSignal,
+): Promise<Reply> {
   const url = new URL(request.url ?? '/', 'http://gateway');
   const parts = url.pathname.split('/');
   const there = routes.flatMap((route) => {
@@ -114,7 +131,9 @@ async function serve(routes: readonly Route[], request: http.IncomingMessage, go
   const { route, params } = found;
   const query = parsed(route.query, queryOf(url), 'query');
   const body = route.body === null ? null : parsed(route.body, await bodyOf(request), 'body');
-  return await route.handle({ params, query, body, gone });
+  const { authorization, traceparent, 'x-consul-token': consulToken } = request.headers;
+  const token = bearerOf(authorization) ?? consulToken?.toString();
+  return await route.handle({ params, query, body, gone, caller, token, traceparent: traceparent?.toString() });
 }
 
 /** `tag` may be repeated; of any other name the last value counts. */

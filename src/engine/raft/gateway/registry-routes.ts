@@ -1,10 +1,11 @@
 import { z } from 'zod';
+import { namespaceKey } from '../access/request-keys.ts';
 import type { Check, Instance } from '../machines/registry/registry-program.ts';
 import { serviceKey } from '../machines/registry/registry-program.ts';
 import { type Backend, markOfRow, type View } from './backend.ts';
 import { HttpError } from './http-server.ts';
 import { duration, queryFlag, reading } from './query-fields.ts';
-import { route, type Route } from './route.ts';
+import { type Incoming, route, type Route } from './route.ts';
 
 const inNamespace = { ns: z.string().default('default') };
 // To ignore one of these would send a caller to instances that it ruled out.
@@ -20,24 +21,33 @@ const read = reading.extend({
 const inSpace = z.object(inNamespace);
 const withNote = z.object({ ...inNamespace, note: z.string().default('') });
 
-const check = z
-  .object({
-    CheckID: z.string().optional(),
-    Name: z.string().optional(),
-    Status: z.enum(['passing', 'warning', 'critical']).optional(),
-    TTL: duration.optional(),
-    HTTP: z.string().optional(),
-    TCP: z.string().optional(),
-    GRPC: z.string().optional(),
-    Args: z.array(z.string()).optional(),
-  })
-  .refine(
-    ({ HTTP, TCP, GRPC, Args }) => [HTTP, TCP, GRPC, Args].every((asked) => asked === undefined || asked.length === 0),
-    {
-      message: 'this registry runs no checks: give a TTL, and report from the service or its agent',
-    },
-  );
-const registration = z.object({
+/** Consul matches the names of fields in any case, and some clients write `name` or `ttl`. */
+function anyCase<Shape extends z.ZodRawShape>(shape: Shape) {
+  const names = new Map(Object.keys(shape).map((name) => [name.toLowerCase(), name]));
+  return z.preprocess((given) => {
+    if (typeof given !== 'object' || given === null || Array.isArray(given)) return given;
+    return Object.fromEntries(
+      Object.entries(given).map(([name, value]) => [names.get(name.toLowerCase()) ?? name, value]),
+    );
+  }, z.object(shape));
+}
+
+const check = anyCase({
+  CheckID: z.string().optional(),
+  Name: z.string().optional(),
+  Status: z.enum(['passing', 'warning', 'critical']).optional(),
+  TTL: duration.optional(),
+  HTTP: z.string().optional(),
+  TCP: z.string().optional(),
+  GRPC: z.string().optional(),
+  Args: z.array(z.string()).optional(),
+}).refine(
+  ({ HTTP, TCP, GRPC, Args }) => [HTTP, TCP, GRPC, Args].every((asked) => asked === undefined || asked.length === 0),
+  {
+    message: 'this registry runs no checks: give a TTL, and report from the service or its agent',
+  },
+);
+const registration = anyCase({
   Name: z.string().min(1),
   ID: z.string().optional(),
   Address: z.string().default(''),
@@ -47,15 +57,20 @@ const registration = z.object({
   Check: check.nullish(),
   Checks: z.array(check).nullish(),
 });
-const update = z.object({ Status: z.enum(['passing', 'warning', 'critical']), Output: z.string().default('') });
+const update = anyCase({ Status: z.enum(['passing', 'warning', 'critical']), Output: z.string().default('') });
 
 /** Rows whose changes wake long polls. */
 export const registryMarks = 'service/';
 
 /** The part of Consul's API that services and their agents use, over the registry. */
 export function registryRoutes(backend: Backend): Route[] {
-  const report = async (ns: string, id: string, status: Check['status'], output: string) => {
-    const { index } = await backend.do({ op: 'report', ns, check: id, status, output: shortened(output) });
+  const report = async (
+    { params, query, traceparent }: Incoming<{ ns: string }, unknown>,
+    status: Check['status'],
+    output: string,
+  ) => {
+    const command = { op: 'report', ns: query.ns, check: params['id'], status, output: shortened(output) };
+    const { index } = await backend.do(command, traceparent);
     return { index: Number(index) };
   };
   const setters = [
@@ -69,7 +84,7 @@ export function registryRoutes(backend: Backend): Route[] {
       '/v1/agent/service/register',
       'Register an instance',
       { query: inSpace, body: registration },
-      async ({ query, body }) => {
+      async ({ query, body, traceparent }) => {
         const { Name, ID, Address, Port, Tags, Meta, Check, Checks } = body;
         const given = [Check ?? {}, ...(Checks ?? [])].filter((fields) => Object.keys(fields).length > 0);
         const checks = given.map(({ CheckID, Name, Status, TTL }) => ({
@@ -86,7 +101,7 @@ export function registryRoutes(backend: Backend): Route[] {
           tags: Tags ?? [],
           meta: Meta ?? {},
         };
-        const { index } = await backend.do({ op: 'register', ns: query.ns, ...instance, checks });
+        const { index } = await backend.do({ op: 'register', ns: query.ns, ...instance, checks }, traceparent);
         return { index: Number(index) };
       },
     ),
@@ -95,8 +110,8 @@ export function registryRoutes(backend: Backend): Route[] {
       '/v1/agent/service/deregister/:id',
       'Deregister an instance',
       { query: inSpace, body: null },
-      async ({ params, query }) => {
-        const { index } = await backend.do({ op: 'deregister', ns: query.ns, id: params['id'] });
+      async ({ params, query, traceparent }) => {
+        const { index } = await backend.do({ op: 'deregister', ns: query.ns, id: params['id'] }, traceparent);
         return { index: Number(index) };
       },
     ),
@@ -106,15 +121,11 @@ export function registryRoutes(backend: Backend): Route[] {
         `/v1/agent/check/${word}/:id`,
         `Report a check as ${status}`,
         { query: withNote, body: null },
-        ({ params, query }) => report(query.ns, params['id'] ?? '', status, query.note),
+        (request) => report(request, status, request.query.note),
       ),
     ),
-    route(
-      'PUT',
-      '/v1/agent/check/update/:id',
-      'Report a check',
-      { query: inSpace, body: update },
-      ({ params, query, body }) => report(query.ns, params['id'] ?? '', body.Status, body.Output),
+    route('PUT', '/v1/agent/check/update/:id', 'Report a check', { query: inSpace, body: update }, (request) =>
+      report(request, request.body.Status, request.body.Output),
     ),
     route(
       'GET',
@@ -139,6 +150,11 @@ export function registryRoutes(backend: Backend): Route[] {
       return { body: entryOf(String(service), instance as Instance).Service };
     }),
   ];
+}
+
+/** The key that a token has to cover. */
+export function registryKeyOf({ query }: Incoming<unknown, unknown>): string {
+  return namespaceKey(inSpace.parse(query).ns);
 }
 
 function instances(name: 'health' | 'catalog', service: string, { ns, passing, tag }: z.output<typeof read>): View {

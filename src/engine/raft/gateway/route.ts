@@ -6,6 +6,10 @@ export interface Incoming<Query, Body> {
   readonly params: Readonly<Record<string, string>>;
   readonly query: Query;
   readonly body: Body;
+  /** The name in the caller's certificate, or `loopback`. */
+  readonly caller: string;
+  readonly token: string | undefined;
+  readonly traceparent: string | undefined;
   /** Makes a signal that is aborted when the caller has gone. It costs as much as a short reply, so only waits ask. */
   readonly gone: () => AbortSignal;
 }

@@ -81,6 +81,40 @@ const snapshot = z.strictObject({
   increments: z.int().min(0).max(MAX_INCREMENTS).default(0),
 });
 
+export function isUrl(text: string): boolean {
+  return /^[a-z]+:\/\//i.test(text);
+}
+
+/** A password in a URL would end up in logs. */
+function webUrl(text: string): URL | null {
+  const url = URL.canParse(text) ? new URL(text) : null;
+  return url !== null && /^https?:$/.test(url.protocol) && url.username + url.password === '' ? url : null;
+}
+
+const auth = z.strictObject({
+  /** A JSON Web Key Set: file or URL. */
+  keys: z
+    .string()
+    .min(1)
+    .refine((text) => {
+      const url = webUrl(text);
+      return url === null ? !isUrl(text) : url.protocol === 'https:' || isLoopback(`${url.hostname}:0`);
+    }, 'must be a file, or an https URL without a password (http on loopback only)'),
+  issuer: z.string().min(1),
+  /** Default: the cluster id. */
+  audience: z.string().min(1).optional(),
+  rolesClaim: z.string().min(1).default('roles'),
+});
+
+const tracing = z.strictObject({
+  /** Where spans go by OTLP over HTTP. Without it, traces show in the log alone. */
+  otlp: z
+    .string()
+    .refine((text) => webUrl(text) !== null, 'must be a URL without a password, like http://collector:4318/v1/traces')
+    .optional(),
+  maxPerSecond: z.int().min(1).max(1000).default(100),
+});
+
 export const nodeConfigSchema = z
   .strictObject({
     clusterId: memberIdSchema,
@@ -107,6 +141,9 @@ export const nodeConfigSchema = z
     machine: z.enum(MACHINE_NAMES).default('kv'),
     /** Serves the state machine by HTTP as well. `insecureLoopback`: in plain text, though the member has certificates. */
     http: z.strictObject({ listen: addressSchema, insecureLoopback: z.boolean().default(false) }).optional(),
+    auth: auth.optional(),
+    metrics: z.strictObject({ listen: addressSchema }).optional(),
+    tracing: tracing.optional(),
     snapshot: snapshot.prefault({}),
     limits: limits.prefault({}),
     /** Space set aside so that a full disk leaves room to recover. */
@@ -142,6 +179,12 @@ export const nodeConfigSchema = z
         message: config.tls === undefined ? 'is missing' : 'and insecureLoopback cannot be combined',
       });
     }
+    if (config.auth !== undefined && config.insecureLoopback)
+      context.addIssue({
+        code: 'custom',
+        path: ['auth'],
+        message: 'needs tls: without it, anybody can pose as a member',
+      });
     if (config.insecureLoopback && !isLoopback(config.listen))
       context.addIssue({
         code: 'custom',

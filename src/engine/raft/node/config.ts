@@ -6,7 +6,7 @@ import { PermissionError, UnreadableError } from '../../errors.ts';
 import { readTextFile } from '../../files/text-file.ts';
 import { CALM, FAST, type Settings, TICK_MS } from '../core/settings.ts';
 import { ConfigError } from './config-error.ts';
-import { nodeConfigSchema, type RawNodeConfig } from './config-schema.ts';
+import { isUrl, nodeConfigSchema, type RawNodeConfig } from './config-schema.ts';
 import { textsAsWritten } from './texts-as-written.ts';
 
 const MAX_FILE_BYTES = 1024 * 1024;
@@ -37,6 +37,9 @@ export interface NodeConfig {
   readonly machine: string;
   /** Where HTTP is served, `host:port`; null: nowhere. */
   readonly http: { readonly listen: string; readonly insecureLoopback: boolean } | null;
+  readonly auth?: RawNodeConfig['auth'];
+  readonly metrics?: RawNodeConfig['metrics'];
+  readonly tracing?: RawNodeConfig['tracing'];
   readonly snapshot: { readonly entries: number; readonly bytes: number; readonly increments?: number };
   readonly limits: { readonly maxCommandBytes: number; readonly compactionMargin: number };
   readonly ballastBytes: number;
@@ -107,6 +110,9 @@ export function parseNodeConfig(file: string, text: string, hostname = os.hostna
     settings: toSettings(raw),
     machine: raw.machine,
     http: raw.http ?? null,
+    auth: raw.auth && { ...raw.auth, keys: isUrl(raw.auth.keys) ? raw.auth.keys : path.resolve(from, raw.auth.keys) },
+    metrics: raw.metrics,
+    tracing: raw.tracing,
     snapshot: raw.snapshot,
     limits: raw.limits,
     ballastBytes: raw.ballastBytes,

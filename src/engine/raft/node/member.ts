@@ -1,9 +1,10 @@
 import path from 'node:path';
-import { GrpcTransport, type TlsMaterial } from '../adapters/grpc-transport.ts';
+import { GrpcTransport } from '../adapters/grpc-transport.ts';
 import { NodeDisk } from '../adapters/node-disk.ts';
 import { systemClock, systemRng } from '../adapters/system-clock.ts';
 import { RefusedError } from '../../errors.ts';
 import { NEWEST_FEATURE_LEVEL } from '../core/configuration.ts';
+import type { Gateway, GatewayOptions } from '../gateway/start-gateway.ts';
 import { programNamed } from '../machines/built-in.ts';
 import { TableMachine } from '../machines/table/table-machine.ts';
 import { RAFT_DIRECTORY, STATE_DIRECTORY } from '../native/layout.ts';
@@ -11,6 +12,7 @@ import type { MayCall } from '../ports/caller.ts';
 import type { KvStore } from '../ports/kv-store.ts';
 import type { NodeStatus } from '../ports/node-api.ts';
 import type { StateMachine } from '../ports/state-machine.ts';
+import type { NodeOptions } from '../runtime/contract.ts';
 import { RaftNode } from '../runtime/node.ts';
 import { LogStorage } from '../storage/log-storage.ts';
 import { SnapshotFileStore } from '../storage/snapshot-files.ts';
@@ -23,8 +25,9 @@ import { DataLock } from '../adapters/data-lock.ts';
 import type { Decorators } from './decorators.ts';
 import { checkFence, checkIdentity, checkInitialised, checkSnapshots, openEnvironment } from './environment.ts';
 import type { Log } from './line-log.ts';
-import { MemberLog } from './member-log.ts';
-import { readOwnCertificate } from './own-certificate.ts';
+import { splitAddress, toListenError } from './listen.ts';
+import { type Closers, openTelemetry } from './member-telemetry.ts';
+import { OwnCertificate } from './own-certificate.ts';
 
 /** What a disk that is full, broken or mounted read-only says to the first write. */
 const DISK_CODES = new Set(['ENOSPC', 'EDQUOT', 'EIO', 'EROFS']);
@@ -51,7 +54,7 @@ export class Member {
     readonly config: NodeConfig,
     private readonly node: RaftNode,
     private readonly log: Log,
-    private readonly closers: (() => Promise<void> | void)[],
+    private readonly closers: Closers,
   ) {}
 
   /**
@@ -62,7 +65,7 @@ export class Member {
   static async start(config: NodeConfig, around: MemberSurroundings): Promise<Member> {
     checkInitialised(config);
     checkFence(config.dataDir);
-    const closers: (() => Promise<void> | void)[] = [];
+    const closers: Closers = [];
     try {
       const lock = DataLock.take(config.dataDir);
       closers.push(() => lock.release());
@@ -100,11 +103,7 @@ export class Member {
   }
 }
 
-async function openNode(
-  config: NodeConfig,
-  around: MemberSurroundings,
-  closers: (() => Promise<void> | void)[],
-): Promise<RaftNode> {
+async function openNode(config: NodeConfig, around: MemberSurroundings, closers: Closers): Promise<RaftNode> {
   const { dataDir } = config;
   const { decorators, log } = around;
   const raft = await openEnvironment(path.join(dataDir, RAFT_DIRECTORY));
@@ -116,24 +115,33 @@ async function openNode(
     });
   const state = await openEnvironment(path.join(dataDir, STATE_DIRECTORY));
   closers.push(() => state.close());
-  const observer = new MemberLog(log);
-  const { host, port } = splitAddress(config.listen);
-  const tls = config.tls === null ? null : readOwnCertificate(config, config.tls, log);
+  const certificate = config.tls && new OwnCertificate(config, config.tls, log);
+  const tls = certificate?.material ?? null;
+  const tokens = config.auth && (await (await import('./member-tokens.ts')).openTokens(config, config.auth, log));
+  const facts = { version: around.version, dataDir, certificateEndsMs: () => certificate?.endsMs ?? null };
+  const { metrics, traces, observer } = await openTelemetry(config, facts, log, closers);
+  const refused = (rule: string, from: string): void => observer.refused(rule, from);
   const transport = new GrpcTransport({
     clusterId: identity.clusterId,
     generation: identity.generation,
     memberId: identity.memberId,
     maxFeatureLevel: NEWEST_FEATURE_LEVEL,
-    host,
-    port,
+    ...splitAddress(config.listen),
     advertise: config.advertise,
     founders: readFounders(dataDir, raft),
     ...(tls === null ? { insecureLoopback: true } : { tls }),
     mayCall: around.mayCall,
+    tokens,
+    maxCommandBytes: config.limits.maxCommandBytes,
     ...(around.dial === undefined ? {} : { dial: around.dial }),
-    observer: { refused: (rule, from) => observer.refused(rule, from) },
+    observer: {
+      refused,
+      dropped: (to, _lane, messages) => metrics?.dropped(to, messages),
+      heartbeatFailed: () => metrics?.heartbeatFailed(),
+    },
   });
-  const machine = (around.machine ?? builtIn(config))(decorators.kvStore(state, 'state'));
+  const stateStore = decorators.kvStore(state, 'state');
+  const machine = (around.machine ?? builtIn(config))(stateStore);
   const snapshots = new SnapshotFileStore(decorators.disk(new NodeDisk(dataDir)));
   await checkSnapshots(raft, snapshots);
   const ports = {
@@ -143,32 +151,45 @@ async function openNode(
     storage: new LogStorage(decorators.kvStore(raft, 'raft')),
     snapshots,
     machine: decorators.machine?.(machine) ?? machine,
-    transport: decorators.transport(transport),
+    transport: decorators.transport(traces?.carriedBy(transport) ?? transport),
   };
-  const options = {
-    settings: config.settings,
-    version: around.version,
-    maxFeatureLevel: NEWEST_FEATURE_LEVEL,
-    snapshotEntries: config.snapshot.entries,
-    snapshotBytes: config.snapshot.bytes,
-    snapshotIncrements: config.snapshot.increments ?? 0,
-    compactionMargin: config.limits.compactionMargin,
-    maxCommandBytes: config.limits.maxCommandBytes,
-  };
-  const node = await RaftNode.start(ports, options, observer);
+  metrics?.measurePorts(ports, stateStore);
+  const node = await RaftNode.start(ports, nodeOptions(config, around.version), observer);
   closers.push(() => node.stop());
+  metrics?.measureCalls(node);
   transport.serve(node);
-  if (config.http !== null) closers.push(await serveHttp(config, config.http, node, tls, log));
+  const gateway = config.http && (await serveHttp(config, config.http, node, { tls, tokens, refused }, log));
+  const stopWatching = certificate?.watch((renewed) => {
+    transport.renewCertificate(renewed);
+    gateway?.renewCertificate(renewed);
+  });
+  closers.push(
+    () => gateway?.close(),
+    () => stopWatching?.(),
+  );
   return node;
+}
+
+function nodeOptions({ settings, snapshot, limits }: NodeConfig, version: string): NodeOptions {
+  return {
+    settings,
+    version,
+    maxFeatureLevel: NEWEST_FEATURE_LEVEL,
+    snapshotEntries: snapshot.entries,
+    snapshotBytes: snapshot.bytes,
+    snapshotIncrements: snapshot.increments ?? 0,
+    compactionMargin: limits.compactionMargin,
+    maxCommandBytes: limits.maxCommandBytes,
+  };
 }
 
 async function serveHttp(
   config: NodeConfig,
   { listen, insecureLoopback }: NonNullable<NodeConfig['http']>,
   node: RaftNode,
-  tls: TlsMaterial | null,
+  guard: Pick<GatewayOptions, 'tls' | 'tokens' | 'refused'>,
   log: Log,
-): Promise<() => Promise<void>> {
+): Promise<Gateway> {
   const { startGateway } = await import('../gateway/start-gateway.ts');
   const own = splitAddress(config.listen);
   // A member that listens everywhere is dialled at home.
@@ -181,9 +202,11 @@ async function serveHttp(
     clusterId: config.clusterId,
     ...splitAddress(listen),
     member,
-    tls,
+    ...guard,
     insecureLoopback,
     onBug,
+  }).catch((error: unknown) => {
+    throw toListenError(error, config.file, 'http.listen', listen);
   });
 }
 
@@ -199,7 +222,7 @@ function builtIn({ machine, dataDir }: NodeConfig): (store: KvStore) => StateMac
 }
 
 /** In reverse order of opening; one that fails does not keep the others open. */
-async function close(closers: (() => Promise<void> | void)[]): Promise<void> {
+async function close(closers: Closers): Promise<void> {
   for (const closer of closers.splice(0).reverse()) {
     try {
       await closer();
@@ -209,28 +232,8 @@ async function close(closers: (() => Promise<void> | void)[]): Promise<void> {
   }
 }
 
-export function splitAddress(address: string): { host: string; port: number } {
-  const at = address.lastIndexOf(':');
-  return { host: address.slice(0, at).replace(/^\[|\]$/g, ''), port: Number(address.slice(at + 1)) };
-}
-
 function toStartError(error: unknown, config: NodeConfig): unknown {
   const { code, message } = error as NodeJS.ErrnoException;
-  if (code === 'EADDRINUSE')
-    return new RefusedError(
-      'address-in-use',
-      `another process already listens on ${config.listen}`,
-      'Stop it, or give this member another address: listen in its configuration',
-      { cause: error as Error },
-    );
-  if (code === 'EADDRNOTAVAIL' || code === 'EACCES')
-    return new ConfigError(
-      config.file,
-      'listen',
-      `cannot listen on ${config.listen} (${code})`,
-      'Use an address of this machine and a port that this user may open',
-      { cause: error },
-    );
   if (typeof code === 'string' && code.startsWith('ERR_OSSL'))
     return new ConfigError(
       config.file,
@@ -240,5 +243,5 @@ function toStartError(error: unknown, config: NodeConfig): unknown {
       { cause: error },
     );
   if (typeof code === 'string' && DISK_CODES.has(code)) return toStorageFailure(error, `starting on ${config.dataDir}`);
-  return error;
+  return toListenError(error, config.file, 'listen', config.listen);
 }

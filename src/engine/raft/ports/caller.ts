@@ -2,6 +2,8 @@
 export interface Caller {
   readonly kind: 'member' | 'client' | 'loopback';
   readonly name: string;
+  /** `sub` of the verified token, where the member asks for tokens. */
+  readonly subject?: string;
 }
 
 /** What a caller can ask of a member, beside its status. */

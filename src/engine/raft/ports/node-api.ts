@@ -8,6 +8,8 @@ export interface ProposeOptions {
   readonly timeoutMs: number;
   /** Of a client session: done once, however often it is proposed. */
   readonly session?: SessionCall | undefined;
+  /** W3C trace context of the caller. */
+  readonly traceparent?: string | undefined;
 }
 
 /** How fresh an answer must be (any member serves all three). */
@@ -110,6 +112,8 @@ export interface NodeStatus {
   readonly maxFeatureLevel: number;
   /** The leader has announced entries that this member has not applied yet. */
   readonly isBehind: boolean;
+  /** When its certificate expires; absent without one, and from older versions. */
+  readonly certificateEndsMs?: number;
 }
 
 /** What a running member offers its clients and operators. Every call takes a deadline and ends by it. */

@@ -1,3 +1,4 @@
+import type { Entry } from '../core/entry.ts';
 import type { Message } from '../core/message.ts';
 import type { MemberId } from '../core/types.ts';
 
@@ -30,6 +31,11 @@ export interface SnapshotAck {
   readonly snapshotId: string;
   readonly offset: number;
   readonly status: 'go-on' | 'done' | 'refused';
+}
+
+/** An entry in an append may bring the W3C trace context of its write along. It is not part of the log. */
+export interface TracedEntry extends Entry {
+  readonly traceparent?: string;
 }
 
 export type PeerBody = Message | SnapshotChunk | SnapshotAck;

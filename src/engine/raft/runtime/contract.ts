@@ -38,6 +38,8 @@ export interface NodeOptions {
 /** Watches a member from outside: the simulator's checkers, the runtime's logs. Must not change anything. */
 export interface NodeObserver {
   stepped?(before: RaftState, input: Input, after: RaftState, ready: Ready): void;
+  /** A proposal came with a W3C trace context. `id` is that of its outcome in a later step. */
+  traced?(id: number, traceparent: string, outcome: Promise<unknown>): void;
   /** After the state machine took it; `result` is null for entries that are not commands. */
   applied?(entry: Entry, result: Uint8Array | null): void;
   restored?(index: number, stateHash: string): void;

@@ -157,7 +157,10 @@ export class RaftNode implements NodeApi {
   async propose(command: Uint8Array, options: ProposeOptions): Promise<LogPosition & { readonly result: Uint8Array }> {
     this.checkOpen();
     this.checkRoom();
-    return await this.proposals.propose(++this.lastId, command, options);
+    const id = ++this.lastId;
+    const outcome = this.proposals.propose(id, command, options);
+    if (options.traceparent !== undefined) this.observer.traced?.(id, options.traceparent, outcome);
+    return await outcome;
   }
 
   async query(

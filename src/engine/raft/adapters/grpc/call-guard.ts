@@ -1,8 +1,11 @@
 import type { ServerSurfaceCall } from '@grpc/grpc-js/build/src/server-call.js';
 import type { Caller, CallMethod, MayCall } from '../../ports/caller.ts';
 import { CallError } from '../../ports/node-api.ts';
+import type { SessionCall } from '../../ports/session.ts';
+import { ANY_KEY, bearerOf, expiredToken, type Grant, TokenError, type Tokens } from '../../ports/tokens.ts';
 import { PROTOCOL_VERSION } from '../../ports/transport.ts';
 import type { RequestHeader } from '../generated/raft_inspector/v1/client.ts';
+import { wallClockAlarm } from '../wall-clock-alarm.ts';
 import type { Security } from './credentials.ts';
 import { identityOf } from './identity.ts';
 import type { RefusalObserver } from './listener.ts';
@@ -19,11 +22,16 @@ export interface CallGuardOptions {
   readonly refused: RefusalObserver;
   /** Absent: whoever has a certificate of the cluster may do anything. */
   readonly mayCall?: MayCall | undefined;
+  /** Absent: no token is asked for. */
+  readonly tokens?: Tokens | undefined;
+  readonly maxCommandBytes?: number | undefined;
 }
 
 /** Leave to work on one call; released once, when it has ended. */
 export interface Permit {
   readonly caller: Caller;
+  /** Null where no token is needed. */
+  readonly grant: Grant | null;
   /** Milliseconds that are left of the caller's time. */
   readonly timeoutMs: number;
   release(): void;
@@ -39,11 +47,26 @@ const DEADLINE_SLACK_MS = 100;
  */
 export class CallGuard {
   private inWork = 0;
+  private readonly verified = new WeakMap<ServerSurfaceCall, Grant | TokenError>();
 
   constructor(private readonly options: CallGuardOptions) {}
 
+  /** Calls `serve` once the token of the call has been looked at; `admit` acts on the result. */
+  afterToken(call: ServerSurfaceCall, serve: () => void): void {
+    const { tokens } = this.options;
+    if (tokens === undefined) return serve();
+    void tokens
+      .verify(bearerOf(call.metadata.get('authorization')[0]))
+      .catch((error: unknown) => (error instanceof TokenError ? error : null))
+      .then((result) => {
+        if (result !== null) this.verified.set(call, result);
+        if (!call.cancelled) serve();
+      });
+  }
+
   /**
-   * @param lineage `may-be-first`: the caller may not know cluster and generation yet.
+   * @param lineage `may-be-first`: the caller may not know cluster and generation yet, and needs no token.
+   * @param onExpiry Ends a stream whose token runs out.
    * @throws {CallError} `not-authorized`, `wrong-lineage`, `bad-request` or `overloaded`, always `failed`.
    */
   admit(
@@ -51,6 +74,7 @@ export class CallGuard {
     header: RequestHeader | undefined,
     lineage: 'may-be-first' | 'must-name',
     end: 'by-deadline' | 'endless' = 'by-deadline',
+    onExpiry?: (refusal: CallError) => void,
   ): Permit {
     const caller = this.authenticate(call);
     const from = caller.name;
@@ -64,13 +88,40 @@ export class CallGuard {
       );
     this.checkLineage(header, lineage, from);
     const timeoutMs = end === 'endless' ? 0 : this.deadline(call, header, from);
-    return { caller, timeoutMs, release: this.take(1) };
+    const grant = lineage === 'may-be-first' ? null : this.grantOf(call, caller);
+    const free = this.take(1);
+    if (grant === null) return { caller, grant, timeoutMs, release: free };
+    const callOff = onExpiry && wallClockAlarm(grant.endsMs, () => onExpiry(this.tokenRefusal(expiredToken(), from)));
+    const release = (): void => {
+      callOff?.();
+      free();
+    };
+    return { caller: { ...caller, subject: grant.subject }, grant, timeoutMs, release };
   }
 
-  /** @throws {CallError} `not-authorized`, when the service does not let this caller do this. */
-  judge({ caller }: Permit, method: CallMethod, request: Uint8Array = new Uint8Array(0)): void {
-    const why = this.options.mayCall?.(caller, method, request) ?? null;
+  /** @throws {CallError} `not-authorized`, when the token or the service does not let this caller do this. */
+  judge({ caller, grant }: Permit, method: CallMethod, request: Uint8Array = new Uint8Array(0)): void {
+    const { tokens, mayCall } = this.options;
+    if (grant !== null && Date.now() >= grant.endsMs) throw this.tokenRefusal(expiredToken(), caller.name);
+    const why =
+      grant?.whyNot(method, () => tokens?.keyOf(method, request) ?? ANY_KEY) ??
+      mayCall?.(caller, method, request) ??
+      null;
     if (why !== null) throw this.refusal('not-authorized', 'rights', caller.name, why);
+  }
+
+  /** @throws {CallError} `too-large` or `not-authorized`. */
+  judgeProposal(permit: Permit, command: Uint8Array, session: SessionCall | undefined): void {
+    const { caller, grant } = permit;
+    const { maxCommandBytes = Infinity } = this.options;
+    if (command.length > maxCommandBytes) {
+      const problem = `command of ${command.length} bytes, allowed are ${maxCommandBytes}`;
+      throw this.refusal('too-large', 'too-large', caller.name, problem);
+    }
+    // Sessions have no owner: whoever names one can read its stored answers and use up its numbers.
+    if (session !== undefined && grant !== null && grant.whyNot('propose', () => ANY_KEY) !== null)
+      throw this.refusal('not-authorized', 'rights', caller.name, 'exactlyOnce needs the role write without a prefix');
+    this.judge(permit, 'propose', command);
   }
 
   /** Room for one more proposal on a stream that was admitted. @throws {CallError} `overloaded`. */
@@ -90,6 +141,19 @@ export class CallGuard {
       );
       answer.then(resolve, reject).finally(() => clearTimeout(timer));
     });
+  }
+
+  /** A member needs no token: its certificate already lets it write to the log. */
+  private grantOf(call: ServerSurfaceCall, caller: Caller): Grant | null {
+    if (this.options.tokens === undefined || caller.kind === 'member') return null;
+    const result = this.verified.get(call) ?? new TokenError('token-invalid', 'the token could not be verified');
+    if (result instanceof TokenError) throw this.tokenRefusal(result, caller.name);
+    return result;
+  }
+
+  /** Another member may have the keys that this one lacks. */
+  private tokenRefusal({ rule, message }: TokenError, from: string): CallError {
+    return this.refusal(rule === 'token-keys' ? 'unreachable' : 'not-authorized', rule, from, message);
   }
 
   private authenticate(call: ServerSurfaceCall): Caller {

@@ -45,9 +45,10 @@ export function encodeStatus(status: NodeStatus, founders: string): wire.GetStat
 }
 
 export function decodeStatus(status: wire.GetStatusResponse): NodeStatus & Lineage {
-  const { role, votedFor, leader, leaderSinceMs, lastIndex, lastTerm, members, ...same } = status;
+  const { role, votedFor, leader, leaderSinceMs, lastIndex, lastTerm, members, certificateEndsMs, ...same } = status;
   return {
     ...same,
+    ...(certificateEndsMs === undefined ? {} : { certificateEndsMs }),
     machine: same.machine === '' ? 'kv' : same.machine,
     role: keyOf(ROLES, role, 'role'),
     votedFor: votedFor ?? null,

@@ -1,3 +1,4 @@
+import { X509Certificate } from 'node:crypto';
 import net from 'node:net';
 import tls from 'node:tls';
 import { CallCredentials, ChannelCredentials } from '@grpc/grpc-js';
@@ -35,6 +36,10 @@ export function contextOf(material: TlsMaterial): tls.SecureContext {
     key: material.key,
     minVersion: 'TLSv1.3',
   });
+}
+
+export function certificateEndsMs({ certificate }: TlsMaterial): number {
+  return Date.parse(new X509Certificate(certificate).validTo);
 }
 
 export function isLoopback(address: string | undefined): boolean {

@@ -6,8 +6,8 @@ import type { Founders } from './founders.ts';
 /** What every outgoing connection of a member needs to know. */
 export interface Dialer {
   readonly security: Security;
-  /** Null without TLS. */
-  readonly context: tls.SecureContext | null;
+  /** Null without TLS; replaced when the certificate is renewed. */
+  context: tls.SecureContext | null;
   readonly self: Omit<FrameHead, 'to'>;
   readonly founders: Founders;
   /** Where a peer is really dialled; the practice cluster puts its proxies between. */

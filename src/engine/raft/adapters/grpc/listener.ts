@@ -1,7 +1,7 @@
 import net from 'node:net';
 import tls from 'node:tls';
 import { ServerCredentials, type Server } from '@grpc/grpc-js';
-import { isLoopback, type Security } from './credentials.ts';
+import { isLoopback, type Security, type TlsMaterial } from './credentials.ts';
 import { identityOf } from './identity.ts';
 
 /** Told of each connection that was refused: which rule, and from which address. */
@@ -62,6 +62,10 @@ export class Listener {
     return typeof address === 'object' && address !== null ? address.port : 0;
   }
 
+  renew(material: TlsMaterial): void {
+    if (this.server instanceof tls.Server) this.server.setSecureContext(serverOptions(material));
+  }
+
   async close(): Promise<void> {
     const closed = new Promise<void>((resolve) => this.server.close(() => resolve()));
     this.injector.destroy();
@@ -105,7 +109,7 @@ export class Listener {
   }
 }
 
-function serverOptions(material: { ca: string; certificate: string; key: string }): tls.TlsOptions {
+function serverOptions(material: TlsMaterial): tls.TlsOptions {
   return {
     ca: material.ca,
     cert: material.certificate,

@@ -1,7 +1,6 @@
-import type { Entry } from '../../core/entry.ts';
 import type { AppendReply, AppendRequest, VoteRequest } from '../../core/message.ts';
 import type { EntryKind } from '../../core/types.ts';
-import type { Envelope, Lane, PeerBody, SnapshotAck } from '../../ports/transport.ts';
+import type { Envelope, Lane, PeerBody, SnapshotAck, TracedEntry } from '../../ports/transport.ts';
 import * as wire from '../generated/raft_inspector/v1/peer.ts';
 import { toBuffer, toPlain } from './bytes.ts';
 import type { Founders } from './founders.ts';
@@ -29,6 +28,7 @@ export interface Frame {
   readonly founders?: Founders;
 }
 
+const TRACEPARENT_LENGTH = 55;
 const LANES: Readonly<Record<Lane, wire.Lane>> = {
   control: wire.Lane.LANE_CONTROL,
   append: wire.Lane.LANE_APPEND,
@@ -174,13 +174,14 @@ function variantOf(body: PeerBody): NonNullable<wire.PeerMessage['body']> {
   }
 }
 
-function encodeEntry(entry: Entry): wire.Entry {
+function encodeEntry(entry: TracedEntry): wire.Entry {
   return {
     index: entry.index,
     term: entry.term,
     kind: KINDS[entry.kind],
     wallClockMs: entry.wallClockMs,
     payload: entry.payload,
+    traceparent: entry.traceparent,
   };
 }
 
@@ -271,7 +272,7 @@ function decodeAppend(
     throw new MalformedFrameError(`${append.entries.length} entries in an append, at most ${LIMITS.entriesPerAppend}`);
   const prev = position(append.prev);
   let last = prev;
-  const entries = append.entries.map((entry): Entry => {
+  const entries = append.entries.map((entry): TracedEntry => {
     if (entry.index !== last.index + 1)
       throw new MalformedFrameError(`entry ${entry.index} follows entry ${last.index}`);
     if (entry.term < last.term || entry.term > term)
@@ -285,6 +286,7 @@ function decodeAppend(
       kind: keyOf(KINDS, entry.kind, 'kind of entry'),
       wallClockMs: entry.wallClockMs,
       payload: entry.payload,
+      ...(entry.traceparent?.length === TRACEPARENT_LENGTH && { traceparent: entry.traceparent }),
     };
   });
   return { number: append.number, prev, entries, commit: append.commit };

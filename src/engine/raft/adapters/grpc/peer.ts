@@ -37,6 +37,10 @@ export class OutgoingPeer {
     return this.options.peer.address;
   }
 
+  get isConnected(): boolean {
+    return this.lanes.control.isOpen;
+  }
+
   /** When something was last to be sent on any lane, monotonic milliseconds. */
   get usedAtMs(): number {
     return Math.max(...LANES.map((lane) => this.lanes[lane].usedAtMs));

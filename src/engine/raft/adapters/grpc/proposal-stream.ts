@@ -39,10 +39,7 @@ export class ProposalStream {
     this.call.on('error', () => this.end());
     this.call.on('cancelled', () => this.end());
     this.call.on('close', () => this.end());
-    this.call.on('end', () => {
-      this.isReadDone = true;
-      this.finish();
-    });
+    this.call.on('end', () => this.endWhenAnswered());
     this.call.on('data', (bytes: Buffer) => {
       if (this.isEnded) return;
       try {
@@ -64,7 +61,7 @@ export class ProposalStream {
   private take(bytes: Buffer): void {
     const request = decoded(bytes);
     // A stream has no deadline of its own: each proposal has one.
-    this.permit ??= this.guard.admit(this.call, request.header, 'must-name', 'endless');
+    this.permit ??= this.guard.admit(this.call, request.header, 'must-name', 'endless', () => this.endWhenAnswered());
     for (const proposal of request.proposals) this.begin(proposal);
   }
 
@@ -110,13 +107,17 @@ export class ProposalStream {
   }
 
   private async propose(request: StreamProposal): Promise<StreamOutcome['outcome']> {
-    if (this.permit !== null) this.guard.judge(this.permit, 'propose', request.command);
+    if (this.permit !== null) this.guard.judgeProposal(this.permit, request.command, request.session);
     if (this.open > MAX_PER_STREAM)
       throw new CallError('failed', 'overloaded', `${MAX_PER_STREAM} proposals are in work on this stream already`);
     const release = this.guard.admitProposal();
     try {
       const done = await this.guard.byDeadline(
-        this.api().propose(request.command, { timeoutMs: request.deadlineMs, session: request.session }),
+        this.api().propose(request.command, {
+          timeoutMs: request.deadlineMs,
+          session: request.session,
+          traceparent: request.traceparent,
+        }),
         request.deadlineMs,
         'possible',
       );
@@ -124,6 +125,11 @@ export class ProposalStream {
     } finally {
       release();
     }
+  }
+
+  private endWhenAnswered(): void {
+    this.isReadDone = true;
+    this.finish();
   }
 
   private finish(): void {

@@ -5,7 +5,7 @@ import type { ReadSnapshotResponse } from '../generated/raft_inspector/v1/client
 
 /**
  * Sends a file in pieces of `pieceBytes` (the last is shorter), no faster than the client takes them. Stops when it
- * hangs up.
+ * hangs up or the call is ended.
  */
 export async function sendSnapshot(
   call: ServerWritableStream<Buffer, ReadSnapshotResponse>,
@@ -13,11 +13,11 @@ export async function sendSnapshot(
   pieceBytes: number,
 ): Promise<void> {
   const hangUp = new AbortController();
-  call.once('cancelled', () => hangUp.abort());
+  for (const event of ['cancelled', 'error']) call.once(event, () => hangUp.abort());
   let held: Uint8Array[] = [];
   let heldBytes = 0;
   const send = async (piece: Uint8Array): Promise<void> => {
-    if (!call.write({ content: piece, crc32c: crc32c(piece) }))
+    if (!hangUp.signal.aborted && !call.write({ content: piece, crc32c: crc32c(piece) }))
       await once(call, 'drain', { signal: hangUp.signal }).catch(() => undefined);
   };
   for await (const chunk of content) {

@@ -77,7 +77,11 @@ export interface SessionCall {
 export interface ProposeRequest {
   header: RequestHeader | undefined;
   command: Uint8Array;
-  session: SessionCall | undefined;
+  session:
+    | SessionCall
+    | undefined;
+  /** W3C trace context of the caller. */
+  traceparent?: string | undefined;
 }
 
 export interface ProposeResponse {
@@ -99,7 +103,11 @@ export interface StreamProposal {
   /** Milliseconds from now on. */
   deadlineMs: number;
   command: Uint8Array;
-  session: SessionCall | undefined;
+  session:
+    | SessionCall
+    | undefined;
+  /** W3C trace context of the caller. */
+  traceparent?: string | undefined;
 }
 
 export interface ProposeStreamResponse {
@@ -201,6 +209,8 @@ export interface GetStatusResponse {
   founders: string;
   /** Name of the state machine; empty: kv, before there were others. */
   machine: string;
+  /** When the member's certificate expires, in milliseconds since 1970. */
+  certificateEndsMs?: number | undefined;
 }
 
 export interface AddLearner {
@@ -576,7 +586,7 @@ export const SessionCall: MessageFns<SessionCall> = {
 };
 
 function createBaseProposeRequest(): ProposeRequest {
-  return { header: undefined, command: new Uint8Array(0), session: undefined };
+  return { header: undefined, command: new Uint8Array(0), session: undefined, traceparent: undefined };
 }
 
 export const ProposeRequest: MessageFns<ProposeRequest> = {
@@ -589,6 +599,9 @@ export const ProposeRequest: MessageFns<ProposeRequest> = {
     }
     if (message.session !== undefined) {
       SessionCall.encode(message.session, writer.uint32(66).fork()).join();
+    }
+    if (message.traceparent !== undefined) {
+      writer.uint32(74).string(message.traceparent);
     }
     return writer;
   },
@@ -628,6 +641,14 @@ export const ProposeRequest: MessageFns<ProposeRequest> = {
             }
 
             message.session = SessionCall.decode(reader, reader.uint32());
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.traceparent = reader.string();
             continue;
           }
         }
@@ -769,7 +790,7 @@ export const ProposeStreamRequest: MessageFns<ProposeStreamRequest> = {
 };
 
 function createBaseStreamProposal(): StreamProposal {
-  return { id: 0, deadlineMs: 0, command: new Uint8Array(0), session: undefined };
+  return { id: 0, deadlineMs: 0, command: new Uint8Array(0), session: undefined, traceparent: undefined };
 }
 
 export const StreamProposal: MessageFns<StreamProposal> = {
@@ -785,6 +806,9 @@ export const StreamProposal: MessageFns<StreamProposal> = {
     }
     if (message.session !== undefined) {
       SessionCall.encode(message.session, writer.uint32(82).fork()).join();
+    }
+    if (message.traceparent !== undefined) {
+      writer.uint32(90).string(message.traceparent);
     }
     return writer;
   },
@@ -832,6 +856,14 @@ export const StreamProposal: MessageFns<StreamProposal> = {
             }
 
             message.session = SessionCall.decode(reader, reader.uint32());
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.traceparent = reader.string();
             continue;
           }
         }
@@ -1630,6 +1662,7 @@ function createBaseGetStatusResponse(): GetStatusResponse {
     isBehind: false,
     founders: "",
     machine: "",
+    certificateEndsMs: undefined,
   };
 }
 
@@ -1718,6 +1751,9 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
     }
     if (message.machine !== "") {
       writer.uint32(330).string(message.machine);
+    }
+    if (message.certificateEndsMs !== undefined) {
+      writer.uint32(344).uint64(message.certificateEndsMs);
     }
     return writer;
   },
@@ -1957,6 +1993,14 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
             }
 
             message.machine = reader.string();
+            continue;
+          }
+          case 43: {
+            if (tag !== 344) {
+              break;
+            }
+
+            message.certificateEndsMs = longToNumber(reader.uint64());
             continue;
           }
         }

@@ -116,6 +116,8 @@ export interface Entry {
   kind: EntryKind;
   wallClockMs: number;
   payload: Uint8Array;
+  /** W3C trace context of a sampled write. Not part of the log. */
+  traceparent?: string | undefined;
 }
 
 export interface AppendRequest {
@@ -916,7 +918,7 @@ export const VoteReply: MessageFns<VoteReply> = {
 };
 
 function createBaseEntry(): Entry {
-  return { index: 0, term: 0, kind: 0, wallClockMs: 0, payload: new Uint8Array(0) };
+  return { index: 0, term: 0, kind: 0, wallClockMs: 0, payload: new Uint8Array(0), traceparent: undefined };
 }
 
 export const Entry: MessageFns<Entry> = {
@@ -935,6 +937,9 @@ export const Entry: MessageFns<Entry> = {
     }
     if (message.payload.length !== 0) {
       writer.uint32(42).bytes(message.payload);
+    }
+    if (message.traceparent !== undefined) {
+      writer.uint32(82).string(message.traceparent);
     }
     return writer;
   },
@@ -990,6 +995,14 @@ export const Entry: MessageFns<Entry> = {
             }
 
             message.payload = reader.bytes();
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.traceparent = reader.string();
             continue;
           }
         }

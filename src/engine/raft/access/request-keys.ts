@@ -1,0 +1,58 @@
+import { FieldError, type Fields, parseFields } from '../native/json-fields.ts';
+import { decodeKvCommand } from '../native/kv-command.ts';
+import { decodeKvQuery, decodeKvWatch } from '../native/kv-query.ts';
+import type { MachineName } from '../native/machine-names.ts';
+import { ANY_KEY, type Tokens } from '../ports/tokens.ts';
+
+type KeyOf = Tokens['keyOf'];
+
+const KEYS: Readonly<Record<MachineName, KeyOf>> = {
+  kv(method, request) {
+    if (method === 'propose') return decodeKvCommand(request).key;
+    if (method === 'watch') return decodeKvWatch(request).prefix;
+    const query = decodeKvQuery(request);
+    return query.kind === 'get' ? query.key : query.prefix;
+  },
+  config: ofJson('value/', (fields) => textOf(fields, textOf(fields, 'op') === 'list' ? 'prefix' : 'key')),
+  jobs: ofJson('job/', (fields) => textOf(fields, textOf(fields, 'op') === 'list' ? 'prefix' : 'job')),
+  registry: ofJson(null, (fields) => namespaceKey(fields.has('ns') ? textOf(fields, 'ns') : 'default')),
+};
+
+/** Rights in the registry go by namespace. */
+export function namespaceKey(ns: string): string {
+  return `${ns}/`;
+}
+
+/** Finds the key in the requests of a machine. What cannot be understood counts as touching every key. */
+export function requestKeys(machine: MachineName | null): KeyOf {
+  return (method, request) => {
+    try {
+      return machine === null ? ANY_KEY : KEYS[machine](method, request);
+    } catch (error) {
+      if (error instanceof RangeError || error instanceof FieldError) return ANY_KEY;
+      throw error;
+    }
+  };
+}
+
+/**
+ * Programs refuse fields that an operation does not take, so a key cannot be added just to pass this check.
+ * @param rows What the rows named after keys begin with, for watches; null: there are none.
+ */
+function ofJson(rows: string | null, keyOf: (fields: Fields) => string): KeyOf {
+  return (method, request) => {
+    if (method === 'watch') {
+      const { prefix } = decodeKvWatch(request);
+      const isOfRows = rows !== null && Buffer.from(rows).equals(prefix.subarray(0, rows.length));
+      return isOfRows ? prefix.subarray(rows.length) : ANY_KEY;
+    }
+    const fields = parseFields(request, 'request');
+    // The command that expires leases has no `op`, and reaches any key.
+    return fields.has('op') ? Buffer.from(keyOf(fields)) : ANY_KEY;
+  };
+}
+
+function textOf(fields: Fields, name: string): string {
+  const value = fields.has(name) ? fields.value(name) : '';
+  return typeof value === 'string' ? value : '';
+}

@@ -1,0 +1,13 @@
+/** Timers do not follow a wall clock that is set, and overflow after 24 days. */
+const LONGEST_WAIT_MS = 10_000;
+
+/** Calls `ring` once the wall clock has reached `atMs`, never in the same turn. Returns how to call it off. */
+export function wallClockAlarm(atMs: number, ring: () => void): () => void {
+  const wait = (): NodeJS.Timeout =>
+    setTimeout(
+      () => (Date.now() >= atMs ? ring() : (timer = wait())),
+      Math.max(1, Math.min(LONGEST_WAIT_MS, atMs - Date.now())),
+    ).unref();
+  let timer = wait();
+  return () => clearTimeout(timer);
+}
