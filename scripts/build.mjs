@@ -74,10 +74,14 @@ async function bundleWhatWorks(shared, commands, outdir) {
   return bundle([...shared, ...whole], outdir);
 }
 
-/** The licences of the packages inside the bundle. */
-function licences({ inputs }) {
+/** The directories of the packages inside the bundle. */
+function bundledPackages({ inputs }) {
   const packages = Object.keys(inputs).map((file) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(file)?.[0]);
-  const texts = [...new Set(packages.filter(Boolean))].sort().map((directory) => {
+  return [...new Set(packages.filter(Boolean))].sort();
+}
+
+function licences(packages) {
+  const texts = packages.map((directory) => {
     const { name, version, license } = JSON.parse(fs.readFileSync(path.join(root, directory, 'package.json'), 'utf8'));
     const file = fs.readdirSync(path.join(root, directory)).find((entry) => /^licen[cs]e/i.test(entry));
     const text = file === undefined ? license : fs.readFileSync(path.join(root, directory, file), 'utf8');
@@ -97,7 +101,9 @@ try {
     if (!partial) throw error;
     return bundleWhatWorks(shared, commands, aside);
   });
-  fs.writeFileSync(path.join(aside, 'licences.txt'), licences(metafile));
+  const packages = bundledPackages(metafile);
+  fs.writeFileSync(path.join(aside, 'licences.txt'), licences(packages));
+  fs.writeFileSync(path.join(aside, 'bundled.json'), JSON.stringify(packages));
   fs.rmSync(path.join(root, 'dist'), { recursive: true, force: true });
   fs.renameSync(aside, path.join(root, 'dist'));
 } finally {
