@@ -20,6 +20,7 @@ import { sendSnapshot } from './grpc/snapshot-download.ts';
 /** Events waiting for a slow watcher; past it the watch ends and the client resumes from the last index it saw. */
 const MAX_WATCH_BACKLOG = 1_024;
 const MAX_WATCH_BYTES = 4 * 1024 * 1024;
+const WATCH_PROGRESS_MS = 500;
 
 type Header = wire.RequestHeader | undefined;
 
@@ -146,9 +147,11 @@ export class GrpcService {
     let permit: Permit | null = null;
     let isEnded = false;
     let waitingBytes = 0;
+    let progress: NodeJS.Timeout | undefined;
     const end = (error?: unknown): void => {
       if (isEnded) return;
       isEnded = true;
+      clearInterval(progress);
       stop?.();
       permit?.release();
       if (error !== undefined) call.emit('error', toStatus(error));
@@ -159,7 +162,11 @@ export class GrpcService {
     try {
       const api = this.running();
       const request = decoded(METHODS.watch, call.request);
-      permit = this.guard.admit(call, request.header, 'must-name', 'endless', end);
+      const report = request.wantsProgress === true ? progressReporter(call, api) : null;
+      permit = this.guard.admit(call, request.header, 'must-name', 'endless', (expired) => {
+        report?.();
+        end(expired);
+      });
       this.guard.judge(permit, 'watch', request.request);
       call.write({ event: undefined });
       stop = api.watch(request.request, (event) => {
@@ -176,6 +183,7 @@ export class GrpcService {
         call.write({ event }, () => (waitingBytes -= event.length));
       });
       if (isEnded) stop();
+      else if (report !== null) progress = setInterval(report, WATCH_PROGRESS_MS).unref();
     } catch (error) {
       end(error);
     }
@@ -201,6 +209,18 @@ export class GrpcService {
       (error: unknown) => call.emit('error', toStatus(error)),
     );
   }
+}
+
+/**
+ * Members keep only recent changes, so a watch on quiet keys could not be resumed from its last event. Events are
+ * written while their entry is applied: the applied index never overtakes them.
+ */
+function progressReporter(call: ServerWritableStream<Buffer, wire.WatchResponse>, api: NodeApi): () => void {
+  let reported = 0;
+  return () => {
+    const { appliedIndex } = api.status();
+    if (appliedIndex > reported && !call.writableNeedDrain) call.write({ progress: (reported = appliedIndex) });
+  };
 }
 
 /** @throws {CallError} `bad-request` when the bytes are no such message. */

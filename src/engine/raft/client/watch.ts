@@ -1,3 +1,4 @@
+import type { WatchResponse } from '../adapters/generated/raft_inspector/v1/client.ts';
 import { METHODS } from '../adapters/grpc/client-methods.ts';
 import { CallError, type NodeStatus } from '../ports/node-api.ts';
 import type { Link } from './link.ts';
@@ -51,7 +52,8 @@ export async function* watchFrom(options: WatchOptions, pace: Timing, source: Wa
       for await (const event of eventsOf(link, options, next, source, pace, failures > 0)) {
         failures = 0;
         next ??= start;
-        if (event === null) continue;
+        if (typeof event === 'number') next = Math.max(next, event + 1);
+        if (event === null || typeof event === 'number') continue;
         compacted = 0;
         const index = options.indexOf(event);
         if (index !== null && index < next) continue; // told already, by the member before
@@ -79,7 +81,7 @@ const SILENCE_MS = 1_000;
 const MOST_LEADERLESS = 2;
 
 /**
- * Null once, when the watch stands.
+ * Null once, when the watch stands; a number is the entry up to which all events were sent.
  * @throws {CallError} Also when the member was removed, hears no leader or gets no entries: it would stay silent forever.
  */
 async function* eventsOf(
@@ -89,10 +91,10 @@ async function* eventsOf(
   source: WatchSource,
   timing: Timing,
   hasMoved: boolean,
-): AsyncGenerator<Uint8Array | null> {
+): AsyncGenerator<Uint8Array | number | null> {
   const { stream, toError } = link.serverStream(
     METHODS.watch,
-    (header) => ({ header, request: options.request(from) }),
+    (header) => ({ header, request: options.request(from), wantsProgress: true }),
     null,
   );
   const stop = (): void => stream.cancel();
@@ -121,11 +123,11 @@ async function* eventsOf(
     behindAt = isBehind ? appliedIndex : null;
   };
   try {
-    for await (const { event } of stream as AsyncIterable<{ event: Uint8Array | undefined }>) {
+    for await (const { event, progress } of stream as AsyncIterable<WatchResponse>) {
       if (event !== undefined) heard.since = true;
       // The next member may be cut off as well, and every one that is would cost the full wait again.
-      else if (hasMoved) check();
-      yield event ?? null;
+      else if (hasMoved && progress === undefined) check();
+      yield event ?? progress ?? null;
     }
   } catch (error) {
     throw toError(error);

@@ -153,11 +153,17 @@ export interface QueryResponse {
 export interface WatchRequest {
   header: RequestHeader | undefined;
   request: Uint8Array;
+  /** Asks for responses with `progress`. */
+  wantsProgress?: boolean | undefined;
 }
 
 export interface WatchResponse {
   /** The first response has no event: it says that the watch stands. */
-  event?: Uint8Array | undefined;
+  event?:
+    | Uint8Array
+    | undefined;
+  /** In place of an event: all events up to this entry were sent, so the watch can be resumed after it. */
+  progress?: number | undefined;
 }
 
 export interface GetStatusRequest {
@@ -1340,7 +1346,7 @@ export const QueryResponse: MessageFns<QueryResponse> = {
 };
 
 function createBaseWatchRequest(): WatchRequest {
-  return { header: undefined, request: new Uint8Array(0) };
+  return { header: undefined, request: new Uint8Array(0), wantsProgress: undefined };
 }
 
 export const WatchRequest: MessageFns<WatchRequest> = {
@@ -1350,6 +1356,9 @@ export const WatchRequest: MessageFns<WatchRequest> = {
     }
     if (message.request.length !== 0) {
       writer.uint32(18).bytes(message.request);
+    }
+    if (message.wantsProgress !== undefined) {
+      writer.uint32(24).bool(message.wantsProgress);
     }
     return writer;
   },
@@ -1383,6 +1392,14 @@ export const WatchRequest: MessageFns<WatchRequest> = {
             message.request = reader.bytes();
             continue;
           }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.wantsProgress = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1397,13 +1414,16 @@ export const WatchRequest: MessageFns<WatchRequest> = {
 };
 
 function createBaseWatchResponse(): WatchResponse {
-  return { event: undefined };
+  return { event: undefined, progress: undefined };
 }
 
 export const WatchResponse: MessageFns<WatchResponse> = {
   encode(message: WatchResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.event !== undefined) {
       writer.uint32(10).bytes(message.event);
+    }
+    if (message.progress !== undefined) {
+      writer.uint32(16).uint64(message.progress);
     }
     return writer;
   },
@@ -1427,6 +1447,14 @@ export const WatchResponse: MessageFns<WatchResponse> = {
             }
 
             message.event = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.progress = longToNumber(reader.uint64());
             continue;
           }
         }
