@@ -57,9 +57,12 @@ export async function openCluster(
   flags: LiveFlagValues,
   { looks = false, env = process.env }: { looks?: boolean; env?: NodeJS.ProcessEnv } = {},
 ): Promise<OpenedCluster> {
-  const [kind, connection] = await (flags.lab === undefined
-    ? connectionFrom(await withProfile(flags, env), env, looks)
+  const completed = flags.lab === undefined ? await withProfile(flags, env) : flags;
+  const [kind, found] = await (flags.lab === undefined
+    ? connectionFrom(completed, env, looks)
     : connectionOfLab(flags.lab, flags));
+  const currentToken = nativeToken((env['RAFT_INSPECTOR_TOKEN'] ? flags : completed)['token-file'], env);
+  const connection = kind === 'native' ? { ...found, currentToken, traceparent: env['TRACEPARENT'] } : found;
   return {
     cluster: await openLiveCluster(kind, connection),
     endpoints: connection.endpoints,
@@ -92,7 +95,6 @@ async function withProfile(flags: LiveFlagValues, env: NodeJS.ProcessEnv): Promi
   const profile = await readProfile(name, env);
   const kind = (flags['cluster-kind'] ?? profile['cluster-kind']) as ClusterKind | undefined;
   const client = kind === undefined || kind === 'native' ? null : clientEnvironment(kind, env);
-  const hasToken = Boolean(client === null ? env['RAFT_INSPECTOR_TOKEN'] : client.token);
   return {
     ...flags,
     'cluster-kind': kind,
@@ -100,7 +102,7 @@ async function withProfile(flags: LiveFlagValues, env: NodeJS.ProcessEnv): Promi
     cacert: flags.cacert ?? (client?.cacert == null ? profile.cacert : undefined),
     cert: flags.cert ?? (client?.cert == null ? profile.cert : undefined),
     key: flags.key ?? (client?.key == null ? profile.key : undefined),
-    'token-file': flags['token-file'] ?? (hasToken ? undefined : profile['token-file']),
+    'token-file': flags['token-file'] ?? (client?.token == null ? profile['token-file'] : undefined),
   };
 }
 
@@ -185,7 +187,6 @@ function connectionOfKind(
     user: client?.user ?? null,
     token: isNative || kind === 'etcd' ? null : tokenFrom(flags['token-file'], client),
     serverName: client?.serverName ?? null,
-    ...(isNative && { currentToken: nativeToken(flags['token-file'], env), traceparent: env['TRACEPARENT'] }),
   };
 }
 

@@ -29,7 +29,8 @@ describe('live: certificates that change under running members', function () {
     const { certificates, tls } = trio;
     trio.write('n1', { ...(await certificates.member('n1')), key: tls.key });
     trio.write('n2', await certificates.member('n2', { nowMs: Date.UTC(2020, 0), days: 1 }));
-    trio.write('n3', { ...(await (await ClusterCertificates.make('shop')).member('n3')), ca: tls.ca });
+    const foreign = await (await ClusterCertificates.make('shop')).member('n3');
+    trio.write('n3', { ...foreign, certificate: foreign.certificate + tls.ca, ca: tls.ca });
     await logs('n1', 'does not belong');
     await logs('n2', 'it is valid from');
     await logs('n3', 'no authority');

@@ -167,6 +167,53 @@ describe('live: members that ask for tokens', function () {
       assert.match((await cli('member', 'list', ...words)).stdout, /3 voters/);
     });
 
+    it('an upgrade restarts nobody without the role operate', async () => {
+      const [plan = '', file = '', mark = ''] = ['up.yaml', 'writer', 'restarted'].map((name) =>
+        path.join(trio.root, name),
+      );
+      fs.writeFileSync(file, await issuer.sign('write'));
+      const { version } = await connect({}).status(TIME);
+      const words = [
+        '--to',
+        version,
+        '--hook-restart',
+        `touch ${mark}`,
+        '-o',
+        plan,
+        ...trio.words,
+        '--token-file',
+        file,
+      ];
+      await until('a plan', async () => (await cli('upgrade', 'plan', ...words)).code === 0, 20_000);
+      const { code, stdout, stderr } = await cli('upgrade', 'run', plan, '--execute');
+      assert.deepEqual([code, fs.existsSync(mark)], [4, false]);
+      assert.match(stdout + stderr, /role\s+operate/);
+    });
+
+    it('a watch on a quiet key resumes after more changes than members keep', async () => {
+      const writer = new KvClient(connect({ token: await issuer.sign('write') }));
+      const { revision } = await writer.put(bytes('quiet'), bytes('1'), TIME);
+      const stop = new AbortController();
+      let token = await issuer.sign('read', { exp: inSeconds(4) });
+      let hasResumed = false;
+      const options = {
+        prefix: bytes('quiet'),
+        fromRevision: revision,
+        signal: stop.signal,
+        onResume: () => (hasResumed = true),
+      };
+      const events = new KvClient(connect({ token: () => token })).watch(options);
+      await events.next();
+      const next = events.next();
+      token = await issuer.sign('read');
+      for (let megabytes = 0; megabytes < 9; megabytes++) await writer.put(bytes('busy'), Buffer.alloc(1 << 20), TIME);
+      await until('the end of the first token', () => hasResumed);
+      const later = await writer.put(bytes('quiet'), bytes('2'), TIME);
+      assert.equal((await next).value?.revision, later.revision);
+      stop.abort();
+      await events.return(undefined);
+    });
+
     it('a member does not start with a wrong file of keys, and does not quote it', async () => {
       await trio.server('n1')?.kill();
       const config = JSON.parse(fs.readFileSync(trio.config('n1'), 'utf8'));

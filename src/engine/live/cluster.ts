@@ -137,6 +137,8 @@ export interface LiveCluster {
   ): Promise<{ readonly leader: MemberId; readonly term: Term }>;
   /** A linearizable request without effect: it is answered only while a leader can reach its majority. */
   probe(options: CallOptions): Promise<void>;
+  /** Changes nothing. Absent where it cannot be asked. @throws {RefusedError} When the caller may not move the leader. */
+  checkMayOperate?(options: CallOptions): Promise<void>;
   /** Has a member take a snapshot now. */
   takeSnapshot(options: CallOptions): Promise<SnapshotOffer>;
   /**

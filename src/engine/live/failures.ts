@@ -31,7 +31,7 @@ const HINTS: Readonly<Record<string, string>> = {
   'wrong-lineage': 'The endpoint belongs to another cluster, or to an older generation of this one',
   'bad-change': 'Correct the id, the name or the address',
   'not-authorized':
-    'Use certificates issued for this cluster: --cacert, --cert, --key. Where it asks for a token: --token-file',
+    'Check the certificates (--cacert, --cert, --key) and, where the cluster asks for one, the token (--token-file)',
   'transfer-timeout':
     'The voter did not take over in time, so the old leader continues: run it again, or choose another with --to',
   'storage-failed': 'This member cannot write to its disk and stops; its log says why',

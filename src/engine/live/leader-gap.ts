@@ -97,6 +97,7 @@ export async function stepDown(
   to: MemberId,
   options: StepdownOptions,
 ): Promise<StepdownReport> {
+  await cluster.checkMayOperate?.(options);
   const answers: number[] = [];
   let isOver = false;
   const probing = (async (): Promise<void> => {

@@ -15,10 +15,11 @@ function noteOf(planId: string, place?: string): Buffer {
  * leaves it, and the next one from the same place takes it up again. Clusters without keys, or with none for this user,
  * do without.
  * @param place Where the journal of the run lies; left out: there is none.
- * @throws {RefusedError} `upgrade-running`.
+ * @throws {RefusedError} `upgrade-running`; `not-authorized` when the caller could not finish the upgrade.
  */
 export async function claimCluster(cluster: LiveCluster, planId: string, place?: string): Promise<void> {
   const [key, note] = [Buffer.from(KEY), noteOf(planId, place)];
+  await cluster.checkMayOperate?.({ timeoutMs: ASK_MS });
   try {
     const claim = await cluster.kv().cas(key, { kind: 'absent' }, note, { timeoutMs: ASK_MS });
     const holder = claim.swapped ? note : Buffer.from(claim.found?.value ?? note);

@@ -98,7 +98,8 @@ function certificateCheck({ certificates, nowMs }: ClusterFacts): DoctorCheck[] 
   if (first === undefined) return certificates.length === 0 ? [] : [notKnown(name, 'no endpoint shows one')];
   const day = new Date(first.validToMs).toISOString().slice(0, 10);
   const days = Math.floor((first.validToMs - nowMs) / DAY_MS);
-  const fix = 'Renew it, then restart the members, one at a time: raft-inspector upgrade plan --help';
+  const fix =
+    'Renew it. If the members still show the old one, restart them one at a time: raft-inspector upgrade plan --help';
   if (days < 0) return [wrong(name, `that of ${first.endpoint} expired on ${day}`, fix)];
   return [
     days < SOON_DAYS

@@ -54,7 +54,7 @@ export function checkCertificate(files: CertificateFiles, use: CertificateUse): 
 
 function judgeEnd(name: string, leaf: X509Certificate, file: string, nowMs: number): DoctorCheck | null {
   const left = (Date.parse(leaf.validTo) - nowMs) / DAY_MS;
-  const renew = `Renew ${file}, then restart the member`;
+  const renew = `Renew ${file}, then restart the member unless it reloads certificates`;
   if (left <= 0) return wrong(name, `expired on ${dayOf(leaf)}: no member or client takes it`, renew);
   if (Date.parse(leaf.validFrom) > nowMs)
     return wrong(name, `not valid before ${leaf.validFrom}`, 'Check the clock of this host, and who issued it');

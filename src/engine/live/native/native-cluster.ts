@@ -4,7 +4,7 @@ import type { MembershipChange } from '../../raft/core/configuration.ts';
 import type { MemberId } from '../../raft/core/types.ts';
 import { RefusedError, UnreachableError, UsageError } from '../../errors.ts';
 import { encodeKvQuery } from '../../raft/native/kv-query.ts';
-import type { NodeStatus } from '../../raft/ports/node-api.ts';
+import { CallError, type NodeStatus } from '../../raft/ports/node-api.ts';
 import type {
   CallOptions,
   ChangeOptions,
@@ -56,6 +56,13 @@ class NativeCluster implements LiveCluster {
   async transferLeadership(to: MemberId | null, options: CallOptions): Promise<{ leader: MemberId; term: number }> {
     return this.client.transfer(to, options).catch((error: unknown) => {
       throw failureOf(error, 'leader stepdown', 'See who leads now: raft-inspector leader show');
+    });
+  }
+
+  /** Asks for a hand-over to an id that no member can have. Rights are checked before the target is. */
+  async checkMayOperate({ timeoutMs }: CallOptions): Promise<void> {
+    await this.client.transfer('(nobody)', { timeoutMs }).catch((error: unknown) => {
+      if (error instanceof CallError && error.rule === 'not-authorized') throw failureOf(error, 'move the leader');
     });
   }
 

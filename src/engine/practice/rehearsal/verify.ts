@@ -309,7 +309,7 @@ async function guarded(name: string, check: () => Promise<CheckLine>): Promise<C
       return {
         name,
         ok: null,
-        detail: `${name}: not checked, this needs a user (ETCDCTL_USER=<name>:<password>)`,
+        detail: `${name}: not checked, this needs a user (ETCDCTL_USER=<name>:<password>) or a token (--token-file)`,
       };
     if (error instanceof InspectorError) return { name, ok: false, detail: `${name}: ${error.message}` };
     throw error;

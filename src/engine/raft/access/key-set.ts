@@ -1,10 +1,11 @@
+import { setTimeout } from 'node:timers/promises';
 import { createLocalJWKSet, errors, type JSONWebKeySet, type JWTVerifyGetKey } from 'jose';
 import { TokenError } from '../ports/tokens.ts';
 
 export const MAX_KEY_SET_BYTES = 1024 * 1024;
 const FRESH_MS = 60_000;
 /** Tokens with unknown keys must not make a member flood its identity provider. */
-const COOLDOWN_MS = 2000;
+const COOLDOWN_MS = 500;
 const FETCH_TIMEOUT_MS = 3000;
 
 /**
@@ -40,12 +41,15 @@ export class KeySet {
   readonly find: JWTVerifyGetKey = async (header, token) => {
     const reading = this.refresh(this.keys === null ? COOLDOWN_MS : FRESH_MS);
     if (this.keys === null || !this.isFailing) await reading;
-    if (this.keys === null) throw new TokenError('token-keys', 'this member cannot read the keys that sign tokens');
+    if (this.keys === null) throw unreadable();
     try {
       return await this.keys(header, token);
     } catch (error) {
       if (!(error instanceof errors.JWKSNoMatchingKey)) throw error;
+      // The key may be newer than the last read, so the next one is waited for.
+      await setTimeout(COOLDOWN_MS + 10);
       await this.refresh(COOLDOWN_MS);
+      if (this.isFailing) throw unreadable();
       return await this.keys(header, token);
     }
   };
@@ -64,6 +68,10 @@ export class KeySet {
       )
       .finally(() => (this.readAtMs = performance.now())));
   }
+}
+
+function unreadable(): TokenError {
+  return new TokenError('token-keys', 'this member cannot read the keys that sign tokens');
 }
 
 /** Redirects are not followed: one could lead off https. */

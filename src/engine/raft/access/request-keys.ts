@@ -18,9 +18,9 @@ const KEYS: Readonly<Record<MachineName, KeyOf>> = {
   registry: ofJson(null, (fields) => namespaceKey(fields.has('ns') ? textOf(fields, 'ns') : 'default')),
 };
 
-/** Rights in the registry go by namespace. */
+/** Rights in the registry go by namespace. A slash is escaped, or `team/` would cover the namespace `team/x`. */
 export function namespaceKey(ns: string): string {
-  return `${ns}/`;
+  return `${ns.replaceAll('%', '%25').replaceAll('/', '%2F')}/`;
 }
 
 /** Finds the key in the requests of a machine. What cannot be understood counts as touching every key. */

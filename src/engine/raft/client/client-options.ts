@@ -1,5 +1,6 @@
 import type { TlsMaterial } from '../adapters/grpc/credentials.ts';
 import type { MemberId } from '../core/types.ts';
+import { CallError } from '../ports/node-api.ts';
 import type { Connect } from './link.ts';
 import type { Timing } from './timing.ts';
 
@@ -30,4 +31,16 @@ export interface RaftClientOptions {
    * the cluster keeps. Needs feature level 2. Default: no, and an unknown outcome is passed on.
    */
   readonly exactlyOnce?: boolean | undefined;
+}
+/** A function that fails or is async must end the call as a CallError, so that earlier attempts are still accounted for. */
+export function tokenSource({ token }: RaftClientOptions): () => string | undefined {
+  return () => {
+    try {
+      const given: unknown = typeof token === 'function' ? token() : token;
+      if (given === undefined || typeof given === 'string') return given;
+      throw new TypeError('it has to return a string, and cannot be async');
+    } catch (error) {
+      throw new CallError('failed', 'not-authorized', `the token function failed: ${String(error)}`);
+    }
+  };
 }

@@ -7,7 +7,7 @@ import type { LogIndex, MemberId, Term } from '../core/types.ts';
 import type { SessionCall } from '../ports/session.ts';
 import { CallError, type NodeStatus, type ReadLevel, type ReadToken } from '../ports/node-api.ts';
 import { AddressBook, type Answered } from './address-book.ts';
-import type { RaftClientOptions } from './client-options.ts';
+import { type RaftClientOptions, tokenSource } from './client-options.ts';
 import { Link, type LinkContext } from './link.ts';
 import type { Done } from './proposal-pipe.ts';
 import { afterDoubtfulChange, afterDoubtfulCommand, Deadline, mayRetry, withRetries, type Verdict } from './retry.ts';
@@ -76,9 +76,8 @@ export class RaftClient {
     const context = security.kind === 'mtls' ? contextOf(security.material) : null;
     this.pace = options.pace ?? realTiming;
     this.attemptMs = options.attemptMs ?? null;
-    const { token } = options;
     this.shared = {
-      token: typeof token === 'function' ? token : () => token,
+      token: tokenSource(options),
       security,
       context,
       pace: this.pace,

@@ -82,16 +82,28 @@ export class OwnCertificate {
 function checkUsable(material: TlsMaterial): void {
   const own = new X509Certificate(material.certificate);
   if (!own.checkPrivateKey(createPrivateKey(material.key))) throw new Error('tls.key does not belong to tls.cert');
-  if (Date.now() < Date.parse(own.validFrom) || Date.now() > Date.parse(own.validTo))
-    throw new Error(`it is valid from ${own.validFrom} to ${own.validTo}`);
   // Typed as key usage, these are the extended ones; a certificate without any may be used for everything.
   const usages = own.keyUsage as readonly string[] | undefined;
   if (usages !== undefined && !SERVER_AND_CLIENT.every((usage) => usages.includes(usage)))
     throw new Error('it needs the extended key usages serverAuth and clientAuth');
-  const authorities = certificatesIn(material.ca);
-  if (!certificatesIn(material.certificate).some((link) => authorities.some(({ publicKey }) => link.verify(publicKey))))
-    throw new Error('no authority in tls.ca has issued it');
+  checkChain(certificatesIn(material.certificate), certificatesIn(material.ca));
   contextOf(material);
+}
+
+/** From the first certificate, each is valid now and issued by the next, up to an authority. @throws {Error} */
+function checkChain(chain: readonly X509Certificate[], authorities: readonly X509Certificate[]): void {
+  for (const [at, link] of chain.entries()) {
+    if (!isValidNow(link)) throw new Error(`it is valid from ${link.validFrom} to ${link.validTo}`);
+    const hasIssued = (issuer: X509Certificate | undefined): boolean =>
+      issuer !== undefined && isValidNow(issuer) && link.checkIssued(issuer) && link.verify(issuer.publicKey);
+    if (authorities.some(hasIssued)) return;
+    if (!hasIssued(chain[at + 1])) break;
+  }
+  throw new Error('no authority in tls.ca has issued it');
+}
+
+function isValidNow({ validFrom, validTo }: X509Certificate): boolean {
+  return Date.parse(validFrom) <= Date.now() && Date.now() <= Date.parse(validTo);
 }
 
 function certificatesIn(pem: string): X509Certificate[] {

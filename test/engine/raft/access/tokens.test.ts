@@ -42,8 +42,12 @@ describe('tokens', () => {
     await tokens.verify(await first.sign('read'));
     await serve(second.keySet);
     await tokens.verify(await second.sign('read'));
-    for (let calls = 0; calls < 20; calls++)
-      await assert.rejects(tokens.verify(await first.sign('read')), { rule: 'token-invalid' });
+    const withdrawn = await first.sign('read');
+    await Promise.all(
+      Array.from({ length: 20 }, () => assert.rejects(tokens.verify(withdrawn), { rule: 'token-invalid' })),
+    );
+    source.text = first.keySet;
+    await tokens.verify(withdrawn);
     assert.equal(source.outages, 2);
     assert.ok(source.reads < 10);
   });
@@ -76,6 +80,7 @@ describe('the key of a request', () => {
     ['jobs', { op: 'assign', runner: 'r' }, ''],
     ['jobs', { op: 'list', prefix: 'a/' }, 'a/'],
     ['registry', { op: 'services' }, 'default/'],
+    ['registry', { op: 'services', ns: 'team/x' }, 'team%2Fx/'],
     ['registry', { expired: [] }, ''],
     ['kv', { key: 'a' }, ''],
     [null, { op: 'set', key: 'a' }, ''],
