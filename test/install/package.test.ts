@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
+import { isBuiltin } from 'node:module';
 import path from 'node:path';
 import { ensureBuilt, ROOT, runNode } from '../helpers/cli.ts';
 
@@ -45,7 +46,7 @@ describe('the npm package', function () {
 
   it('has nothing that only contributors need', () => {
     const known =
-      /^(bin|dist|types|man|drills|docs|examples)\/|^(package\.json|oclif\.manifest\.json|README\.md|CHANGELOG\.md|LICENSE)$/;
+      /^(bin|dist|deploy|types|man|drills|docs|examples)\/|^(package\.json|oclif\.manifest\.json|README\.md|CHANGELOG\.md|LICENSE)$/;
     const internal = /^docs\/(decisions\/|simulator|planted-bugs)/;
     assert.deepEqual(
       files.filter((file) => !known.test(file) || internal.test(file)),
@@ -59,7 +60,7 @@ describe('the npm package', function () {
       .filter((name) => name.startsWith('dist/') && name.endsWith('.js'))
       .flatMap((name) => [...fs.readFileSync(path.join(ROOT, name), 'utf8').matchAll(loads)])
       .map(([, first, second]) => first ?? second ?? '')
-      .filter((name) => !name.startsWith('node:'));
+      .filter((name) => !isBuiltin(name));
     assert.ok(asked.includes('lmdb'));
     assert.deepEqual(
       asked.filter((name) => !Object.hasOwn(pjson.dependencies, name)),
