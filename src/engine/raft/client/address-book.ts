@@ -12,6 +12,8 @@ export interface Answered {
 
 /** Addresses remembered beyond those the caller gave. */
 const MAX_LEARNED = 64;
+const REFRESH_MS = 30_000;
+const REFRESH_TIMEOUT_MS = 1000;
 
 /** Which members there are, where, and who leads, as far as they have told. */
 export class AddressBook {
@@ -22,6 +24,7 @@ export class AddressBook {
   private known: Lineage | null = null;
   private leaderAddress: string | null = null;
   private next: number;
+  private refreshedAtMs: number | null = null;
 
   constructor(
     endpoints: readonly string[],
@@ -97,6 +100,13 @@ export class AddressBook {
         errors[0] ??
         new CallError('failed', 'unreachable', 'no endpoint was given')
       );
+  }
+
+  /** Asks again now and then. A client whose calls all succeed would otherwise never hear of new members. */
+  refresh(link: Link, nowMs: number): void {
+    if (nowMs - (this.refreshedAtMs ??= nowMs) < REFRESH_MS) return;
+    this.refreshedAtMs = nowMs;
+    this.ask(link, REFRESH_TIMEOUT_MS).catch(() => undefined); // the call beside it reports what is wrong
   }
 
   /** Every member's own word. */

@@ -343,6 +343,7 @@ export class RaftClient {
       link = null;
       await this.discovered(deadline);
       link = await find(deadline);
+      this.addressBook.refresh(link, this.pace.nowMs());
       return send(link, deadline);
     };
     return withRetries(deadline, this.pace, attempt, (error) => judge(error, link));

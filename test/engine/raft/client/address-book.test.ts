@@ -3,6 +3,26 @@ import { AddressBook } from '../../../../src/engine/raft/client/address-book.ts'
 import type { Link } from '../../../../src/engine/raft/client/link.ts';
 
 describe('the address book of a client', () => {
+  it('learns of new members every 30 s while it is used', async () => {
+    const members: object[] = [];
+    const status = async () => ({ clusterId: 'c', generation: 1, founders: '', leader: null, members });
+    const book = new AddressBook(
+      ['a'],
+      (address) => ({ address, status }) as unknown as Link,
+      (_id, address) => address,
+      null,
+      () => 0,
+    );
+    const known: number[] = [];
+    for (const nowMs of [0, 29_000, 30_000, 31_000]) {
+      members.push({ id: `n${nowMs}`, address: `n${nowMs}` });
+      book.refresh(book.current, nowMs);
+      await new Promise(setImmediate);
+      known.push(book.all.length);
+    }
+    assert.deepEqual(known, [1, 1, 4, 4]);
+  });
+
   it('comes to every member in turn, whatever each of them says of the others', async () => {
     const views: Record<string, string[]> = { a: ['b', 'c', 'd'], b: ['d', 'c', 'b'], c: ['d', 'c', 'b'], d: ['d'] };
     const linkTo = (address: string): Link => {
