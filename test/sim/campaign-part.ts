@@ -1,5 +1,7 @@
 import { runCampaign, type CampaignReport } from './campaign.ts';
 import { continueAfter, judgeRecovery } from './recovery-judge.ts';
+import type { SimulationResult } from './simulation-options.ts';
+import { runSeed } from './simulation.ts';
 
 /** What only happens once a disk was recovered. */
 const SECOND_LIFE_COUNTERS = ['crash-in-bootstrap', 'old-generation-refused'] as const;
@@ -45,4 +47,12 @@ export async function runPart({ from, seeds }: CampaignPart): Promise<CampaignRe
     },
   });
   return { ...report, counters: { ...report.counters, ...Object.fromEntries(verdicts) } };
+}
+
+/** The run of a seed; its second life instead, where only that has a violation. */
+export async function replaySeed(seed: string, keepLines: number): Promise<SimulationResult> {
+  const first = await runSeed({ seed, keepLines });
+  const verdict = first.plan.endsInQuorumLoss && first.violations.length === 0 ? await judgeRecovery(first) : null;
+  const second = verdict === null ? null : await continueAfter(first, verdict, keepLines);
+  return second !== null && second.violations.length > 0 ? second : first;
 }

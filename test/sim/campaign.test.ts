@@ -2,9 +2,8 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { ROOT } from '../helpers/cli.ts';
-import { runPart } from './campaign-part.ts';
+import { replaySeed, runPart } from './campaign-part.ts';
 import { renderReport } from './campaign.ts';
-import { runSeed } from './simulation.ts';
 import { rounds, sampled } from '../helpers/scope.ts';
 
 interface CorpusEntry {
@@ -17,7 +16,7 @@ describe('simulator', () => {
   const corpus = JSON.parse(fs.readFileSync(path.join(ROOT, 'test/testdata/sim/seeds.json'), 'utf8')) as CorpusEntry[];
 
   for (const { seed, why } of sampled(corpus, 4)) {
-    it(`seed ${seed} of the corpus: ${why}`, async () => assert.deepEqual((await runSeed({ seed })).violations, []));
+    it(`seed ${seed} of the corpus: ${why}`, async () => assert.deepEqual((await replaySeed(seed, 0)).violations, []));
   }
 
   it('drawn seeds keep every invariant, and recovery tells the truth; long/ runs 400', async function () {

@@ -51,8 +51,8 @@ async function campaign(): Promise<number> {
 }
 
 async function replay(seed: string, lines: number): Promise<number> {
-  const { runSeed } = await importWithBugs<typeof import('./simulation.ts')>('test/sim/simulation.ts', bugs());
-  const result = await runSeed({ seed, keepLines: lines });
+  const { replaySeed } = await importWithBugs<typeof import('./campaign-part.ts')>('test/sim/campaign-part.ts', bugs());
+  const result = await replaySeed(seed, lines);
   for (const line of result.lines.slice(-lines))
     process.stdout.write(`${(line.atUs / 1000).toFixed(3).padStart(12)}  ${line.node.padEnd(9)} ${line.text}\n`);
   process.stdout.write(

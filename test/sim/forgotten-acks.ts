@@ -21,6 +21,9 @@ interface Silenced {
  * has ended since, and whoever counts them counts copies that are no more.
  */
 export class ForgottenAcks {
+  /** One strike at a time for each: the end of the first would let through what the second has to keep back. */
+  private readonly struck = new Set<Host>();
+
   constructor(private readonly cluster: Cluster) {}
 
   /** Does nothing when the follower drawn is not fit for it. */
@@ -31,6 +34,7 @@ export class ForgottenAcks {
     const peer = leader.truth.state?.leading?.peers.find(({ id }) => id === host.id);
     const isFit =
       host !== leader &&
+      !this.struck.has(host) &&
       process !== null &&
       host.node !== null &&
       !truth.isLost &&
@@ -39,6 +43,7 @@ export class ForgottenAcks {
       this.isCalm(host, leader);
     if (!isFit) return;
     const silenced = { host, leader, process, leaderProcess: leader.process, image: host.image() };
+    this.struck.add(host);
     network.hold(host.id, leader.id);
     world.after(prng.between(60_000, 200_000), null, () => this.lose(silenced));
   }
@@ -56,6 +61,7 @@ export class ForgottenAcks {
 
   private lose({ host, leader, process, leaderProcess, image }: Silenced): void {
     const { world, network } = this.cluster;
+    this.struck.delete(host);
     const held = network.release(host.id, leader.id);
     const { hardState, log } = host.truth.disk;
     const hasSame = hardState.term === image.term && hardState.vote === image.vote;

@@ -85,6 +85,7 @@ export class Host {
     private readonly common: HostSettings,
     /** A process ended; `needsRestart` false when the member must not come back. */
     private readonly onDeath: (host: Host, needsRestart: boolean) => void,
+    readonly addedUs = world.nowUs,
   ) {
     this.address = `${id}:7000`;
     this.prng = world.prng.split(`host ${id}`);

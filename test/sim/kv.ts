@@ -53,6 +53,8 @@ export class KvEnvironment {
   private tables: Tables = new Map();
   private waiting: Commit[] = [];
   private fullUntilUs = 0;
+  /** When the last commit that was made slow ends. */
+  slowUntilUs = 0;
   private hungUntilUs = 0;
   private readonly stream: FaultStream;
 
@@ -175,6 +177,7 @@ export class KvEnvironment {
     const isSlow = faults.fires('slow-commit', this.stream, PROBABILITY.slow, 'slow-commit');
     const usual = isSlow ? this.stream.prng.magnitude(5_000, 2_000_000) : this.stream.prng.between(80, 600);
     const delay = Math.max(usual, this.hungUntilUs - this.world.nowUs);
+    if (isSlow) this.slowUntilUs = this.world.nowUs + delay;
     const failure = await process.waitFor(delay, () => {
       this.waiting.shift();
       let failed: StorageFailedError | null = null;

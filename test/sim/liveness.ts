@@ -105,6 +105,9 @@ export class Recovery {
     const members = this.members();
     const down = members.find((host) => host.node === null);
     if (down !== undefined) return `${down.id} does not run`;
+    // A fault that began before the healing is not over yet, and would make the last writes time out.
+    const slow = members.find(({ raft }) => raft.slowUntilUs > this.cluster.world.nowUs);
+    if (slow !== undefined) return `a slow commit of ${slow.id} goes on`;
     // A member whose disk is damaged without its knowledge may lead as well as any other.
     const ids = this.cluster.memberIds();
     const leaders = this.cluster

@@ -7,6 +7,7 @@ import { drawPartition, PARTITION_KINDS, type PartitionKind } from './partitions
 import type { Plan } from './plan.ts';
 import type { Prng } from './prng.ts';
 
+const LEARNING_US = 1_500_000;
 const PLANNED = [
   ...PARTITION_KINDS,
   'crash',
@@ -29,6 +30,7 @@ const HOUR_MS = 3_600_000;
  */
 export class Nemesis {
   private isOver = false;
+  private forgottenAcks: ForgottenAcks | null = null;
 
   constructor(
     private readonly cluster: Cluster,
@@ -103,7 +105,7 @@ export class Nemesis {
         return this.rollBack(id, leader, own);
       case 'forgotten-acks':
         return this.if(id, null, leader !== null, () => {
-          if (leader !== null) new ForgottenAcks(this.cluster).strike(leader, own);
+          if (leader !== null) (this.forgottenAcks ??= new ForgottenAcks(this.cluster)).strike(leader, own);
         });
       case 'corrupt-record':
       case 'corrupt-file':
@@ -143,7 +145,16 @@ export class Nemesis {
   }
 
   private mayLose(host: Host): boolean {
-    return !host.truth.isLost && (this.plan.isDisaster || this.cluster.mayLose(host.id));
+    return (
+      !host.truth.isLost && (this.plan.isDisaster || (this.cluster.mayLose(host.id) && !this.isOnlyOneKnown(host)))
+    );
+  }
+
+  /** Clients need a moment to learn of new members. One that knows no living member cannot find the cluster again. */
+  private isOnlyOneKnown(host: Host): boolean {
+    const { hosts, world } = this.cluster;
+    const isNew = ({ addedUs }: Host): boolean => addedUs > host.addedUs && world.nowUs - addedUs < LEARNING_US;
+    return [...hosts.values()].every((other) => other === host || other.status === 'gone' || isNew(other));
   }
 
   private wipe(id: string, target: Host): boolean {

@@ -107,10 +107,11 @@ export async function judgeRecovery({
 export async function continueAfter(
   result: SimulationResult,
   { report, missing }: RecoveryVerdict,
+  keepLines = 0,
 ): Promise<SimulationResult | null> {
   const host = report.source === null || missing !== null ? undefined : result.cluster.hosts.get(report.source);
   if (host === undefined || host.isDamaged || host.hasOldImage || host.truth.isLost) return null;
-  return await runSecondLife(result, host.id);
+  return await runSecondLife(result, host.id, keepLines);
 }
 
 function complaintsOf(

@@ -23,7 +23,11 @@ const SEED_STEP = 7n;
  * crashes; it grows back to three under all kinds of trouble while old members come back on the same network. Each
  * generation is judged by its own truth: the new one's begins with what was committed, which its disk must hold.
  */
-export async function runSecondLife(result: SimulationResult, source: MemberId): Promise<SimulationResult> {
+export async function runSecondLife(
+  result: SimulationResult,
+  source: MemberId,
+  keepLines = 0,
+): Promise<SimulationResult> {
   const old = result.cluster.hosts.get(source);
   if (old === undefined) throw new Error(`no host ${source}`);
   const generation = result.cluster.common.generation + 1;
@@ -53,6 +57,7 @@ export async function runSecondLife(result: SimulationResult, source: MemberId):
   return await new Simulation({
     seed,
     past,
+    keepLines,
     plan: { voters: 3, troubleUs: TROUBLE_US, isDisaster: false, isBulky: false, endsInQuorumLoss: false },
   }).run();
 }
