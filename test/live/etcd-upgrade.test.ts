@@ -211,7 +211,7 @@ describe('live: a rolling upgrade of etcd', function () {
     const add = ['member', 'add', 'n4', '--learner', '--peer-urls', 'http://127.0.0.1:1'];
     // etcd takes no member before the others have been up for five seconds.
     const added = await until('etcd takes a member', () => etcdctl(trio.endpoints, add, etcdBinaries('3.4')));
-    const [, id = ''] = /^Member (\S+) added/.exec(added) ?? [];
+    const [, id = ''] = /^Member +(\S+) added/.exec(added) ?? [];
     assert.match(await run(), /^membership-moved/);
     etcdctl(trio.endpoints, ['member', 'remove', id], etcdBinaries('3.4'));
 
