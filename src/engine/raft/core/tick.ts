@@ -2,7 +2,7 @@ import { activeConfiguration } from './active-configuration.ts';
 import { hasQuorum } from './configuration.ts';
 import { withFields, withProgress } from './copies.ts';
 import { mayCampaign, startPreVote } from './election.ts';
-import { retryReads } from './follower-reads.ts';
+import { failReads, retryReads } from './follower-reads.ts';
 import type { Input } from './input.ts';
 import type { Outbox } from './outbox.ts';
 import { isReachable } from './peers.ts';
@@ -50,7 +50,11 @@ function tickFollower(state: RaftState, now: number, ticks: number, out: Outbox)
   });
   if (next.electionElapsed < next.electionTimeout || isWriting(next) || isApplyStalled(next))
     return next.asked === null ? next : retryReads(next, out);
-  return mayCampaign(next) ? startPreVote(next, out) : retryReads(resetElection(next), out);
+  if (mayCampaign(next)) return startPreVote(next, out);
+  if (next.isRemoved) return retryReads(resetElection(next), out);
+  // A learner that went on naming a leader would look healthy to watches and probes while it is cut off.
+  const alone = resetElection(withFields(next, { leader: null }));
+  return failReads(alone, 'not-leader', 'the leader is no longer heard', out);
 }
 
 /** To stand now would queue one more write, and a slow disk would never catch up. */
