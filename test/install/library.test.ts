@@ -80,7 +80,7 @@ describe('the library, installed from the package', function () {
       encoding: 'utf8',
     });
     assert.equal(ran.status, 0, ran.stdout);
-    assert.match(ran.stdout, /^# pass 9$/m);
+    assert.match(ran.stdout, /^# pass 10$/m);
   });
 
   it('has types that a strict project compiles with', () => {

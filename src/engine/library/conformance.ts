@@ -1,5 +1,8 @@
 import assert from 'node:assert/strict';
 import type { Machine } from '../raft/machines/memory/machine.ts';
+import { MemoryMachine } from '../raft/machines/memory/memory-machine.ts';
+import { encodeSessionCall } from '../raft/native/session-call.ts';
+import type { SessionCall } from '../raft/ports/session.ts';
 
 /** What is tried on a state machine. */
 export interface ConformanceSample {
@@ -19,6 +22,8 @@ export interface ConformanceTest {
 }
 
 const FIRST_TIME_MS = Date.UTC(2026, 0, 1);
+/** 400 days, an hour, a minute and a second: it shows in whatever unit a machine reads the clock. */
+const LATER_MS = 400 * 86_400_000 + 3_661_001;
 
 /** What the engine counts on: a machine that fails one of these lets members differ, or loses data at a restart. */
 export function conformance({ create, commands, queries }: ConformanceSample): ConformanceTest[] {
@@ -46,10 +51,19 @@ export function conformance({ create, commands, queries }: ConformanceSample): C
     {
       name: 'gives equal results and equal snapshots for equal commands',
       run: () => {
-        const [one, other] = [create(), create()];
-        assert.deepEqual(apply(one), apply(other));
-        assert.deepEqual(answers(one), answers(other));
-        assert.equal(hex(one.snapshot()), hex(other.snapshot()), 'snapshots of equal states differ');
+        const life = (): object => {
+          const machine = create();
+          return { results: apply(machine), answers: answers(machine), snapshot: hex(machine.snapshot()) };
+        };
+        assert.deepEqual(later(life), life());
+      },
+    },
+    {
+      name: 'does a command once when its session sends it again, and gives the first result',
+      run: () => {
+        const [machine, reference] = [create(), create()];
+        assert.deepEqual(applyWithRetries(machine, commands), apply(reference));
+        assert.deepEqual(answers(machine), answers(reference));
       },
     },
     {
@@ -132,6 +146,43 @@ export function conformance({ create, commands, queries }: ConformanceSample): C
       },
     },
   ];
+}
+
+/** Runs with the clocks more than a year ahead, as on a member that applies its log after a restart. */
+function later<T>(run: () => T): T {
+  const [RealDate, steadyMs] = [Date, performance.now()];
+  const nowMs = (): number => RealDate.now() + LATER_MS;
+  globalThis.Date = new Proxy(RealDate, {
+    construct: (target, given: unknown[]) => Reflect.construct(target, given.length === 0 ? [nowMs()] : given) as Date,
+    get: (target, name): unknown => (name === 'now' ? nowMs : Reflect.get(target, name)),
+  });
+  performance.now = () => steadyMs + LATER_MS;
+  try {
+    return run();
+  } finally {
+    globalThis.Date = RealDate;
+    Reflect.deleteProperty(performance, 'now');
+  }
+}
+
+/** Through the engine's own sessions: each command twice. Gives what the retries were answered. */
+function applyWithRetries(machine: Machine, commands: readonly Uint8Array[]): string[] {
+  const member = new MemoryMachine(machine);
+  // A session each. The machine sees the places that it has in the other tests.
+  const calls = commands.map((_, at): SessionCall => ({ generation: 1, index: at + 1, sequence: 1, lowestOpen: 1 }));
+  const send = (call: SessionCall, command: Uint8Array, index: number): void => {
+    const payload = encodeSessionCall(call, command);
+    void member.apply([{ index, term: 1, wallClockMs: FIRST_TIME_MS + index - 2, kind: 'session', payload }], index);
+  };
+  return calls.map((call, at) => {
+    const command = commands[at] as Uint8Array;
+    send({ ...call, index: 0 }, new Uint8Array(0), call.index);
+    send(call, command, at + 2);
+    send(call, command, at + 2);
+    const answer = member.earlier(call);
+    assert.ok(answer?.kind === 'done', `the result of command ${at + 1} is too long to be kept for a retry`);
+    return hex(answer.result);
+  });
 }
 
 function hex(bytes: Uint8Array): string {

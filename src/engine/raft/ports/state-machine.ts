@@ -49,7 +49,7 @@ export interface StateMachine {
     /** The command that ends those which were not renewed since. */
     expire(due: readonly Lease[]): Uint8Array;
   };
-  /** Answers from the applied state. */
+  /** Answers from the applied state. A CallError goes to the caller; any other error ends the member. */
   query(request: Uint8Array): Uint8Array;
   /**
    * Calls `emit` with what changes from now on (or from what the request asks); returns how to stop. Throws CallError.

@@ -133,6 +133,7 @@ export class Reads {
       const result = this.ports.machine.query(request);
       return { index: this.ports.machine.appliedIndex(), leaderContactMs: this.contactMs(), result };
     } catch (error) {
+      if (error instanceof CallError) throw error;
       this.driver.fail(error);
       throw new CallError('failed', 'storage-failed', error instanceof Error ? error.message : String(error));
     }

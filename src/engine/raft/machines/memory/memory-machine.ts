@@ -34,8 +34,11 @@ export class MemoryMachine implements StateMachine {
 
   apply(commands: readonly Command[], upTo: number): Promise<readonly Uint8Array[]> {
     const results = commands.map((command) => {
-      const result = this.sessions.answer(command, ({ index, payload, wallClockMs }) =>
-        this.machine.apply(payload, { index, timeMs: wallClockMs }),
+      // A copy: the result is kept for retries, and the machine may write to its buffer again.
+      const result = this.sessions.answer(
+        command,
+        ({ index, payload, wallClockMs }) =>
+          new Uint8Array(this.machine.apply(payload, { index, timeMs: wallClockMs })),
       );
       const head = new ByteBuilder().u64(command.index).build();
       this.digest = createHash('sha256').update(this.digest).update(head).update(result).digest('hex');
@@ -49,8 +52,14 @@ export class MemoryMachine implements StateMachine {
     return this.sessions.earlier(call);
   }
 
+  /** A query changes nothing, so one that throws need not end the member. */
   query(request: Uint8Array): Uint8Array {
-    return this.machine.query(request);
+    try {
+      return new Uint8Array(this.machine.query(request));
+    } catch (error) {
+      const reason = error instanceof Error ? error.message : String(error);
+      throw new CallError('failed', 'bad-request', `the state machine ${this.name} threw: ${reason.slice(0, 200)}`);
+    }
   }
 
   watch(): () => void {
