@@ -19,6 +19,7 @@ export class Expiry {
     /** The term in which this member leads; null: it does not. */
     private readonly leadingTerm: () => number | null,
     private readonly propose: (command: Uint8Array) => Promise<unknown>,
+    private readonly maxCommandBytes: number,
   ) {}
 
   start(): void {
@@ -49,9 +50,16 @@ export class Expiry {
     if (this.seen.size > 2 * count + 1000) this.forgetEnded();
     if (due.length === 0 || this.isAsked) return;
     this.isAsked = true;
-    this.propose(this.leases.expire(due))
+    this.propose(this.commandFor(due))
       .catch(() => undefined) // the next look finds what is left
       .finally(() => (this.isAsked = false));
+  }
+
+  /** For as many as fit: one that is too large would be refused at every look, and no lease would end again. */
+  private commandFor(due: readonly Lease[]): Uint8Array {
+    const command = this.leases.expire(due);
+    const fits = command.length <= this.maxCommandBytes || due.length === 1;
+    return fits ? command : this.commandFor(due.slice(0, due.length >> 1));
   }
 
   private forgetEnded(): void {

@@ -151,7 +151,9 @@ export class RaftNode implements NodeApi {
     this.ticker = new Ticker(clock, (ticks) => driver.input({ kind: 'tick', ticks, wallClockMs: clock.wallClockMs() }));
     const leadingTerm = (): Term | null => (driver.state.role === 'leader' ? driver.state.term : null);
     const propose = (command: Uint8Array): Promise<unknown> => this.propose(command, { timeoutMs: EXPIRY_MS });
-    this.expiry = machine.leases === undefined ? null : new Expiry(clock, machine.leases, leadingTerm, propose);
+    this.expiry = machine.leases
+      ? new Expiry(clock, machine.leases, leadingTerm, propose, options.maxCommandBytes)
+      : null;
   }
 
   async propose(command: Uint8Array, options: ProposeOptions): Promise<LogPosition & { readonly result: Uint8Array }> {

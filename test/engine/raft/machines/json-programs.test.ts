@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
+import { setImmediate } from 'node:timers/promises';
 import fc from 'fast-check';
 import { CONFIG } from '../../../../src/engine/raft/machines/config/config-program.ts';
 import { JOBS } from '../../../../src/engine/raft/machines/jobs/jobs-program.ts';
 import { REGISTRY } from '../../../../src/engine/raft/machines/registry/registry-program.ts';
+import { Expiry } from '../../../../src/engine/raft/runtime/expiry.ts';
 import { JsonBench, type Json } from '../../../helpers/json-bench.ts';
 
 describe('state machine: jobs', () => {
@@ -77,6 +79,17 @@ describe('state machine: config', () => {
     for (let more = 0; more < 64; more++) await bench.do({ op: 'set', key: 'db/url', value: more });
     const versions = bench.ask({ op: 'history', key: 'db/url' })['versions'] as Json[];
     assert.deepEqual([versions.length, versions[0]?.['version'], versions.at(-1)?.['version']], [64, 5, 68]);
+  });
+
+  it('gives a large history in pages, the newest versions first', async () => {
+    const bench = new JsonBench(CONFIG);
+    for (let version = 1; version <= 10; version++) await bench.do({ op: 'set', key: 'k', value: 'x'.repeat(500_000) });
+    const page = (fields: Json): unknown[] => {
+      const { versions, more } = bench.ask({ op: 'history', key: 'k', ...fields });
+      return [(versions as Json[]).map(({ version }) => version), more];
+    };
+    assert.deepEqual(page({}), [[3, 4, 5, 6, 7, 8, 9, 10], true]);
+    assert.deepEqual(page({ before: 3 }), [[1, 2], false]);
   });
 
   it('lists what is there below a prefix, page by page', async () => {
@@ -209,4 +222,34 @@ describe('state machines of JSON commands', () => {
         { numRuns: 150 },
       );
     });
+});
+
+describe('state machines: leases', () => {
+  const register = { op: 'register', service: 'web' };
+
+  it('refuse a name under which they could not be renewed or ended', async () => {
+    const bench = new JsonBench(REGISTRY);
+    for (const fields of [
+      { id: 'a', checks: [{ id: 'c\ud800', ttlMs: 1000 }] },
+      { id: 'a'.repeat(250), checks: [{ ttlMs: 1000 }] },
+    ])
+      assert.equal((await bench.do({ ...register, ...fields }))['error'], 'bad-request');
+    assert.equal((await new JsonBench(JOBS).do({ op: 'add', job: '\ud800' }))['error'], 'bad-request');
+  });
+
+  it('end in commands that fit the limit, however many are due', async () => {
+    let due = Array.from({ length: 100 }, (_, at) => ({ key: `lease/${at}`, revision: at + 1, ttlMs: 1 }));
+    let [nowMs, look] = [0, (): void => undefined];
+    const clock = { nowMs: () => nowMs, after: (_ms: number, run: () => void) => void (look = run) };
+    const propose = async (command: Uint8Array): Promise<void> => {
+      assert.ok(command.length <= 1000);
+      due = due.slice(JSON.parse(Buffer.from(command).toString()).expired.length);
+    };
+    new Expiry(clock as never, { all: () => due, expire: REGISTRY.leases!.expire }, () => 1, propose, 1000).start();
+    for (; nowMs < 10_000; nowMs += 1000) {
+      look();
+      await setImmediate();
+    }
+    assert.deepEqual(due, []);
+  });
 });

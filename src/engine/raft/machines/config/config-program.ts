@@ -27,7 +27,7 @@ export interface ConfigSchema {
 }
 
 // Rows have a prefix and perhaps a version beside it, and stay below the length up to which they are in order.
-const KEY = { maxBytes: 900, pattern: /^[^\0]*$/ };
+const KEY = { maxBytes: 900, pattern: /^[^\0\p{Surrogate}]*$/u };
 const VALUE_BYTES = 512 * 1024;
 const KEPT_VERSIONS = 64;
 
@@ -90,10 +90,19 @@ export const CONFIG = jsonProgram({
       }
       return { items: page.items, more: page.hasMore, index };
     },
+    /** The newest versions below `before` that fit a page, oldest first. */
     history(fields, rows) {
       const key = configKey(fields);
+      const before = fields.has('before') ? fields.counter('before') : Infinity;
       fields.end();
-      return { key, versions: [...rows.range<ConfigVersion>(historyKey(key))].map(({ value }) => value) };
+      const page = new Page();
+      const newest = rows.get<ConfigVersion>(valueKey(key))?.version ?? 0;
+      for (let version = Math.min(newest, before - 1); !page.hasMore; version--) {
+        const [row] = rows.range<ConfigVersion>(historyKey(key, version));
+        if (row === undefined) break;
+        page.add({ ...row.value }, row.bytes);
+      }
+      return { key, versions: page.items.toReversed(), more: page.hasMore };
     },
     /** The schema that a value for the key has to meet: the one with the longest prefix. */
     schema(fields, rows) {
@@ -159,5 +168,4 @@ function expectedVersion(fields: Fields): number | null {
 export const valueKey = (key: string): string => `value/${key}`;
 const schemaKey = (prefix: string): string => `schema/${prefix}`;
 // A zero byte ends the key, so that no other key's history lies between.
-const historyKey = (key: string, version?: number): string =>
-  `history/${key}\0${version === undefined ? '' : String(version).padStart(12, '0')}`;
+const historyKey = (key: string, version: number): string => `history/${key}\0${String(version).padStart(12, '0')}`;

@@ -1,5 +1,13 @@
 import type { Fields } from '../../native/json-fields.ts';
-import { jsonProgram, Page, refused, type Answer, type JsonReader, type JsonTable } from '../json/json-program.ts';
+import {
+  jsonProgram,
+  NAME,
+  Page,
+  refused,
+  type Answer,
+  type JsonReader,
+  type JsonTable,
+} from '../json/json-program.ts';
 
 /** Work that one runner does at a time. `attempts`: how often it was given out. */
 export interface Job {
@@ -13,7 +21,6 @@ export interface Job {
   readonly queued: string | null;
 }
 
-const NAME = { maxBytes: 255 };
 const TEXT = { maxBytes: 64 * 1024, mayBeEmpty: true };
 const STATES: readonly string[] = ['waiting', 'assigned', 'finished'] satisfies Job['state'][];
 

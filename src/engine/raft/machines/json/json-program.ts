@@ -25,6 +25,9 @@ export interface JsonOperations {
   readonly expire?: (name: string, rows: JsonTable, place: Place) => void;
 }
 
+/** Limits of what becomes part of a row's key. Half a surrogate pair would not come back from there as it went in. */
+export const NAME = { maxBytes: 255, pattern: /^\P{Surrogate}*$/u };
+
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 const LEASES = 'lease/';
 const MAX_EXPIRED = 1000;

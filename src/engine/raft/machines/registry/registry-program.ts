@@ -1,5 +1,5 @@
 import { FieldError, Fields } from '../../native/json-fields.ts';
-import { jsonProgram, refused, type JsonReader, type JsonTable } from '../json/json-program.ts';
+import { jsonProgram, NAME, refused, type JsonReader, type JsonTable } from '../json/json-program.ts';
 
 export type CheckStatus = 'passing' | 'warning' | 'critical';
 
@@ -30,7 +30,6 @@ interface Owner {
   readonly id: string;
 }
 
-const NAME = { maxBytes: 255 };
 // An instance is one row, and as JSON a character can take six: all limits together stay below 1 MiB.
 const OUTPUT = { maxBytes: 1024, mayBeEmpty: true };
 const STATUSES: readonly CheckStatus[] = ['passing', 'warning', 'critical'];
@@ -187,6 +186,8 @@ function checksOf(fields: Fields, instance: string, old: readonly Check[]): Chec
     const id = check.has('id')
       ? check.text('id', NAME)
       : `service:${instance}${listed.length === 1 ? '' : `:${at + 1}`}`;
+    if (Buffer.byteLength(id) > NAME.maxBytes)
+      throw new FieldError('command: the id is too long to name a check after it: give the check an id');
     const known = old.find((before) => before.id === id);
     const name = check.has('name') ? check.text('name', NAME) : `Service '${instance}' check`;
     const ttlMs = check.has('ttlMs') ? Math.max(1000, check.counter('ttlMs')) : null;
