@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { RaftClient } from '../../src/engine/raft/client/raft-client.ts';
 import { ensureBuilt } from '../helpers/cli.ts';
-import { TestLab } from '../helpers/lab.ts';
+import { TestLab, until } from '../helpers/lab.ts';
 
 describe('live: configuration by HTTP', function () {
   this.timeout(120_000);
@@ -127,6 +127,8 @@ describe('live: configuration by HTTP', function () {
       ['PUT', 'config/a?expected=x', 1, 400, /expected/],
       ['PUT', 'config/a?expect=5', 1, 400, /expect/],
       ['PUT', 'config/a', JSON.parse('['.repeat(300) + ']'.repeat(300)), 400, /nested/],
+      ['PUT', 'config-schema/a', { $async: true, type: 'integer' }, 400, /\$async/],
+      ['PUT', 'config-schema/a', { $ref: '#' }, 400, /cannot be used/],
       ['GET', 'config/%ff', undefined, 400, /encoded/],
       ['PUT', 'config/a', 'x'.repeat(1024 * 1024), 413, /at most/],
       ['PUT', 'config/a', 'x'.repeat(600 * 1024), 413, /at most/],
@@ -138,5 +140,14 @@ describe('live: configuration by HTTP', function () {
     }
     const { body } = await ask('GET', 'openapi.json');
     assert.deepEqual(Object.keys(body.paths['/v1/config/{key}']).sort(), ['delete', 'get', 'put']);
+    assert.equal((await fetch(`http://${gateways[0]}//`)).status, 400);
+  });
+
+  it('says of a stale answer that there is no leader, and since when', async () => {
+    await lab.order({ kind: 'kill', ids: ['n2', 'n3'], signal: 'SIGKILL' });
+    await until('an answer that knows no leader', async () => {
+      const { headers } = await fetch(`http://${gateways[0]}/v1/config/fresh?stale`);
+      return headers.get('x-consul-knownleader') === 'false' && Number(headers.get('x-consul-lastcontact')) > 0;
+    });
   });
 });

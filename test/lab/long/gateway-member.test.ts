@@ -43,6 +43,15 @@ describe('lab: members of a registry whose snapshots are increments', function (
     assert.equal((await ask('n1', 'health/service/web?filter=x')).status, 400);
   });
 
+  it('take an empty namespace for the default, and refuse a check that would never expire', async () => {
+    assert.equal(await count('n1', 'ns=&passing=1'), 2);
+    for (const fields of [{ Check: { H2PING: 'localhost:1', Status: 'passing' } }, { Namespace: 'team' }])
+      assert.equal((await ask('n1', 'agent/service/register', 'PUT', { Name: 'web', ...fields })).status, 400);
+    await register({ Name: 'odd', ID: 'a/b', Check: { TTL: '1m' } });
+    assert.ok((await ask('n1', 'agent/check/pass/service:a/b', 'PUT')).ok);
+    assert.ok((await ask('n1', 'agent/service/deregister/a/b', 'PUT')).ok);
+  });
+
   it('join by HTTP, get 2 MB of snapshot over a link of 400 kB/s, and then answer the polls that waited', async () => {
     const Tags = Array.from({ length: 64 }, () => 'x'.repeat(500));
     for (let id = 0; id < 64; id++) await register({ Name: 'large', ID: `large-${id}`, Tags });

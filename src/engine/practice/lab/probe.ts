@@ -1,3 +1,4 @@
+import { encodeJson } from '../../raft/client/json-client.ts';
 import { RaftClient } from '../../raft/client/raft-client.ts';
 import { encodeKvCommand } from '../../raft/native/kv-command.ts';
 import { UnreachableError } from '../../errors.ts';
@@ -18,8 +19,8 @@ export async function probeWrite(connection: LabConnection, timeoutMs: number): 
     name: 'lab',
   });
   try {
-    // Other machines than kv answer that they do not know it, and that is a write as well.
-    await client.propose(encodeKvCommand({ op: 'delete', key: Buffer.from(PROBE_KEY) }), { timeoutMs });
+    const { machine = 'kv' } = await client.status({ timeoutMs });
+    await client.propose(probeOf(machine), { timeoutMs });
   } catch (error) {
     throw new UnreachableError(
       `no write was accepted: ${(error as Error).message}`,
@@ -29,4 +30,11 @@ export async function probeWrite(connection: LabConnection, timeoutMs: number): 
   } finally {
     client.close();
   }
+}
+
+function probeOf(machine: string): Uint8Array {
+  if (machine === 'jobs') return encodeJson({ op: 'remove', job: PROBE_KEY });
+  if (machine === 'config') return encodeJson({ op: 'delete', key: PROBE_KEY });
+  if (machine === 'registry') return encodeJson({ op: 'deregister', id: PROBE_KEY });
+  return encodeKvCommand({ op: 'delete', key: Buffer.from(PROBE_KEY) });
 }

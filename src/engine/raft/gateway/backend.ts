@@ -9,7 +9,7 @@ import type { NodeApi } from '../ports/node-api.ts';
 import { LongPolls } from './long-polls.ts';
 import type { Reading } from './query-fields.ts';
 import { type Rendered, ReplyCache } from './reply-cache.ts';
-import type { Reply } from './route.ts';
+import type { LeaderContact, Reply } from './route.ts';
 
 export const TIMEOUT_MS = 10_000;
 const MAX_WAIT_MS = 600_000;
@@ -36,6 +36,7 @@ export class Backend {
   private readonly polls = new LongPolls();
   private readonly cache = new ReplyCache();
   private nextRead: Promise<unknown> | null = null;
+  private contact: Promise<LeaderContact> | null = null;
   private lastTurn = Promise.resolve();
   private stopWatching: () => void = () => undefined;
 
@@ -77,6 +78,18 @@ export class Backend {
         change.forget();
       }
     }
+  }
+
+  /** Looked up once in a turn of the event loop. */
+  leaderContact(): Promise<LeaderContact> {
+    if (this.contact !== null) return this.contact;
+    void setImmediate().then(() => (this.contact = null));
+    const asked = this.node.query(encodeJson({}), { level: { kind: 'stale' }, timeoutMs: TIMEOUT_MS });
+    return (this.contact = asked.then(({ leaderContactMs }) => ({
+      isKnown: this.node.status().leader !== null,
+      // One that never heard a leader is at least as stale as it is old.
+      agoMs: leaderContactMs ?? performance.now(),
+    })));
   }
 
   close(): void {

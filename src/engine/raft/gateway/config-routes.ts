@@ -14,6 +14,7 @@ const ATTEMPTS = 5;
 const expecting = z.strictObject({ expected: z.coerce.number().int().min(0).optional() });
 const getting = reading.extend({ version: z.coerce.number().int().min(1).optional() });
 const listing = reading.extend({ prefix: z.string().default(''), after: z.string().optional() });
+const paging = reading.pick({ stale: true }).extend({ before: z.coerce.number().int().min(1).optional() });
 const any = z.unknown().superRefine((value, context) => {
   const message = value === undefined ? 'is missing: the value, as JSON' : whyNotStorable(value);
   if (message !== null) context.addIssue({ code: 'custom', message });
@@ -81,9 +82,9 @@ export function configRoutes(backend: Backend): Route[] {
       'GET',
       '/v1/config-history/*key',
       'The newest versions of a value',
-      { query: reading.pick({ stale: true }), body: null },
+      { query: paging, body: null },
       async ({ params, query }) => ({
-        body: await backend.ask({ op: 'history', key: params['key'] }, query),
+        body: await backend.ask({ op: 'history', key: params['key'], before: query.before }, query),
       }),
     ),
     route(
@@ -136,17 +137,25 @@ function validator(): (schema: ConfigSchema, value: unknown, only?: 'compile') =
       const ajv = new Ajv({ strict: false, validateFormats: false });
       try {
         const validate = ajv.compile(schema as object);
+        // It would answer with a promise, and one that rejects unheard ends the member.
+        if ('$async' in validate) throw new Error('$async is not supported');
         check = (value) => (validate(value) ? null : ajv.errorsText(validate.errors, { dataVar: 'the value' }));
       } catch (error) {
-        throw new HttpError(
-          400,
-          `the schema cannot be used: ${error instanceof Error ? error.message : String(error)}`,
-        );
+        throw unusable(error);
       }
       if (compiled.size > 1000) compiled.clear();
       if (revision >= 0) compiled.set(revision, check);
     }
-    const problem = only === 'compile' ? null : check(value);
-    if (problem !== null) throw new HttpError(400, problem);
+    let problem: string | null;
+    try {
+      problem = check(value);
+    } catch (error) {
+      throw unusable(error); // one that refers to itself without end
+    }
+    if (problem !== null && only === undefined) throw new HttpError(400, problem);
   };
+}
+
+function unusable(error: unknown): HttpError {
+  return new HttpError(400, `the schema cannot be used: ${error instanceof Error ? error.message : String(error)}`);
 }

@@ -7,11 +7,13 @@ import { RefusedCommandError } from '../client/json-client.ts';
 import { CallError } from '../ports/node-api.ts';
 import { bearerOf } from '../ports/tokens.ts';
 import { openApi } from './open-api.ts';
-import { match, type Reply, route, type Route } from './route.ts';
+import { type LeaderContact, match, type Reply, route, type Route } from './route.ts';
 
 const MAX_BODY_BYTES = 1024 * 1024;
 /** Also the number of long polls. */
 const MAX_CONNECTIONS = 20_000;
+/** Of every answer that is not stale. */
+const CONFIRMED: LeaderContact = { isKnown: true, agoMs: 0 };
 const STATUS_OF_RULE: Readonly<Record<string, number>> = { 'bad-request': 400, 'too-large': 413 };
 
 export interface HttpOptions {
@@ -23,6 +25,7 @@ export interface HttpOptions {
   /** An error that no caller can do anything about. */
   readonly onBug: (error: unknown) => void;
   readonly refused: (rule: string, from: string) => void;
+  readonly leaderContact: () => Promise<LeaderContact>;
 }
 
 /** A request that cannot be served as it is. The text is for whoever sent it. */
@@ -87,7 +90,8 @@ async function answer(
     return caller.signal;
   };
   try {
-    send(response, await serve(routes, request, callerOf(options, request), gone));
+    const reply = await serve(routes, request, callerOf(options, request), gone);
+    send(response, reply, /[?&]stale\b/.test(request.url ?? '') ? await options.leaderContact() : CONFIRMED);
   } catch (error) {
     if (response.destroyed) return;
     const { status, message } = toHttp(error, options.onBug);
@@ -118,7 +122,8 @@ async function serve(
   caller: string,
   gone: () => AbortSignal,
 ): Promise<Reply> {
-  const url = new URL(request.url ?? '/', 'http://gateway');
+  const url = URL.parse(request.url ?? '/', 'http://gateway');
+  if (url === null) throw new HttpError(400, 'the path is not well formed');
   const parts = url.pathname.split('/');
   const there = routes.flatMap((route) => {
     const params = pathOf(route, parts);
@@ -174,8 +179,11 @@ async function bodyOf(request: http.IncomingMessage): Promise<unknown> {
   }
 }
 
-function send(response: http.ServerResponse, { status = 200, index, body }: Reply): void {
-  const headers: http.OutgoingHttpHeaders = { 'x-consul-knownleader': 'true', 'x-consul-lastcontact': '0' };
+function send(response: http.ServerResponse, { status = 200, index, body }: Reply, contact: LeaderContact): void {
+  const headers: http.OutgoingHttpHeaders = {
+    'x-consul-knownleader': String(contact.isKnown),
+    'x-consul-lastcontact': String(Math.round(contact.agoMs)),
+  };
   if (index !== undefined) headers['x-index'] = headers['x-consul-index'] = String(Math.max(1, index));
   if (body === undefined) return void response.writeHead(status, { ...headers, 'content-length': 0 }).end();
   const json = Buffer.isBuffer(body) ? body : JSON.stringify(body);

@@ -7,7 +7,12 @@ import { HttpError } from './http-server.ts';
 import { duration, queryFlag, reading } from './query-fields.ts';
 import { type Incoming, route, type Route } from './route.ts';
 
-const inNamespace = { ns: z.string().default('default') };
+const inNamespace = {
+  ns: z
+    .string()
+    .default('')
+    .transform((ns) => ns || 'default'),
+};
 // To ignore one of these would send a caller to instances that it ruled out.
 const unsupported = z.literal('', 'is not supported by this registry; select with tag, passing or ns').optional();
 const read = reading.extend({
@@ -29,24 +34,18 @@ function anyCase<Shape extends z.ZodRawShape>(shape: Shape) {
     return Object.fromEntries(
       Object.entries(given).map(([name, value]) => [names.get(name.toLowerCase()) ?? name, value]),
     );
-  }, z.object(shape));
+  }, z.looseObject(shape));
 }
 
+/** Fields that are not known stay, so that a check of another kind is not taken for an empty one. */
 const check = anyCase({
   CheckID: z.string().optional(),
   Name: z.string().optional(),
   Status: z.enum(['passing', 'warning', 'critical']).optional(),
   TTL: duration.optional(),
-  HTTP: z.string().optional(),
-  TCP: z.string().optional(),
-  GRPC: z.string().optional(),
-  Args: z.array(z.string()).optional(),
-}).refine(
-  ({ HTTP, TCP, GRPC, Args }) => [HTTP, TCP, GRPC, Args].every((asked) => asked === undefined || asked.length === 0),
-  {
-    message: 'this registry runs no checks: give a TTL, and report from the service or its agent',
-  },
-);
+}).refine((fields) => fields.TTL !== undefined || Object.keys(fields).length === 0, {
+  message: 'this registry runs no checks: give a TTL, and report from the service or its agent',
+});
 const registration = anyCase({
   Name: z.string().min(1),
   ID: z.string().optional(),
@@ -54,6 +53,7 @@ const registration = anyCase({
   Port: z.number().int().min(0).max(65_535).default(0),
   Tags: z.array(z.string()).nullish(),
   Meta: z.record(z.string(), z.string()).nullish(),
+  Namespace: z.string().optional(),
   Check: check.nullish(),
   Checks: z.array(check).nullish(),
 });
@@ -86,12 +86,15 @@ export function registryRoutes(backend: Backend): Route[] {
       { query: inSpace, body: registration },
       async ({ query, body, traceparent }) => {
         const { Name, ID, Address, Port, Tags, Meta, Check, Checks } = body;
+        // A token is judged by ?ns= alone.
+        if (body.Namespace && body.Namespace !== query.ns)
+          throw new HttpError(400, `body: Namespace: also name it in the query, as ?ns=${body.Namespace}`);
         const given = [Check ?? {}, ...(Checks ?? [])].filter((fields) => Object.keys(fields).length > 0);
         const checks = given.map(({ CheckID, Name, Status, TTL }) => ({
           ...(CheckID ? { id: CheckID } : {}),
           ...(Name ? { name: Name } : {}),
           ...(Status === undefined ? {} : { status: Status }),
-          ...(TTL === undefined ? {} : { ttlMs: TTL }),
+          ttlMs: TTL,
         }));
         const instance = {
           service: Name,
@@ -107,7 +110,7 @@ export function registryRoutes(backend: Backend): Route[] {
     ),
     route(
       'PUT',
-      '/v1/agent/service/deregister/:id',
+      '/v1/agent/service/deregister/*id',
       'Deregister an instance',
       { query: inSpace, body: null },
       async ({ params, query, traceparent }) => {
@@ -118,13 +121,13 @@ export function registryRoutes(backend: Backend): Route[] {
     ...setters.map(({ word, status }) =>
       route(
         'PUT',
-        `/v1/agent/check/${word}/:id`,
+        `/v1/agent/check/${word}/*id`,
         `Report a check as ${status}`,
         { query: withNote, body: null },
         (request) => report(request, status, request.query.note),
       ),
     ),
-    route('PUT', '/v1/agent/check/update/:id', 'Report a check', { query: inSpace, body: update }, (request) =>
+    route('PUT', '/v1/agent/check/update/*id', 'Report a check', { query: inSpace, body: update }, (request) =>
       report(request, request.body.Status, request.body.Output),
     ),
     route(
@@ -144,7 +147,7 @@ export function registryRoutes(backend: Backend): Route[] {
     route('GET', '/v1/catalog/services', 'Services and their tags', { query: read, body: null }, ({ query, gone }) =>
       backend.show(services(query.ns), query, gone),
     ),
-    route('GET', '/v1/agent/service/:id', 'One instance', { query: read, body: null }, async ({ params, query }) => {
+    route('GET', '/v1/agent/service/*id', 'One instance', { query: read, body: null }, async ({ params, query }) => {
       const { service, instance } = await backend.ask({ op: 'instance', ns: query.ns, id: params['id'] }, query);
       if (instance === null) throw new HttpError(404, `no instance ${params['id']} is registered`);
       return { body: entryOf(String(service), instance as Instance).Service };

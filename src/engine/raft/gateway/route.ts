@@ -23,6 +23,12 @@ export interface Reply {
   readonly body?: unknown;
 }
 
+/** What a stale answer says of its age. */
+export interface LeaderContact {
+  readonly isKnown: boolean;
+  readonly agoMs: number;
+}
+
 /** One method of the gateway. `path` names its parts as `:service`; the last one may be `*key`, and takes slashes too. */
 export interface Route {
   readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE';

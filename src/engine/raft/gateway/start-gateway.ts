@@ -54,7 +54,11 @@ export async function startGateway(
         route.method === 'GET' ? route : guarded(route, 'changeMembership', () => '', options),
       ),
     ];
-    const server = await HttpServer.start(served, { ...options, tls: insecureLoopback ? null : tls });
+    const server = await HttpServer.start(served, {
+      ...options,
+      tls: insecureLoopback ? null : tls,
+      leaderContact: () => backend.leaderContact(),
+    });
     return {
       renewCertificate(renewed) {
         server.renewCertificate(renewed);
