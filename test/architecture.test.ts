@@ -13,7 +13,7 @@ const FORMATS = ['engine/raft/native', 'engine/raft/ports', 'engine/raft/core'];
 const ARROWS: Readonly<Record<string, readonly string[]>> = {
   'engine/files': ['engine/model'],
   'engine/raft/core': [],
-  'engine/model': ['engine/raft/core'],
+  'engine/model': ['engine/raft/core', 'engine/raft/native'],
 
   'engine/raft/ports': ['engine/raft/core'],
   'engine/raft/native': ['engine/raft/ports', 'engine/raft/core'],
@@ -31,7 +31,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
     'engine/raft/adapters',
     ...FORMATS,
   ],
-  'engine/raft/node': ['engine/files', 'engine/raft'],
+  'engine/raft/node': ['engine/files', 'engine/model', 'engine/raft'],
 
   'engine/disks/readers': ['engine/files', 'engine/model', ...FORMATS],
   'engine/disks/writers': ['engine/disks/readers', 'engine/model', ...FORMATS],
@@ -56,6 +56,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
     'engine/recovery',
     'engine/raft/core',
     'engine/raft/native',
+    'engine/raft/node',
   ],
   'engine/practice/drill': ['engine'],
 

@@ -1,5 +1,7 @@
 import { Flags } from '@oclif/core';
 import {
+  EXIT,
+  type ExitCode,
   type InspectorError,
   PermissionError,
   UnknownStoreError,
@@ -10,6 +12,7 @@ import type { Finding } from '../engine/model/finding.ts';
 import type { MemberReading, Progress } from '../engine/model/reading.ts';
 import { type OpenedMember, type OpenOptions, openPlaces } from '../engine/disks/places/open.ts';
 import { unreadableFinding } from '../engine/disks/places/unreadable.ts';
+import { encryptionFlags, type EncryptionFlagValues, keysFrom } from './encryption-flags.ts';
 import { walDirFlag } from './flags.ts';
 import { withWaysOut } from './wrong-place.ts';
 
@@ -20,7 +23,10 @@ export const placeFlags = {
     helpValue: '<file>',
     summary: 'Take the directory from a static pod manifest, systemd unit or server configuration',
   }),
+  ...encryptionFlags,
 };
+
+export type PlaceFlagValues = EncryptionFlagValues & { 'wal-dir'?: string | undefined; from?: string | undefined };
 
 /**
  * Opens what the command line names; `command` is the one to type with the members of a directory above them. @throws
@@ -28,7 +34,7 @@ export const placeFlags = {
  */
 export async function openNamed(
   words: string[],
-  flags: { 'wal-dir'?: string | undefined; from?: string | undefined },
+  flags: PlaceFlagValues,
   { command = 'inspect member', ...options }: OpenOptions & { progress: Progress; command?: string },
 ): Promise<OpenedMember[]> {
   if (words.length === 0 && flags.from === undefined)
@@ -36,6 +42,7 @@ export async function openNamed(
   const walDir = flags['wal-dir'];
   const opened = await openPlaces(words, {
     ...options,
+    ...keysFrom(flags),
     ...(walDir === undefined ? {} : { walDir }),
     ...(flags.from === undefined ? {} : { from: flags.from }),
   });
@@ -93,5 +100,12 @@ export function placeFindings(opened: readonly OpenedMember[]): Finding[] {
       : member.kind === 'evidence'
         ? member.evidence.findings
         : [unreadableFinding(member.label, member.error)],
+  );
+}
+
+/** Exit 11 for each member whose key was not given. */
+export function lockedExits(opened: readonly OpenedMember[]): ExitCode[] {
+  return opened.flatMap((member) =>
+    member.kind === 'reading' && member.reading.report.health === 'encrypted' ? [EXIT.unverifiable] : [],
   );
 }

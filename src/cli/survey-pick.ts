@@ -7,7 +7,7 @@ import { examine } from '../engine/recovery/pick/pick.ts';
 import type { PickOutcome } from '../engine/recovery/pick/pick-outcome.ts';
 import { NoSourceError } from '../engine/recovery/plan/refusals.ts';
 import { type FactFlagValues, factsFrom } from './fact-flags.ts';
-import { openNamed, refuseUnpermitted, wrongPlaces } from './places.ts';
+import { openNamed, type PlaceFlagValues, refuseUnpermitted, wrongPlaces } from './places.ts';
 import { hashKey, type Redaction } from './redact.ts';
 
 /** Every disk that was named, and what they say together. */
@@ -24,7 +24,7 @@ export interface SurveyedPick {
  */
 export async function surveyAndPick(
   words: string[],
-  flags: FactFlagValues & { 'wal-dir'?: string | undefined; from?: string | undefined },
+  flags: FactFlagValues & PlaceFlagValues,
   options: { need: 'report' | 'records'; progress: Progress; redact: Redaction; tool: string },
 ): Promise<SurveyedPick> {
   const { need, progress, redact, tool } = options;

@@ -6,6 +6,7 @@ import { verifySnapshotPath } from '../engine/disks/readers/snapshots/index.ts';
 import type { ClusterKind } from '../engine/live/cluster.ts';
 import type { SnapshotFileReport } from '../engine/model/snapshot-file.ts';
 import type { UpgradePlan } from '../engine/upgrade/upgrade-plan.ts';
+import { isWholeCopy } from '../engine/disks/readers/snapshots/check-list.ts';
 
 /** What `snapshot save` writes for each kind of cluster. */
 const FORMATS: Readonly<Record<ClusterKind, SnapshotFileReport['format']>> = {
@@ -25,7 +26,7 @@ export async function snapshotOfPlan(file: string, kind: ClusterKind): Promise<U
   const [report] = reports;
   const wrong = findings.find(({ severity }) => severity === 'error')?.message;
   const problem =
-    report === undefined || report.verdict !== 'verified'
+    report === undefined || !isWholeCopy(report)
       ? (wrong ?? `${file} is not a whole snapshot`)
       : reports.length > 1 || report.format !== FORMATS[kind]
         ? `${file} is not a snapshot that ${kind} takes`

@@ -5,6 +5,8 @@ import path from 'node:path';
 import { memorySource } from '../../src/engine/raft/native/pages/byte-source.ts';
 import { openLmdb } from '../../src/engine/raft/native/pages/lmdb-file.ts';
 import { identityOf, NativeWriter, threeMembers } from './native-writer.ts';
+import type { Keyring } from '../../src/engine/raft/native/keyring.ts';
+import { sampleKeys } from './sample-keys.ts';
 
 /** What each member of `v1-healthy` acknowledged: entries of term 2, and the commit index it knew. */
 const PROGRESS = [
@@ -17,11 +19,13 @@ async function writeMember(
   directory: string,
   { id, newer, commit }: { id: string; newer: number; commit: number },
   featureLevel?: 2 | 3,
+  keys?: Keyring,
 ): Promise<void> {
   const writer = await NativeWriter.create(
     directory,
     identityOf(id, { clusterId: 'b4a6c0de-0000-4000-8000-000000000001' }),
     { ...threeMembers(), ...(featureLevel === undefined ? {} : { featureLevel }) },
+    keys,
   );
   const opened = featureLevel === undefined ? {} : { session: await writer.openSession(1, 2) };
   const firstKey = featureLevel === undefined ? 0 : 1; // opening the session takes an entry
@@ -66,11 +70,12 @@ function damage(directory: string): void {
   fs.writeFileSync(file, bytes);
 }
 
-/** `v1`: as 0.1.0 wrote it. `level-2`: with client sessions. `level-3`: with an increment. */
+/** `v1`: as 0.1.0 wrote it. `level-2`: with client sessions. `level-3`: with an increment. `v2`: that, encrypted. */
 export async function makeFixtures(root: string): Promise<void> {
   const [first] = PROGRESS;
   if (first !== undefined) await writeMember(path.join(root, 'level-2-sessions', first.id), first, 2);
   if (first !== undefined) await writeMember(path.join(root, 'level-3-increments', first.id), first, 3);
+  if (first !== undefined) await writeMember(path.join(root, 'v2-encrypted', first.id), first, 3, sampleKeys(1));
   for (const member of PROGRESS) await writeMember(path.join(root, 'v1-healthy', member.id), member);
   fs.mkdirSync(path.join(root, 'v1-damaged'), { recursive: true });
   fs.cpSync(path.join(root, 'v1-healthy/n1'), path.join(root, 'v1-damaged/n1'), { recursive: true });

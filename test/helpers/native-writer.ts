@@ -15,6 +15,8 @@ import type { Identity, NamedSnapshot } from '../../src/engine/raft/ports/storag
 import { initialise } from '../../src/engine/raft/storage/initialise.ts';
 import { LogStorage } from '../../src/engine/raft/storage/log-storage.ts';
 import { SnapshotFileStore } from '../../src/engine/raft/storage/snapshot-files.ts';
+import { NO_KEYS } from '../../src/engine/raft/native/keyring.ts';
+import { encryptedState } from '../../src/engine/raft/storage/encrypted-state.ts';
 
 export function threeMembers(ids: readonly string[] = ['n1', 'n2', 'n3']): Configuration {
   return {
@@ -51,18 +53,19 @@ export class NativeWriter {
     directory: string,
     identity: Identity,
     configuration: Configuration | null,
+    keys = NO_KEYS,
   ): Promise<NativeWriter> {
     const kv = await LmdbKvStore.open(path.join(directory, 'raft'));
-    await initialise(kv, identity, configuration);
+    await initialise(kv, identity, configuration, keys.currentId);
     fs.mkdirSync(path.join(directory, 'snapshots'), { recursive: true });
-    const storage = new LogStorage(kv);
+    const storage = new LogStorage(kv, keys);
     const state = await LmdbKvStore.open(path.join(directory, 'state'));
-    const machine = new KvMachine(state);
+    const machine = new KvMachine(encryptedState(state, keys));
     const writer = new NativeWriter(
       directory,
       identity,
       storage,
-      new SnapshotFileStore(new NodeDisk(directory)),
+      new SnapshotFileStore(new NodeDisk(directory), 'snapshots', keys),
       machine,
       state,
     );

@@ -10,7 +10,7 @@ import { contextOf, counted, healthWords, listOf, nameOf, positionOf, rangeOf, s
 export type ShownMember = MemberReport | UnreadableMember;
 
 /** What is wrong, by the state that all sick members have; anything else is damage. */
-const SICK: Readonly<Record<string, string>> = { encrypted: 'ENCRYPTED', unreadable: 'UNREADABLE', ok: 'NOT READY' };
+const SICK: Readonly<Record<string, string>> = { unreadable: 'UNREADABLE', ok: 'NOT READY' };
 
 /** The screen of `inspect member`. `usedBy` says what has the files of a member open. */
 export function* memberLines(
@@ -69,9 +69,11 @@ function verdictOf(members: readonly ShownMember[], findings: readonly Finding[]
   const sick = members.filter((member) => isSick(member, findings));
   const all = counted(members.length, 'member');
   const torn = members.filter((member) => member.health === 'torn-tail').length;
+  const locked = members.filter((member) => member.health === 'encrypted').length;
+  if (sick.length === 0 && locked > 0) return ['ENCRYPTED', `${locked} of ${all}: checksums hold, content not read`];
   if (sick.length === 0) return ['OK', `${all}${torn > 0 ? `, ${torn} with a torn tail (harmless)` : ''}`];
-  const states = new Set(sick.map((member) => member.health).filter((health) => health !== 'encrypted'));
-  const verdict = SICK[[...states].join(' ') || 'encrypted'] ?? 'DAMAGED';
+  const states = new Set(sick.map((member) => (member.health === 'encrypted' ? 'ok' : member.health)));
+  const verdict = SICK[[...states].join(' ')] ?? 'DAMAGED';
   return [verdict, `${sick.length} of ${all}: ${sick.map((member) => member.label).join(' ')}`];
 }
 

@@ -2,7 +2,7 @@ import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { placeArg } from '../../cli/flags.ts';
-import { openNamed, placeFindings, placeFlags } from '../../cli/places.ts';
+import { lockedExits, openNamed, placeFindings, placeFlags } from '../../cli/places.ts';
 import { toolCommand } from '../../cli/quote.ts';
 import { fsckLines } from '../../cli/render/agreement.ts';
 import { contextOf } from '../../cli/render/words.ts';
@@ -46,6 +46,7 @@ export default class InspectFsck extends BaseCommand<FsckReport> {
       findings: all,
       next: [toolCommand('inspect member', ...places)],
       exits: [
+        ...lockedExits(opened),
         ...opened.flatMap((member) => (member.kind === 'unreadable' ? [member.error.exitCode] : [])),
         ...(report.members.some((member) => member.fault !== null) ? [3 as const] : []),
         ...(flags['fail-on'] === 'warn' && all.some((finding) => finding.severity === 'warn') ? [3 as const] : []),

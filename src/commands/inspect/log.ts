@@ -59,7 +59,7 @@ the log. The store decides which decoder is used, unless you add --decode.`;
     const reading = oneReading(
       await openNamed(
         place,
-        { 'wal-dir': flags['wal-dir'], from: index === undefined ? flags.from : undefined },
+        { ...flags, from: index === undefined ? flags.from : undefined },
         { depth: 'log', progress: this.progress },
       ),
     );

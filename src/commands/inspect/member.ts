@@ -1,7 +1,7 @@
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { placeArg } from '../../cli/flags.ts';
-import { nothingRead, openNamed, placeFindings, placeFlags } from '../../cli/places.ts';
+import { lockedExits, nothingRead, openNamed, placeFindings, placeFlags } from '../../cli/places.ts';
 import { toolCommand } from '../../cli/quote.ts';
 import { respell } from '../../cli/respell.ts';
 import { isSick, memberLines, type ShownMember } from '../../cli/render/members.ts';
@@ -47,6 +47,7 @@ while a server runs. A damaged member is shown as far as it can be read. Exit 3 
       findings,
       next: nextAfter(opened, words),
       exits: [
+        ...lockedExits(opened),
         ...opened.flatMap((member) => (member.kind === 'unreadable' ? [member.error.exitCode] : [])),
         ...(members.some((member) => member.store !== null && isSick(member, findings)) ? [3 as const] : []),
       ],

@@ -42,6 +42,7 @@ A complete configuration:
 Optional:
 
   auth: {keys: jwks.json, issuer: https://login.example.org}
+  encryption: {keyFile: data.keys}  # or: {keyCommand: <command>}
   metrics: {listen: 0.0.0.0:7001}
   tracing: {otlp: http://127.0.0.1:4318/v1/traces}
 

@@ -12,6 +12,7 @@ import { comparePairs } from '../../engine/recovery/pick/divergence.ts';
 import { compareMembers } from '../../engine/recovery/pick/invariants.ts';
 import type { CompareReport } from '../../engine/recovery/pick/invariants.ts';
 import { surveyDisks } from '../../engine/recovery/pick/open-survey.ts';
+import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
 
 export default class RecoverCompare extends BaseCommand<CompareReport> {
   static override summary = 'Show where the logs of members agree and differ';
@@ -29,6 +30,7 @@ only one of them holds. Also checks the rules that hold in every Raft cluster. E
       summary: 'Accepted for old scripts: the states are always read whole',
     }),
     'wal-dir': walDirFlag,
+    ...encryptionFlags,
   };
 
   protected async execute(): Promise<Answer<CompareReport>> {
@@ -37,6 +39,7 @@ only one of them holds. Also checks the rules that hold in every Raft cluster. E
     if (places.length < 2) throw new UsageError('one member cannot be compared', 'Name at least two');
     const opened = await openPlaces(places, {
       progress: this.progress,
+      ...keysFrom(flags),
       ...(flags['wal-dir'] === undefined ? {} : { walDir: flags['wal-dir'] }),
     });
     refuseUnpermitted(opened);

@@ -17,6 +17,7 @@ import { APPLY_OVERRIDES } from '../../engine/recovery/apply/workplace.ts';
 import { REHEARSAL_FILE } from '../../engine/recovery/case/case-results.ts';
 import { keepResult } from '../../engine/recovery/case/case-results.ts';
 import { rehearse } from '../../engine/practice/rehearsal/rehearse.ts';
+import { encryptionFlags, keySourceOf } from '../../cli/encryption-flags.ts';
 
 export default class RecoverRehearse extends CaseCommand<RehearsalReport> {
   static override summary = 'Try the plan on a copy, with a real server';
@@ -48,6 +49,7 @@ offline checks passed). The result is kept in the case directory, where recover 
       summary: 'The etcd or Consul binary to start (default: ETCD_BINARY or CONSUL_BINARY, then PATH)',
     }),
     ...caseFlags,
+    ...encryptionFlags,
   };
 
   protected async execute(): Promise<Answer<RehearsalReport>> {
@@ -60,6 +62,7 @@ offline checks passed). The result is kept in the case directory, where recover 
       dataDir: flags.data,
       scratch: flags.scratch === undefined ? undefined : path.resolve(flags.scratch),
       binary: flags.binary,
+      encryption: keySourceOf(flags),
       overrides: [...overrides],
       startMs: this.globals.timeout,
       verifyMs: this.globals.timeout,

@@ -4,6 +4,7 @@ import { BaseCommand } from '../../cli/base-command.ts';
 import { diffScreen } from '../../cli/render/snapshot-diff.ts';
 import { scratchRoom } from '../../engine/disks/places/unpack-room.ts';
 import { diffSnapshots, type SnapshotDiff } from '../../engine/disks/readers/snapshots/diff.ts';
+import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
 
 export type SnapshotDiffData = Omit<SnapshotDiff, 'findings'>;
 
@@ -24,11 +25,12 @@ Vault encrypts its values anew at each write, so there "changed" means written.`
   };
   static override flags = {
     limit: Flags.integer({ min: 0, max: 100_000, default: 20, helpValue: '<n>', summary: 'Records to name' }),
+    ...encryptionFlags,
   };
 
   protected async execute(): Promise<Answer<SnapshotDiffData>> {
     const { args, flags } = await this.parse(SnapshotDiffCommand);
-    const options = { maxChanges: flags.limit, progress: this.progress, makeRoom: scratchRoom };
+    const options = { maxChanges: flags.limit, progress: this.progress, makeRoom: scratchRoom, ...keysFrom(flags) };
     const { findings, ...data } = await diffSnapshots(args.older, args.newer, options);
     return { data, findings: [...findings], next: [], screen: (style) => diffScreen(data, style) };
   }

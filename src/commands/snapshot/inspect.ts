@@ -7,6 +7,8 @@ import { EXIT } from '../../engine/errors.ts';
 import { scratchRoom } from '../../engine/disks/places/unpack-room.ts';
 import { verifyAll } from '../../engine/disks/readers/snapshots/verify-all.ts';
 import type { SnapshotsData } from './verify.ts';
+import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
+import { respell } from '../../cli/respell.ts';
 
 export default class SnapshotInspect extends BaseCommand<SnapshotsData> {
   static override summary = 'Show what a snapshot holds';
@@ -23,15 +25,22 @@ Exit 3 when it is damaged, 11 when it has no checksum to check.`;
       description: 'Snapshot file, snapshot directory or data directory',
     }),
   };
+  static override flags = encryptionFlags;
 
   protected async execute(): Promise<Answer<SnapshotsData>> {
-    const { argv } = await this.parse(SnapshotInspect);
-    const { reports, findings } = await verifyAll(argv as string[], { progress: this.progress, makeRoom: scratchRoom });
+    const { argv, flags } = await this.parse(SnapshotInspect);
+    const { reports, findings } = await verifyAll(argv as string[], {
+      progress: this.progress,
+      makeRoom: scratchRoom,
+      ...keysFrom(flags),
+    });
     return {
       data: { snapshots: reports },
       findings,
       exits: reports.some((report) => report.verdict === 'unverifiable') ? [EXIT.unverifiable] : [],
-      next: [toolCommand('snapshot verify', ...(argv as string[]), '--trial-restore')],
+      next: [
+        toolCommand('snapshot verify', ...(argv as string[]), ...respell(encryptionFlags, flags), '--trial-restore'),
+      ],
       screen: (style) => inspectScreen(reports, style),
     };
   }

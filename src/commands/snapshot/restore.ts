@@ -9,6 +9,7 @@ import { restoreLines } from '../../cli/render/snapshots.ts';
 import { respell } from '../../cli/respell.ts';
 import { RefusedError } from '../../engine/errors.ts';
 import { type RestoreReport, restoreSnapshot, UNVERIFIED } from '../../engine/recovery/restore/restore.ts';
+import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
 
 export default class SnapshotRestore extends ChangeCommand<RestoreReport> {
   static override summary = 'Restore a snapshot into a new data directory';
@@ -45,6 +46,7 @@ Writes made after the snapshot are not in it. If a member's own data directory s
       summary:
         'etcd: raise the revision by this much and mark what came before as compacted, so that watchers start over',
     }),
+    ...encryptionFlags,
     execute: Flags.boolean({ helpGroup: 'CHANGE', summary: 'Make the change; without this flag, only preview it' }),
   };
 
@@ -73,6 +75,7 @@ Writes made after the snapshot are not in it. If a member's own data directory s
       now: new Date(),
       act: flags.execute === true,
       progress: this.progress,
+      ...keysFrom(flags),
     }).catch((error: unknown) => {
       // Without a checksum it goes on when the operator says so: shown first, as any other.
       if (error instanceof RefusedError && error.rule === UNVERIFIED)
@@ -82,7 +85,10 @@ Writes made after the snapshot are not in it. If a member's own data directory s
     return {
       data: report,
       findings: [],
-      next: report.state === 'preview' ? [again] : [toolCommand('inspect member', flags.into)],
+      next:
+        report.state === 'preview'
+          ? [again]
+          : [toolCommand('inspect member', flags.into, ...respell(encryptionFlags, flags))],
       screen: (style) => restoreLines(report, style),
     };
   }

@@ -10,6 +10,7 @@ import { toolCommand } from '../../cli/quote.ts';
 import { CorruptDataError, UsageError } from '../../engine/errors.ts';
 import { saveStream } from '../../engine/live/snapshot-save.ts';
 import { verifySnapshotPath } from '../../engine/disks/readers/snapshots/index.ts';
+import { isWholeCopy } from '../../engine/disks/readers/snapshots/check-list.ts';
 
 interface SnapshotSaveReport {
   path: string;
@@ -91,7 +92,7 @@ async function check(
   const { reports, findings } = await verifySnapshotPath(aside);
   const [report] = reports;
   const wrong = findings.find((finding) => finding.severity === 'error');
-  if (report?.verdict !== 'verified') {
+  if (report === undefined || !isWholeCopy(report)) {
     const problem = wrong?.message ?? report?.verdict ?? 'nothing arrived';
     throw new CorruptDataError(
       file,

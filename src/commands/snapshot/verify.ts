@@ -10,6 +10,8 @@ import type { SnapshotFileReport } from '../../engine/model/snapshot-file.ts';
 import { openPlaces, type OpenedMember } from '../../engine/disks/places/open.ts';
 import { scratchRoom } from '../../engine/disks/places/unpack-room.ts';
 import { MEMBER_NOT_WHOLE, verifyAll } from '../../engine/disks/readers/snapshots/verify-all.ts';
+import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
+import { respell } from '../../cli/respell.ts';
 
 export interface SnapshotsData {
   snapshots: SnapshotFileReport[];
@@ -21,7 +23,7 @@ const NOTES = [MEMBER_NOT_WHOLE, 'snapshot-too-old'];
 export default class SnapshotVerify extends BaseCommand<SnapshotsData> {
   static override summary = 'Check that a snapshot is whole and can be restored';
   static override description = `Reads it to the last byte: checksums, structure, content. Writes nothing. Exit 3 when
-one is bad, 10 when it is older than --max-age, 11 when it has no checksum to check.`;
+one is bad, 10 when it is older than --max-age, 11 when it has no checksum to check or its key is missing.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> backup.snap.db --max-age 24h',
     '<%= config.bin %> <%= command.id %> /var/lib/consul --trial-restore',
@@ -38,6 +40,7 @@ one is bad, 10 when it is older than --max-age, 11 when it has no checksum to ch
     'max-age': durationFlag({ summary: 'Exit 10 when the newest good snapshot is older than this' }),
     against: Flags.string({ helpValue: '<place>', summary: "Also compare the index and term with this member's log" }),
     'trial-restore': Flags.boolean({ summary: 'Also decode the whole content, as a restore would' }),
+    ...encryptionFlags,
   };
 
   protected async execute(): Promise<Answer<SnapshotsData>> {
@@ -52,6 +55,7 @@ one is bad, 10 when it is older than --max-age, 11 when it has no checksum to ch
       makeRoom: scratchRoom,
       depth: flags['trial-restore'] ? 'restore' : 'count',
       nowMs,
+      ...keysFrom(flags),
       ...(against === null ? {} : { against }),
       ...(flags['max-age'] === undefined ? {} : { maxAgeMs: flags['max-age'] }),
     });
@@ -65,7 +69,7 @@ one is bad, 10 when it is older than --max-age, 11 when it has no checksum to ch
       data: { snapshots: reports },
       findings,
       exits,
-      next: good === undefined ? [] : [toolCommand('snapshot inspect', good.path)],
+      next: good === undefined ? [] : [toolCommand('snapshot inspect', good.path, ...respell(encryptionFlags, flags))],
       screen: (style) => verifyScreen(reports, notes, style),
     };
   }

@@ -8,6 +8,9 @@ const SILENCE_MS = 10_000;
 const POLL_MS = 5;
 const CHUNK_BYTES = 64 * 1024;
 
+/** Quotes a byte of the file: not to be shown where that is a secret. */
+export class NotTextError extends UnreadableError {}
+
 /**
  * The text of a file that a person wrote or saved: configuration, certificate, plan, evidence, record. At most
  * `maxBytes` are held, whatever the file claims to be; a byte-order mark is taken off; text in another encoding than
@@ -51,7 +54,7 @@ function notUtf8(bytes: Buffer, shown: string): UnreadableError {
   const line = bytes.subarray(0, at).filter((byte) => byte === 0x0a).length + 1;
   const byte = bytes[at] ?? 0;
   const likely = byte >= 0xa0 ? ` (in Windows-1252 it is ${String.fromCharCode(byte)})` : '';
-  return new UnreadableError(
+  return new NotTextError(
     shown,
     `line ${line}, byte ${at}: 0x${byte.toString(16).padStart(2, '0')} is not UTF-8${likely}`,
     'Save it as UTF-8; if it was written on Windows: iconv -f WINDOWS-1252 -t UTF-8',

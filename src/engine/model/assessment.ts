@@ -55,7 +55,7 @@ function reasonNotWhole(
     whyNotWhole,
     whatHelps: whyNotWhole === null ? '' : (fault?.fix ?? ''),
   });
-  if (report.health === 'unreadable' || report.health === 'encrypted') return because(`it is ${report.health}`);
+  if (report.health === 'unreadable') return because(`it is ${report.health}`);
   if (report.serverStarts === false) return because(whyNoStart(report, fault));
   if (!report.startable.ok) return because(report.startable.reason);
   if (fault !== undefined) return because(fault.message);
@@ -71,7 +71,7 @@ function whyNoStart({ serverSays, startable }: MemberReport, fault: Finding | un
 /** Why what it acknowledged last may not be on it. */
 function uncounted(report: MemberReport, findings: readonly Finding[], end: LogPosition | null): string | null {
   if (report.running) return 'it is running, so its files change while they are read';
-  if (report.health === 'unreadable' || report.health === 'encrypted') return `it is ${report.health}`;
+  if (report.health === 'unreadable') return `it is ${report.health}`;
   // Behind damage the descriptors tell where the log ended: what cannot be read there was not cut off.
   const last = (end ?? report.lastEntry).index;
   if (report.commitFloor > last)
@@ -80,7 +80,8 @@ function uncounted(report: MemberReport, findings: readonly Finding[], end: LogP
 }
 
 function standingOf(report: MemberReport, end: LogPosition | null): Pick<Assessment, 'standing' | 'whyNotCounted'> {
-  if (report.startable.ok && report.health === 'ok' && report.damage.length === 0)
+  // Without its key a member still shows how far its log goes, and every checksum is verified.
+  if (report.startable.ok && ['ok', 'encrypted'].includes(report.health) && report.damage.length === 0)
     return { standing: 'intact', whyNotCounted: null };
   if (report.startable.ok && report.health === 'torn-tail')
     return { standing: 'torn', whyNotCounted: 'its last record is unfinished' };

@@ -96,6 +96,7 @@ const reportSchema = z.strictObject({
   startable: z.union([z.strictObject({ ok: z.literal(true) }), z.strictObject({ ok: z.literal(false), reason: text })]),
   serverStarts: z.boolean().nullable().optional(),
   serverSays: maybeText.optional(),
+  encryption: z.strictObject({ keys: z.array(text), missing: z.array(text) }).optional(),
   restored: z.boolean().optional(),
   heldTo: position.optional(),
   alarms: z.array(text).optional(),

@@ -121,6 +121,8 @@ export interface MemberReport {
   generation?: number | null;
   /** Our own members: name of the state machine. */
   machine?: string | null;
+  /** Where they are encrypted: ids of the keys in use (`none`: some data is in clear), and of those not given. */
+  encryption?: { keys: string[]; missing: string[] };
   hardState: HardState;
   log: LogReport;
   snapshots: SnapshotReport[];

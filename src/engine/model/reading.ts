@@ -1,4 +1,5 @@
 import type { EntryKind, LogIndex, MemberId, Term } from '../raft/core/types.ts';
+import type { Keyring } from '../raft/native/keyring.ts';
 import type { Finding } from './finding.ts';
 import type { MemberReport } from './member-report.ts';
 
@@ -18,6 +19,8 @@ export interface LogEntry {
   /** The leader's clock, where the store keeps one: RFC 3339. Informational. */
   appendedAt?: string;
   extensions?: Uint8Array;
+  /** Id of the key that was not given: `data` is then encrypted, and differs between members. */
+  lockedBy?: string;
 }
 
 /** A place in the log that cannot be read. `fromIndex`/`toIndex` as known from the neighbours. */
@@ -77,6 +80,8 @@ export interface ReadOptions {
   /** `log` skips the state machine's content (live keys, hash); `full` reads all. Default `full`. */
   depth?: 'log' | 'full';
   progress?: Progress;
+  /** For data of the embedded engine that is encrypted at rest. */
+  keys?: Keyring;
 }
 
 /** One on-disk format. A new store is a folder with one of these and a line in the registry. */

@@ -108,7 +108,7 @@ export function fitFindings(reading: Pick<MemberReading, 'report' | 'findings'>)
   const found: Finding[] = [];
   const wrong = (rule: string, message: string, fix: string): void =>
     void found.push(finding(rule, 'error', message, { member, fix }));
-  if (lastEntry.term > hardState.currentTerm && report.health === 'ok')
+  if (lastEntry.term > hardState.currentTerm && ['ok', 'encrypted'].includes(report.health))
     wrong(
       'term-behind-log',
       `the hard state says term ${hardState.currentTerm}, the log ends in term ${lastEntry.term}`,
@@ -210,11 +210,17 @@ export function checksOf(
             : true,
       detail: report.appliedIndex === null ? 'stores no applied index' : `applied ${report.appliedIndex}`,
     },
-    {
-      name: 'content',
-      ok: decoded ? watch.undecodable === 0 : null,
-      detail: decoded ? (watch.undecodable === 0 ? 'all decoded' : `${watch.undecodable} undecodable`) : 'no decoder',
-    },
+    report.health === 'encrypted'
+      ? { name: 'content', ok: null, detail: 'encrypted' }
+      : {
+          name: 'content',
+          ok: decoded ? watch.undecodable === 0 : null,
+          detail: decoded
+            ? watch.undecodable === 0
+              ? 'all decoded'
+              : `${watch.undecodable} undecodable`
+            : 'no decoder',
+        },
   ];
 }
 

@@ -91,6 +91,7 @@ class Across {
     here.forEach((a, at) => {
       for (const b of here.slice(at + 1)) {
         if (a.entry.term !== b.entry.term || isForeign(a.reading, b.reading)) continue;
+        if (a.entry.lockedBy !== undefined || b.entry.lockedBy !== undefined) continue;
         if (a.entry.kind === b.entry.kind && Buffer.compare(a.entry.data, b.entry.data) === 0) continue;
         this.conflict(a, b);
       }

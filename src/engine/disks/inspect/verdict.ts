@@ -8,7 +8,7 @@ import type { MemberReport } from '../../model/member-report.ts';
  * be set right before a start, a warning.
  */
 export function faultOf(report: MemberReport, findings: readonly Finding[]): string | null {
-  const isSound = report.health === 'ok' || report.health === 'torn-tail';
+  const isSound = ['ok', 'torn-tail', 'encrypted'].includes(report.health);
   if (isSound && report.serverStarts !== false && findings.every((finding) => finding.severity !== 'error'))
     return null;
   return assess({ ...report, startable: { ok: true } }, findings).whyNotWhole;

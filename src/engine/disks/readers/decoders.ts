@@ -4,6 +4,8 @@ import { UsageError } from '../../errors.ts';
 import type { MemberReport } from '../../model/member-report.ts';
 import type { DecodedEntry, EntryDecoder, LogEntry } from '../../model/reading.ts';
 
+type Decodable = Pick<MemberReport, 'store' | 'software' | 'machine' | 'encryption'>;
+
 const COMMAND_MS = 5000;
 const MAX_ANSWER_BYTES = 64 * 1024;
 const FIELD_CHARS = 4096;
@@ -66,10 +68,16 @@ function undecoded(entry: LogEntry, detail: string): DecodedEntry {
  * The decoder asked for by name or command, else the one that fits the member's store and software.
  * @throws {UsageError} When the name is neither built in nor a program.
  */
-export async function decoderFor(
-  report: Pick<MemberReport, 'store' | 'software' | 'machine'>,
-  asked?: string,
-): Promise<EntryDecoder> {
+export async function decoderFor(report: Decodable, asked?: string): Promise<EntryDecoder> {
+  const decode = await decoderOfContent(report, asked);
+  if (report.encryption === undefined) return decode;
+  return (entry) =>
+    entry.lockedBy === undefined
+      ? decode(entry)
+      : { op: 'encrypted', key: null, valueBytes: null, detail: `key ${entry.lockedBy}` };
+}
+
+async function decoderOfContent(report: Decodable, asked: string | undefined): Promise<EntryDecoder> {
   const name =
     asked ??
     (report.store === 'etcd'

@@ -63,7 +63,7 @@ export function damageReport({ file, byteOffset, fromIndex, toIndex, tail }: Dam
 /** Says that a recovery cannot begin with this member; of a member that was never used that is no fault. */
 export function startableFindings({ startable, lastEntry, health }: MemberReport): Finding[] {
   if (startable.ok) return [];
-  const isNew = lastEntry.index === 0 && health === 'ok';
+  const isNew = lastEntry.index === 0 && (health === 'ok' || health === 'encrypted');
   const fix = isNew ? '' : 'Recover from another member, or restore the missing files';
   return [finding('not-startable', isNew ? 'info' : 'warn', `cannot be started: ${startable.reason}`, { fix })];
 }

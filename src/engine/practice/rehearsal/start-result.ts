@@ -15,6 +15,7 @@ import { startNativeMember } from '../servers/native-member.ts';
 import type { StartedServer } from '../servers/server.ts';
 import { verifyConsul } from './verify-consul.ts';
 import { verifyRecovery } from './verify.ts';
+import { type KeySource, readKeyring } from '../../raft/node/key-source.ts';
 
 export interface StartOptions {
   /** How to run the tool: `[node, run.js]`. */
@@ -26,6 +27,8 @@ export interface StartOptions {
   readonly startMs?: number | undefined;
   /** Where the data holds users only they can read and write. */
   readonly user?: { readonly name: string; readonly password: string } | null | undefined;
+  /** Where the keys of an encrypted member come from. */
+  readonly encryption?: KeySource | undefined;
   /** For configuration files. */
   readonly scratch: string;
 }
@@ -69,7 +72,11 @@ function nativeStarter(plan: RecoveryPlan, dataDir: string, options: StartOption
   const { outcome } = plan;
   const [clusterId, memberId] = [outcome.clusterId ?? plan.cluster.clusterId, outcome.memberId];
   if (clusterId === null || memberId === null) return { why: 'the plan names no cluster and member to start' };
-  const machine = detectReader(dataDir)?.read(dataDir, { depth: 'log' }).report.machine ?? 'kv';
+  const keys = options.encryption && { keys: readKeyring(options.encryption) };
+  const report = detectReader(dataDir)?.read(dataDir, { depth: 'log', ...keys }).report;
+  const [machine, [missing] = []] = [report?.machine ?? 'kv', report?.encryption?.missing];
+  if (missing !== undefined)
+    return { why: `the data is encrypted with key ${missing}: give it with --encryption-key-file. ${OFFLINE}` };
   if (!isBuiltIn(machine))
     return { why: `the data belongs to the service ${machine}, which alone can start it. ${OFFLINE}` };
   return {
@@ -83,6 +90,7 @@ function nativeStarter(plan: RecoveryPlan, dataDir: string, options: StartOption
         generation: outcome.generation ?? 1,
         member: { id: memberId },
         machine,
+        encryption: report?.encryption && options.encryption,
         readyMs: options.startMs,
       });
       const [endpoint = ''] = server.endpoints;

@@ -3,6 +3,7 @@ import path from 'node:path';
 import { ChildServer } from './child-server.ts';
 import { freePorts } from '../../raft/adapters/free-ports.ts';
 import type { StartedServer } from './server.ts';
+import type { KeySource } from '../../raft/node/key-source.ts';
 
 const READY_MS = 30_000;
 
@@ -17,6 +18,7 @@ export interface NativeMemberOptions {
   readonly member: { readonly id: string; readonly name?: string | undefined };
   /** Of the built-in state machines, the one that the data is of. Default: `kv`. */
   readonly machine?: string | undefined;
+  readonly encryption?: KeySource | undefined;
   /** Default: a free one. */
   readonly port?: number | undefined;
   readonly timing?: 'fast' | 'calm' | undefined;
@@ -31,7 +33,7 @@ export interface NativeMemberOptions {
 export async function startNativeMember(
   options: NativeMemberOptions,
 ): Promise<StartedServer & { readonly port: number }> {
-  const { scratch, dataDir, member } = options;
+  const { scratch, dataDir, member, encryption } = options;
   const [port = 0] = options.port === undefined ? await freePorts(1) : [options.port];
   const address = `127.0.0.1:${port}`;
   const { dump } = await import('js-yaml');
@@ -45,6 +47,9 @@ export async function startNativeMember(
     timing: options.timing ?? 'fast',
     machine: options.machine ?? 'kv',
     ballastBytes: 0,
+    ...(encryption && {
+      encryption: 'keyFile' in encryption ? { keyFile: path.resolve(encryption.keyFile) } : encryption,
+    }),
   };
   const [configFile, readyFile] = [path.join(scratch, `${member.id}.yaml`), path.join(scratch, `${member.id}.ready`)];
   fs.writeFileSync(configFile, dump(config), { mode: 0o600 });

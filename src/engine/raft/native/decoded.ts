@@ -2,7 +2,7 @@
  * What a decoder of the native format found wrong. Rules are stable ids of findings:
  * - `record-damaged`: length or checksum do not hold;
  * - `record-newer`: written by a newer format version;
- * - `record-encrypted`: names a key, and this version holds none;
+ * - `record-encrypted`: needs a key that was not given;
  * - `record-invalid`: the checksum holds, and what the record says cannot be true.
  */
 export type RecordRule = 'record-damaged' | 'record-newer' | 'record-encrypted' | 'record-invalid';

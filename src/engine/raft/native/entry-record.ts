@@ -1,63 +1,94 @@
 import type { Entry } from '../core/entry.ts';
 import type { EntryKind } from '../core/types.ts';
 import { CHAIN_BYTES, chainHash } from './chain-hash.ts';
-import { readCounter, writeCounter } from './counter.ts';
+import { asBuffer, readCounter, writeCounter } from './counter.ts';
 import { crc32c } from './crc32c.ts';
 import { decoded, undecodable, type Decoded } from './decoded.ts';
+import { ENVELOPE_BYTES, type Keyring, NO_KEYS } from './keyring.ts';
 
 /** Largest payload of an entry, in bytes. */
 const MAX_PAYLOAD_BYTES = 16 * 1024 * 1024;
 /** Bytes of the fields before the payload. */
-export const ENTRY_FIELD_BYTES = 32;
+const ENTRY_FIELD_BYTES = 32;
 /** What an entry takes beside its payload. */
 export const ENTRY_OVERHEAD_BYTES = ENTRY_FIELD_BYTES + CHAIN_BYTES + 4;
 
 const KINDS: readonly EntryKind[] = ['command', 'noop', 'confChange', 'session'];
 
+const ENCRYPTED = 1;
+
+/** An entry as it was read. Where its key is missing it is locked: `payload` is then its envelope. */
+export interface StoredEntry extends Entry {
+  /** Of a locked entry: the chain hash, which cannot be computed without the key. */
+  readonly lockedChain?: Uint8Array;
+}
+
 /** An entry as it lies in the store, with its place in the chain. */
 export interface ChainedEntry {
-  readonly entry: Entry;
+  readonly entry: StoredEntry;
   readonly chainHash: Uint8Array;
 }
 
-/** An entry and where it ends in what was read. */
-interface PlacedEntry extends ChainedEntry {
+/** An entry and where it begins and ends in what was read. */
+export interface PlacedEntry extends ChainedEntry {
+  readonly offset: number;
   readonly end: number;
 }
 
+/** Membership and no-ops stay in clear: a recovery needs them without the key. */
+function isSecret({ kind }: Pick<Entry, 'kind'>): boolean {
+  return kind === 'command' || kind === 'session';
+}
+
+function isToEncrypt(entry: StoredEntry, keys: Keyring): boolean {
+  return keys.currentId !== null && entry.lockedChain === undefined && isSecret(entry);
+}
+
+/** What an entry takes in a batch. */
+export function storedBytes(entry: StoredEntry, keys: Keyring): number {
+  return ENTRY_OVERHEAD_BYTES + entry.payload.length + (isToEncrypt(entry, keys) ? ENVELOPE_BYTES : 0);
+}
+
 /**
- * Writes an entry at `offset` and gives its chain hash. The caller made room for `ENTRY_OVERHEAD_BYTES` and the
- * payload.
+ * Writes an entry at `offset` and gives its chain hash. The caller made room for `storedBytes`.
  *
  * ```text
  *  0       8      16     17          20          28         32           32+n         48+n     52+n
- *  | index | term | kind | reserved  | wall clock| length n | payload    | chain hash | crc32c |
- *  |  u64  | u64  |  u8  | 3 x 0     | u64, ms   |   u32    | n bytes    | 16 bytes   |  u32   |
+ *  | index | term | kind | flags     | wall clock| length n | payload    | chain hash | crc32c |
+ *  |  u64  | u64  |  u8  | u24       | u64, ms   |   u32    | n bytes    | 16 bytes   |  u32   |
  * ```
  *
- * Kinds: 0 command, 1 no-op, 2 membership change, 3 command of a client session. The checksum covers everything before it. The reserved bytes are the
- * place of flags (a session, compression); a reader of version 1 takes anything but zeros there for invalid.
+ * Kinds: 0 command, 1 no-op, 2 membership change, 3 command of a client session. The checksum covers everything before
+ * it. Flags are 0, or 1 where the payload is an envelope: that authenticates the fields and the chain hash as well. The
+ * chain hash is always that of the entry in clear, so it is equal on all members, whatever their keys.
  */
-export function encodeEntry(target: Buffer, offset: number, entry: Entry, previousChain: Uint8Array): Buffer {
-  const length = entry.payload.length;
-  if (length > MAX_PAYLOAD_BYTES)
-    throw new RangeError(`entry ${entry.index} has a payload of ${length} bytes, limit ${MAX_PAYLOAD_BYTES}`);
+export function encodeEntry(
+  target: Buffer,
+  offset: number,
+  entry: StoredEntry,
+  previousChain: Uint8Array,
+  keys = NO_KEYS,
+): Uint8Array {
+  if (entry.payload.length > MAX_PAYLOAD_BYTES)
+    throw new RangeError(
+      `entry ${entry.index} has a payload of ${entry.payload.length} bytes, limit ${MAX_PAYLOAD_BYTES}`,
+    );
   const payloadAt = offset + ENTRY_FIELD_BYTES;
-  writeCounter(target, offset, entry.index, 'index');
-  writeCounter(target, offset + 8, entry.term, 'term');
-  target.writeUInt32BE(KINDS.indexOf(entry.kind) * 0x100_0000, offset + 16);
-  writeCounter(target, offset + 20, entry.wallClockMs, 'wall clock');
-  target.writeUInt32BE(length, offset + 28);
-  target.set(entry.payload, payloadAt);
-  const hash = chainHash(previousChain, target.subarray(offset, payloadAt), entry.payload);
-  target.set(hash, payloadAt + length);
-  const end = payloadAt + length + CHAIN_BYTES;
+  const fields = writeFields(target.subarray(offset, payloadAt), entry);
+  const hash = entry.lockedChain ?? chainHash(previousChain, fields, entry.payload);
+  const encrypts = isToEncrypt(entry, keys);
+  if (encrypts || entry.lockedChain !== undefined) fields.writeUInt8(ENCRYPTED, 19);
+  if (encrypts) fields.writeUInt32BE(entry.payload.length + ENVELOPE_BYTES, 28);
+  const payload = encrypts ? keys.encrypt(entry.payload, Buffer.concat([fields, hash])) : entry.payload;
+  target.set(payload, payloadAt);
+  target.set(hash, payloadAt + payload.length);
+  const end = payloadAt + payload.length + CHAIN_BYTES;
   target.writeUInt32BE(crc32c(target.subarray(offset, end)), end);
   return hash;
 }
 
-/** The entry at `offset`. The payload is a view of `source`. Does not compute the chain: it needs the entry before. */
-export function decodeEntry(source: Buffer, offset: number): Decoded<PlacedEntry> {
+/** The entry at `offset`. A payload in clear is a view of `source`. The chain is not computed: it needs the entry before. */
+export function decodeEntry(source: Buffer, offset: number, keys = NO_KEYS): Decoded<PlacedEntry> {
   if (source.length - offset < ENTRY_OVERHEAD_BYTES)
     return undecodable('record-damaged', `an entry is cut at byte ${offset}`);
   const length = source.readUInt32BE(offset + 28);
@@ -75,25 +106,38 @@ export function decodeEntry(source: Buffer, offset: number): Decoded<PlacedEntry
   const term = readCounter(source, offset + 8);
   const wallClockMs = readCounter(source, offset + 20);
   const kind = KINDS[source.readUInt8(offset + 16)];
+  const flags = source.readUIntBE(offset + 17, 3);
   if (index === null || term === null || wallClockMs === null || index === 0)
     return undecodable('record-invalid', `the entry at byte ${offset} has an impossible index, term or time`);
-  if (kind === undefined || source.readUIntBE(offset + 17, 3) !== 0)
+  if (kind === undefined || flags > (isSecret({ kind }) ? ENCRYPTED : 0))
     return undecodable('record-invalid', `entry ${index} has an unknown kind or flags`);
   const payloadAt = offset + ENTRY_FIELD_BYTES;
-  return decoded({
-    entry: { index, term, kind, wallClockMs, payload: source.subarray(payloadAt, payloadAt + length) },
-    chainHash: source.subarray(payloadAt + length, payloadAt + length + CHAIN_BYTES),
-    end,
-  });
+  const entry = { index, term, kind, wallClockMs, payload: source.subarray(payloadAt, payloadAt + length) };
+  const placed = { entry, chainHash: source.subarray(payloadAt + length, end - 4), offset, end };
+  if (flags === ENCRYPTED) return decrypted(placed, source.subarray(offset, payloadAt), keys);
+  if (keys.isStrict && isSecret(entry)) return undecodable('record-invalid', `entry ${index} is not encrypted`);
+  return decoded(placed);
 }
 
-/** The chain hash that an entry must have behind `previousChain`. */
-export function expectedChain(entry: Entry, previousChain: Uint8Array): Buffer {
-  const fields = Buffer.allocUnsafe(ENTRY_FIELD_BYTES);
+function decrypted(placed: PlacedEntry, fields: Uint8Array, keys: Keyring): Decoded<PlacedEntry> {
+  const { entry, chainHash } = placed;
+  const payload = keys.decrypt(entry.payload, Buffer.concat([fields, chainHash]));
+  if (payload.ok) return decoded({ ...placed, entry: { ...entry, payload: payload.value } });
+  if (payload.rule === 'record-encrypted') return decoded({ ...placed, entry: { ...entry, lockedChain: chainHash } });
+  return undecodable(payload.rule, `entry ${entry.index} ${payload.problem}`);
+}
+
+/** The chain hash that an entry must have behind `previousChain`. A locked entry is taken at its word. */
+export function expectedChain(entry: StoredEntry, previousChain: Uint8Array): Buffer {
+  if (entry.lockedChain !== undefined) return asBuffer(entry.lockedChain);
+  return chainHash(previousChain, writeFields(Buffer.allocUnsafe(ENTRY_FIELD_BYTES), entry), entry.payload);
+}
+
+function writeFields(fields: Buffer, entry: Entry): Buffer {
   writeCounter(fields, 0, entry.index, 'index');
   writeCounter(fields, 8, entry.term, 'term');
   fields.writeUInt32BE(KINDS.indexOf(entry.kind) * 0x100_0000, 16);
   writeCounter(fields, 20, entry.wallClockMs, 'wall clock');
   fields.writeUInt32BE(entry.payload.length, 28);
-  return chainHash(previousChain, fields, entry.payload);
+  return fields;
 }

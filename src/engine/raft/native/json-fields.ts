@@ -61,6 +61,11 @@ export class Fields {
     return wanted;
   }
 
+  /** For what is known to be of a newer writer. */
+  skipRest(): void {
+    this.#left.clear();
+  }
+
   /** Call last: an unknown field means a newer writer, and what it says must not be dropped in silence. */
   end(): void {
     if (this.#left.size > 0)

@@ -12,8 +12,8 @@ export const FOUNDERS_FILE = 'founders';
 /** There only when the directory must not be started any more: see fence-record.ts. */
 export const FENCE_FILE = 'FENCED';
 
-/** Version of the native format as a whole; the record `format` holds it. */
-export const FORMAT_VERSION = 1;
+/** Newest version of the native format as a whole; the record `format` holds it. Only encryption needs version 2. */
+export const FORMAT_VERSION = 2;
 
 /** Sub-databases of the environment `raft`, besides the segments of the log. */
 export const META_DATABASE = 'meta';

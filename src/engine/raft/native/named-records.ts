@@ -6,6 +6,7 @@ import { FORMAT_VERSION } from './layout.ts';
 import { MAX_ID_BYTES } from './position-records.ts';
 import { frameRecord, unframeRecord, type RecordType } from './record-frame.ts';
 import { isSnapshotId } from './snapshot-manifest.ts';
+import { KEY_ID, NO_KEY } from './keyring.ts';
 
 /** Snapshots named at one time: the newest, and the one before it. */
 const MAX_NAMED_SNAPSHOTS = 2;
@@ -13,22 +14,39 @@ const MAX_NAMED_SNAPSHOTS = 2;
 /** Records whose body is a JSON object in UTF-8: few, small, and readable in a hex dump by whoever has nothing else. */
 const FORMAT_NAME = 'raft-inspector';
 
-/** Format (type 1): `{"format":"raft-inspector","version":1}`. */
-export function encodeFormat(): Buffer {
-  return frameJson('format', { format: FORMAT_NAME, version: FORMAT_VERSION });
+const MAX_KEY_IDS = 1024;
+
+export interface StoreFormat {
+  readonly version: number;
+  /** From version 2 on: ids of all keys that data of this directory may be under, `NO_KEY` for data in clear. */
+  readonly keys?: readonly string[];
 }
 
-export function decodeFormat(bytes: Uint8Array): Decoded<{ readonly version: number }> {
-  const format = readJson('format', bytes, (fields) => {
+/** Format (type 1): `{"format":"raft-inspector","version":1}`; with encryption version 2, and `"keys":[id]`. */
+export function encodeFormat(keys: readonly string[] = []): Buffer {
+  const isEncrypted = keys.some((id) => id !== NO_KEY);
+  return frameJson('format', { format: FORMAT_NAME, ...(isEncrypted ? { version: 2, keys } : { version: 1 }) });
+}
+
+export function decodeFormat(bytes: Uint8Array): Decoded<StoreFormat> {
+  const format = readJson('format', bytes, (fields): StoreFormat => {
     fields.constant('format', FORMAT_NAME);
-    return { version: fields.counter('version') };
+    const version = fields.counter('version');
+    if (version > FORMAT_VERSION) fields.skipRest();
+    return version === 2 ? { version, keys: fields.list('keys', MAX_KEY_IDS).map(keyIdFromJson) } : { version };
   });
-  if (!format.ok || format.value.version === FORMAT_VERSION) return format;
+  if (!format.ok) return format;
   if (format.value.version === 0) return undecodable('record-invalid', 'format version 0');
+  if (format.value.version <= FORMAT_VERSION) return format;
   return undecodable(
     'record-newer',
     `the store has format version ${format.value.version}, this software reads up to ${FORMAT_VERSION}`,
   );
+}
+
+function keyIdFromJson(id: unknown): string {
+  if (typeof id === 'string' && (id === NO_KEY || KEY_ID.test(id))) return id;
+  throw new FieldError('format: a key id has an impossible form');
 }
 
 /**

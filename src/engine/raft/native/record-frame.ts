@@ -4,7 +4,7 @@ import { decoded, undecodable, type Decoded } from './decoded.ts';
 
 /** Version of the records this software writes. */
 const RECORD_VERSION = 1;
-/** Key id of a record that is not encrypted. Others are reserved for encryption at rest. */
+/** The key id of a frame is reserved: what is encrypted says so inside its body. */
 const NO_KEY = 0;
 /** Largest body of a record, in bytes: what a decoder believes at most. */
 const MAX_BODY_BYTES = 32 * 1024 * 1024;
@@ -43,8 +43,7 @@ export type RecordType = keyof typeof RECORD_TYPE;
  * ```
  *
  * The checksum covers everything before it. The first eight bytes and the place of the checksum are the same in every
- * version, so that damage is told from a record that is merely newer. With a key id the body is encrypted, and the
- * checksum is over what lies on the disk: it can be checked without the key.
+ * version, so that damage is told from a record that is merely newer.
  */
 export function frameRecord(type: RecordType, body: Uint8Array): Buffer {
   if (body.length > MAX_BODY_BYTES)

@@ -1,6 +1,8 @@
 import type { SnapshotManifest } from '../ports/snapshot-files.ts';
 import { decoded, undecodable, type Decoded } from './decoded.ts';
-import { CHUNK_OVERHEAD_BYTES, chunkOffset, decodeChunk, SNAPSHOT_HEADER_BYTES } from './snapshot-layout.ts';
+import { type ContentKey, contentOverhead, keyOfFile } from './content-frame.ts';
+import { NO_KEYS } from './keyring.ts';
+import { chunkOffset, decodeChunk, SNAPSHOT_HEADER_BYTES } from './snapshot-layout.ts';
 import { CHUNK_BYTES, chunkBytes } from './snapshot-manifest.ts';
 import { decodePatch } from './snapshot-patch.ts';
 
@@ -14,13 +16,16 @@ type Reading<File> = Generator<
 /** The content of a snapshot file; that of an increment is put together from its chain. Holds one chunk for each file. */
 export class SnapshotContent<File> {
   readonly #patchOffsets = [SNAPSHOT_HEADER_BYTES];
+  readonly #key: ContentKey | null;
   #held: { readonly number: number; readonly content: Uint8Array } | null = null;
 
   constructor(
     readonly file: File,
     readonly manifest: SnapshotManifest,
     readonly base: SnapshotContent<File> | null,
+    keys = NO_KEYS,
   ) {
+    this.#key = keyOfFile(manifest, keys);
     let offset = SNAPSHOT_HEADER_BYTES;
     for (const bytes of manifest.base?.patches ?? []) this.#patchOffsets.push((offset += bytes));
   }
@@ -32,7 +37,7 @@ export class SnapshotContent<File> {
 
   /** Where a chunk, or its patch, lies in this file. */
   offsetOf(number: number): number {
-    return this.base === null ? chunkOffset(number) : (this.#patchOffsets[number] ?? 0);
+    return this.base === null ? chunkOffset(number, this.#key?.id) : (this.#patchOffsets[number] ?? 0);
   }
 
   *chunk(number: number): Reading<File> {
@@ -44,8 +49,12 @@ export class SnapshotContent<File> {
 
   *#stored(number: number): Reading<File> {
     const bytes = chunkBytes(this.manifest, number);
-    const record = yield { file: this.file, offset: chunkOffset(number), length: bytes + CHUNK_OVERHEAD_BYTES };
-    const chunk = decodeChunk(record, number);
+    const record = yield {
+      file: this.file,
+      offset: this.offsetOf(number),
+      length: bytes + contentOverhead(this.#key?.id),
+    };
+    const chunk = decodeChunk(record, number, this.#key);
     if (!chunk.ok || chunk.value.length === bytes) return chunk;
     return undecodable('record-invalid', `it holds ${chunk.value.length} bytes instead of ${bytes}`);
   }
@@ -54,7 +63,8 @@ export class SnapshotContent<File> {
     const offset = this.offsetOf(number);
     const record = yield { file: this.file, offset, length: this.offsetOf(number + 1) - offset };
     const content = new Uint8Array(chunkBytes(this.manifest, number));
-    const pieces = decodePatch(record, { number, chunkBytes: content.length, baseBytes: base.manifest.bytes });
+    const expected = { number, chunkBytes: content.length, baseBytes: base.manifest.bytes };
+    const pieces = decodePatch(record, expected, this.#key);
     if (!pieces.ok) return pieces;
     let at = 0;
     for (const piece of pieces.value) {

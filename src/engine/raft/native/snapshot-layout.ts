@@ -1,7 +1,8 @@
 import { asBuffer, readCounter, writeCounter } from './counter.ts';
 import { crc32c } from './crc32c.ts';
 import { decoded, undecodable, type Decoded } from './decoded.ts';
-import { BODY_OFFSET, emptyFrame, FRAME_BYTES, frameRecord, sealFrame, unframeRecord } from './record-frame.ts';
+import { type ContentKey, contentOverhead, frameContent, unframeContent } from './content-frame.ts';
+import { FRAME_BYTES, frameRecord, unframeRecord } from './record-frame.ts';
 import { CHUNK_BYTES, encodeManifest, MAX_MANIFEST_BYTES, parseManifest } from './snapshot-manifest.ts';
 import type { SnapshotManifest } from '../ports/snapshot-files.ts';
 
@@ -19,8 +20,7 @@ import type { SnapshotManifest } from '../ports/snapshot-files.ts';
  *  | u32, at 0 | up to 1 MiB|         | u64             | u64             | u32  | of 0..20 | 8 bytes  |
  * ```
  *
- * Every chunk but the last is whole, so that any offset of the content is found without an index. The key id of each
- * frame is the place for encryption; the chunk's number then stays readable.
+ * Every chunk but the last is whole, so that any offset of the content is found without an index.
  */
 export const SNAPSHOT_HEADER_BYTES = 16;
 export const TRAILER_BYTES = 32;
@@ -30,11 +30,6 @@ export const PART_SUFFIX = '.part';
 
 const MAGIC = 'RISNAP01';
 const END_MAGIC = 'RISNAPND';
-const NUMBER_BYTES = 4;
-/** What a chunk takes in the file beside its content. */
-export const CHUNK_OVERHEAD_BYTES = FRAME_BYTES + NUMBER_BYTES;
-/** Bytes of a whole chunk in the file. */
-export const CHUNK_STRIDE = CHUNK_OVERHEAD_BYTES + CHUNK_BYTES;
 
 /** Where the manifest lies. */
 interface SnapshotTrailer {
@@ -55,33 +50,26 @@ export function checkSnapshotHeader(bytes: Uint8Array): Decoded<null> {
 }
 
 /** Place of a chunk in the file, in bytes. */
-export function chunkOffset(number: number): number {
-  return SNAPSHOT_HEADER_BYTES + number * CHUNK_STRIDE;
+export function chunkOffset(number: number, keyId?: string): number {
+  return SNAPSHOT_HEADER_BYTES + number * (contentOverhead(keyId) + CHUNK_BYTES);
 }
 
 /** Where the chunks of a file end, or the patches of an increment: its manifest begins there. */
-export function contentEnd({ base, chunks, bytes }: SnapshotManifest): number {
-  const stored = base?.patches.reduce((sum, patch) => sum + patch, 0) ?? chunks * CHUNK_OVERHEAD_BYTES + bytes;
+export function contentEnd({ base, chunks, bytes, keyId }: SnapshotManifest): number {
+  const stored = base?.patches.reduce((sum, patch) => sum + patch, 0) ?? chunks * contentOverhead(keyId) + bytes;
   return SNAPSHOT_HEADER_BYTES + stored;
 }
 
-export function encodeChunk(number: number, content: Uint8Array): Buffer {
+export function encodeChunk(number: number, content: Uint8Array, key: ContentKey | null = null): Buffer {
   if (content.length === 0 || content.length > CHUNK_BYTES) throw new RangeError(`chunk of ${content.length} bytes`);
-  const record = emptyFrame(NUMBER_BYTES + content.length);
-  record.writeUInt32BE(number, BODY_OFFSET);
-  record.set(content, BODY_OFFSET + NUMBER_BYTES);
-  return sealFrame('chunk', record);
+  return frameContent('chunk', number, content, key);
 }
 
-/** Content of a chunk that is exactly `bytes`; a view. */
-export function decodeChunk(bytes: Uint8Array, number: number): Decoded<Buffer> {
-  const body = unframeRecord('chunk', bytes);
-  if (!body.ok) return body;
-  if (body.value.length <= NUMBER_BYTES || body.value.length > NUMBER_BYTES + CHUNK_BYTES)
-    return undecodable('record-invalid', `chunk of ${body.value.length} bytes`);
-  if (body.value.readUInt32BE(0) !== number)
-    return undecodable('record-invalid', `chunk ${body.value.readUInt32BE(0)} lies where chunk ${number} belongs`);
-  return decoded(body.value.subarray(NUMBER_BYTES));
+/** Content of a chunk that is exactly `bytes`; a view where it is in clear. */
+export function decodeChunk(bytes: Uint8Array, number: number, key: ContentKey | null = null): Decoded<Buffer> {
+  const content = unframeContent('chunk', number, bytes, key);
+  if (!content.ok || content.value.length <= CHUNK_BYTES) return content;
+  return undecodable('record-invalid', `chunk of ${content.value.length} bytes`);
 }
 
 /** Manifest and trailer: what ends a file whose chunks end at `offset`. */

@@ -2,6 +2,7 @@ import type { ParseManifest, SnapshotBase, SnapshotHead, SnapshotManifest } from
 import { placedConfigurationFromJson, placedConfigurationToJson } from './configuration-json.ts';
 import { FieldError, type Fields, parseFields } from './json-fields.ts';
 import { MAX_ID_BYTES } from './position-records.ts';
+import { KEY_ID } from './keyring.ts';
 
 /** Content bytes of a whole chunk. */
 export const CHUNK_BYTES = 1024 * 1024;
@@ -40,6 +41,11 @@ export function asFull(manifest: SnapshotManifest): SnapshotManifest {
   return { ...manifest, version: 1, base: null };
 }
 
+/** The manifest of the same content in a file with this key, or in clear. */
+export function underKey({ keyId: _, ...manifest }: SnapshotManifest, keyId: string | undefined): SnapshotManifest {
+  return keyId === undefined ? manifest : { ...manifest, keyId };
+}
+
 /** Completes a head by what only the written content tells. */
 export function manifestOf(
   head: SnapshotHead,
@@ -64,9 +70,8 @@ export function encodeManifest(manifest: SnapshotManifest): Buffer {
   const { featureLevel, stateHash, takenAtMs, bytes, chunkBytes, chunks, sha256, base, sessions } = rest;
   const configuration = placedConfigurationToJson(rest.configuration);
   const head = { version, id, clusterId, generation, machine, index, term, chainHash, configuration };
-  return Buffer.from(
-    JSON.stringify({ ...head, featureLevel, stateHash, takenAtMs, bytes, chunkBytes, chunks, sha256, base, sessions }),
-  );
+  const content = { bytes, chunkBytes, chunks, sha256, base, sessions, keyId: rest.keyId };
+  return Buffer.from(JSON.stringify({ ...head, featureLevel, stateHash, takenAtMs, ...content }));
 }
 
 /** Reads a manifest of a file or a peer. @throws {RangeError} When it is none, or contradicts itself. */
@@ -103,6 +108,7 @@ function manifestFromJson(bytes: Uint8Array): SnapshotManifest {
     sha256: fields.text('sha256', { maxBytes: 64, pattern: HEX_64 }),
     base: isIncrement ? baseFromJson(fields.fields('base')) : fields.constant('base', null),
     sessions: fields.constant('sessions', null),
+    ...(fields.has('keyId') ? { keyId: fields.text('keyId', { maxBytes: 8, pattern: KEY_ID }) } : {}),
   };
   fields.end();
   const { id, term, index, chunks, configuration, base } = manifest;

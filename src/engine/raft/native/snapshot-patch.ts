@@ -1,6 +1,6 @@
 import { ByteBuilder, ByteCursor } from './byte-cursor.ts';
 import { decoded, undecodable, type Decoded } from './decoded.ts';
-import { frameRecord, unframeRecord } from './record-frame.ts';
+import { type ContentKey, frameContent, unframeContent } from './content-frame.ts';
 
 /** A stretch of content: new bytes, or a place in the content of the base. */
 export type Piece = Uint8Array | { readonly baseOffset: number; readonly length: number };
@@ -17,28 +17,27 @@ const OF_BASE = 1;
  *  |  u32   |        |          | u8 |   u32    |         |    | u8 |  u32   |  u64   |
  * ```
  */
-export function encodePatch(number: number, pieces: readonly Piece[]): Buffer {
-  const out = new ByteBuilder().u32(number);
+export function encodePatch(number: number, pieces: readonly Piece[], key: ContentKey | null = null): Buffer {
+  const out = new ByteBuilder();
   for (const piece of pieces) {
     if (piece instanceof Uint8Array) out.u8(NEW).bytes(piece);
     else out.u8(OF_BASE).u32(piece.length).u64(piece.baseOffset);
   }
-  return frameRecord('patch', out.build());
+  return frameContent('patch', number, out.build(), key);
 }
 
 /** The pieces of a patch that is exactly `bytes`. They fill its chunk, and none reaches beyond the base. */
 export function decodePatch(
   bytes: Uint8Array,
   expected: { readonly number: number; readonly chunkBytes: number; readonly baseBytes: number },
+  key: ContentKey | null = null,
 ): Decoded<Piece[]> {
-  const body = unframeRecord('patch', bytes);
+  const body = unframeContent('patch', expected.number, bytes, key);
   if (!body.ok) return body;
   const from = new ByteCursor(body.value);
   const pieces: Piece[] = [];
   let [filled, baseEnd] = [0, 0];
   try {
-    const number = from.u32();
-    if (number !== expected.number) throw new RangeError(`patch ${number} lies in its place`);
     while (from.remaining > 0) {
       const kind = from.u8();
       if (kind !== NEW && kind !== OF_BASE) throw new RangeError(`a piece of kind ${kind}`);

@@ -106,6 +106,11 @@ const auth = z.strictObject({
   rolesClaim: z.string().min(1).default('roles'),
 });
 
+const encryption = z.union(
+  [z.strictObject({ keyFile: z.string().min(1) }), z.strictObject({ keyCommand: z.string().min(1) })],
+  'must be {keyFile: <file>} or {keyCommand: <command>}',
+);
+
 const tracing = z.strictObject({
   /** Where spans go by OTLP over HTTP. Without it, traces show in the log alone. */
   otlp: z
@@ -142,6 +147,7 @@ export const nodeConfigSchema = z
     /** Serves the state machine by HTTP as well. `insecureLoopback`: in plain text, though the member has certificates. */
     http: z.strictObject({ listen: addressSchema, insecureLoopback: z.boolean().default(false) }).optional(),
     auth: auth.optional(),
+    encryption: encryption.optional(),
     metrics: z.strictObject({ listen: addressSchema }).optional(),
     tracing: tracing.optional(),
     snapshot: snapshot.prefault({}),

@@ -38,6 +38,7 @@ export interface NodeConfig {
   /** Where HTTP is served, `host:port`; null: nowhere. */
   readonly http: { readonly listen: string; readonly insecureLoopback: boolean } | null;
   readonly auth?: RawNodeConfig['auth'];
+  readonly encryption?: RawNodeConfig['encryption'];
   readonly metrics?: RawNodeConfig['metrics'];
   readonly tracing?: RawNodeConfig['tracing'];
   readonly snapshot: { readonly entries: number; readonly bytes: number; readonly increments?: number };
@@ -111,6 +112,10 @@ export function parseNodeConfig(file: string, text: string, hostname = os.hostna
     machine: raw.machine,
     http: raw.http ?? null,
     auth: raw.auth && { ...raw.auth, keys: isUrl(raw.auth.keys) ? raw.auth.keys : path.resolve(from, raw.auth.keys) },
+    encryption:
+      raw.encryption && 'keyFile' in raw.encryption
+        ? { keyFile: path.resolve(from, raw.encryption.keyFile) }
+        : raw.encryption,
     metrics: raw.metrics,
     tracing: raw.tracing,
     snapshot: raw.snapshot,

@@ -119,7 +119,9 @@ export async function configurationIn(dataDir: string): Promise<Configuration | 
  */
 export function checkIdentity(
   reader: KvReader,
-  config: Pick<NodeConfig, 'clusterId' | 'generation' | 'member' | 'machine' | 'dataDir' | 'file'>,
+  config: Pick<NodeConfig, 'clusterId' | 'generation' | 'member' | 'dataDir' | 'file'> & {
+    readonly machine: string | null;
+  },
 ): Identity {
   const identity = readMeta(reader, 'identity', decodeIdentity);
   const wrong = [
@@ -130,7 +132,7 @@ export function checkIdentity(
       wanted: String(config.generation ?? identity.generation),
     },
     { what: 'member', there: identity.memberId, wanted: config.member.id },
-    { what: 'state machine', there: identity.machine, wanted: config.machine },
+    { what: 'state machine', there: identity.machine, wanted: config.machine ?? identity.machine },
   ].find(({ there, wanted }) => there !== wanted);
   if (wrong === undefined) return identity;
   const said = `${config.dataDir} belongs to ${wrong.what} ${wrong.there}, and ${config.file} names ${wrong.wanted}`;

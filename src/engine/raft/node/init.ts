@@ -11,6 +11,7 @@ import { foundersDigest } from './founders.ts';
 import { ConfigError } from './config-error.ts';
 import type { NodeConfig } from './config.ts';
 import { openEnvironment } from './environment.ts';
+import { keysOf } from './member-keys.ts';
 
 export interface Initialised {
   readonly dataDir: string;
@@ -27,6 +28,7 @@ export interface Initialised {
 export async function initMember(config: NodeConfig): Promise<Initialised> {
   const { dataDir, member, clusterId, machine } = config;
   refuseTaken(dataDir);
+  const keys = keysOf(config);
   const aside = `${dataDir}.new-${process.pid}`;
   try {
     fs.mkdirSync(path.dirname(dataDir), { recursive: true });
@@ -43,7 +45,7 @@ export async function initMember(config: NodeConfig): Promise<Initialised> {
     const configuration = config.initialMembers.length === 0 ? null : bootstrapConfiguration(config);
     const store = await openEnvironment(path.join(aside, RAFT_DIRECTORY));
     try {
-      await initialise(store, identity, configuration);
+      await initialise(store, identity, configuration, keys.currentId);
       if (configuration !== null)
         fs.writeFileSync(path.join(aside, FOUNDERS_FILE), `${foundersDigest(configuration)}\n`, { flush: true });
     } finally {

@@ -7,13 +7,14 @@ import { NEWEST_FEATURE_LEVEL } from '../core/configuration.ts';
 import type { Gateway, GatewayOptions } from '../gateway/start-gateway.ts';
 import { programNamed } from '../machines/built-in.ts';
 import { TableMachine } from '../machines/table/table-machine.ts';
-import { RAFT_DIRECTORY, STATE_DIRECTORY } from '../native/layout.ts';
+import { RAFT_DIRECTORY, SNAPSHOT_DIRECTORY, STATE_DIRECTORY } from '../native/layout.ts';
 import type { MayCall } from '../ports/caller.ts';
 import type { KvStore } from '../ports/kv-store.ts';
 import type { NodeStatus } from '../ports/node-api.ts';
 import type { StateMachine } from '../ports/state-machine.ts';
 import type { NodeOptions } from '../runtime/contract.ts';
 import { RaftNode } from '../runtime/node.ts';
+import { encryptedState } from '../storage/encrypted-state.ts';
 import { LogStorage } from '../storage/log-storage.ts';
 import { SnapshotFileStore } from '../storage/snapshot-files.ts';
 import { toStorageFailure } from '../storage/storage-failure.ts';
@@ -26,6 +27,7 @@ import type { Decorators } from './decorators.ts';
 import { checkFence, checkIdentity, checkInitialised, checkSnapshots, openEnvironment } from './environment.ts';
 import type { Log } from './line-log.ts';
 import { splitAddress, toListenError } from './listen.ts';
+import { openKeys } from './member-keys.ts';
 import { type Closers, openTelemetry } from './member-telemetry.ts';
 import { OwnCertificate } from './own-certificate.ts';
 
@@ -59,7 +61,8 @@ export class Member {
 
   /**
    * Opens the data directory, reads and verifies everything, and begins to serve.
-   * @throws {RefusedError} `not-initialised`, `fenced`, `directory-in-use`, `member-mismatch`, `address-in-use`.
+   * @throws {RefusedError} `not-initialised`, `fenced`, `directory-in-use`, `member-mismatch`, `wrong-key`,
+   * `not-encrypted`, `address-in-use`.
    * @throws {StorageDamagedError} When the data cannot be true.
    */
   static async start(config: NodeConfig, around: MemberSurroundings): Promise<Member> {
@@ -109,6 +112,7 @@ async function openNode(config: NodeConfig, around: MemberSurroundings, closers:
   const raft = await openEnvironment(path.join(dataDir, RAFT_DIRECTORY));
   closers.push(() => raft.close());
   const identity = checkIdentity(raft, config);
+  const keys = await openKeys(raft, config);
   if (keepBallast(dataDir, config.ballastBytes) === 'no-room')
     log.write('warn', 'the disk is too full to reserve space for an emergency: free some soon', {
       bytes: config.ballastBytes,
@@ -140,15 +144,15 @@ async function openNode(config: NodeConfig, around: MemberSurroundings, closers:
       heartbeatFailed: () => metrics?.heartbeatFailed(),
     },
   });
-  const stateStore = decorators.kvStore(state, 'state');
+  const stateStore = decorators.kvStore(keys.currentId === null ? state : encryptedState(state, keys), 'state');
   const machine = (around.machine ?? builtIn(config))(stateStore);
-  const snapshots = new SnapshotFileStore(decorators.disk(new NodeDisk(dataDir)));
+  const snapshots = new SnapshotFileStore(decorators.disk(new NodeDisk(dataDir)), SNAPSHOT_DIRECTORY, keys);
   await checkSnapshots(raft, snapshots);
   const ports = {
     clock: decorators.clock(systemClock),
     rng: systemRng,
     proc: { fatal: around.fatal },
-    storage: new LogStorage(decorators.kvStore(raft, 'raft')),
+    storage: new LogStorage(decorators.kvStore(raft, 'raft'), keys),
     snapshots,
     machine: decorators.machine?.(machine) ?? machine,
     transport: decorators.transport(traces?.carriedBy(transport) ?? transport),

@@ -36,6 +36,8 @@ export interface SnapshotManifest extends SnapshotHead {
   readonly sha256: string;
   readonly base: SnapshotBase | null;
   readonly sessions: null;
+  /** Id of the key that this file is encrypted with. Absent: it is in clear, as a snapshot between members always is. */
+  readonly keyId?: string | undefined;
 }
 
 export interface SnapshotReader {

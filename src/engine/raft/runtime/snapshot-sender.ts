@@ -181,7 +181,7 @@ export class SnapshotSender {
 
   private vouchedFor(manifest: SnapshotManifest): Uint8Array {
     const { clusterId, generation } = this.lineage;
-    return encodeManifest({ ...asFull(manifest), clusterId, generation });
+    return encodeManifest({ ...asFull(manifest), clusterId, generation, keyId: undefined });
   }
 
   private break(sending: Sending, error: unknown): void {

@@ -151,7 +151,7 @@ function readOldStore(reader: KvReader): OldStore {
   const snapshots = readMeta(reader, 'snapshots', decodeSnapshotNames);
   const base = readMeta(reader, 'base', (bytes) => decodePosition('base', bytes));
   const tail = readMeta(reader, 'tail', (bytes) => decodePosition('tail', bytes));
-  const walked = walkLog(reader, base, new Set());
+  const walked = walkLog(reader, base, new Set(), null);
   if (tail.index !== walked.tail.index || Buffer.compare(tail.chainHash, walked.tail.chainHash) !== 0) {
     throw new StorageDamagedError(
       'tail-differs',

@@ -1,12 +1,7 @@
 import { createHash, type Hash } from 'node:crypto';
-import { CHUNK_BYTES, MAX_MANIFEST_BYTES } from '../native/snapshot-manifest.ts';
-import {
-  CHUNK_OVERHEAD_BYTES,
-  chunkOffset,
-  encodeChunk,
-  encodeSnapshotEnd,
-  encodeSnapshotHeader,
-} from '../native/snapshot-layout.ts';
+import { type ContentKey, contentOverhead } from '../native/content-frame.ts';
+import { CHUNK_BYTES, MAX_MANIFEST_BYTES, underKey } from '../native/snapshot-manifest.ts';
+import { chunkOffset, encodeChunk, encodeSnapshotEnd, encodeSnapshotHeader } from '../native/snapshot-layout.ts';
 import type { DiskFile } from '../ports/disk.ts';
 import type { SnapshotManifest } from '../ports/snapshot-files.ts';
 
@@ -22,29 +17,31 @@ export interface ChunkProgress {
 /** Cuts content into chunks and writes them one after another; at most one chunk is held in memory. */
 export class ChunkWriter {
   readonly #file: DiskFile;
+  readonly #key: ContentKey | null;
   readonly #hash: Hash;
   readonly #held = Buffer.allocUnsafe(CHUNK_BYTES);
   #heldBytes = 0;
   #chunks: number;
 
-  private constructor(file: DiskFile, progress: ChunkProgress) {
+  private constructor(file: DiskFile, key: ContentKey | null, progress: ChunkProgress) {
     this.#file = file;
+    this.#key = key;
     this.#hash = progress.hash;
     this.#chunks = progress.wholeChunks;
     this.#held.set(progress.rest);
     this.#heldBytes = progress.rest.length;
   }
 
-  static async begin(file: DiskFile): Promise<ChunkWriter> {
+  static async begin(file: DiskFile, key: ContentKey | null): Promise<ChunkWriter> {
     await file.truncate(0);
     await file.write(0, encodeSnapshotHeader());
-    return new ChunkWriter(file, { wholeChunks: 0, rest: new Uint8Array(0), hash: createHash('sha256') });
+    return new ChunkWriter(file, key, { wholeChunks: 0, rest: new Uint8Array(0), hash: createHash('sha256') });
   }
 
   /** Goes on behind what is there; anything after it goes. */
-  static async resume(file: DiskFile, progress: ChunkProgress): Promise<ChunkWriter> {
-    await file.truncate(chunkOffset(progress.wholeChunks));
-    return new ChunkWriter(file, progress);
+  static async resume(file: DiskFile, key: ContentKey | null, progress: ChunkProgress): Promise<ChunkWriter> {
+    await file.truncate(chunkOffset(progress.wholeChunks, key?.id));
+    return new ChunkWriter(file, key, progress);
   }
 
   /** Bytes of content so far. */
@@ -65,11 +62,7 @@ export class ChunkWriter {
 
   /** Writes what is held as a short chunk, so that a later attempt finds it. */
   async flushRest(): Promise<void> {
-    if (this.#heldBytes > 0)
-      await this.#file.write(
-        chunkOffset(this.#chunks),
-        encodeChunk(this.#chunks, this.#held.subarray(0, this.#heldBytes)),
-      );
+    if (this.#heldBytes > 0) await this.#write(this.#held.subarray(0, this.#heldBytes));
   }
 
   /** Writes the last chunk and gives the digest; the manifest made of it then ends the file, with its fsync. */
@@ -77,12 +70,11 @@ export class ChunkWriter {
     manifestOf: (content: { readonly bytes: number; readonly sha256: string }) => SnapshotManifest,
   ): Promise<SnapshotManifest> {
     const bytes = this.bytes;
-    const offset =
-      this.#heldBytes === 0
-        ? chunkOffset(this.#chunks)
-        : chunkOffset(this.#chunks) + CHUNK_OVERHEAD_BYTES + this.#heldBytes;
+    const keyId = this.#key?.id;
+    const restBytes = this.#heldBytes === 0 ? 0 : contentOverhead(keyId) + this.#heldBytes;
+    const offset = chunkOffset(this.#chunks, keyId) + restBytes;
     if (this.#heldBytes > 0) await this.#flush();
-    const manifest = manifestOf({ bytes, sha256: this.#hash.digest('hex') });
+    const manifest = underKey(manifestOf({ bytes, sha256: this.#hash.digest('hex') }), keyId);
     const end = encodeSnapshotEnd(manifest, offset);
     if (end.length > MAX_MANIFEST_BYTES) throw new RangeError(`manifest of ${end.length} bytes`);
     await this.#file.write(offset, end);
@@ -93,8 +85,12 @@ export class ChunkWriter {
   async #flush(): Promise<void> {
     const content = this.#held.subarray(0, this.#heldBytes);
     this.#hash.update(content);
-    await this.#file.write(chunkOffset(this.#chunks), encodeChunk(this.#chunks, content));
+    await this.#write(content);
     this.#chunks++;
     this.#heldBytes = 0;
+  }
+
+  #write(content: Uint8Array): Promise<void> {
+    return this.#file.write(chunkOffset(this.#chunks, this.#key?.id), encodeChunk(this.#chunks, content, this.#key));
   }
 }

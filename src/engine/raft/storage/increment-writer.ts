@@ -2,7 +2,8 @@ import { createHash } from 'node:crypto';
 import { compareBytes, decodeRecord, placeOf } from '../native/kv-record.ts';
 import { type KvFrame, readKvStream, readStoredKvStream } from '../native/kv-stream.ts';
 import { encodeSnapshotEnd, encodeSnapshotHeader, SNAPSHOT_HEADER_BYTES } from '../native/snapshot-layout.ts';
-import { CHUNK_BYTES, manifestOf } from '../native/snapshot-manifest.ts';
+import type { ContentKey } from '../native/content-frame.ts';
+import { CHUNK_BYTES, manifestOf, underKey } from '../native/snapshot-manifest.ts';
 import { encodePatch, type Piece } from '../native/snapshot-patch.ts';
 import type { DiskFile } from '../ports/disk.ts';
 import type { SnapshotHead, SnapshotManifest, SnapshotReader } from '../ports/snapshot-files.ts';
@@ -23,9 +24,10 @@ export async function writeIncrement(
   head: SnapshotHead,
   content: AsyncIterable<Uint8Array>,
   base: SnapshotReader,
+  key: ContentKey | null,
 ): Promise<SnapshotManifest> {
   await file.write(0, encodeSnapshotHeader());
-  const writer = new PatchWriter(file);
+  const writer = new PatchWriter(file, key);
   const older = readStoredKvStream(base.chunks());
   let old = await older.next();
   for await (const frame of readKvStream(writer.taking(content))) {
@@ -58,7 +60,10 @@ class PatchWriter {
   #contentBytes = 0;
   #fileBytes = SNAPSHOT_HEADER_BYTES;
 
-  constructor(private readonly file: DiskFile) {}
+  constructor(
+    private readonly file: DiskFile,
+    private readonly key: ContentKey | null,
+  ) {}
 
   get nextChunkEnd(): number {
     return (this.#patches.length + 1) * CHUNK_BYTES;
@@ -93,7 +98,7 @@ class PatchWriter {
       pieces.push({ baseOffset: baseOffset + from - offset, length: at - from });
     }
     if (at < end) pieces.push(held.subarray(at - start, end - start));
-    const patch = encodePatch(this.#patches.length, pieces);
+    const patch = encodePatch(this.#patches.length, pieces, this.key);
     await this.file.write(this.#fileBytes, patch);
     this.#fileBytes += patch.length;
     this.#patches.push(patch.length);
@@ -104,7 +109,7 @@ class PatchWriter {
   async end(head: SnapshotHead, baseId: string): Promise<SnapshotManifest> {
     const full = manifestOf(head, { bytes: this.#contentBytes, sha256: this.#hash.digest('hex') });
     while (this.#patches.length < full.chunks) await this.flush();
-    const manifest: SnapshotManifest = { ...full, version: 2, base: { id: baseId, patches: this.#patches } };
+    const manifest = underKey({ ...full, version: 2, base: { id: baseId, patches: this.#patches } }, this.key?.id);
     await this.file.write(this.#fileBytes, encodeSnapshotEnd(manifest, this.#fileBytes));
     await this.file.sync();
     return manifest;

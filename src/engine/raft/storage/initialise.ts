@@ -18,7 +18,12 @@ const EMPTY_LOG: ChainPosition = { index: 0, term: 0, chainHash: EMPTY_CHAIN };
  * vote.
  * @throws {RefusedError} `not-empty` when anything lies there: identities are written once.
  */
-export async function initialise(kv: KvStore, identity: Identity, configuration: Configuration | null): Promise<void> {
+export async function initialise(
+  kv: KvStore,
+  identity: Identity,
+  configuration: Configuration | null,
+  keyId: string | null = null,
+): Promise<void> {
   if (kv.databases().length > 0)
     throw new RefusedError(
       'not-empty',
@@ -36,7 +41,7 @@ export async function initialise(kv: KvStore, identity: Identity, configuration:
     putMeta('incarnation', encodeIncarnation(0)),
     putMeta('snapshots', encodeSnapshotNames([])),
     putMeta('identity', encodeIdentity(identity)),
-    putMeta('format', encodeFormat()),
+    putMeta('format', encodeFormat(keyId === null ? [] : [keyId])),
   ];
   try {
     await kv.transact(operations);

@@ -2,6 +2,7 @@ import type { Entry } from '../core/entry.ts';
 import type { LogIndex } from '../core/types.ts';
 import { BATCH_BYTES, encodeBatch } from '../native/batch-record.ts';
 import { ENTRY_OVERHEAD_BYTES, type ChainedEntry } from '../native/entry-record.ts';
+import { type Keyring, NO_KEYS } from '../native/keyring.ts';
 import { indexKey, SEGMENT_ENTRIES, segmentName, segmentStart } from '../native/layout.ts';
 import type { ChainPosition } from '../native/position-records.ts';
 import { StorageMisuseError } from '../ports/damage.ts';
@@ -40,6 +41,7 @@ export function batchAt(firsts: readonly number[], index: LogIndex): number {
 export class LogEdit {
   readonly #extent: LogExtent;
   readonly #read: (first: LogIndex) => readonly ChainedEntry[];
+  readonly #keys: Keyring;
   /** The batches `[#from, #until)` of the extent stay. */
   #from = 0;
   #until: number;
@@ -47,7 +49,8 @@ export class LogEdit {
   #tail: ChainPosition;
   readonly #added: AddedBatch[] = [];
 
-  constructor(extent: LogExtent, read: (first: LogIndex) => readonly ChainedEntry[]) {
+  constructor(extent: LogExtent, read: (first: LogIndex) => readonly ChainedEntry[], keys = NO_KEYS) {
+    this.#keys = keys;
     this.#extent = extent;
     this.#read = read;
     this.#until = extent.firsts.length;
@@ -148,6 +151,7 @@ export class LogEdit {
       encoded(
         rest.map((part) => part.entry),
         base.chainHash,
+        this.#keys,
       ),
     );
   }
@@ -203,7 +207,7 @@ export class LogEdit {
         if (end > start && bytes > BATCH_BYTES) break;
         end++;
       }
-      const batch = encoded(entries.slice(start, end), this.#tail.chainHash);
+      const batch = encoded(entries.slice(start, end), this.#tail.chainHash, this.#keys);
       this.#added.push(batch);
       const last = batch.entries.at(-1);
       if (last !== undefined) this.#tail = positionOf(last);
@@ -231,8 +235,8 @@ export class LogEdit {
   }
 }
 
-function encoded(entries: readonly Entry[], previousChain: Uint8Array): AddedBatch {
-  const { record, chain } = encodeBatch(entries, previousChain);
+function encoded(entries: readonly Entry[], previousChain: Uint8Array, keys: Keyring): AddedBatch {
+  const { record, chain } = encodeBatch(entries, previousChain, keys);
   return {
     first: entries[0]?.index ?? 0,
     record,

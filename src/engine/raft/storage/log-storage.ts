@@ -1,8 +1,8 @@
 import type { Entry, HardState } from '../core/entry.ts';
 import type { LogIndex } from '../core/types.ts';
-import { decodeBatch } from '../native/batch-record.ts';
 import { chainBytes, chainHex } from '../native/chain-hash.ts';
 import type { ChainedEntry } from '../native/entry-record.ts';
+import { type Keyring, NO_KEYS } from '../native/keyring.ts';
 import { indexKey, segmentName, segmentStart } from '../native/layout.ts';
 import { encodeSnapshotNames } from '../native/named-records.ts';
 import { encodeHardState, encodeIncarnation, encodePosition, type ChainPosition } from '../native/position-records.ts';
@@ -11,7 +11,8 @@ import type { KvOperation, KvStore } from '../ports/kv-store.ts';
 import type { NamedSnapshot, Storage, StorageWrite, StoredState } from '../ports/storage.ts';
 import { BatchCache } from './batch-cache.ts';
 import { batchAt, LogEdit, type LogExtent } from './log-edit.ts';
-import { putMeta, putTail, required } from './meta.ts';
+import { readBatch } from './log-walk.ts';
+import { putMeta, putTail } from './meta.ts';
 import { toStorageFailure } from './storage-failure.ts';
 import { readStore } from './stored-state.ts';
 
@@ -36,6 +37,7 @@ interface Durable {
  */
 export class LogStorage implements Storage {
   readonly #kv: KvStore;
+  readonly #keys: Keyring;
   readonly #cache = new BatchCache(CACHE_BYTES);
   /**
    * What a trim under way has read: LMDB shows a commit to readers before it returns, and then a batch that is cut has
@@ -48,12 +50,13 @@ export class LogStorage implements Storage {
   #queue: Promise<void> = Promise.resolve();
   #failure: Error | null = null;
 
-  constructor(kv: KvStore) {
+  constructor(kv: KvStore, keys = NO_KEYS) {
     this.#kv = kv;
+    this.#keys = keys;
   }
 
   async open(): Promise<StoredState> {
-    const store = readStore(this.#kv);
+    const store = readStore(this.#kv, this.#keys);
     const incarnation = store.incarnation + 1;
     await this.#enqueue('incarnation', () => this.#transact([putMeta('incarnation', encodeIncarnation(incarnation))]));
     this.#firsts = store.extent.firsts;
@@ -121,7 +124,7 @@ export class LogStorage implements Storage {
 
   async #commit(write: StorageWrite): Promise<void> {
     const before = this.#state();
-    const edit = new LogEdit(before.extent, (first) => this.#batch(first));
+    const edit = new LogEdit(before.extent, (first) => this.#batch(first), this.#keys);
     const snapshots = write.snapshots ?? namesAfter(before.snapshots, write.install);
     if (write.install !== null) this.#install(edit, before, write.install);
     if (write.truncateFrom !== null) {
@@ -186,11 +189,12 @@ export class LogStorage implements Storage {
           'trim-uncovered',
           `trimming up to ${firstIndex - 1}, the older snapshot covers ${floor}`,
         );
-      const edit = new LogEdit(before.extent, (first) => {
+      const read = (first: LogIndex): readonly ChainedEntry[] => {
         const entries = this.#batch(first);
         this.#trimming.set(first, entries);
         return entries;
-      });
+      };
+      const edit = new LogEdit(before.extent, read, this.#keys);
       edit.trim(firstIndex, TRIM_ENTRIES);
       await this.#transact([...edit.operations(), putMeta('base', encodePosition('base', edit.base))]);
       this.#settle(edit, before);
@@ -228,7 +232,7 @@ export class LogStorage implements Storage {
     const where = `raft/${name}/${first}`;
     const value = this.#kv.get(name, indexKey(first));
     if (value === undefined) throw new StorageDamagedError('record-missing', where, 'the batch is missing');
-    const { first: held, entries } = required(where, decodeBatch(value));
+    const { first: held, entries } = readBatch(where, value, this.#keys);
     // Whole and yet of another place: a write that the disk put elsewhere. The walk at the start looks for it as well.
     if (held !== first) throw new StorageDamagedError('batch-misplaced', where, `it holds the batch of entry ${held}`);
     this.#cache.set(first, entries, value.length);

@@ -1,8 +1,9 @@
 import { decodeConfiguration, type PlacedConfiguration } from '../core/configuration.ts';
 import type { LogOutline } from '../core/start-state.ts';
 import type { LogIndex, Term } from '../core/types.ts';
-import { decodeBatch } from '../native/batch-record.ts';
+import { type Batch, decodeBatch } from '../native/batch-record.ts';
 import { expectedChain, type ChainedEntry } from '../native/entry-record.ts';
+import { keyIdOf, type Keyring } from '../native/keyring.ts';
 import { parseIndexKey, parseSegmentName, segmentName, segmentStart } from '../native/layout.ts';
 import type { ChainPosition } from '../native/position-records.ts';
 import { StorageDamagedError } from '../ports/damage.ts';
@@ -23,9 +24,15 @@ export interface WalkedLog {
 /**
  * Reads the log from `base` on, batch by batch: one batch is in memory at a time, and of each entry only its size
  * stays. Checks every checksum, the order of indexes and terms, and the chain of hashes.
+ * @param keys Null: payloads are not needed, and encrypted ones stay locked.
  * @throws {StorageDamagedError} At the first thing that cannot be true.
  */
-export function walkLog(reader: KvReader, base: ChainPosition, wanted: ReadonlySet<LogIndex>): WalkedLog {
+export function walkLog(
+  reader: KvReader,
+  base: ChainPosition,
+  wanted: ReadonlySet<LogIndex>,
+  keys: Keyring | null,
+): WalkedLog {
   const firsts: number[] = [];
   const sizes: number[] = [];
   const termRuns: { term: Term; first: LogIndex; last: LogIndex }[] = [];
@@ -33,7 +40,7 @@ export function walkLog(reader: KvReader, base: ChainPosition, wanted: ReadonlyS
   const positions = new Map<LogIndex, ChainPosition>();
   let tail = base;
   if (wanted.has(base.index)) positions.set(base.index, base);
-  for (const { where, first, entries } of batches(reader)) {
+  for (const { where, first, entries } of batches(reader, keys)) {
     if (first !== tail.index + 1) throw misplaced(where, first, tail, firsts.length === 0);
     firsts.push(first);
     for (const placed of entries) {
@@ -57,7 +64,19 @@ export function walkLog(reader: KvReader, base: ChainPosition, wanted: ReadonlyS
   };
 }
 
-function* batches(reader: KvReader): Generator<{ where: string; first: LogIndex; entries: readonly ChainedEntry[] }> {
+/** @throws {StorageDamagedError} Also `record-encrypted`, unless `keys` is null. */
+export function readBatch(where: string, value: Uint8Array, keys: Keyring | null): Batch {
+  const batch = required(where, decodeBatch(value, keys ?? undefined));
+  const locked = keys && batch.entries.find(({ entry }) => entry.lockedChain !== undefined)?.entry;
+  if (locked == null) return batch;
+  const problem = `entry ${locked.index} is encrypted with key ${keyIdOf(locked.payload)}, which was not given`;
+  throw new StorageDamagedError('record-encrypted', where, problem);
+}
+
+function* batches(
+  reader: KvReader,
+  keys: Keyring | null,
+): Generator<{ where: string; first: LogIndex; entries: readonly ChainedEntry[] }> {
   for (const name of reader.databases()) {
     if (!name.startsWith('log-')) continue;
     const start = parseSegmentName(name);
@@ -66,7 +85,7 @@ function* batches(reader: KvReader): Generator<{ where: string; first: LogIndex;
     for (const [key, value] of reader.range(name)) {
       const at = parseIndexKey(key);
       const where = `raft/${name}/${at ?? Buffer.from(key).toString('hex')}`;
-      const batch = required(where, decodeBatch(value));
+      const batch = readBatch(where, value, keys);
       if (batch.first !== at)
         throw new StorageDamagedError('batch-misplaced', where, `it holds the batch of entry ${batch.first}`);
       if (segmentName(segmentStart(at)) !== name || segmentStart(at + batch.entries.length - 1) !== start) {

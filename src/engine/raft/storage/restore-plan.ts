@@ -102,7 +102,7 @@ export function planNativeRestore(
       ),
       putMeta('recoveries', encodeRecoveries([mark])),
       putMeta('identity', encodeIdentity(identity)),
-      putMeta('format', encodeFormat()),
+      putMeta('format', encodeFormat(manifest.keyId === undefined ? [] : [manifest.keyId])),
     ],
     identity,
     last: { term, index: index + 1 },

@@ -1,3 +1,5 @@
+import { keyForFile } from '../native/content-frame.ts';
+import { type Keyring, NO_KEYS } from '../native/keyring.ts';
 import { SNAPSHOT_DIRECTORY } from '../native/layout.ts';
 import { SnapshotContent } from '../native/snapshot-content.ts';
 import {
@@ -8,7 +10,14 @@ import {
   PART_SUFFIX,
   SNAPSHOT_SUFFIX,
 } from '../native/snapshot-layout.ts';
-import { asFull, indexOfSnapshot, isSnapshotId, manifestOf, MAX_INCREMENTS } from '../native/snapshot-manifest.ts';
+import {
+  asFull,
+  indexOfSnapshot,
+  isSnapshotId,
+  manifestOf,
+  MAX_INCREMENTS,
+  underKey,
+} from '../native/snapshot-manifest.ts';
 import { StorageDamagedError, StorageMisuseError } from '../ports/damage.ts';
 import type { Disk, DiskFile } from '../ports/disk.ts';
 import type {
@@ -36,18 +45,20 @@ const MAX_CHAIN_GROWTH = 2;
 export class SnapshotFileStore implements SnapshotFiles {
   readonly #disk: Disk;
   readonly #directory: string;
+  readonly #keys: Keyring;
   /** Parts that are being written: `keepOnly` leaves them. */
   readonly #active = new Set<string>();
 
   /** @param directory Below the root of `disk`, without a slash at its end; empty: the root itself. */
-  constructor(disk: Disk, directory: string = SNAPSHOT_DIRECTORY) {
+  constructor(disk: Disk, directory: string = SNAPSHOT_DIRECTORY, keys = NO_KEYS) {
+    this.#keys = keys;
     this.#disk = disk;
     this.#directory = directory;
   }
 
   write(head: SnapshotHead, content: AsyncIterable<Uint8Array>): Promise<SnapshotManifest> {
     return this.#writeAside(head, async (file) => {
-      const writer = await ChunkWriter.begin(file);
+      const writer = await ChunkWriter.begin(file, keyForFile(head, this.#keys));
       for await (const piece of labelled(content)) await writer.add(piece);
       return await writer.end((written) => manifestOf(head, written));
     });
@@ -65,11 +76,25 @@ export class SnapshotFileStore implements SnapshotFiles {
         const chainBytes = base.chain.reduce((sum, { manifest }) => sum + contentEnd(manifest), 0);
         const isTooLarge = chainBytes > MAX_CHAIN_GROWTH * contentEnd(asFull(base.manifest));
         if (isTooLarge || base.chain.length > Math.min(maxIncrements, MAX_INCREMENTS)) return null;
-        return await this.#writeAside(head, (file) => writeIncrement(file, head, labelled(content), reader));
+        const key = keyForFile(head, this.#keys);
+        // A chain has one key.
+        if (key?.id !== base.manifest.keyId) return null;
+        return await this.#writeAside(head, (file) => writeIncrement(file, head, labelled(content), reader, key));
       } finally {
         await reader.close();
       }
     });
+  }
+
+  /** Writes a snapshot again as a full one, with the current key. Gives its path. */
+  async rewrite(id: string): Promise<string> {
+    const reader = await this.open(id);
+    try {
+      await this.write(reader.manifest, reader.chunks());
+      return this.#pathOf(id);
+    } finally {
+      await reader.close();
+    }
   }
 
   #writeAside(head: SnapshotHead, fill: (file: DiskFile) => Promise<SnapshotManifest>): Promise<SnapshotManifest> {
@@ -108,6 +133,7 @@ export class SnapshotFileStore implements SnapshotFiles {
             release: () => void this.#active.delete(part),
           },
           manifest,
+          keyForFile(manifest, this.#keys),
         );
         return this.#guardReceiver(receiver);
       } catch (error) {
@@ -125,12 +151,12 @@ export class SnapshotFileStore implements SnapshotFiles {
     );
   }
 
-  keepOnly(ids: readonly string[]): Promise<void> {
+  keepOnly(ids: readonly string[], parts: 'newest-part' | 'no-parts' = 'newest-part'): Promise<void> {
     return this.#guarded('removing old snapshots', async () => {
       const kept = new Set(ids.map((id) => `${id}${SNAPSHOT_SUFFIX}`));
       const names = await this.#disk.list(this.#directory);
       const begun = newestPart(names, ids);
-      if (begun !== null) kept.add(begun);
+      if (begun !== null && parts === 'newest-part') kept.add(begun);
       const unnamed = names.filter(
         (name) =>
           (name.endsWith(SNAPSHOT_SUFFIX) || name.endsWith(PART_SUFFIX)) && !kept.has(name) && !this.#active.has(name),
@@ -179,9 +205,10 @@ export class SnapshotFileStore implements SnapshotFiles {
     const reader = await this.open(id);
     try {
       yield encodeSnapshotHeader();
+      const key = keyForFile(reader.manifest, this.#keys);
       let number = 0;
-      for await (const chunk of reader.chunks()) yield encodeChunk(number++, chunk);
-      const manifest = { ...asFull(reader.manifest), clusterId, generation };
+      for await (const chunk of reader.chunks()) yield encodeChunk(number++, chunk, key);
+      const manifest = underKey({ ...asFull(reader.manifest), clusterId, generation }, key?.id);
       yield encodeSnapshotEnd(manifest, contentEnd(manifest));
     } finally {
       await reader.close();
@@ -198,7 +225,10 @@ export class SnapshotFileStore implements SnapshotFiles {
       const { manifest } = await readSnapshotEnd(file, path, await file.size());
       if (manifest.id !== id)
         throw new StorageDamagedError('record-invalid', path, `the file holds snapshot ${manifest.id}`);
-      return new SnapshotContent(file, manifest, manifest.base && (await this.#openChain(manifest.base.id, depth + 1)));
+      if (this.#keys.isStrict && manifest.keyId === undefined)
+        throw new StorageDamagedError('record-invalid', path, 'the snapshot is not encrypted');
+      const base = manifest.base && (await this.#openChain(manifest.base.id, depth + 1));
+      return new SnapshotContent(file, manifest, base, this.#keys);
     } catch (error) {
       await file.close();
       throw error;

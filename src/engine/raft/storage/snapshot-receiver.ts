@@ -1,13 +1,8 @@
 import { createHash } from 'node:crypto';
 import { frameLength } from '../native/record-frame.ts';
-import {
-  checkSnapshotHeader,
-  CHUNK_STRIDE,
-  chunkOffset,
-  decodeChunk,
-  SNAPSHOT_HEADER_BYTES,
-} from '../native/snapshot-layout.ts';
-import { chunkBytes } from '../native/snapshot-manifest.ts';
+import { checkSnapshotHeader, chunkOffset, decodeChunk, SNAPSHOT_HEADER_BYTES } from '../native/snapshot-layout.ts';
+import { type ContentKey, contentOverhead } from '../native/content-frame.ts';
+import { CHUNK_BYTES, chunkBytes } from '../native/snapshot-manifest.ts';
 import { StorageDamagedError, StorageMisuseError } from '../ports/damage.ts';
 import type { DiskFile } from '../ports/disk.ts';
 import type { SnapshotManifest, SnapshotReceiver } from '../ports/snapshot-files.ts';
@@ -39,12 +34,12 @@ export class PartReceiver implements SnapshotReceiver {
     this.#writer = writer;
   }
 
-  static async over(part: PartFile, manifest: SnapshotManifest): Promise<PartReceiver> {
+  static async over(part: PartFile, manifest: SnapshotManifest, key: ContentKey | null): Promise<PartReceiver> {
     const header = await part.file.read(0, SNAPSHOT_HEADER_BYTES);
     const isOurs = checkSnapshotHeader(header).ok;
     const writer = isOurs
-      ? await ChunkWriter.resume(part.file, await findProgress(part.file, manifest))
-      : await ChunkWriter.begin(part.file);
+      ? await ChunkWriter.resume(part.file, key, await findProgress(part.file, manifest, key))
+      : await ChunkWriter.begin(part.file, key);
     return new PartReceiver(manifest, part, writer);
   }
 
@@ -112,11 +107,15 @@ export class PartReceiver implements SnapshotReceiver {
 }
 
 /** How far an earlier attempt came: whole chunks in order, and a short one behind them. */
-async function findProgress(file: DiskFile, manifest: SnapshotManifest): Promise<ChunkProgress> {
+async function findProgress(
+  file: DiskFile,
+  manifest: SnapshotManifest,
+  key: ContentKey | null,
+): Promise<ChunkProgress> {
   const hash = createHash('sha256');
   let wholeChunks = 0;
   for (; wholeChunks < manifest.chunks; wholeChunks++) {
-    const content = await readChunk(file, wholeChunks);
+    const content = await readChunk(file, wholeChunks, key);
     const wanted = chunkBytes(manifest, wholeChunks);
     if (content === null || content.length > wanted) break;
     // The last chunk is as short as the content makes it: it stays in hand, to be written again.
@@ -126,10 +125,11 @@ async function findProgress(file: DiskFile, manifest: SnapshotManifest): Promise
   return { wholeChunks, rest: new Uint8Array(0), hash };
 }
 
-async function readChunk(file: DiskFile, number: number): Promise<Uint8Array | null> {
-  const record = await file.read(chunkOffset(number), CHUNK_STRIDE);
-  const length = frameLength(record.subarray(0, FRAME_HEADER_BYTES), CHUNK_STRIDE);
+async function readChunk(file: DiskFile, number: number, key: ContentKey | null): Promise<Uint8Array | null> {
+  const stride = contentOverhead(key?.id) + CHUNK_BYTES;
+  const record = await file.read(chunkOffset(number, key?.id), stride);
+  const length = frameLength(record.subarray(0, FRAME_HEADER_BYTES), stride);
   if (length === null || length > record.length) return null;
-  const content = decodeChunk(record.subarray(0, length), number);
+  const content = decodeChunk(record.subarray(0, length), number, key);
   return content.ok ? content.value : null;
 }

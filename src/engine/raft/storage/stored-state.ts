@@ -3,6 +3,7 @@ import type { HardState } from '../core/entry.ts';
 import type { LogOutline } from '../core/start-state.ts';
 import { chainHex, EMPTY_CHAIN } from '../native/chain-hash.ts';
 import { TAIL_COPY_KEY, TAIL_DATABASE } from '../native/layout.ts';
+import type { Keyring } from '../native/keyring.ts';
 import { decodeFormat, decodeIdentity, decodeSnapshotNames } from '../native/named-records.ts';
 import { decodeHardState, decodeIncarnation, decodePosition, type ChainPosition } from '../native/position-records.ts';
 import { StorageDamagedError } from '../ports/damage.ts';
@@ -26,10 +27,10 @@ interface CheckedStore {
 }
 
 /**
- * Reads and verifies a whole store; changes nothing.
+ * Reads and verifies a whole store; changes nothing. Without `keys`, encrypted entries are checked by their checksums.
  * @throws {StorageDamagedError} At the first thing that cannot be true.
  */
-export function readStore(reader: KvReader): CheckedStore {
+export function readStore(reader: KvReader, keys: Keyring | null = null): CheckedStore {
   if (reader.databases().length === 0)
     throw new StorageDamagedError('record-missing', 'raft', 'the store is empty: no member was ever set up here');
   readMeta(reader, 'format', decodeFormat);
@@ -46,7 +47,7 @@ export function readStore(reader: KvReader): CheckedStore {
       'raft/meta/base',
       'a log from the first entry on has a term or chain hash before it',
     );
-  const walked = walkLog(reader, base, new Set(snapshots.map((snapshot) => snapshot.index)));
+  const walked = walkLog(reader, base, new Set(snapshots.map((snapshot) => snapshot.index)), keys);
   checkTail(tail, walked);
   checkSnapshots(snapshots, base, walked);
   checkHardState(hardState, walked, snapshots);

@@ -1,7 +1,7 @@
 import type { LogIndex, Term } from '../../raft/core/types.ts';
 import { BLOCK_ENTRIES, type ConfigurationDigest, type Evidence, type LogBlock } from '../../model/evidence.ts';
 import type { IndexRange } from '../../model/pick-report.ts';
-import type { LogEntry, MemberReading } from '../../model/reading.ts';
+import type { LogEntry, LogRecord, MemberReading } from '../../model/reading.ts';
 import { entryDigest } from './fingerprint.ts';
 
 /** Equal (index, term), other content: corruption or two clusters. */
@@ -277,6 +277,8 @@ function exactConflict(
   right: MemberReading,
   equal: readonly Stretch[],
 ): Difference | null {
+  if ([a, b].some(({ report }) => report.encryption?.missing[0] !== undefined))
+    return chainConflict(left, right, equal);
   for (const range of suspectBlocks(a, b, equal, 'possible')) {
     const mine = new Map<LogIndex, string>();
     // Two membership changes are compared by what they say; one against a command is a difference like any other. The
@@ -292,6 +294,29 @@ function exactConflict(
       if (own !== undefined && own.startsWith(`${record.term} `) && own !== markOf(record)) {
         return { index: record.index, upTo: record.index, term: record.term };
       }
+    }
+  }
+  return null;
+}
+
+/**
+ * Without the key only the chain hashes can be compared. Chains that differ from the start say nothing: display names
+ * are part of them.
+ */
+function chainConflict(left: MemberReading, right: MemberReading, equal: readonly Stretch[]): Difference | null {
+  let haveMet = false;
+  for (const { from, to, aTerm } of equal) {
+    const theirs = right.records({ from, to });
+    try {
+      for (const mine of left.records({ from, to })) {
+        const other: LogRecord | undefined = theirs.next().value;
+        if (mine.type !== 'entry' || other?.type !== 'entry' || other.index !== mine.index) break;
+        const isEqual = Buffer.from(mine.extensions ?? []).equals(Buffer.from(other.extensions ?? []));
+        if (!isEqual) return haveMet ? { index: mine.index, upTo: mine.index, term: aTerm } : null;
+        haveMet = true;
+      }
+    } finally {
+      theirs.return?.();
     }
   }
   return null;

@@ -27,6 +27,7 @@ export class FingerprintBuilder {
   private readonly blocks: LogBlock[] = [];
   private readonly configurations: ConfigurationDigest[] = [];
   private readonly tailFrom: LogIndex;
+  private hasLocked = false;
   private tailFirst: LogIndex | null = null;
   private tailDigests: string[] = [];
   private open: { block: number; first: LogIndex; last: LogIndex; entries: number; hash: crypto.Hash } | null = null;
@@ -40,6 +41,7 @@ export class FingerprintBuilder {
     const run = this.runs.at(-1);
     if (run?.term === entry.term && run.last + 1 === entry.index) run.last = entry.index;
     else this.runs.push({ term: entry.term, first: entry.index, last: entry.index });
+    this.hasLocked ||= entry.lockedBy !== undefined;
     if (entry.index >= this.tailFrom) this.addTail(entry);
     if (entry.kind === 'confChange') {
       this.configurations.push({ index: entry.index, term: entry.term, digest: entryDigest(entry) });
@@ -48,6 +50,8 @@ export class FingerprintBuilder {
   }
 
   finish(): LogFingerprint {
+    // Each member encrypts for itself, so digests of that would only raise false alarms.
+    if (this.hasLocked) return { runs: this.runs, blocks: [], configurations: this.configurations, tail: null };
     this.closeBlock();
     const tail =
       this.tailFirst === null ? null : { first: this.tailFirst, width: TAIL_WIDTH, digests: this.tailDigests.join('') };

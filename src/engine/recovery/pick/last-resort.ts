@@ -26,7 +26,7 @@ export function lastResortOf(kin: readonly Survey[], ranking: Ranking, facts: Op
 }
 
 function resortOf({ member, evidence: { report } }: Survey, facts: OperatorFacts): LastResort | null {
-  if (report.startable.ok || report.health === 'encrypted') return null;
+  if (report.startable.ok) return null;
   // Vault's state is in a file of its own, which has moved on with the log.
   if (!report.store.startsWith('raft-') || report.software?.name === 'vault') return null;
   if (member.role === 'learner' && facts.allowLearner !== true) return null;

@@ -221,7 +221,6 @@ function barredBy(
   if (other !== undefined) return other;
   if (report.health === 'unreadable')
     return report.startable.ok ? 'cannot be read' : `cannot be read: ${report.startable.reason}`;
-  if (report.health === 'encrypted') return 'is encrypted';
   if (!report.startable.ok) return `cannot be started: ${report.startable.reason}`;
   if (role === 'none' && facts.allowRemoved !== true)
     return 'is not in its own newest configuration: it was removed (--allow-removed lifts this)';

@@ -15,8 +15,12 @@ import { restoreNativeSnapshot } from '../targets/native/restore.ts';
 import { buildWhole, refuseTaken, removeAside } from './aside.ts';
 import { buildConsul, checkConsul, consulIdentity, isConsulSnapshot } from './consul.ts';
 import { buildEtcd, checkEtcd, etcdIds } from './etcd.ts';
+import type { Keyring } from '../../raft/native/keyring.ts';
+import { isWholeCopy } from '../../disks/readers/snapshots/check-list.ts';
 
 export interface RestoreRequest {
+  /** To verify an encrypted snapshot with; the new directory stays encrypted. */
+  readonly keys?: Keyring;
   readonly file: string;
   /** A directory that does not exist, or is empty. */
   readonly into: string;
@@ -88,10 +92,11 @@ async function readable(file: string, snapshot: SnapshotFileReport): Promise<Pic
   return isDirectory(found) ? { path: found, [Symbol.dispose]() {} } : openPlainSnapshot(found);
 }
 
-async function verified({ file, overrides, progress }: RestoreRequest): Promise<SnapshotFileReport> {
+async function verified({ file, overrides, progress, keys }: RestoreRequest): Promise<SnapshotFileReport> {
   const { reports, findings } = await verifySnapshotPath(file, {
     depth: 'restore',
     makeRoom: scratchRoom,
+    ...(keys && { keys }),
     ...(progress === undefined ? {} : { progress }),
   });
   const [report] = reports;
@@ -112,7 +117,7 @@ async function verified({ file, overrides, progress }: RestoreRequest): Promise<
     throw new RefusedError(
       UNVERIFIED,
       `${file} cannot be verified: ${why}`,
-      `Use a better one if you have it. To restore this one anyway: --override ${UNVERIFIED}`,
+      `${isWholeCopy(report) ? 'Give its key with --encryption-key-file' : 'Use a better one if you have it'}. To restore this one anyway: --override ${UNVERIFIED}`,
     );
   }
   return report;
@@ -168,7 +173,9 @@ function nativeRecipe({ file, id, addresses, now }: RestoreRequest, from: string
     async check(directory) {
       const { nativeReader } = await import('../../disks/readers/native/reader.ts');
       const { report } = nativeReader.read(directory, { depth: 'full' });
-      return [{ name: 'health', ok: report.health === 'ok', detail: `reads back: ${report.health}` }];
+      return [
+        { name: 'health', ok: ['ok', 'encrypted'].includes(report.health), detail: `reads back: ${report.health}` },
+      ];
     },
   };
   return recipe;

@@ -1,6 +1,7 @@
 import path from 'node:path';
 import type { HardState } from '../../../raft/core/entry.ts';
 import type { LogIndex } from '../../../raft/core/types.ts';
+import { keyIdOf, type Keyring, NO_KEY } from '../../../raft/native/keyring.ts';
 import type { PageDamage } from '../../../raft/native/pages/byte-source.ts';
 import { hasMoved, openLmdb, type LmdbView } from '../../../raft/native/pages/lmdb-file.ts';
 import type { BadMeta } from '../../../raft/native/pages/meta.ts';
@@ -48,23 +49,27 @@ export interface LogReading {
  */
 export function readLog(
   directory: NativeDir,
+  keys: Keyring,
   snapshotIndex: (records: StoredRecords) => LogIndex,
 ): LogReading | { readonly badMetas: readonly BadMeta[]; readonly isDamaged: true; readonly survey: null } {
   return readEnvironment(directory.root, directory.log, (environment) => {
     const { view, badMetas } = environment;
-    return view === null ? { badMetas, isDamaged: true, survey: null } : readView(environment, view, snapshotIndex);
+    return view === null
+      ? { badMetas, isDamaged: true, survey: null }
+      : readView(environment, view, keys, snapshotIndex);
   });
 }
 
 function readView(
   environment: Environment,
   view: LmdbView,
+  keys: Keyring,
   snapshotIndex: (records: StoredRecords) => LogIndex,
 ): LogReading {
   const { source, name, badMetas, damage, freeDamage } = environment;
   const records = readStoredRecords(view);
   const tail = tailOf(records);
-  const survey = surveyLog(walkLog(view, name, boundsOf(records)), {
+  const survey = surveyLog(walkLog(view, name, boundsOf(records), keysFor(records, keys)), {
     file: name,
     base: records.base.value,
     snapshotIndex: snapshotIndex(records),
@@ -96,6 +101,11 @@ function lostCommitOf({ forsaken, badMetas }: Environment, view: LmdbView): Lost
   return later.isThere ? { damage: bad, tail: later.tail, hardState: later.hardState } : null;
 }
 
+/** As a start judges it: where all should be encrypted, a command in clear is damage. */
+function keysFor({ format }: StoredRecords, keys: Keyring): Keyring {
+  return format.value?.keys?.includes(NO_KEY) === false ? keys.to('encrypt-all') : keys;
+}
+
 function boundsOf(records: StoredRecords): LogBounds {
   const tail = tailOf(records);
   return {
@@ -110,6 +120,7 @@ function boundsOf(records: StoredRecords): LogBounds {
  */
 export function* readRecords(
   directory: NativeDir,
+  keys: Keyring,
   transaction: number,
   range: EntryRange = {},
 ): Generator<LogRecord, void, void> {
@@ -121,7 +132,8 @@ export function* readRecords(
     const view = (attempt === 1 ? views.find((view) => view.meta.transaction === transaction) : undefined) ?? views[0];
     if (view === undefined) return;
     let isMoved = false;
-    for (const item of walkLog(view, directory.log, boundsOf(readStoredRecords(view)), from)) {
+    const records = readStoredRecords(view);
+    for (const item of walkLog(view, directory.log, boundsOf(records), keysFor(records, keys), from)) {
       isMoved = item.type === 'damage' && attempt < RESTARTS && hasMoved(view);
       if (isMoved) break;
       if (item.type === 'damage') {
@@ -155,6 +167,7 @@ function toLogEntry({ entry, chainHash, byteOffset }: WalkedEntry, file: string)
     bytes: payload.length,
     extensions: chainHash,
   };
+  if (entry.lockedChain !== undefined) shown.lockedBy = keyIdOf(payload);
   if (wallClockMs > 0 && wallClockMs <= 253_402_300_799_999) shown.appendedAt = new Date(wallClockMs).toISOString();
   return shown;
 }

@@ -1,15 +1,16 @@
-import type { Entry } from '../../../raft/core/entry.ts';
 import type { LogIndex } from '../../../raft/core/types.ts';
 import type { LogDamage } from '../../../model/reading.ts';
 import { decodeBatch, salvageBatch } from '../../../raft/native/batch-record.ts';
-import { ENTRY_FIELD_BYTES, type ChainedEntry } from '../../../raft/native/entry-record.ts';
+import type { PlacedEntry, StoredEntry } from '../../../raft/native/entry-record.ts';
+import type { Keyring } from '../../../raft/native/keyring.ts';
 import { parseIndexKey, parseSegmentName, SEGMENT_ENTRIES } from '../../../raft/native/layout.ts';
 import type { LmdbView } from '../../../raft/native/pages/lmdb-file.ts';
 import type { Lost, Pair } from '../../../raft/native/pages/tree-walk.ts';
+import { BODY_OFFSET } from '../../../raft/native/record-frame.ts';
 
 export interface WalkedEntry {
   readonly type: 'entry';
-  readonly entry: Entry;
+  readonly entry: StoredEntry;
   readonly chainHash: Uint8Array;
   /** Where the entry begins in the file. */
   readonly byteOffset: number;
@@ -39,9 +40,10 @@ export function* walkLog(
   view: LmdbView,
   file: string,
   bounds: LogBounds,
+  keys: Keyring,
   from: LogIndex = 0,
 ): Generator<WalkItem, void, void> {
-  const walk = new LogWalk(view, file, bounds, from);
+  const walk = new LogWalk(view, file, bounds, keys, from);
   yield* walk.items();
 }
 
@@ -54,6 +56,7 @@ class LogWalk {
     private readonly view: LmdbView,
     private readonly file: string,
     private readonly bounds: LogBounds,
+    private readonly keys: Keyring,
     private readonly from: LogIndex,
   ) {
     this.next = bounds.base === null ? null : bounds.base + 1;
@@ -112,7 +115,7 @@ class LogWalk {
       );
       return;
     }
-    const batch = decodeBatch(pair.value);
+    const batch = decodeBatch(pair.value, this.keys);
     if (batch.ok && batch.value.first === key) {
       yield* this.entries(batch.value.entries, pair);
       return;
@@ -121,7 +124,7 @@ class LogWalk {
       this.lose(key, pair.byteOffset, `the batch of entry ${batch.value.first} lies in the place of entry ${key}`);
       return;
     }
-    const held = batch.rule === 'record-damaged' ? salvageBatch(pair.value) : [];
+    const held = batch.rule === 'record-damaged' ? salvageBatch(pair.value, this.keys) : [];
     if (held[0]?.entry.index === key) yield* this.entries(held, pair);
     else this.lose(key, pair.byteOffset, batch.problem);
     const last = held.at(-1);
@@ -129,9 +132,9 @@ class LogWalk {
       this.lose(last.entry.index + 1, pair.byteOffset, batch.problem);
   }
 
-  private *entries(entries: readonly ChainedEntry[], { value, byteOffset }: Pair): Generator<WalkItem, void, void> {
-    for (const { entry, chainHash } of entries) {
-      const at = byteOffset + (entry.payload.byteOffset - value.byteOffset) - ENTRY_FIELD_BYTES;
+  private *entries(entries: readonly PlacedEntry[], { byteOffset }: Pair): Generator<WalkItem, void, void> {
+    for (const { entry, chainHash, offset } of entries) {
+      const at = byteOffset + BODY_OFFSET + offset;
       if (this.next !== null && entry.index < this.next) {
         this.lose(null, at, `entry ${entry.index} is there twice`);
         continue;

@@ -10,6 +10,7 @@ import { runningOn } from './running.ts';
 import { readSnapshots, snapshotFindings, type Lineage, type MemberSnapshot } from './snapshot-directory.ts';
 import { readState } from './state.ts';
 import type { StoredRecords } from './stored-records.ts';
+import { type Keyring, NO_KEYS } from '../../../raft/native/keyring.ts';
 
 /** Members of our own engine: docs/formats/native.md. The storage library is never asked: it dies on damaged files. */
 export const nativeReader: StoreReader = {
@@ -34,15 +35,16 @@ export const nativeReader: StoreReader = {
  */
 function readMember(place: string, directory: NativeDir, options: ReadOptions): MemberReading {
   const { running, findings } = runningOn(directory);
-  const state = readState(directory, null, options.depth ?? 'full');
+  const { keys = NO_KEYS, depth = 'full', progress } = options;
+  const state = readState(directory, null, depth, keys);
   let snapshots: MemberSnapshot[] | null = null;
   const newestSound = (records: StoredRecords): number => {
-    snapshots ??= readSnapshots(directory, records.snapshots.value ?? [], options.progress);
+    snapshots ??= readSnapshots(directory, records.snapshots.value ?? [], keys, progress);
     return snapshots.find((snapshot) => snapshot.problem === null)?.position.index ?? 0;
   };
-  const log = openLog(directory, newestSound, findings);
-  options.progress?.(log?.bytes ?? 0, log?.bytes ?? 0, directory.log);
-  const read = snapshots ?? readSnapshots(directory, [], options.progress);
+  const log = openLog(directory, keys, newestSound, findings);
+  progress?.(log?.bytes ?? 0, log?.bytes ?? 0, directory.log);
+  const read = snapshots ?? readSnapshots(directory, [], keys, progress);
   if (log !== null) findings.push(...logFindings(directory.log, log), ...fitFindings(directory.log, log, read));
   findings.push(
     ...snapshotFindings(directory, read, {
@@ -52,14 +54,14 @@ function readMember(place: string, directory: NativeDir, options: ReadOptions): 
     }),
     ...state.findings,
   );
-  const parts = { place, directory, log, snapshots: read, state, running, findings };
+  const parts = { place, directory, log, snapshots: read, state, running, keys, findings };
   const { report, findings: all } = assemble(parts);
   const configurations = toChanges(configurationsOf(parts));
   return {
     report,
     findings: all,
     configurations,
-    records: (range = {}) => (log === null ? [].values() : readRecords(directory, log.transaction, range)),
+    records: (range = {}) => (log === null ? [].values() : readRecords(directory, keys, log.transaction, range)),
   };
 }
 
@@ -74,6 +76,7 @@ function lineagesOf(log: LogReading | null): readonly Lineage[] | null {
 
 function openLog(
   directory: NativeDir,
+  keys: Keyring,
   snapshotIndex: (records: StoredRecords) => number,
   findings: Finding[],
 ): LogReading | null {
@@ -89,7 +92,7 @@ function openLog(
     return null;
   };
   try {
-    const log = readLog(directory, snapshotIndex);
+    const log = readLog(directory, keys, snapshotIndex);
     if (log.survey !== null) return log;
     return lost(log.badMetas.map((meta) => meta.problem).join('; '), log.badMetas[0]?.byteOffset ?? 0);
   } catch (error) {

@@ -10,6 +10,7 @@ import type { LogReading } from './log-reading.ts';
 import { toStored } from './log-survey.ts';
 import { isUsable, toSnapshotReport, type MemberSnapshot } from './snapshot-directory.ts';
 import type { MemberState } from './state.ts';
+import type { Keyring } from '../../../raft/native/keyring.ts';
 
 /** Everything that was read of one member. `log` is null when its environment leads nowhere. */
 export interface MemberParts {
@@ -19,6 +20,7 @@ export interface MemberParts {
   readonly snapshots: readonly MemberSnapshot[];
   readonly state: MemberState;
   readonly running: HeldLock | null;
+  readonly keys: Keyring;
   readonly findings: readonly Finding[];
 }
 
@@ -52,6 +54,9 @@ export function assemble(parts: MemberParts): Pick<MemberReading, 'report' | 'fi
     const fix = 'Do not start this member: what it applied is missing in its log';
     findings.push(finding('applied-beyond-log', 'error', message, { file: directory.state, fix }));
   }
+  const used = log?.records.format.value?.keys;
+  const encryption = used && { keys: [...used], missing: parts.keys.lacking(used) };
+  if (encryption?.missing[0] !== undefined) findings.push(lockedFinding(encryption.missing, parts.keys));
   const whyNotStartable = faultOf(parts, findings, configuration, lastEntry);
   const report = memberReport({
     place,
@@ -62,6 +67,7 @@ export function assemble(parts: MemberParts): Pick<MemberReading, 'report' | 'fi
     clusterId: identity?.clusterId ?? null,
     generation: identity?.generation ?? null,
     machine: identity?.machine ?? null,
+    ...(encryption && { encryption }),
     hardState,
     log: run.entries > 0 ? run : emptyLog(lastEntry.index + 1, lastEntry.term),
     snapshots: snapshots.filter((snapshot) => snapshot.named !== null || !areNamesKnown(log)).map(toSnapshotReport),
@@ -124,8 +130,19 @@ function damageOf(file: string, log: LogReading | null, tail: LogPosition | null
 
 function healthOf(log: LogReading | null, findings: readonly Finding[]): Health {
   if (log === null || findings.some((finding) => finding.rule === 'record-newer')) return 'unreadable';
-  if (findings.some((finding) => finding.rule === 'record-encrypted')) return 'encrypted';
-  return findings.some((finding) => finding.severity === 'error') ? 'damaged' : 'ok';
+  if (findings.some((finding) => finding.rule === 'record-encrypted')) return 'unreadable';
+  if (findings.some((finding) => finding.severity === 'error')) return 'damaged';
+  return findings.some((finding) => finding.rule === 'encrypted') ? 'encrypted' : 'ok';
+}
+
+function lockedFinding(missing: readonly string[], given: Keyring): Finding {
+  const instead = given.ids.length === 0 ? '' : `, not with ${given.ids.join(', ')}`;
+  return finding(
+    'encrypted',
+    'warn',
+    `encrypted with key ${missing.join(', ')}${instead}: positions and checksums were read, contents were not`,
+    { fix: 'It starts only with that key. To read it: --encryption-key-file or --encryption-key-command' },
+  );
 }
 
 /**

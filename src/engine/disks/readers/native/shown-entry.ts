@@ -1,8 +1,13 @@
 import type { Entry } from '../../../raft/core/entry.ts';
+import type { StoredEntry } from '../../../raft/native/entry-record.ts';
 import { decodeSessionCall } from '../../../raft/native/session-call.ts';
 
 /** An entry as readers show it: a command is one, whether it came in a client session or not. */
-export function shownEntry({ kind, payload }: Entry): { readonly kind: Entry['kind']; readonly data: Uint8Array } {
+export function shownEntry({ kind, payload, lockedChain }: StoredEntry): {
+  readonly kind: Entry['kind'];
+  readonly data: Uint8Array;
+} {
+  if (lockedChain !== undefined) return { kind: 'command', data: payload };
   if (kind !== 'session') return { kind, data: payload };
   try {
     const { call, command } = decodeSessionCall(payload);

@@ -3,6 +3,7 @@ import path from 'node:path';
 import { UnreadableError } from '../../../errors.ts';
 import type { SnapshotManifest } from '../../../raft/ports/snapshot-files.ts';
 import type { Decoded } from '../../../raft/native/decoded.ts';
+import { type Keyring, NO_KEYS } from '../../../raft/native/keyring.ts';
 import { BODY_OFFSET } from '../../../raft/native/record-frame.ts';
 import { SnapshotContent } from '../../../raft/native/snapshot-content.ts';
 import {
@@ -27,6 +28,8 @@ export interface CheckedSnapshot {
   /** Null when it cannot be read: then nothing else can be checked. */
   readonly manifest: SnapshotManifest | null;
   readonly problems: readonly SnapshotProblem[];
+  /** Id of the key that was not given: only the checksums were verified. */
+  readonly lockedBy: string | null;
 }
 
 /** A snapshot file and, for an increment, the files beside it that it builds on. */
@@ -38,7 +41,10 @@ class OpenChain {
   /** Nearest first. */
   readonly bases: FileSource[] = [];
 
-  constructor(source: FileSource) {
+  constructor(
+    source: FileSource,
+    private readonly keys: Keyring,
+  ) {
     this.manifest = readManifest(source, this.problems);
     this.content = this.manifest && this.link(source, this.manifest);
   }
@@ -48,7 +54,7 @@ class OpenChain {
   }
 
   private link(source: FileSource, manifest: SnapshotManifest): SnapshotContent<FileSource> | null {
-    if (manifest.base === null) return new SnapshotContent(source, manifest, null);
+    if (manifest.base === null) return new SnapshotContent(source, manifest, null, this.keys);
     const name = `${manifest.base.id}${SNAPSHOT_SUFFIX}`;
     const broken = (reason: string): null => {
       this.problems.push({
@@ -67,7 +73,7 @@ class OpenChain {
       if (problems[0] !== undefined) return broken(problems[0].problem);
       if (found?.id !== manifest.base.id) return broken(`that file holds snapshot ${found?.id}`);
       const base = this.link(file, found);
-      return base && new SnapshotContent(source, manifest, base);
+      return base && new SnapshotContent(source, manifest, base, this.keys);
     } catch (error) {
       if (!(error instanceof UnreadableError)) throw error;
       return broken(error.problem);
@@ -79,21 +85,23 @@ class OpenChain {
  * Verifies a snapshot file: header, trailer, manifest, each chunk's checksum, and the SHA-256 of the content. Holds one
  * chunk for each file of its chain.
  */
-export function checkSnapshotFile(source: FileSource): CheckedSnapshot {
-  using chain = new OpenChain(source);
-  if (chain.content !== null) checkContent(chain.content, chain.problems);
-  return { manifest: chain.manifest, problems: chain.problems };
+export function checkSnapshotFile(source: FileSource, keys = NO_KEYS): CheckedSnapshot {
+  using chain = new OpenChain(source, keys);
+  const { manifest, content, problems } = chain;
+  const [lockedBy = null] = keys.lacking(manifest?.keyId === undefined ? [] : [manifest.keyId]);
+  if (content !== null) (lockedBy === null ? checkContent : checkFrames)(content, problems);
+  return { manifest, problems, lockedBy };
 }
 
 /** Paths of the files that a snapshot builds on, as far as they can be followed. */
 export function baseFilesOf(source: FileSource): string[] {
-  using chain = new OpenChain(source);
+  using chain = new OpenChain(source, NO_KEYS);
   return chain.bases.map((base) => base.path);
 }
 
 /** The content of a snapshot that was checked. @throws {RangeError} When it has changed since. */
-export async function* readSnapshotContent(source: FileSource): AsyncGenerator<Uint8Array> {
-  using chain = new OpenChain(source);
+export async function* readSnapshotContent(source: FileSource, keys = NO_KEYS): AsyncGenerator<Uint8Array> {
+  using chain = new OpenChain(source, keys);
   if (chain.content === null) throw new RangeError(chain.problems[0]?.problem);
   for (let number = 0; number < chain.content.manifest.chunks; number++) {
     const chunk = readChunk(chain.content, number);
@@ -124,7 +132,22 @@ function readChunk(content: SnapshotContent<FileSource>, number: number): Decode
   return step.value;
 }
 
-/** Each bad chunk of a full snapshot is named. An increment ends at its first: nothing stands in for a bad patch. */
+/** All that can be checked without the key: the checksum and place of every chunk and patch in the chain. */
+function checkFrames(content: SnapshotContent<FileSource>, problems: SnapshotProblem[]): void {
+  for (const link of content.chain)
+    for (let number = 0; number < link.manifest.chunks; number++) {
+      const chunk = readChunk(link, number);
+      if (chunk.ok || chunk.rule === 'record-encrypted') continue;
+      const byteOffset = link.offsetOf(number);
+      const base = `its base ${link.manifest.id}, byte ${byteOffset}: ${chunk.problem}`;
+      problems.push({
+        check: 'chunks',
+        ...(link === content ? { byteOffset, problem: chunk.problem } : { byteOffset: 0, problem: base }),
+      });
+    }
+}
+
+/** Each bad chunk of a full snapshot in clear is named. Others end at their first: nothing stands in for it. */
 function checkContent(content: SnapshotContent<FileSource>, problems: SnapshotProblem[]): void {
   const { file, manifest, base } = content;
   const hash = createHash('sha256');
@@ -132,7 +155,7 @@ function checkContent(content: SnapshotContent<FileSource>, problems: SnapshotPr
     const byteOffset = content.offsetOf(number);
     const chunk = readChunk(content, number);
     if (!chunk.ok) problems.push({ check: 'chunks', byteOffset, problem: chunk.problem });
-    if (!chunk.ok && base !== null) return;
+    if (!chunk.ok && (base !== null || manifest.keyId !== undefined)) return;
     hash.update(chunk.ok ? chunk.value : file.read(byteOffset + BODY_OFFSET + 4, chunkBytes(manifest, number)));
   }
   const digest = hash.digest('hex');

@@ -5,6 +5,7 @@ import type { LogPosition } from '../../../raft/core/types.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { SnapshotReport } from '../../../model/member-report.ts';
 import type { Progress } from '../../../model/reading.ts';
+import type { Keyring } from '../../../raft/native/keyring.ts';
 import { SNAPSHOT_DIRECTORY } from '../../../raft/native/layout.ts';
 import { PART_SUFFIX, SNAPSHOT_SUFFIX } from '../../../raft/native/snapshot-layout.ts';
 import type { SnapshotManifest } from '../../../raft/ports/snapshot-files.ts';
@@ -22,6 +23,8 @@ export interface MemberSnapshot {
   readonly mtimeMs: number;
   readonly manifest: SnapshotManifest | null;
   readonly named: NamedSnapshot | null;
+  /** Its key was not given. */
+  readonly isLocked?: boolean;
   readonly problem: { readonly byteOffset: number; readonly problem: string } | null;
 }
 
@@ -42,6 +45,7 @@ export function isUsable(snapshot: MemberSnapshot, areNamesKnown: boolean): bool
 export function readSnapshots(
   directory: NativeDir,
   names: readonly NamedSnapshot[],
+  keys: Keyring,
   progress?: Progress,
 ): MemberSnapshot[] {
   if (directory.snapshots === null) return names.map((named) => elsewhere(named));
@@ -51,7 +55,7 @@ export function readSnapshots(
     .slice(0, MAX_FILES)
     .map((name) => name.slice(0, -SNAPSHOT_SUFFIX.length));
   const all = [...ids, ...names.map(({ id }) => id).filter((id) => !ids.includes(id))];
-  const read = all.map((id) => readOne(directory, id, names.find((named) => named.id === id) ?? null, progress));
+  const read = all.map((id) => readOne(directory, id, names.find((named) => named.id === id) ?? null, keys, progress));
   return read.sort((a, b) => b.position.index - a.position.index || b.position.term - a.position.term);
 }
 
@@ -74,6 +78,7 @@ function readOne(
   { root, snapshots }: NativeDir,
   id: string,
   named: NamedSnapshot | null,
+  keys: Keyring,
   progress?: Progress,
 ): MemberSnapshot {
   const file = `${snapshots}/${id}${SNAPSHOT_SUFFIX}`;
@@ -81,7 +86,7 @@ function readOne(
   const blank = { file, id, position: { term, index }, bytes: 0, mtimeMs: 0, manifest: null, named };
   try {
     using source = FileSource.open(path.join(root, file), file);
-    const { manifest, problems } = checkSnapshotFile(source);
+    const { manifest, problems, lockedBy } = checkSnapshotFile(source, keys);
     progress?.(source.size, source.size, file);
     const first = problems[0] ?? misfit(manifest, id, named);
     const position = manifest === null ? blank.position : { term: manifest.term, index: manifest.index };
@@ -91,6 +96,7 @@ function readOne(
       bytes: source.size,
       mtimeMs: source.mtimeMs,
       manifest,
+      isLocked: lockedBy !== null,
       problem: first && { byteOffset: first.byteOffset, problem: first.problem },
     };
   } catch (error) {
@@ -118,13 +124,21 @@ function misfit(
   return null;
 }
 
-export function toSnapshotReport({ file, position, bytes, manifest, named, problem }: MemberSnapshot): SnapshotReport {
+export function toSnapshotReport({
+  file,
+  position,
+  bytes,
+  manifest,
+  named,
+  isLocked,
+  problem,
+}: MemberSnapshot): SnapshotReport {
   const configuration = manifest?.configuration.configuration ?? named?.configuration.configuration ?? null;
   return {
     file,
     ...position,
     bytes,
-    status: problem !== null ? 'bad' : manifest === null ? 'unverifiable' : 'verified',
+    status: problem !== null ? 'bad' : manifest === null || isLocked === true ? 'unverifiable' : 'verified',
     confState: configuration && { voters: votersOf(configuration), learners: learnersOf(configuration) },
     ...(manifest === null ? {} : { takenAt: new Date(Math.min(manifest.takenAtMs, MAX_DATE_MS)).toISOString() }),
   };

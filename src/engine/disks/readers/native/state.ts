@@ -10,6 +10,8 @@ import type { LmdbView } from '../../../raft/native/pages/lmdb-file.ts';
 import { StorageDamagedError } from '../../../raft/ports/damage.ts';
 import type { NativeDir } from './data-dir.ts';
 import { readEnvironment, type Environment } from './environment.ts';
+import { decodeRow } from '../../../raft/native/encrypted-row.ts';
+import type { Keyring } from '../../../raft/native/keyring.ts';
 
 /** What the state machine's environment holds. */
 export interface MemberState {
@@ -27,10 +29,15 @@ const FIX = 'Log and snapshots are not affected: if they are whole, move state/ 
  * The kv state: counted and hashed in `full` depth, else only how far it is. It is no source of anything: what is wrong
  * here is a warning, since snapshot and log build it anew.
  */
-export function readState(directory: NativeDir, machine: string | null, depth: 'log' | 'full'): MemberState {
+export function readState(
+  directory: NativeDir,
+  machine: string | null,
+  depth: 'log' | 'full',
+  keyring: Keyring,
+): MemberState {
   if (directory.state === null || (machine !== null && !isBuiltIn(machine))) return NO_STATE;
   try {
-    return readEnvironment(directory.root, directory.state, (environment) => stateOf(environment, depth));
+    return readEnvironment(directory.root, directory.state, (environment) => stateOf(environment, depth, keyring));
   } catch (error) {
     if (!(error instanceof InspectorError)) throw error;
     const problem = error instanceof UnreadableError ? error.problem : error.message;
@@ -55,7 +62,7 @@ function damagedState(problems: readonly Problem[]): Pick<MemberState, 'findings
   return { findings, isDamaged: problems.length > 0 };
 }
 
-function stateOf(environment: Environment, depth: 'log' | 'full'): MemberState {
+function stateOf(environment: Environment, depth: 'log' | 'full', keyring: Keyring): MemberState {
   const { source, name: file, view, forsaken, damage, badMetas } = environment;
   const problems: Problem[] = [
     ...badMetas,
@@ -65,7 +72,7 @@ function stateOf(environment: Environment, depth: 'log' | 'full'): MemberState {
   const content =
     view === null || record === null || depth === 'log'
       ? { keys: null, revision: null }
-      : contentOf(view, record, file, problems);
+      : contentOf(view, record, keyring, file, problems);
   const state = record && {
     revision: content.revision,
     keys: content.keys,
@@ -92,21 +99,29 @@ function stateRecord(view: LmdbView, file: string, problems: Problem[]): StateRe
 function contentOf(
   view: LmdbView,
   record: StateRecord,
+  keyring: Keyring,
   file: string,
   problems: Problem[],
 ): { keys: number | null; revision: number | null } {
   const hash = KvStateHash.empty();
   let [keys, revision, bad] = [0, 0, 0];
+  let hasLocked = false;
   for (const database of [record.database, sessionsOf(record.database)]) {
     for (const item of view.items(database)) {
       if (item.kind === 'lost') {
         bad++;
         continue; // told by the check of the pages
       }
+      if (database === record.database) keys++;
+      const row = decodeRow(keyring, database, item.key, item.value);
+      if (!row.ok && row.rule === 'record-encrypted') {
+        hasLocked = true;
+        continue;
+      }
       try {
-        const pair = decodeRecord(database, item.key, item.value);
+        if (!row.ok) throw new StorageDamagedError('kv-record', `state/${database}`, row.problem);
+        const pair = decodeRecord(database, item.key, row.value);
         hash.add(pair.key, pair.value, pair.revision);
-        if (database === record.database) keys++;
         revision = Math.max(revision, pair.revision);
       } catch (error) {
         if (!(error instanceof StorageDamagedError)) throw error;
@@ -115,6 +130,7 @@ function contentOf(
       }
     }
   }
+  if (bad === 0 && hasLocked) return { keys, revision: null };
   if (bad === 0 && hash.toString() !== record.stateHash) {
     problems.push({
       file,

@@ -1,7 +1,12 @@
 import type { HardState } from '../../../raft/core/entry.ts';
 import type { Decoded, RecordRule } from '../../../raft/native/decoded.ts';
 import { META_DATABASE, META_KEY, TAIL_COPY_KEY, TAIL_DATABASE } from '../../../raft/native/layout.ts';
-import { decodeFormat, decodeIdentity, decodeSnapshotNames } from '../../../raft/native/named-records.ts';
+import {
+  decodeFormat,
+  decodeIdentity,
+  decodeSnapshotNames,
+  type StoreFormat,
+} from '../../../raft/native/named-records.ts';
 import type { LmdbView } from '../../../raft/native/pages/lmdb-file.ts';
 import { decodeHardState, decodeIncarnation, decodePosition } from '../../../raft/native/position-records.ts';
 import type { ChainPosition } from '../../../raft/native/position-records.ts';
@@ -20,7 +25,7 @@ export type Stored<T> =
 
 /** Everything beside the entries. */
 export interface StoredRecords {
-  readonly format: Stored<{ readonly version: number }>;
+  readonly format: Stored<StoreFormat>;
   readonly identity: Stored<Identity>;
   readonly hardState: Stored<HardState>;
   readonly incarnation: Stored<number>;

@@ -76,3 +76,13 @@ export function blankReport(path: string, format: SnapshotFileReport['format'], 
 export function concluded(report: SnapshotFileReport, list: CheckList): Verified {
   return { report: { ...report, verdict: list.verdict(), checks: list.checks }, findings: list.findings };
 }
+
+/** The check that needs a key which was not given. */
+export const ENCRYPTED_CHECK = 'encrypted';
+
+/** Verified as far as it can be without the key of an encrypted snapshot. */
+export function isWholeCopy({ verdict, checks }: SnapshotFileReport): boolean {
+  return (
+    verdict === 'verified' || (checks.length > 0 && checks.every(({ name, ok }) => ok ?? name === ENCRYPTED_CHECK))
+  );
+}

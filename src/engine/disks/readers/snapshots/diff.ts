@@ -4,6 +4,7 @@ import type { Finding } from '../../../model/finding.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import { verifySnapshotPath, type VerifyOptions } from './index.ts';
 import type { RecordSink } from './record-sink.ts';
+import { ENCRYPTED_CHECK } from './check-list.ts';
 
 /** Records held at a time, of each snapshot; with more, both are read several times, a share of the keys each time. */
 const MAX_RECORDS = 500_000;
@@ -135,6 +136,9 @@ async function read(
   const [report, ...others] = reports;
   if (report === undefined || others.length > 0)
     throw new UsageError(`${target} holds ${reports.length} snapshots`, 'Name one: raft-inspector snapshot list');
+  const locked = report.checks.find(({ name }) => name === ENCRYPTED_CHECK);
+  if (locked !== undefined)
+    throw new UsageError(`${target} ${locked.detail}`, 'Add --encryption-key-file or --encryption-key-command');
   const broken = report.checks.find(({ ok }) => ok === false);
   if (broken !== undefined)
     throw new UnreadableError(

@@ -9,13 +9,14 @@ import { readKvStream } from '../../../raft/native/kv-stream.ts';
 import { chunkOffset, PART_SUFFIX, SNAPSHOT_SUFFIX } from '../../../raft/native/snapshot-layout.ts';
 import type { FileSource } from '../file-source.ts';
 import { checkSnapshotFile, readSnapshotContent } from '../native/snapshot-check.ts';
-import { blankReport, CheckList, concluded, type Verified } from './check-list.ts';
+import { blankReport, CheckList, concluded, ENCRYPTED_CHECK, type Verified } from './check-list.ts';
 import type { VerifyOptions } from './options.ts';
 
 type Part = Verified['report']['parts'][number];
 
 /** Kinds of rows that are counted apart; no machine has as many. */
 const MAX_PARTS = 32;
+const FIX_KEY = 'Give the key with --encryption-key-file or --encryption-key-command';
 const FIX_BASE =
   'Copy the whole snapshots directory of the member. raft-inspector snapshot save writes one file that needs no other';
 
@@ -29,7 +30,7 @@ export async function verifyNativeSnapshot(
   options: VerifyOptions = {},
 ): Promise<Verified> {
   const list = new CheckList(source.name);
-  const { manifest, problems } = checkSnapshotFile(source);
+  const { manifest, problems, lockedBy } = checkSnapshotFile(source, options.keys);
   options.progress?.(source.size, source.size, source.name);
   const blank = blankReport(file, 'native', source.size);
   if (source.name.endsWith(PART_SUFFIX))
@@ -53,11 +54,19 @@ export async function verifyNativeSnapshot(
         `an increment on ${manifest.base.id}${SNAPSHOT_SUFFIX}: keep the files of this directory together`,
       );
     list.pass('chunks', `the checksums of ${manifest.chunks} chunks hold`);
-    list.pass('sha256', 'the SHA-256 of the content is that of the manifest');
+    if (lockedBy === null) list.pass('sha256', 'the SHA-256 of the content is that of the manifest');
+    else
+      list.unknown(
+        ENCRYPTED_CHECK,
+        `is encrypted with key ${lockedBy}: its checksums hold, its content was not read`,
+        FIX_KEY,
+      );
     checkName(list, path.basename(file), manifest);
   }
   const keys =
-    problems.length === 0 && isBuiltIn(manifest.machine) ? await countKeys(source, manifest, list, options) : null;
+    problems.length === 0 && lockedBy === null && isBuiltIn(manifest.machine)
+      ? await countKeys(source, manifest, list, options)
+      : null;
   if (options.depth === 'restore' && problems.length === 0 && !isBuiltIn(manifest.machine))
     list.unknown(
       'trial-restore',
@@ -93,14 +102,14 @@ async function countKeys(
   source: FileSource,
   manifest: SnapshotManifest,
   list: CheckList,
-  { depth, records }: VerifyOptions,
+  { depth, records, keys: keyring }: VerifyOptions,
 ): Promise<{ keys: number; revision: number; parts: Part[] } | null> {
   const hash = KvStateHash.empty();
   const parts = new Map<string, Part>();
   const isTrial = depth === 'restore';
   let [keys, sessions, revision] = [0, 0, 0];
   try {
-    for await (const { of, record } of readKvStream(readSnapshotContent(source))) {
+    for await (const { of, record } of readKvStream(readSnapshotContent(source, keyring))) {
       const pair = decodeRecord(`snapshot ${manifest.id}`, new Uint8Array(), record);
       if (isTrial) hash.add(pair.key, pair.value, pair.revision);
       if (of === 'pairs') records?.put('key', Buffer.from(pair.key).toString('utf8'), pair.value);

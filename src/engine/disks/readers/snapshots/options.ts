@@ -1,10 +1,13 @@
 import type { Progress } from '../../../model/reading.ts';
+import type { Keyring } from '../../../raft/native/keyring.ts';
 import type { RecordSink } from './record-sink.ts';
 import type { ContentDepth } from './state-content.ts';
 import type { MakeRoom } from './unpack.ts';
 
 export interface VerifyOptions {
   progress?: Progress;
+  /** For encrypted snapshots of the embedded engine. */
+  keys?: Keyring;
   /** `restore` decodes the whole content as a restore would, and recounts it. Default `count`. */
   depth?: ContentDepth;
   /** Given every record as well; only at depth `restore`. */

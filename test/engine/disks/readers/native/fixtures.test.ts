@@ -6,8 +6,21 @@ import { checkBeforeOpen } from '../../../../../src/engine/raft/native/pages/che
 import { detectReader } from '../../../../../src/engine/disks/readers/index.ts';
 import { verifySnapshotPath } from '../../../../../src/engine/disks/readers/snapshots/index.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
+import { sampleKeys } from '../../../../helpers/sample-keys.ts';
 
 const FIXTURES = path.resolve(import.meta.dirname, '../../../../../fixtures/native');
+
+const WITH_INCREMENT = {
+  last: { term: 2, index: 53 },
+  commit: 48,
+  health: 'ok',
+  lost: [],
+  keys: 17,
+  later: [
+    [2, 48, 37],
+    [1, 38, 34],
+  ],
+};
 
 /** What each directory must go on saying, in every later version of the tool. `later`: term, index and keys of more snapshots. */
 const EXPECTED: Record<
@@ -18,17 +31,8 @@ const EXPECTED: Record<
   'v1-healthy/n2': { last: { term: 2, index: 50 }, commit: 46, health: 'ok', lost: [] },
   'v1-healthy/n3': { last: { term: 2, index: 47 }, commit: 44, health: 'ok', lost: [] },
   'level-2-sessions/n1': { last: { term: 2, index: 53 }, commit: 48, health: 'ok', lost: [], keys: 17 },
-  'level-3-increments/n1': {
-    last: { term: 2, index: 53 },
-    commit: 48,
-    health: 'ok',
-    lost: [],
-    keys: 17,
-    later: [
-      [2, 48, 37],
-      [1, 38, 34],
-    ],
-  },
+  'level-3-increments/n1': WITH_INCREMENT,
+  'v2-encrypted/n1': WITH_INCREMENT,
   'v1-damaged/n1': { last: { term: 1, index: 27 }, commit: 48, health: 'damaged', lost: [28] },
 };
 
@@ -48,7 +52,7 @@ describe('native fixtures: directories of every format version', () => {
       const before = treeFingerprint(directory, 'bytes');
       const reader = detectReader(directory);
       assert.equal(reader?.store, 'native');
-      const { report, ...reading } = (reader ?? assert.fail()).read(directory, {});
+      const { report, ...reading } = (reader ?? assert.fail()).read(directory, { keys: sampleKeys(1) });
       assert.equal(report.health, expected.health);
       assert.deepEqual(report.lastEntry, expected.last);
       assert.deepEqual(report.hardState, { currentTerm: 2, votedFor: 'n1', commitIndex: expected.commit });
@@ -65,7 +69,7 @@ describe('native fixtures: directories of every format version', () => {
       );
       for (const environment of ['raft', 'state'])
         assert.deepEqual(checkBeforeOpen(path.join(directory, environment)), { ok: true }, 'its pages are sound');
-      const { reports, findings } = await verifySnapshotPath(directory, { depth: 'restore' });
+      const { reports, findings } = await verifySnapshotPath(directory, { depth: 'restore', keys: sampleKeys(1) });
       assert.deepEqual(
         [reports.map((report) => [report.format, report.verdict, report.state?.keys]), findings],
         [snapshots.map(([, , keys]) => ['native', 'verified', keys]), []],

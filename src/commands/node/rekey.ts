@@ -1,0 +1,49 @@
+import { Flags } from '@oclif/core';
+import type { Answer } from '../../cli/answer.ts';
+import { ChangeCommand } from '../../cli/change-command.ts';
+import { escapeControl } from '../../cli/escape.ts';
+import { toolCommand } from '../../cli/quote.ts';
+import { respell } from '../../cli/respell.ts';
+import { NO_KEY } from '../../engine/raft/native/keyring.ts';
+import type { Rekeyed } from '../../engine/raft/node/rekey.ts';
+
+export default class NodeRekey extends ChangeCommand<Rekeyed> {
+  static override summary = 'Encrypt the data of a stopped member, or change its key';
+  static override description = `Rewrites the log, the snapshots and the state with the first key that encryption: in
+the configuration gives. Afterwards the member needs no other key. Run it to turn encryption on, and to retire a key.
+
+Each file is built aside and then renamed. If the command is interrupted, keep all keys and run it again.`;
+  static override examples = [
+    '<%= config.bin %> <%= command.id %> --config n1.yaml',
+    '<%= config.bin %> <%= command.id %> --config n1.yaml --decrypt',
+  ];
+  static override flags = {
+    config: Flags.string({ required: true, helpValue: '<file>', summary: 'Configuration of the member (YAML)' }),
+    decrypt: Flags.boolean({ summary: 'Write the data in clear, to turn encryption off' }),
+  };
+
+  protected async execute(): Promise<Answer<Rekeyed>> {
+    const { flags } = await this.parse(NodeRekey);
+    const [{ readNodeConfig }, { rekeyMember }] = await Promise.all([
+      import('../../engine/raft/node/config.ts'),
+      import('../../engine/raft/node/rekey.ts'),
+    ]);
+    const config = readNodeConfig(flags.config);
+    this.changing(toolCommand('node rekey', ...respell(NodeRekey.flags, flags)));
+    const data = await rekeyMember(config, flags.decrypt ? 'clear' : 'encrypted');
+    const { memberId, dataDir, from, to, files } = data;
+    const retired = from.filter((id) => id !== to && id !== NO_KEY);
+    return {
+      data,
+      findings: [],
+      next: [toolCommand('node start', '--config', flags.config)],
+      *screen(style) {
+        const now = to === NO_KEY ? 'in clear' : `encrypted with key ${to}`;
+        yield `${style.good(files.length > 0 ? 'DONE' : 'ALREADY')}  member ${memberId} is ${now}  ${escapeControl(dataDir)}`;
+        for (const file of files) yield `  rewrote ${file}`;
+        if (retired.length > 0) yield `  Keep key ${retired.join(', ')} for as long as you keep older backups`;
+        if (to === NO_KEY) yield '  Remove encryption: from the configuration before you start it';
+      },
+    };
+  }
+}

@@ -1,0 +1,144 @@
+import fs from 'node:fs';
+import path from 'node:path';
+import { InspectorError, RefusedError } from '../../errors.ts';
+import { syncDirectory } from '../../files/new-file.ts';
+import { DataLock } from '../adapters/data-lock.ts';
+import { NodeDisk } from '../adapters/node-disk.ts';
+import { type Keyring, NO_KEY } from '../native/keyring.ts';
+import { RAFT_DIRECTORY, SNAPSHOT_DIRECTORY, STATE_DIRECTORY } from '../native/layout.ts';
+import { encodeFormat } from '../native/named-records.ts';
+import { DATA_FILE } from '../native/pages/check-before-open.ts';
+import type { KvStore } from '../ports/kv-store.ts';
+import { encryptedState } from '../storage/encrypted-state.ts';
+import { putMeta } from '../storage/meta.ts';
+import { copyStore, rekeyedLog } from '../storage/store-copy.ts';
+import { SnapshotFileStore } from '../storage/snapshot-files.ts';
+import { toStorageFailure } from '../storage/storage-failure.ts';
+import { readStore } from '../storage/stored-state.ts';
+import { ConfigError } from './config-error.ts';
+import type { NodeConfig } from './config.ts';
+import { checkIdentity, checkInitialised, openEnvironment } from './environment.ts';
+import { checkKeys, keysInUse, keysOf, noteKey } from './member-keys.ts';
+
+export interface Rekeyed {
+  readonly dataDir: string;
+  readonly memberId: string;
+  /** Ids of the keys that were needed before; `none` stands for data in clear. */
+  readonly from: readonly string[];
+  /** The only one that is needed now. */
+  readonly to: string;
+  /** What was written anew, below `dataDir`; nothing where the directory was as wanted. */
+  readonly files: readonly string[];
+}
+
+/** Where a new file is built, inside the data directory. */
+const WORKSHOP = 'rekey.new';
+
+/**
+ * Writes all data of a stopped member anew, under its first key or in clear. Each file is built aside and renamed over
+ * the old one, and the log's file, which lists the keys in use, comes last. So after a crash the same keys read
+ * everything, and another run finishes it.
+ * @throws {RefusedError} `directory-in-use`, `wrong-key`, `other-owner`, `no-space`. @throws {StorageDamagedError}
+ */
+export async function rekeyMember(config: NodeConfig, wanted: 'encrypted' | 'clear'): Promise<Rekeyed> {
+  const { dataDir } = config;
+  if (config.encryption === undefined)
+    throw new ConfigError(config.file, 'encryption', 'is missing', 'Add encryption: {keyFile: <file>}');
+  checkInitialised(config);
+  checkOwner(dataDir);
+  const keys = wanted === 'clear' ? keysOf(config).to('decrypt-only') : keysOf(config);
+  const lock = DataLock.take(dataDir);
+  try {
+    const { memberId, from } = await inEnvironment(path.join(dataDir, RAFT_DIRECTORY), async (raft) => {
+      // The configuration of a service does not name its state machine.
+      const identity = checkIdentity(raft, { ...config, machine: null });
+      checkKeys(raft, keys, config);
+      return { memberId: identity.memberId, from: keysInUse(raft) };
+    });
+    const to = keys.currentId ?? NO_KEY;
+    return { dataDir, memberId, from, to, files: from.some((id) => id !== to) ? await rewrite(dataDir, keys) : [] };
+  } catch (error) {
+    throw error instanceof InspectorError ? error : toStorageFailure(error, `rewriting ${dataDir}`);
+  } finally {
+    fs.rmSync(path.join(dataDir, WORKSHOP), { recursive: true, force: true });
+    lock.release();
+  }
+}
+
+async function rewrite(dataDir: string, keys: Keyring): Promise<string[]> {
+  const written: string[] = [];
+  const files = new SnapshotFileStore(new NodeDisk(dataDir), SNAPSHOT_DIRECTORY, keys);
+  const ids = await inEnvironment(path.join(dataDir, RAFT_DIRECTORY), async (raft) => {
+    const { snapshots } = readStore(raft, keys);
+    checkRoom(dataDir);
+    await noteKey(raft, keys);
+    return snapshots.map(({ id }) => id);
+  });
+  for (const id of ids) written.push(await files.rewrite(id));
+  await files.keepOnly(ids, 'no-parts');
+  if (fs.existsSync(path.join(dataDir, STATE_DIRECTORY, DATA_FILE)))
+    written.push(
+      await replaceEnvironment(dataDir, STATE_DIRECTORY, (from, to) =>
+        copyStore(encryptedState(from, keys), encryptedState(to, keys)),
+      ),
+    );
+  const log = await replaceEnvironment(dataDir, RAFT_DIRECTORY, async (from, to) => {
+    await copyStore(rekeyedLog(from, keys), to);
+    await to.transact([putMeta('format', encodeFormat([keys.currentId ?? NO_KEY]))]);
+    readStore(to, keys);
+  });
+  return [...written, log];
+}
+
+/** A new file, since the old one keeps old content in its free pages. */
+async function replaceEnvironment(
+  dataDir: string,
+  name: string,
+  fill: (from: KvStore, to: KvStore) => Promise<void>,
+): Promise<string> {
+  const [directory, workshop] = [path.join(dataDir, name), path.join(dataDir, WORKSHOP)];
+  const [file, built] = [path.join(directory, DATA_FILE), path.join(workshop, DATA_FILE)];
+  fs.rmSync(workshop, { recursive: true, force: true });
+  fs.mkdirSync(workshop, { mode: 0o700 });
+  await inEnvironment(directory, (from) => inEnvironment(workshop, (to) => fill(from, to)));
+  fs.chmodSync(built, fs.statSync(file).mode);
+  fs.renameSync(built, file);
+  syncDirectory(directory);
+  return `${name}/${DATA_FILE}`;
+}
+
+async function inEnvironment<T>(directory: string, use: (store: KvStore) => Promise<T>): Promise<T> {
+  const store = await openEnvironment(directory);
+  try {
+    return await use(store);
+  } finally {
+    await store.close();
+  }
+}
+
+/** One file is there twice at a time; envelopes make small rows larger. */
+function checkRoom(dataDir: string): void {
+  const sizes = [RAFT_DIRECTORY, STATE_DIRECTORY, SNAPSHOT_DIRECTORY]
+    .map((name) => path.join(dataDir, name))
+    .filter((directory) => fs.existsSync(directory))
+    .flatMap((directory) => fs.readdirSync(directory).map((name) => fs.statSync(path.join(directory, name)).size));
+  const neededBytes = 2 * Math.max(...sizes);
+  const { bavail, bsize } = fs.statfsSync(dataDir);
+  if (bavail * bsize < neededBytes)
+    throw new RefusedError(
+      'no-space',
+      `rewriting ${dataDir} needs ${neededBytes} bytes, ${bavail * bsize} are free`,
+      'Free some space on that disk',
+    );
+}
+
+/** Files that root made could not be opened by the member. */
+function checkOwner(dataDir: string): void {
+  const { uid } = fs.statSync(path.join(dataDir, RAFT_DIRECTORY));
+  if (uid !== (process.getuid?.() ?? uid))
+    throw new RefusedError(
+      'other-owner',
+      `${dataDir} belongs to user ${uid}, and its new files would not`,
+      `Run the command as that user: sudo -u '#${uid}'`,
+    );
+}
