@@ -31,6 +31,9 @@ const isSampled = (file) => fs.readFileSync(path.join(root, file), 'utf8').inclu
 // it, so its tests are a run of their own.
 const isSimulated = (file) => file.startsWith('test/sim/');
 
+/** Files at a time. Tests of real servers mostly wait, so more of them than there are cores. */
+const jobsFor = (files) => (files.some((file) => isSlow(file) && !isSimulated(file)) ? 4 : 2);
+
 /** The files of each mocha run. They are named here and not in .mocharc.json: mocha adds those of its configuration to those it is given. */
 function groups() {
   if (given.length > options.length) return [given.filter((argument) => !options.includes(argument))];
@@ -43,7 +46,8 @@ function groups() {
         (scope === 'all' || isSlow(name) === (scope === 'slow') || (scope === 'slow' && isSampled(name))),
     )
     .sort();
-  return [files.filter((file) => !isSimulated(file)), files.filter(isSimulated)].filter((group) => group.length > 0);
+  const groupOf = (file) => (isSimulated(file) ? 2 : isSlow(file) || (scope !== 'quick' && isSampled(file)) ? 1 : 0);
+  return [0, 1, 2].map((group) => files.filter((file) => groupOf(file) === group)).filter((group) => group.length > 0);
 }
 
 function run(script, args, env = {}) {
@@ -56,7 +60,7 @@ function run(script, args, env = {}) {
 }
 
 /** Runs mocha once: its exit code, and what became of each file. Without any file it ended before it could report. */
-function mocha(files, jobs = 2) {
+function mocha(files, jobs = jobsFor(files)) {
   console.log(
     `\n${files.length} test file${files.length === 1 ? '' : 's'}, ${jobs} at a time; each is shown when it is done.`,
   );
@@ -66,7 +70,13 @@ function mocha(files, jobs = 2) {
     const code = run(
       'node_modules/mocha/bin/mocha.js',
       ['--parallel', '--jobs', String(jobs), '--reporter', './scripts/mocha-summary.cjs', ...options, ...files],
-      { RAFT_INSPECTOR_TEST_TOTALS: report, RAFT_INSPECTOR_QUICK: scope === 'quick' && given.length === 0 ? '1' : '' },
+      {
+        // No test leaves this machine, and with it each of thousands of processes takes 60 ms longer to start.
+        NODE_EXTRA_CA_CERTS: undefined,
+        RAFT_INSPECTOR_PORT_CLAIMS: directory,
+        RAFT_INSPECTOR_TEST_TOTALS: report,
+        RAFT_INSPECTOR_QUICK: scope === 'quick' && given.length === 0 ? '1' : '',
+      },
     );
     return { code, files: fs.existsSync(report) ? JSON.parse(fs.readFileSync(report, 'utf8')) : {} };
   } finally {

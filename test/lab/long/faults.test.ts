@@ -30,6 +30,10 @@ describe('lab: disks, clocks and damaged files', function () {
     return (await lab.status()).members.find((member) => member.role === 'follower')?.id ?? '';
   };
   const start = (id: string) => cli<{ started: string }>('lab', 'start', id, '--dir', lab.dir, '--json');
+  const restart = async (id: string): Promise<void> => {
+    const { code, stdout } = await start(id);
+    assert.equal(code, 0, stdout);
+  };
   /** A test that failed half-way must not decide those after it. */
   afterEach(async () => {
     await lab.order({ kind: 'heal' });
@@ -70,7 +74,7 @@ describe('lab: disks, clocks and damaged files', function () {
       );
       const before = writers.acked.size;
       await until('writes by the others', () => writers.acked.size > before + 20);
-      assert.equal((await start(id)).code, 0);
+      await restart(id);
     });
   }
 
@@ -94,7 +98,7 @@ describe('lab: disks, clocks and damaged files', function () {
         );
         const before = writers.acked.size;
         await until('writes by the others', () => writers.acked.size > before + 20);
-        assert.equal((await start(id)).code, 0);
+        await restart(id);
       }));
   }
 
@@ -179,7 +183,7 @@ describe('lab: disks, clocks and damaged files', function () {
     assert.equal(fsck.code, 3, fsck.stdout.slice(0, 500));
     await load.one('load/while-one-is-damaged');
     fs.writeFileSync(file, sound);
-    assert.equal((await start(id)).code, 0);
+    await restart(id);
     await lab.settled();
   });
 
@@ -200,7 +204,7 @@ describe('lab: disks, clocks and damaged files', function () {
       assert.equal(ran.envelope.error?.code, 'STORAGE_DAMAGED');
     }
     fs.writeFileSync(file, sound);
-    assert.equal((await start(id)).code, 0);
+    await restart(id);
     await lab.settled();
   });
 
@@ -231,7 +235,7 @@ describe('lab: disks, clocks and damaged files', function () {
     for (const name of files)
       if (!fs.existsSync(path.join(directory, name)))
         fs.renameSync(path.join(lab.root, name), path.join(directory, name));
-    assert.equal((await start(id)).code, 0);
+    await restart(id);
     await lab.settled();
     await load.verify();
   });

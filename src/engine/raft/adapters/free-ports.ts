@@ -1,5 +1,6 @@
 import fs from 'node:fs';
 import net from 'node:net';
+import path from 'node:path';
 
 const LOWEST = 10_240;
 
@@ -12,7 +13,8 @@ export async function freePorts(count: number, chance: () => number = Math.rando
   const found: net.Server[] = [];
   try {
     for (let attempt = 0; found.length < count && attempt < count * 50; attempt += 1) {
-      const server = await bind(LOWEST + Math.floor(chance() * (highest - LOWEST)));
+      const port = LOWEST + Math.floor(chance() * (highest - LOWEST));
+      const server = claim(port) ? await bind(port) : null;
       if (server !== null) found.push(server);
     }
     while (found.length < count) {
@@ -23,6 +25,20 @@ export async function freePorts(count: number, chance: () => number = Math.rando
     return found.map((server) => (server.address() as net.AddressInfo).port);
   } finally {
     await Promise.all(found.map((server) => new Promise((resolve) => server.close(resolve))));
+  }
+}
+
+/**
+ * The port of a member that is down looks free. Where many clusters run side by side, `RAFT_INSPECTOR_PORT_CLAIMS`
+ * names a directory with a file for each port that was given out, so that none is given twice.
+ */
+function claim(port: number): boolean {
+  const directory = process.env['RAFT_INSPECTOR_PORT_CLAIMS'];
+  try {
+    if (directory) fs.writeFileSync(path.join(directory, String(port)), '', { flag: 'wx' });
+    return true;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code !== 'EEXIST';
   }
 }
 
