@@ -97,7 +97,8 @@ export abstract class BaseCommand<T> extends Command {
     }
     if (flags['log-file'] !== undefined) {
       this.runLog = RunLog.open(flags['log-file']);
-      this.runLog.add('info', 'started', { command: this.id, argv: this.argv });
+      const { withoutKeys } = await import('./encryption-flags.ts');
+      this.runLog.add('info', 'started', { command: this.id, argv: withoutKeys(this.argv) });
     }
     return parsed;
   }

@@ -4,6 +4,7 @@ import os from 'node:os';
 import path from 'node:path';
 import type { MemberReport } from '../../src/engine/model/member-report.ts';
 import type { PickReport } from '../../src/engine/model/pick-report.ts';
+import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
 import { NodeDisk } from '../../src/engine/raft/adapters/node-disk.ts';
 import { type Keyring, NO_KEYS } from '../../src/engine/raft/native/keyring.ts';
 import { asFull } from '../../src/engine/raft/native/snapshot-manifest.ts';
@@ -99,6 +100,30 @@ describe('commands on members that are encrypted at rest', () => {
     await write('n1', sampleKeys(1), 1);
     await write('n2', sampleKeys(1), 1, 'other');
     assert.equal(json('recover', 'pick', 'n1', 'n2').exit.code, 9);
+    assert.equal(json('inspect', 'fsck', 'n1', 'n2').exit.code, 3);
+  });
+
+  it('are planned back into an encrypted cluster, and offer their snapshot when the log is lost', async () => {
+    await write('n1', sampleKeys(1));
+    const { joins } = json<RecoveryPlan>('recover', 'plan', 'n1', '-o', 'plan.json').data;
+    assert.deepEqual(
+      joins.map(({ settings }) => settings.at(-1)?.split(':')[0]),
+      ['encryption', 'encryption'],
+    );
+    json('inspect', 'member', 'n1', '--log-file', 'log', '--encryption-key-command', `echo ${keyText(1)}`);
+    assert.equal(fs.readFileSync(path.join(cwd, 'log'), 'utf8').includes(keyText(1).trim()), false);
+    fs.writeFileSync(path.join(cwd, 'n1/raft/data.mdb'), Buffer.alloc(8192), { flag: 'r+' });
+    assert.match(json<PickReport>('recover', 'pick', 'n1').data.advice.join(), /encrypted, and its checksums hold/);
+  });
+
+  it('are damaged with a state in clear, and are left as they were by a node rekey that meets damage', async () => {
+    await write('n1', NO_KEYS);
+    await write('n2', sampleKeys(1));
+    fs.copyFileSync(path.join(cwd, 'n1/state/data.mdb'), path.join(cwd, 'n2/state/data.mdb'));
+    assert.equal(member('n2', ...withKeys(1)).health, 'damaged');
+    const file = path.join(cwd, 'n1', member('n1').snapshots[1]!.file);
+    fs.writeFileSync(file, fs.readFileSync(file).fill(0, 100, 101));
+    assert.deepEqual([rekey([1]).exit.code, member('n1').encryption], [3, undefined]);
   });
 
   it('show a flipped bit in log, snapshot and state without the key', async () => {
@@ -173,6 +198,7 @@ describe('commands on members that are encrypted at rest', () => {
       ['file', 'short', 2, /line 2: not a key/],
       ['file', 'binary', 2, /not UTF-8 text/],
       ['file', 'missing', 2, /no such file/],
+      ['file', `${'swordfish'.repeat(5).slice(2)}=`, 2, /looks like a key/],
       ['command', 'true', 2, /holds no key/],
       ['command', 'cat short; cat short >&2; exit 7', 6, /exit 7/],
     ] as const) {

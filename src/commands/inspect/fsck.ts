@@ -9,6 +9,8 @@ import { contextOf } from '../../cli/render/words.ts';
 import { fsck, type FsckReport } from '../../engine/disks/inspect/fsck.ts';
 import type { EntryDecoder, MemberReading } from '../../engine/model/reading.ts';
 import { decoderFor } from '../../engine/disks/readers/decoders.ts';
+import { respell } from '../../cli/respell.ts';
+import { encryptionFlags } from '../../cli/encryption-flags.ts';
 
 export default class InspectFsck extends BaseCommand<FsckReport> {
   static override summary = 'Check logs and snapshots, and compare the members';
@@ -44,7 +46,7 @@ export default class InspectFsck extends BaseCommand<FsckReport> {
     return {
       data: report,
       findings: all,
-      next: [toolCommand('inspect member', ...places)],
+      next: [toolCommand('inspect member', ...places, ...respell(encryptionFlags, flags))],
       exits: [
         ...lockedExits(opened),
         ...opened.flatMap((member) => (member.kind === 'unreadable' ? [member.error.exitCode] : [])),

@@ -10,6 +10,8 @@ import type { Style } from '../../cli/render/style.ts';
 import { type LogSelection, rangeOf, selectRecords } from '../../engine/disks/inspect/log-rows.ts';
 import type { EntryDecoder, MemberReading } from '../../engine/model/reading.ts';
 import { decoderFor } from '../../engine/disks/readers/decoders.ts';
+import { respell } from '../../cli/respell.ts';
+import { encryptionFlags } from '../../cli/encryption-flags.ts';
 
 const counter = { min: 0 };
 const STORE_WORDS = {
@@ -78,7 +80,7 @@ the log. The store decides which decoder is used, unless you add --decode.`;
     return {
       data: { label: reading.report.label, entries },
       findings: reading.findings,
-      next: [toolCommand('inspect fsck', ...place)],
+      next: [toolCommand('inspect fsck', ...place, ...respell(encryptionFlags, flags))],
       rows: () => entries,
       screen: (style) =>
         logLines(headOf(reading, range, this.globals.redact, style), entries, this.globals.redact, style),

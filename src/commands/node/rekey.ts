@@ -42,6 +42,8 @@ Each file is built aside and then renamed. If the command is interrupted, keep a
         yield `${style.good(files.length > 0 ? 'DONE' : 'ALREADY')}  member ${memberId} is ${now}  ${escapeControl(dataDir)}`;
         for (const file of files) yield `  rewrote ${file}`;
         if (retired.length > 0) yield `  Keep key ${retired.join(', ')} for as long as you keep older backups`;
+        if (to !== NO_KEY && from.includes(NO_KEY))
+          yield '  Older backups stay in clear, also those that recoveries left beside the directory';
         if (to === NO_KEY) yield '  Remove encryption: from the configuration before you start it';
       },
     };

@@ -29,6 +29,7 @@ import { newPlanFile } from '../../engine/recovery/case/case-files.ts';
 import { keepEvidence } from '../../engine/recovery/pick/keep-evidence.ts';
 import { makePlan } from '../../engine/recovery/plan/make-plan.ts';
 import { PLAN_OVERRIDES } from '../../engine/recovery/plan/refusals.ts';
+import { encryptionFlags } from '../../cli/encryption-flags.ts';
 
 export default class RecoverPlan extends CaseCommand<RecoveryPlan> {
   static override summary = 'Write the plan of a recovery; changes no data';
@@ -111,7 +112,7 @@ a time.`;
       // The loss is part of the plan, and was accepted with it.
       findingsDecide: false,
       // A plan of a copy does not know where the data is, and rehearse and apply have to be told.
-      next: nextAfter(plan, named),
+      next: nextAfter(plan, named, respell(encryptionFlags, flags)),
       *screen(style) {
         yield* planScreen(plan, style, new Date(), undoCommand(plan, named));
         yield* findingLines(moved, style);
@@ -139,7 +140,9 @@ a time.`;
 }
 
 /** One apply changes every disk that lies here; a rehearsal is about one alone. */
-function nextAfter(plan: RecoveryPlan, named: readonly string[]): string[] {
+function nextAfter(plan: RecoveryPlan, named: readonly string[], keyWords: readonly string[]): string[] {
   const verbs = plan.dataDir === null ? ['show'] : plan.copies === undefined ? ['rehearse', 'apply'] : ['apply'];
-  return verbs.map((verb) => commandLine('raft-inspector', 'recover', verb, ...named));
+  return verbs.map((verb) =>
+    commandLine('raft-inspector', 'recover', verb, ...named, ...(verb === 'rehearse' ? keyWords : [])),
+  );
 }

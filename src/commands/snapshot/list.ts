@@ -11,6 +11,9 @@ import { parsePlace } from '../../engine/disks/places/place.ts';
 import { scratchRoom } from '../../engine/disks/places/unpack-room.ts';
 import { isBackupFile, judgeRows, listBackups } from '../../engine/disks/readers/snapshots/backups.ts';
 import { cadenceFindings, snapshotRows, type SnapshotRow } from '../../engine/disks/readers/snapshots/cadence.ts';
+import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
+import { respell } from '../../cli/respell.ts';
+import type { VerifyOptions } from '../../engine/disks/readers/snapshots/options.ts';
 
 export interface SnapshotListData {
   snapshots: SnapshotRow[];
@@ -26,11 +29,13 @@ age, size and the entries written since. Exit 3 when one is damaged, or when the
   ];
   static override strict = false;
   static override args = { place: placeArg({ required: true }) };
-  static override flags = { 'wal-dir': walDirFlag };
+  static override flags = { 'wal-dir': walDirFlag, ...encryptionFlags };
+  private keys: Pick<VerifyOptions, 'keys'> = {};
 
   protected async execute(): Promise<Answer<SnapshotListData>> {
     const { argv, flags } = await this.parse(SnapshotList);
     const walDir = flags['wal-dir'] === undefined ? {} : { walDir: flags['wal-dir'] };
+    this.keys = keysFrom(flags);
     const nowMs = Date.now();
     const rows: SnapshotRow[] = [];
     const findings: Finding[] = [];
@@ -38,13 +43,15 @@ age, size and the entries written since. Exit 3 when one is damaged, or when the
     const backups = words.filter((word) => isBackupFile(pathOf(word)));
     const others = words.filter((word) => !backups.includes(word));
     const members =
-      others.length === 0 ? [] : await openPlaces(others, { depth: 'log', progress: this.progress, ...walDir });
+      others.length === 0
+        ? []
+        : await openPlaces(others, { depth: 'log', progress: this.progress, ...walDir, ...this.keys });
     let count = 0;
     for (const member of members) {
       const isStranger = member.kind === 'unreadable' && member.error instanceof UnknownStoreError;
       if (isStranger && (await this.addBackups(member.path, nowMs, rows, findings))) continue;
       count++;
-      await collect(member, nowMs, rows, findings);
+      await collect(member, nowMs, rows, findings, this.keys);
     }
     for (const word of backups) await this.addBackups(pathOf(word), nowMs, rows, findings);
     const warnings = findings
@@ -56,20 +63,29 @@ age, size and the entries written since. Exit 3 when one is damaged, or when the
     return {
       data: { snapshots: rows },
       findings,
-      next: rows.length === 0 ? [] : [toolCommand('snapshot verify', (suspect ?? rows[0])?.path)],
+      next:
+        rows.length === 0
+          ? []
+          : [toolCommand('snapshot verify', (suspect ?? rows[0])?.path, ...respell(encryptionFlags, flags))],
       screen: (style) => listScreen(rows, count, warnings, style),
     };
   }
 
   private async addBackups(target: string, nowMs: number, rows: SnapshotRow[], findings: Finding[]): Promise<boolean> {
-    const found = await listBackups(target, nowMs, { progress: this.progress, makeRoom: scratchRoom });
+    const found = await listBackups(target, nowMs, { progress: this.progress, makeRoom: scratchRoom, ...this.keys });
     rows.push(...(found?.rows ?? []));
     findings.push(...(found?.findings ?? []));
     return found !== null;
   }
 }
 
-async function collect(member: OpenedMember, nowMs: number, rows: SnapshotRow[], findings: Finding[]): Promise<void> {
+async function collect(
+  member: OpenedMember,
+  nowMs: number,
+  rows: SnapshotRow[],
+  findings: Finding[],
+  options: VerifyOptions,
+): Promise<void> {
   if (member.kind === 'unreadable') {
     findings.push(
       finding('member-unreadable', 'error', member.error.message, { member: member.label, fix: member.error.hint }),
@@ -88,10 +104,10 @@ async function collect(member: OpenedMember, nowMs: number, rows: SnapshotRow[],
   const root = fs.statSync(member.path, { throwIfNoEntry: false })?.isDirectory() ? member.path : null;
   const listed = snapshotRows(report, root, nowMs);
   // Inside an archive a snapshot has no path of its own to verify: the reader's verdict stands.
-  const own = root === null ? { rows: listed, findings: [] } : await judgeRows(report, listed);
+  const own = root === null ? { rows: listed, findings: [] } : await judgeRows(report, listed, options);
   rows.push(...own.rows);
   findings.push(
-    ...member.reading.findings.filter((finding) => finding.rule.startsWith('snap')),
+    ...member.reading.findings.filter((finding) => finding.rule.startsWith('snap') || finding.rule === 'encrypted'),
     ...own.findings,
     ...cadenceFindings(report, own.rows),
   );

@@ -80,28 +80,44 @@ export function fsck(
   return { report: { members, compared: across.compared, conflicts: across.conflicts }, findings };
 }
 
+interface Placed {
+  reading: MemberReading;
+  entry: LogEntry;
+}
+
 /** Same index and term must mean the same content on every member (log matching, Raft §5.3). */
 class Across {
   readonly findings: Finding[] = [];
   readonly conflicts: FsckReport['conflicts'] = [];
   compared = 0;
+  private readonly withEqualChains = new Set<string>();
 
-  compare(here: readonly { reading: MemberReading; entry: LogEntry }[]): void {
+  compare(here: readonly Placed[]): void {
     this.compared += 1;
     here.forEach((a, at) => {
       for (const b of here.slice(at + 1)) {
         if (a.entry.term !== b.entry.term || isForeign(a.reading, b.reading)) continue;
-        if (a.entry.lockedBy !== undefined || b.entry.lockedBy !== undefined) continue;
-        if (a.entry.kind === b.entry.kind && Buffer.compare(a.entry.data, b.entry.data) === 0) continue;
-        this.conflict(a, b);
+        if (this.differ(a, b)) this.conflict(a, b);
       }
     });
   }
 
-  private conflict(
-    a: { reading: MemberReading; entry: LogEntry },
-    b: { reading: MemberReading; entry: LogEntry },
-  ): void {
+  /**
+   * Without the key only chain hashes can be compared, and only up to their first difference. Chains that differ from the
+   * start say nothing: display names are part of them.
+   */
+  private differ(a: Placed, b: Placed): boolean {
+    const pair = `${a.reading.report.label}\0${b.reading.report.label}`;
+    const haveMet = this.withEqualChains.has(pair);
+    const [own, other] = [a.entry.extensions, b.entry.extensions];
+    if (own !== undefined && other !== undefined && Buffer.compare(own, other) === 0) this.withEqualChains.add(pair);
+    else this.withEqualChains.delete(pair);
+    if (a.entry.lockedBy !== undefined || b.entry.lockedBy !== undefined)
+      return haveMet && !this.withEqualChains.has(pair);
+    return a.entry.kind !== b.entry.kind || Buffer.compare(a.entry.data, b.entry.data) !== 0;
+  }
+
+  private conflict(a: Placed, b: Placed): void {
     const { index, term } = a.entry;
     const members = [a.reading.report.label, b.reading.report.label];
     if (sameServers(a.reading, b.reading, index)) {

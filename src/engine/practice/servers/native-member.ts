@@ -4,6 +4,7 @@ import { ChildServer } from './child-server.ts';
 import { freePorts } from '../../raft/adapters/free-ports.ts';
 import type { StartedServer } from './server.ts';
 import type { KeySource } from '../../raft/node/key-source.ts';
+import { shellQuote } from '../../model/shell-quote.ts';
 
 const READY_MS = 30_000;
 
@@ -47,9 +48,7 @@ export async function startNativeMember(
     timing: options.timing ?? 'fast',
     machine: options.machine ?? 'kv',
     ballastBytes: 0,
-    ...(encryption && {
-      encryption: 'keyFile' in encryption ? { keyFile: path.resolve(encryption.keyFile) } : encryption,
-    }),
+    ...(encryption && { encryption: asFromHere(encryption) }),
   };
   const [configFile, readyFile] = [path.join(scratch, `${member.id}.yaml`), path.join(scratch, `${member.id}.ready`)];
   fs.writeFileSync(configFile, dump(config), { mode: 0o600 });
@@ -74,4 +73,10 @@ export async function startNativeMember(
     kill: () => child.kill(),
     lastWords: () => child.lastWords(),
   };
+}
+
+/** A member takes paths and commands from the directory of its configuration; these are meant from ours. */
+function asFromHere(source: KeySource): KeySource {
+  if ('keyFile' in source) return { keyFile: path.resolve(source.keyFile) };
+  return { keyCommand: `cd ${shellQuote(process.cwd())} || exit\n${source.keyCommand}` };
 }

@@ -18,9 +18,13 @@ export function encodeRow(keys: Keyring, database: string, place: Uint8Array, re
   return row;
 }
 
+export function isEncryptedRow(row: Uint8Array): boolean {
+  return row[0] === MARK[0] && row[1] === MARK[1];
+}
+
 /** The record of a row; a copy where it was encrypted. */
 export function decodeRow(keys: Keyring, database: string, place: Uint8Array, bytes: Uint8Array): Decoded<Uint8Array> {
-  if (bytes[0] !== MARK[0] || bytes[1] !== MARK[1])
+  if (!isEncryptedRow(bytes))
     return keys.isStrict ? undecodable('record-invalid', 'the row is not encrypted') : decoded(bytes);
   const end = bytes.length - CRC_BYTES;
   if (end < MARK.length || asBuffer(bytes).readUInt32BE(end) !== crc32c(bytes.subarray(0, end)))

@@ -13,12 +13,17 @@ const MAKE_ONE = `Put one key on each line, in base64 or hex. To make one: opens
 
 /**
  * No error quotes what was read: it may be a key.
+ * @param directory Where a command runs.
  * @throws {UsageError} When there are no keys to be read. @throws {UnreachableError} When the command fails.
  */
-export function readKeyring(source: KeySource): Keyring {
+export function readKeyring(source: KeySource, directory = '.'): Keyring {
   return 'keyFile' in source
     ? parseKeys(readKeyFile(source.keyFile), source.keyFile)
-    : parseKeys(outputOf(source.keyCommand), 'the output of the key command');
+    : parseKeys(outputOf(source.keyCommand, directory), 'the output of the key command');
+}
+
+export function endsLikeKey(text: string): boolean {
+  return /(?:[\w+/-]{20,}=|[0-9a-f]{64})$/i.test(text);
 }
 
 function readKeyFile(file: string): string {
@@ -26,13 +31,19 @@ function readKeyFile(file: string): string {
     return readTextFile(file, MAX_TEXT_BYTES);
   } catch (cause) {
     if (!(cause instanceof UnreadableError)) throw cause;
+    if (endsLikeKey(file))
+      throw new UsageError(
+        'the key file cannot be read, and its name looks like a key',
+        'Put the key into a file, and name that file',
+      );
     if (cause instanceof NotTextError) throw new UsageError(`${file} is not UTF-8 text`, MAKE_ONE);
     throw new UsageError(cause.message, cause.hint, { cause, next: cause.next });
   }
 }
 
-function outputOf(command: string): string {
+function outputOf(command: string, cwd: string): string {
   const { stdout, status, signal, error } = spawnSync('/bin/sh', ['-c', command], {
+    cwd,
     encoding: 'utf8',
     stdio: ['ignore', 'pipe', 'ignore'],
     timeout: COMMAND_MS,

@@ -1,3 +1,4 @@
+import path from 'node:path';
 import { RefusedError } from '../../errors.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import { type Keyring, NO_KEY, NO_KEYS } from '../native/keyring.ts';
@@ -7,8 +8,8 @@ import { putMeta, readMeta } from '../storage/meta.ts';
 import type { NodeConfig } from './config.ts';
 import { readKeyring } from './key-source.ts';
 
-export function keysOf({ encryption }: Pick<NodeConfig, 'encryption'>): Keyring {
-  return encryption === undefined ? NO_KEYS : readKeyring(encryption);
+export function keysOf({ encryption, file }: NodeConfig): Keyring {
+  return encryption === undefined ? NO_KEYS : readKeyring(encryption, path.dirname(file));
 }
 
 /** Ids of all keys that a data directory may hold data under; `NO_KEY` for data in clear. */

@@ -68,15 +68,20 @@ export async function rekeyMember(config: NodeConfig, wanted: 'encrypted' | 'cle
 async function rewrite(dataDir: string, keys: Keyring): Promise<string[]> {
   const written: string[] = [];
   const files = new SnapshotFileStore(new NodeDisk(dataDir), SNAPSHOT_DIRECTORY, keys);
+  const hasState = fs.existsSync(path.join(dataDir, STATE_DIRECTORY, DATA_FILE));
   const ids = await inEnvironment(path.join(dataDir, RAFT_DIRECTORY), async (raft) => {
-    const { snapshots } = readStore(raft, keys);
+    const named = readStore(raft, keys).snapshots.map(({ id }) => id);
     checkRoom(dataDir);
+    // A member may run with damage that it has not read yet. Half rewritten it would not, so all is read first.
+    for (const id of named) await files.verify(id);
+    if (hasState)
+      await inEnvironment(path.join(dataDir, STATE_DIRECTORY), async (state) => readAll(encryptedState(state, keys)));
     await noteKey(raft, keys);
-    return snapshots.map(({ id }) => id);
+    return named;
   });
   for (const id of ids) written.push(await files.rewrite(id));
   await files.keepOnly(ids, 'no-parts');
-  if (fs.existsSync(path.join(dataDir, STATE_DIRECTORY, DATA_FILE)))
+  if (hasState)
     written.push(
       await replaceEnvironment(dataDir, STATE_DIRECTORY, (from, to) =>
         copyStore(encryptedState(from, keys), encryptedState(to, keys)),
@@ -88,6 +93,10 @@ async function rewrite(dataDir: string, keys: Keyring): Promise<string[]> {
     readStore(to, keys);
   });
   return [...written, log];
+}
+
+function readAll(store: KvStore): void {
+  for (const database of store.databases()) for (const _ of store.range(database));
 }
 
 /** A new file, since the old one keeps old content in its free pages. */

@@ -86,6 +86,16 @@ export class SnapshotFileStore implements SnapshotFiles {
     });
   }
 
+  /** Reads a snapshot to its end. @throws {StorageDamagedError} */
+  async verify(id: string): Promise<void> {
+    const reader = await this.open(id);
+    try {
+      for await (const _ of reader.chunks());
+    } finally {
+      await reader.close();
+    }
+  }
+
   /** Writes a snapshot again as a full one, with the current key. Gives its path. */
   async rewrite(id: string): Promise<string> {
     const reader = await this.open(id);

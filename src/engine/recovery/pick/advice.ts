@@ -231,10 +231,12 @@ function waysOut({ surveys, resort }: Omit<PickOutcome, 'report'>): string[] {
         `The db of ${member.label} is whole up to revision ${report.state?.revision}: snapshot ` +
           'restore makes a new cluster of it. What was written after that revision is lost then',
       );
-    const snapshot = report.snapshots.find(({ status }) => status === 'verified');
+    // Of an embedded member, a file that is there and neither bad nor verified is encrypted.
+    const snapshot = report.snapshots.find(({ status, bytes }) => status !== 'bad' && bytes > 0);
     if (report.store === 'native' && !report.startable.ok && snapshot !== undefined)
       ways.push(
-        `${snapshot.file} of ${member.label} is whole: snapshot restore makes a new cluster of it. ` +
+        `${snapshot.file} of ${member.label} is ${snapshot.status === 'verified' ? 'whole' : 'encrypted, and its checksums hold'}: ` +
+          'snapshot restore makes a new cluster of it. ' +
           `What was written after entry ${snapshot.index} is lost then`,
       );
   }

@@ -6,6 +6,7 @@ import { damageReport, lastEntryOf, memberReport, startableFindings } from '../m
 import type { HeldLock } from '../process-locks.ts';
 import type { MemberReading } from '../../../model/reading.ts';
 import type { NativeDir } from './data-dir.ts';
+import { encryptionFindings } from './encryption-findings.ts';
 import type { LogReading } from './log-reading.ts';
 import { toStored } from './log-survey.ts';
 import { isUsable, toSnapshotReport, type MemberSnapshot } from './snapshot-directory.ts';
@@ -56,7 +57,7 @@ export function assemble(parts: MemberParts): Pick<MemberReading, 'report' | 'fi
   }
   const used = log?.records.format.value?.keys;
   const encryption = used && { keys: [...used], missing: parts.keys.lacking(used) };
-  if (encryption?.missing[0] !== undefined) findings.push(lockedFinding(encryption.missing, parts.keys));
+  if (used !== undefined) findings.push(...encryptionFindings(used, parts));
   const whyNotStartable = faultOf(parts, findings, configuration, lastEntry);
   const report = memberReport({
     place,
@@ -133,16 +134,6 @@ function healthOf(log: LogReading | null, findings: readonly Finding[]): Health 
   if (findings.some((finding) => finding.rule === 'record-encrypted')) return 'unreadable';
   if (findings.some((finding) => finding.severity === 'error')) return 'damaged';
   return findings.some((finding) => finding.rule === 'encrypted') ? 'encrypted' : 'ok';
-}
-
-function lockedFinding(missing: readonly string[], given: Keyring): Finding {
-  const instead = given.ids.length === 0 ? '' : `, not with ${given.ids.join(', ')}`;
-  return finding(
-    'encrypted',
-    'warn',
-    `encrypted with key ${missing.join(', ')}${instead}: positions and checksums were read, contents were not`,
-    { fix: 'It starts only with that key. To read it: --encryption-key-file or --encryption-key-command' },
-  );
 }
 
 /**

@@ -10,7 +10,7 @@ import type { LmdbView } from '../../../raft/native/pages/lmdb-file.ts';
 import { StorageDamagedError } from '../../../raft/ports/damage.ts';
 import type { NativeDir } from './data-dir.ts';
 import { readEnvironment, type Environment } from './environment.ts';
-import { decodeRow } from '../../../raft/native/encrypted-row.ts';
+import { decodeRow, isEncryptedRow } from '../../../raft/native/encrypted-row.ts';
 import type { Keyring } from '../../../raft/native/keyring.ts';
 
 /** What the state machine's environment holds. */
@@ -20,6 +20,8 @@ export interface MemberState {
   readonly mtimeMs: number;
   readonly findings: readonly Finding[];
   readonly isDamaged: boolean;
+  /** Judged by its first row. */
+  readonly hasClearRows?: boolean;
 }
 
 const NO_STATE: MemberState = { appliedIndex: null, state: null, mtimeMs: 0, findings: [], isDamaged: false };
@@ -79,7 +81,15 @@ function stateOf(environment: Environment, depth: 'log' | 'full', keyring: Keyri
     hash: record.stateHash,
     bytes: source.size,
   };
-  return { appliedIndex: record?.appliedIndex ?? null, state, mtimeMs: source.mtimeMs, ...damagedState(problems) };
+  const [first] = view === null || record === null ? [] : view.items(record.database);
+  const hasClearRows = first?.kind === 'pair' && !isEncryptedRow(first.value);
+  return {
+    appliedIndex: record?.appliedIndex ?? null,
+    state,
+    mtimeMs: source.mtimeMs,
+    hasClearRows,
+    ...damagedState(problems),
+  };
 }
 
 function stateRecord(view: LmdbView, file: string, problems: Problem[]): StateRecord | null {

@@ -89,6 +89,7 @@ function snapshotIn(backup: string): SnapshotManifest | null {
   const { manifest, problems } = checkSnapshotFile(source);
   if (manifest === null || problems.length > 0)
     throw new CouldNotRunError(`${backup} is a damaged snapshot: ${problems[0]?.problem ?? 'no manifest'}`);
+  if (manifest.keyId !== undefined) throw encrypted(backup);
   return manifest;
 }
 
@@ -102,5 +103,10 @@ export async function clusterOf(stage: DrillStage, backup: string): Promise<stri
     throw new CouldNotRunError(
       `${backup} holds no data of an embedded member (${report?.store ?? 'unknown'}, ${report?.health ?? 'not read'})`,
     );
+  if (report.encryption !== undefined) throw encrypted(backup);
   return report.clusterId;
+}
+
+function encrypted(backup: string): CouldNotRunError {
+  return new CouldNotRunError(`${backup} is encrypted, and drills take no key: try it with snapshot restore`);
 }

@@ -72,7 +72,7 @@ export function draftNative({ dataDir, reading }: SourceDirectory, decision: Dec
     commitBefore: report.hardState.commitIndex ?? 0,
   };
   const commitIndex = Math.max(Math.min(parameters.commitBefore, decision.keepTo), report.snapshots[0]?.index ?? 0);
-  const recovered = { clusterId, generation, memberId, address };
+  const recovered = { clusterId, generation, memberId, address, keys: report.encryption?.keys ?? [] };
   return {
     kind: 'native',
     changes: [
@@ -202,12 +202,14 @@ interface Recovered {
   readonly generation: number;
   readonly memberId: MemberId;
   readonly address: string;
+  /** Ids of the keys that its data is encrypted with. */
+  readonly keys: readonly string[];
 }
 
 /** The hosts of the old members come back as new ones, as many as are wanted. */
 function joinsOf(
   { members, targetMembers }: Decision,
-  { clusterId, generation }: Recovered,
+  { clusterId, generation, keys }: Recovered,
   source: MemberId,
   used: ReadonlySet<MemberId>,
 ): Join[] {
@@ -227,16 +229,18 @@ function joinsOf(
         'dataDir: <an empty directory>',
         ...(address === undefined ? [] : [`listen: ${yamlText(address)}`]),
         `tls: a certificate for member ${id} of cluster ${clusterId}`,
+        ...(keys.length === 0 ? [] : ['encryption: {keyFile: <a file with its key>}']),
       ],
     };
   });
 }
 
-function startHintsOf({ clusterId, generation, memberId, address }: Recovered): string[] {
+function startHintsOf({ clusterId, generation, memberId, address, keys }: Recovered): string[] {
   return [
     `start it with a configuration that says member: {id: ${yamlText(memberId)}}, generation: ${generation}, ` +
       `clusterId: ${yamlText(clusterId)}, advertise: ${yamlText(address)}, and neither initialMembers nor join`,
     `give it a certificate for member ${memberId} of cluster ${clusterId}: that of the old id is refused`,
+    ...(keys.length === 0 ? [] : [`keep encryption: in its configuration: it needs key ${keys.join(', ')}`]),
   ];
 }
 
