@@ -58,6 +58,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
     'engine/raft/native',
     'engine/raft/node',
   ],
+  'engine/practice/bench': [...DATA, 'engine/practice/servers', 'engine/live', 'engine/raft'],
   'engine/practice/drill': ['engine'],
 
   'engine/library': ['engine/raft'],

@@ -186,7 +186,7 @@ describe('the tool as shipped', function () {
     assert.match(wrong(['recover', 'pick', 'n1', '--explian']), /Did you mean --explain\?\n.*recover pick --help/);
     assert.match(wrong(['--endpoints', '127.0.0.1:1', 'member', 'list']), /--endpoint\?\n.*member list --help/);
     assert.match(wrong(['--nonsense']), /--nonsense/);
-    assert.match(wrong(['bench', 'engine']), /"bench" is not a command of this version/);
+    assert.match(wrong(['frobnicate', 'engine']), /"frobnicate" is not a command of this version/);
   });
 
   it('says to an old Node what it needs', () => {

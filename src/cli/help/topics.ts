@@ -15,7 +15,7 @@ Looking never changes anything. Changes to disks, members and leaders are
 previewed, and need --execute; kv, lab and node act at once.
 
   Topics   inspect recover snapshot member leader upgrade kv lab node drill
-           runbook doctor
+           runbook doctor bench
   Help     raft-inspector <topic> [<command>] --help
   Flags    raft-inspector help options`;
 
@@ -67,6 +67,11 @@ members in the same way.`,
     order: 'up status start kill partition heal down',
   },
   node: { intro: 'Run a member of the embedded engine on this machine.' },
+  bench: {
+    intro: `Measure the embedded engine on this machine, alone or beside etcd. Each command starts clusters of its own
+and removes them again; it touches no other.`,
+    order: 'write read election snapshot',
+  },
   drill: {
     intro: `Practise losing members on real processes: how long recovery takes, and whether an acknowledged
 write is lost. Once a quarter is a good habit.`,

@@ -8,9 +8,11 @@ import { shellQuote } from '../../model/shell-quote.ts';
 
 const READY_MS = 30_000;
 
+/** How to run the tool: `[node, run.js]`. */
+export type Program = readonly [file: string, ...args: string[]];
+
 export interface NativeMemberOptions {
-  /** How to run the tool: `[node, run.js]`. */
-  readonly program: readonly [file: string, ...args: string[]];
+  readonly program: Program;
   readonly dataDir: string;
   /** Where its configuration and ready file go; the caller removes it. */
   readonly scratch: string;
@@ -50,20 +52,9 @@ export async function startNativeMember(
     ballastBytes: 0,
     ...(encryption && { encryption: asFromHere(encryption) }),
   };
-  const [configFile, readyFile] = [path.join(scratch, `${member.id}.yaml`), path.join(scratch, `${member.id}.ready`)];
+  const configFile = path.join(scratch, `${member.id}.yaml`);
   fs.writeFileSync(configFile, dump(config), { mode: 0o600 });
-  fs.rmSync(readyFile, { force: true });
-  const [file, ...args] = options.program;
-  const child = ChildServer.start('the member', file, [
-    ...args,
-    'node',
-    'start',
-    '--config',
-    configFile,
-    '--ready-file',
-    readyFile,
-  ]);
-  await child.ready(async () => fs.existsSync(readyFile), options.readyMs ?? READY_MS);
+  const child = await runNativeMember(options.program, configFile, options.readyMs ?? READY_MS);
   return {
     software: 'embedded engine',
     endpoints: [address],
@@ -79,4 +70,25 @@ export async function startNativeMember(
 function asFromHere(source: KeySource): KeySource {
   if ('keyFile' in source) return { keyFile: path.resolve(source.keyFile) };
   return { keyCommand: `cd ${shellQuote(process.cwd())} || exit\n${source.keyCommand}` };
+}
+
+/** Starts the process of a member, and waits until it serves. @throws {UnreachableError} With its last words. */
+export async function runNativeMember(
+  [file, ...args]: Program,
+  configFile: string,
+  readyMs: number,
+): Promise<ChildServer> {
+  const readyFile = `${configFile}.ready`;
+  fs.rmSync(readyFile, { force: true });
+  const child = ChildServer.start('the member', file, [
+    ...args,
+    'node',
+    'start',
+    '--config',
+    configFile,
+    '--ready-file',
+    readyFile,
+  ]);
+  await child.ready(async () => fs.existsSync(readyFile), readyMs);
+  return child;
 }

@@ -1,0 +1,55 @@
+import { type BenchRecord, type BenchSettings, type Figure, FIGURES } from '../../engine/model/bench-record.ts';
+import { showDuration, showSize } from '../measure.ts';
+import { capitals, hang, head, mark, table } from './screen.ts';
+import type { Lines, Style } from './style.ts';
+import { counted } from './words.ts';
+
+/** The screen of every `bench` command. */
+export function* benchLines({ verdict, settings, machine, results, limits }: BenchRecord, style: Style): Lines {
+  const [ours, other] = results;
+  const ratio = (figure: Figure): string | null => {
+    const [own, theirs] = [ours?.figures[figure], other?.figures[figure]];
+    return own == null || !theirs ? null : (own / theirs).toFixed(2);
+  };
+  const count =
+    settings.kind === 'election' ? counted(settings.runs, 'kill') : `median of ${counted(settings.runs, 'round')}`;
+  yield* head(style, capitals(verdict), subjectOf(settings), `${counted(settings.nodes, 'member')}, ${count}`);
+  const figures = (Object.keys(FIGURES) as Figure[]).filter((figure) => ours?.figures[figure] !== undefined);
+  yield* table(style, figures, [
+    { header: '', cell: (figure) => FIGURES[figure].title },
+    ...results.map((result) => ({
+      header: result.engine === 'native' ? 'EMBEDDED' : result.software.toUpperCase(),
+      align: 'right' as const,
+      cell: (figure: Figure) => showFigure(figure, result.figures[figure]),
+    })),
+    { header: 'RATIO', align: 'right', when: other !== undefined, cell: ratio },
+  ]);
+  for (const { figure, limit, baseline, measured, met } of limits) {
+    const bound = `${FIGURES[figure].better === 'more' ? 'at least' : 'at most'} ${showFigure(figure, limit)}`;
+    const origin = baseline === undefined ? '' : ` (baseline ${showFigure(figure, baseline)})`;
+    yield* hang(
+      style,
+      `  ${mark(style, met)}  `,
+      `${FIGURES[figure].title}: ${showFigure(figure, measured)}, ${bound}${origin}`,
+    );
+  }
+  const { cores, processor, memoryBytes, node, loadAverage } = machine;
+  const facts = `${counted(cores, 'core')} of ${processor}, ${showSize(memoryBytes)}, Node ${node}, load average ${loadAverage.toFixed(2)}`;
+  yield* hang(style, '  ', `${facts}. Members and client share this machine, over loopback`);
+}
+
+function subjectOf(settings: BenchSettings): string {
+  if (settings.kind === 'election') return 'leader killed to next write';
+  if (settings.kind === 'snapshot') return `snapshot of ${showSize(settings.sizeBytes)}`;
+  const what = settings.kind === 'read' ? `${settings.consistency} reads` : 'writes';
+  const load = settings.rate === null ? counted(settings.clients, 'client') : `${settings.rate}/s`;
+  return `${what} of ${showSize(settings.sizeBytes)}, ${load}`;
+}
+
+export function showFigure(figure: Figure, value: number | null | undefined): string {
+  if (value == null) return '-';
+  const { unit } = FIGURES[figure];
+  if (unit === 'B') return showSize(value);
+  if (unit === 'ms') return value < 100 ? `${value.toFixed(1)} ms` : showDuration(value);
+  return `${Math.round(value)}${unit === 'us' ? ' us' : unit}`;
+}

@@ -1,0 +1,26 @@
+import { Flags } from '@oclif/core';
+import type { Answer } from '../../cli/answer.ts';
+import { BenchCommand, loadFlags, loadOf } from '../../cli/bench-command.ts';
+import type { BenchRecord } from '../../engine/model/bench-record.ts';
+
+export default class BenchRead extends BenchCommand {
+  static override summary = 'Measure the speed of reads';
+  static override description = `Writes up to 1,000 keys and reads them in turn, from one member. Without --rate, each
+client reads as fast as it can.`;
+  static override examples = [
+    '<%= config.bin %> <%= command.id %> --against etcd',
+    '<%= config.bin %> <%= command.id %> --consistency stale --min-rate 20000',
+  ];
+  static override flags = {
+    consistency: Flags.option({ options: ['linearizable', 'stale'] as const, default: 'linearizable' as const })({
+      summary: 'Level of the reads',
+    }),
+    ...loadFlags,
+  };
+
+  protected async execute(): Promise<Answer<BenchRecord>> {
+    const { flags } = await this.parse(BenchRead);
+    const { settings, limits } = loadOf(flags);
+    return await this.measure({ kind: 'read', consistency: flags.consistency, ...settings }, limits, flags);
+  }
+}

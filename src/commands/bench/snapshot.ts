@@ -1,0 +1,29 @@
+import type { Answer } from '../../cli/answer.ts';
+import { BenchCommand, benchFlags, nodesFlag, runsFlag } from '../../cli/bench-command.ts';
+import { durationFlag, sizeFlag } from '../../cli/flags.ts';
+import type { BenchRecord } from '../../engine/model/bench-record.ts';
+
+export default class BenchSnapshot extends BenchCommand {
+  static override summary = 'Measure how long it takes to save the state and trim the log';
+  static override description = `Fills the state with values of 16 KiB. Each member needs five times --size on disk.`;
+  static override examples = ['<%= config.bin %> <%= command.id %> --size 1GB --scratch /var/lib'];
+  static override flags = {
+    nodes: nodesFlag(['1', '3', '5', '7'], '1'),
+    size: sizeFlag({ summary: 'Size of the state (default 100MB)' }),
+    runs: runsFlag(3, 'Rounds, each on a new cluster'),
+    'max-time': durationFlag({ summary: 'Exit 10 when it takes longer (default 10s)' }),
+    'max-stall': durationFlag({ summary: 'Exit 10 when the leader answers nothing for longer (default 50ms)' }),
+    ...benchFlags,
+  };
+
+  protected async execute(): Promise<Answer<BenchRecord>> {
+    const { flags } = await this.parse(BenchSnapshot);
+    const settings = {
+      nodes: Number(flags.nodes),
+      runs: flags.runs,
+      sizeBytes: Math.max(1, flags.size ?? 100_000_000),
+    };
+    const limits = { totalMs: flags['max-time'] ?? 10_000, stallMs: flags['max-stall'] ?? 50 };
+    return await this.measure({ kind: 'snapshot', ...settings }, limits, flags);
+  }
+}

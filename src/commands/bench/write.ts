@@ -1,0 +1,28 @@
+import type { Answer } from '../../cli/answer.ts';
+import { BenchCommand, loadFlags, loadOf } from '../../cli/bench-command.ts';
+import type { BenchRecord } from '../../engine/model/bench-record.ts';
+
+/** What the engine is meant to keep. */
+const TARGET = { rate: 1000, p99Ms: 10 };
+
+export default class BenchWrite extends BenchCommand {
+  static override summary = 'Measure the speed of writes';
+  static override description = `By default it writes 1,000 values a second, and exits 10 unless p99 is at most 10 ms.
+With --clients or --rate it measures that load instead, and only the limits that you give count. With --clients alone,
+each client writes as fast as it can.`;
+  static override examples = [
+    '<%= config.bin %> <%= command.id %> --size 256 --nodes 3',
+    '<%= config.bin %> <%= command.id %> --clients 256 --against etcd',
+    '<%= config.bin %> <%= command.id %> --clients 64 --baseline before.json',
+  ];
+  static override flags = loadFlags;
+
+  protected async execute(): Promise<Answer<BenchRecord>> {
+    const { flags } = await this.parse(BenchWrite);
+    const isDefault = flags.clients === undefined && flags.rate === undefined;
+    const { settings, limits } = loadOf(
+      isDefault ? { ...flags, rate: TARGET.rate, 'max-p99': flags['max-p99'] ?? TARGET.p99Ms } : flags,
+    );
+    return await this.measure({ kind: 'write', ...settings }, limits, flags);
+  }
+}

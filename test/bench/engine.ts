@@ -1,0 +1,58 @@
+// The table of docs/benchmark.md: every load of `raft-inspector bench`, with etcd beside it, as Markdown.
+// Usage: npm run bench:engine -- [--nodes 3] [--runs 5] [--duration 5s] [--kills 100] [--state 1GB]
+import { spawnSync } from 'node:child_process';
+import { parseArgs } from 'node:util';
+import { showFigure } from '../../src/cli/render/bench.ts';
+import { type BenchRecord, type Figure, FIGURES } from '../../src/engine/model/bench-record.ts';
+import { BIN } from '../helpers/cli.ts';
+
+const text = (standard: string) => ({ type: 'string', default: standard }) as const;
+const { values } = parseArgs({
+  options: { nodes: text('3'), runs: text('5'), duration: text('5s'), kills: text('100'), state: text('1GB') },
+});
+const beside = `--nodes ${values.nodes} --against etcd`;
+const load = `${beside} --runs ${values.runs} --duration ${values.duration}`;
+const ROWS: [title: string, words: string, figures: Figure[]][] = [
+  ['writes, 1 client', `write --clients 1 ${load}`, ['perSecond', 'p99Ms']],
+  ['writes, 64 clients', `write --clients 64 ${load}`, ['perSecond', 'p99Ms']],
+  [
+    'writes, 256 clients',
+    `write --clients 256 ${load}`,
+    ['perSecond', 'p99Ms', 'memberUs', 'memoryBytes', 'clientCeiling'],
+  ],
+  ['1,000 writes a second', `write --rate 1000 ${load}`, ['p99Ms']],
+  ['linearizable reads, 64 clients', `read ${load}`, ['perSecond', 'p99Ms', 'clientCeiling']],
+  ['stale reads, 64 clients', `read --consistency stale ${load}`, ['perSecond']],
+  [
+    `leader killed to next write, ${values.kills} kills`,
+    `election --runs ${values.kills} ${beside}`,
+    ['p50Ms', 'p98Ms', 'maxMs'],
+  ],
+  [`snapshot of ${values.state}, one member`, `snapshot --size ${values.state} --runs 1`, ['totalMs', 'stallMs']],
+];
+
+for (const [at, [title, words, figures]] of ROWS.entries()) {
+  const ran = spawnSync(process.execPath, [BIN, 'bench', ...words.split(' '), '--json', '--quiet'], {
+    encoding: 'utf8',
+  });
+  const { data, error } = JSON.parse(ran.stdout) as { data: BenchRecord | null; error?: { message: string } };
+  if (data === null) throw new Error(`bench ${words}: ${error?.message}`);
+  const [ours, theirs] = data.results;
+  if (at === 0)
+    console.log(
+      `${JSON.stringify(data.machine)}\n\n| load | figure | embedded | ${theirs?.software} | ratio |\n|---|---|---:|---:|---:|`,
+    );
+  const hasFailed = data.results.some((result) => result.figures.failed);
+  for (const [line, figure] of [...figures, ...(hasFailed ? (['failed'] as const) : [])].entries()) {
+    const [own, other] = [ours?.figures[figure], theirs?.figures[figure]];
+    const ratio = own && other ? (own / other).toFixed(2) : '-';
+    const cells = [
+      line === 0 ? title : '',
+      FIGURES[figure].title,
+      showFigure(figure, own),
+      showFigure(figure, other),
+      ratio,
+    ];
+    console.log(`| ${cells.join(' | ')} |`);
+  }
+}
