@@ -5,6 +5,7 @@ import { METHODS } from '../../src/engine/raft/adapters/grpc/client-methods.ts';
 import { toFailure } from '../../src/engine/raft/adapters/grpc/failure.ts';
 import type { CallError, NodeApi } from '../../src/engine/raft/ports/node-api.ts';
 import type { Cluster } from './cluster.ts';
+import { answerQuery } from '../../src/engine/raft/adapters/grpc/streamed-calls.ts';
 
 /**
  * What a member answers to the shipped client. The real service reads the clock and sets timers of its own, so this one
@@ -16,13 +17,8 @@ export async function answerUnary(cluster: Cluster, api: NodeApi, path: string, 
     case METHODS.getStatus.path:
       return METHODS.getStatus.response.encode(encodeStatus(api.status(), '')).finish();
     case METHODS.query.path: {
-      const { header, request, level } = METHODS.query.request.decode(plain);
-      const asked = decodeLevel(level);
-      const answer = await api.query(request, { level: asked, timeoutMs: timeOf(header) });
-      if (asked.kind === 'follower') cluster.checkAge(api.status().memberId, answer.index, asked.maxStalenessMs);
-      const { leaderContactMs } = answer;
-      const rounded = leaderContactMs === null ? undefined : Math.max(0, Math.round(leaderContactMs));
-      return METHODS.query.response.encode({ ...answer, leaderContactMs: rounded }).finish();
+      const query = METHODS.query.request.decode(plain);
+      return METHODS.query.response.encode(await checkedAnswer(cluster, api, query, timeOf(query.header))).finish();
     }
     case METHODS.changeMembership.path: {
       const { header, change, changeId, expectedIndex } = METHODS.changeMembership.request.decode(plain);
@@ -33,6 +29,36 @@ export async function answerUnary(cluster: Cluster, api: NodeApi, path: string, 
     default:
       throw new Error(`${path} is not served here`);
   }
+}
+
+async function checkedAnswer(
+  cluster: Cluster,
+  api: NodeApi,
+  query: Pick<wire.QueryRequest, 'request' | 'level'>,
+  timeoutMs: number,
+): Promise<wire.QueryResponse> {
+  const answer = await answerQuery(api, query, timeoutMs);
+  const asked = decodeLevel(query.level);
+  if (asked.kind === 'follower') cluster.checkAge(api.status().memberId, answer.index, asked.maxStalenessMs);
+  return answer;
+}
+
+/** Takes the messages of a stream of queries. */
+export function beginQueries(
+  cluster: Cluster,
+  api: NodeApi | null,
+  send: (response: Uint8Array) => void,
+): (bytes: Buffer) => void {
+  const answer = (id: number, outcome: wire.QueryOutcome['outcome']): void =>
+    send(METHODS.queryStream.response.encode({ outcomes: [{ id, outcome }] }).finish());
+  return (bytes) => {
+    if (api === null) return;
+    for (const query of METHODS.queryStream.request.decode(toPlain(bytes)).queries)
+      checkedAnswer(cluster, api, query, query.deadlineMs).then(
+        (value) => answer(query.id, { $case: 'done', value }),
+        (error: CallError) => answer(query.id, { $case: 'failure', value: toFailure(error) }),
+      );
+  };
 }
 
 function timeOf(header: wire.RequestHeader | undefined): number {

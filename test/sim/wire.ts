@@ -8,8 +8,9 @@ import type { CallError } from '../../src/engine/raft/ports/node-api.ts';
 import type { RaftNode } from '../../src/engine/raft/runtime/node.ts';
 import type { Cluster } from './cluster.ts';
 import type { FaultStream } from './faults.ts';
-import { answerUnary, beginProposals, beginWatch } from './member-service.ts';
+import { answerUnary, beginProposals, beginQueries, beginWatch } from './member-service.ts';
 import type { SimProcess } from './sim-process.ts';
+import { METHODS } from '../../src/engine/raft/adapters/grpc/client-methods.ts';
 
 type Serialize<T> = (message: T) => Buffer;
 type Deserialize<T> = (bytes: Buffer) => T;
@@ -75,8 +76,8 @@ export class SimWire {
     );
   }
 
-  makeBidiStreamRequest<Request extends ProposeStreamRequest, Response>(
-    _path: string,
+  makeBidiStreamRequest<Request extends Partial<ProposeStreamRequest>, Response>(
+    path: string,
     serialize: Serialize<Request>,
     deserialize: Deserialize<Response>,
   ): EventEmitter {
@@ -92,7 +93,8 @@ export class SimWire {
     server?.process.whenDead(() => over(status.UNAVAILABLE, 'read ECONNRESET'));
     const there = this.inOrder();
     const back = this.inOrder();
-    const take = beginProposals(this.cluster, server?.node ?? null, (response) => {
+    const begin = path === METHODS.queryStream.path ? beginQueries : beginProposals;
+    const take = begin(this.cluster, server?.node ?? null, (response) => {
       if (isOver || server?.process.isAlive !== true) return;
       // On a connection nothing is lost but the connection.
       if (this.cluster.world.faults.fires('reply-lost', this.stream, 0.005)) return over(status.UNAVAILABLE, 'reset');
@@ -100,7 +102,7 @@ export class SimWire {
     });
     return Object.assign(emitter, {
       write: (request: Request) => {
-        const operations = request.proposals.map(({ command }) => this.cluster.board.operationOf.get(command));
+        const operations = (request.proposals ?? []).map(({ command }) => this.cluster.board.operationOf.get(command));
         const bytes = serialize(request);
         if (this.cluster.world.faults.fires('request-lost', this.stream, 0.005)) over(status.UNAVAILABLE, 'reset');
         if (isOver || server === null) return false;

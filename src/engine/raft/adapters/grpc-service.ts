@@ -10,12 +10,13 @@ import { CallError, type NodeApi } from '../ports/node-api.ts';
 import type * as wire from './generated/raft_inspector/v1/client.ts';
 import { toBuffer, toPlain } from './grpc/bytes.ts';
 import { CallGuard, type CallGuardOptions, type Permit } from './grpc/call-guard.ts';
-import { decodeChange, decodeLevel, encodeStatus } from './grpc/client-codec.ts';
+import { CallStream } from './grpc/call-stream.ts';
+import { decodeChange, encodeStatus } from './grpc/client-codec.ts';
 import { METHODS, type ClientMethod } from './grpc/client-methods.ts';
 import { toStatus } from './grpc/failure.ts';
 import { LIMITS } from './grpc/limits.ts';
-import { ProposalStream } from './grpc/proposal-stream.ts';
 import { sendSnapshot } from './grpc/snapshot-download.ts';
+import { answerQuery, decodeRequest, streamedProposals, streamedQueries } from './grpc/streamed-calls.ts';
 
 /** Events waiting for a slow watcher; past it the watch ends and the client resumes from the last index it saw. */
 const MAX_WATCH_BACKLOG = 1_024;
@@ -52,21 +53,17 @@ export class GrpcService {
   }
 
   get implementation(): UntypedServiceImplementation {
+    const proposals = streamedProposals(this.guard, () => this.running());
+    const queries = streamedQueries(this.guard, () => this.running());
     return {
       // For clients in other languages: a call a command, without the stream that our own client keeps open.
       propose: this.unary(METHODS.propose, 'possible', (api, { command, session, traceparent }, permit) => {
         this.guard.judgeProposal(permit, command, session);
         return api.propose(command, { timeoutMs: permit.timeoutMs, session, traceparent });
       }),
-      query: this.unary(METHODS.query, 'none', async (api, request, permit) => {
+      query: this.unary(METHODS.query, 'none', (api, request, permit) => {
         this.guard.judge(permit, 'query', request.request);
-        const level = decodeLevel(request.level);
-        const answer = await api.query(request.request, { level, timeoutMs: permit.timeoutMs });
-        return {
-          ...answer,
-          leaderContactMs:
-            answer.leaderContactMs === null ? undefined : Math.max(0, Math.round(answer.leaderContactMs)),
-        };
+        return answerQuery(api, request, permit.timeoutMs);
       }),
       getStatus: this.unary(METHODS.getStatus, 'none', (api) =>
         Promise.resolve({
@@ -95,7 +92,9 @@ export class GrpcService {
         return api.compact();
       }),
       proposeStream: (call: ServerDuplexStream<Buffer, wire.ProposeStreamResponse>) =>
-        this.guard.afterToken(call, () => new ProposalStream(call, this.guard, () => this.running()).start()),
+        this.guard.afterToken(call, () => new CallStream(call, this.guard, proposals).start()),
+      queryStream: (call: ServerDuplexStream<Buffer, wire.QueryStreamResponse>) =>
+        this.guard.afterToken(call, () => new CallStream(call, this.guard, queries).start()),
       watch: (call: ServerWritableStream<Buffer, wire.WatchResponse>) =>
         this.guard.afterToken(call, () => this.watch(call)),
       readSnapshot: (call: ServerWritableStream<Buffer, wire.ReadSnapshotResponse>) =>
@@ -129,7 +128,7 @@ export class GrpcService {
     answer: (api: NodeApi, request: Request, permit: Permit) => Promise<Response>,
   ): Promise<Response> {
     const api = this.running();
-    const request = decoded(method, call.request);
+    const request = decodeRequest(method, call.request);
     const permit = this.guard.admit(
       call,
       request.header,
@@ -161,7 +160,7 @@ export class GrpcService {
     call.on('close', () => end());
     try {
       const api = this.running();
-      const request = decoded(METHODS.watch, call.request);
+      const request = decodeRequest(METHODS.watch, call.request);
       const report = request.wantsProgress === true ? progressReporter(call, api) : null;
       permit = this.guard.admit(call, request.header, 'must-name', 'endless', (expired) => {
         report?.();
@@ -193,7 +192,7 @@ export class GrpcService {
     call.on('error', () => undefined);
     const send = async (): Promise<void> => {
       const api = this.running();
-      const request = decoded(METHODS.readSnapshot, call.request);
+      const request = decodeRequest(METHODS.readSnapshot, call.request);
       const permit = this.guard.admit(call, request.header, 'must-name', 'by-deadline', (refusal) =>
         call.emit('error', toStatus(refusal)),
       );
@@ -221,19 +220,6 @@ function progressReporter(call: ServerWritableStream<Buffer, wire.WatchResponse>
     const { appliedIndex } = api.status();
     if (appliedIndex > reported && !call.writableNeedDrain) call.write({ progress: (reported = appliedIndex) });
   };
-}
-
-/** @throws {CallError} `bad-request` when the bytes are no such message. */
-function decoded<Request>(method: ClientMethod<Request, unknown>, bytes: Buffer): Request {
-  try {
-    return method.request.decode(toPlain(bytes));
-  } catch (error) {
-    throw new CallError(
-      'failed',
-      'bad-request',
-      `not a request of this protocol: ${error instanceof Error ? error.message : 'malformed'}`,
-    );
-  }
 }
 
 function definitionOf(method: ClientMethod<unknown, unknown>): ServiceDefinition[string] {

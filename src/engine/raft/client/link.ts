@@ -7,11 +7,11 @@ import { decodeStatus } from '../adapters/grpc/client-codec.ts';
 import { DialCredentials, type Security } from '../adapters/grpc/credentials.ts';
 import { FAILURE_KEY, fromStatus } from '../adapters/grpc/failure.ts';
 import { CHANNEL_OPTIONS } from '../adapters/grpc/limits.ts';
-import type { RequestHeader } from '../adapters/generated/raft_inspector/v1/client.ts';
+import type * as wire from '../adapters/generated/raft_inspector/v1/client.ts';
 import type { SessionCall } from '../ports/session.ts';
 import { CallError, type Lineage, type NodeStatus } from '../ports/node-api.ts';
 import { PROTOCOL_VERSION } from '../ports/transport.ts';
-import { type Done, ProposalPipe } from './proposal-pipe.ts';
+import { CallPipe, type Done } from './call-pipe.ts';
 import type { Timing } from './timing.ts';
 
 /** What carries calls to one member. */
@@ -65,18 +65,25 @@ function metadataOf(token: string | undefined): Metadata {
   return metadata;
 }
 
+/** One connection, and the streams on it. */
+interface Channel {
+  readonly client: Wire;
+  readonly credentials: DialCredentials;
+  proposals?: CallPipe<wire.StreamProposal, wire.ProposeStreamRequest, Done>;
+  queries?: CallPipe<wire.StreamQuery, wire.QueryStreamRequest, wire.QueryResponse>;
+  /** The token that the pipes were opened with. */
+  pipeToken?: string | undefined;
+  /** The member is older than the stream of queries. */
+  lacksQueryStream?: true;
+  readonly objection: { text: string | null };
+  readonly openedAtMs: number;
+  hasAnswered: boolean;
+}
+
 /** The connection to one member. It is made when needed, and anew after each failure of the way. */
 export class Link {
-  private channel: {
-    readonly client: Wire;
-    readonly credentials: DialCredentials;
-    pipe: ProposalPipe | null;
-    /** The token that the pipe was opened with. */
-    pipeToken?: string | undefined;
-    readonly objection: { text: string | null };
-    readonly openedAtMs: number;
-    hasAnswered: boolean;
-  } | null = null;
+  private channel: Channel | null = null;
+  private queriedAtMs = Number.NEGATIVE_INFINITY;
   private patienceMs = PATIENCE_MS;
   private answeredAtMs = Number.NEGATIVE_INFINITY;
   private checking: Promise<NodeStatus & Lineage> | null = null;
@@ -105,7 +112,7 @@ export class Link {
   /** @throws {CallError} */
   unary<Request, Response>(
     method: ClientMethod<Request, Response>,
-    request: (header: RequestHeader) => Request,
+    request: (header: wire.RequestHeader) => Request,
     timeoutMs: number,
     effect: 'none' | 'possible',
     lineage: 'known' | 'any' = 'known',
@@ -131,26 +138,61 @@ export class Link {
 
   /** Many proposals in flight. Call `vouch` first. @throws {CallError} */
   async propose(command: Uint8Array, timeoutMs: number, session?: SessionCall, traceparent?: string): Promise<Done> {
-    const channel = this.open();
-    const token = this.options.token?.();
-    if (token !== channel.pipeToken) channel.pipe?.retire();
-    channel.pipeToken = token;
-    if (channel.pipe === null || channel.pipe.isEnded)
-      channel.pipe = new ProposalPipe(
-        channel.client.makeBidiStreamRequest(...wireOf(METHODS.proposeStream), metadataOf(token), {}),
-        (timeoutMs) => this.header(timeoutMs, 'known'),
-        (error) => this.failed(channel, error, 'possible'),
+    const channel = this.piped();
+    if (channel.proposals?.isEnded !== false)
+      channel.proposals = new CallPipe(
+        channel.client.makeBidiStreamRequest(...wireOf(METHODS.proposeStream), metadataOf(channel.pipeToken), {}),
+        {
+          unanswered: 'unknown',
+          message: (proposals, isFirst) => ({
+            header: isFirst ? this.header(timeoutMs, 'known') : undefined,
+            proposals,
+          }),
+          toError: (error) => this.failed(channel, error, 'possible'),
+        },
         this.options.pace,
       );
-    const done = await channel.pipe.propose(command, timeoutMs, session, traceparent);
+    const proposal = (id: number, deadlineMs: number) => ({ id, deadlineMs, command, session, traceparent });
+    const done = await channel.proposals.call(proposal, command.length, timeoutMs);
     this.answered(channel);
     return done;
+  }
+
+  /**
+   * Queries that follow each other closely share a stream, at a tenth of the cost. A single one is a call of its own,
+   * whose deadline also judges the connection. @throws {CallError}
+   */
+  async query(request: Uint8Array, level: wire.QueryRequest['level'], timeoutMs: number): Promise<wire.QueryResponse> {
+    const channel = this.piped();
+    const nowMs = this.options.pace.nowMs();
+    const isBusy = nowMs - Math.min(this.queriedAtMs, this.answeredAtMs) <= VOUCHED_MS;
+    this.queriedAtMs = nowMs;
+    if (!isBusy || channel.lacksQueryStream)
+      return await this.unary(METHODS.query, (header) => ({ header, request, level }), timeoutMs, 'none');
+    if (channel.queries?.isEnded !== false)
+      channel.queries = new CallPipe(
+        channel.client.makeBidiStreamRequest(...wireOf(METHODS.queryStream), metadataOf(channel.pipeToken), {}),
+        {
+          unanswered: 'failed',
+          message: (queries, isFirst) => ({ header: isFirst ? this.header(timeoutMs, 'known') : undefined, queries }),
+          toError: (error) => {
+            if (error.code !== status.UNIMPLEMENTED) return this.failed(channel, error, 'none');
+            channel.lacksQueryStream = true;
+            return new CallError('failed', 'unreachable', `${this.address} takes queries only one by one`);
+          },
+        },
+        this.options.pace,
+      );
+    const query = (id: number, deadlineMs: number) => ({ id, deadlineMs, request, level });
+    const answer = await channel.queries.call(query, request.length, timeoutMs);
+    this.answered(channel);
+    return answer;
   }
 
   /** A stream of answers, up to the first CallError. `cancel` ends it early. */
   serverStream<Request, Response>(
     method: ClientMethod<Request, Response>,
-    request: (header: RequestHeader) => Request,
+    request: (header: wire.RequestHeader) => Request,
     timeoutMs: number | null,
   ): { readonly stream: ClientReadableStream<Response>; readonly toError: (error: unknown) => CallError } {
     const channel = this.open();
@@ -170,12 +212,22 @@ export class Link {
     const { channel } = this;
     this.channel = null;
     if (channel === null) return;
-    channel.pipe?.close();
+    channel.proposals?.close();
+    channel.queries?.close();
     channel.client.close();
     channel.credentials.destroy();
   }
 
-  private open(): NonNullable<typeof this.channel> {
+  /** The channel, without the pipes of an earlier token. */
+  private piped(): Channel {
+    const channel = this.open();
+    const token = this.options.token?.();
+    if (token !== channel.pipeToken) for (const pipe of [channel.proposals, channel.queries]) pipe?.retire();
+    channel.pipeToken = token;
+    return channel;
+  }
+
+  private open(): Channel {
     if (this.channel !== null) return this.channel;
     const objection: { text: string | null } = { text: null };
     const credentials = new DialCredentials(this.options.security, this.options.context, {
@@ -190,7 +242,7 @@ export class Link {
     });
     const client = (this.options.connect ?? overGrpc)(this.address, credentials);
     const openedAtMs = this.options.pace.nowMs();
-    this.channel = { client, credentials, pipe: null, objection, openedAtMs, hasAnswered: false };
+    this.channel = { client, credentials, objection, openedAtMs, hasAnswered: false };
     return this.channel;
   }
 
@@ -199,7 +251,7 @@ export class Link {
    * wait out its backoff.
    */
   private failed(
-    channel: NonNullable<typeof this.channel>,
+    channel: Channel,
     error: Pick<ServiceError, 'code' | 'details'> & { metadata?: Metadata },
     effect: 'none' | 'possible',
   ): CallError {
@@ -219,12 +271,12 @@ export class Link {
     return fromStatus(error, effect, this.address);
   }
 
-  private answered(channel: NonNullable<typeof this.channel>): void {
+  private answered(channel: Channel): void {
     channel.hasAnswered = true;
     this.answeredAtMs = this.options.pace.nowMs();
   }
 
-  private header(timeoutMs: number, lineage: 'known' | 'any'): RequestHeader {
+  private header(timeoutMs: number, lineage: 'known' | 'any'): wire.RequestHeader {
     const known = this.options.lineage();
     if (known === null && lineage === 'known')
       throw new CallError('failed', 'unreachable', 'the cluster is not known yet: no member has answered');

@@ -9,7 +9,7 @@ import { CallError, type NodeStatus, type ReadLevel, type ReadToken } from '../p
 import { AddressBook, type Answered } from './address-book.ts';
 import { type RaftClientOptions, tokenSource } from './client-options.ts';
 import { Link, type LinkContext } from './link.ts';
-import type { Done } from './proposal-pipe.ts';
+import type { Done } from './call-pipe.ts';
 import { afterDoubtfulChange, afterDoubtfulCommand, Deadline, mayRetry, withRetries, type Verdict } from './retry.ts';
 import { ClientSession, ofLeader } from './session.ts';
 import { downloadFrom } from './snapshot-download.ts';
@@ -130,12 +130,7 @@ export class RaftClient {
         ? { ...level, token: this.token }
         : level;
     const answer = await this.onAny(timeoutMs, async (link, leftMs) => {
-      const got = await link.unary(
-        METHODS.query,
-        (header) => ({ header, request, level: encodeLevel(asked) }),
-        leftMs,
-        'none',
-      );
+      const got = await link.query(request, encodeLevel(asked), leftMs);
       const atLeast = this.token?.index ?? 0;
       if (got.index < atLeast)
         throw new CallError(

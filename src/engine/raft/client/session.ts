@@ -1,7 +1,7 @@
 import { FEATURE_LEVELS } from '../core/configuration.ts';
 import { MAX_OPEN_CALLS, type SessionCall } from '../ports/session.ts';
 import { CallError, type NodeStatus } from '../ports/node-api.ts';
-import type { Done } from './proposal-pipe.ts';
+import type { Done } from './call-pipe.ts';
 import { Deadline, mayRetry } from './retry.ts';
 import type { Timing } from './timing.ts';
 

@@ -15,6 +15,12 @@ function requests(header: RequestHeader): Readonly<Record<keyof typeof METHODS, 
       .encode({ header, proposals: [{ id: 1, deadlineMs: 500, command: bytes, session: undefined }] })
       .finish(),
     query: METHODS.query.request.encode({ header, request: bytes, level: { $case: 'stale', value: {} } }).finish(),
+    queryStream: METHODS.queryStream.request
+      .encode({
+        header,
+        queries: [{ id: 1, deadlineMs: 500, request: bytes, level: { $case: 'stale', value: {} } }],
+      })
+      .finish(),
     watch: METHODS.watch.request.encode({ header, request: bytes }).finish(),
     getStatus: METHODS.getStatus.request.encode({ header }).finish(),
     changeMembership: METHODS.changeMembership.request

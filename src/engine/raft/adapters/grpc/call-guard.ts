@@ -124,8 +124,8 @@ export class CallGuard {
     this.judge(permit, 'propose', command);
   }
 
-  /** Room for one more proposal on a stream that was admitted. @throws {CallError} `overloaded`. */
-  admitProposal(): () => void {
+  /** Room for one more call on a stream that was admitted. @throws {CallError} `overloaded`. */
+  admitStreamed(): () => void {
     return this.take(1);
   }
 

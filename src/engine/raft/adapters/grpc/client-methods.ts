@@ -22,10 +22,17 @@ function method<Request, Response>(
   return { path: `/raft_inspector.v1.ClientService/${name}`, request, response, streams };
 }
 
+/** How one call on a stream ended. */
+export interface Outcome<Done> {
+  readonly id: number;
+  readonly outcome?: { $case: 'done'; value: Done } | { $case: 'failure'; value: wire.CallFailure } | undefined;
+}
+
 export const METHODS = {
   propose: method('Propose', wire.ProposeRequest, wire.ProposeResponse),
   proposeStream: method('ProposeStream', wire.ProposeStreamRequest, wire.ProposeStreamResponse, 'both'),
   query: method('Query', wire.QueryRequest, wire.QueryResponse),
+  queryStream: method('QueryStream', wire.QueryStreamRequest, wire.QueryStreamResponse, 'both'),
   watch: method('Watch', wire.WatchRequest, wire.WatchResponse, 'response'),
   getStatus: method('GetStatus', wire.GetStatusRequest, wire.GetStatusResponse),
   changeMembership: method('ChangeMembership', wire.ChangeMembershipRequest, wire.ChangeMembershipResponse),

@@ -1,0 +1,142 @@
+import type { ServerDuplexStream } from '@grpc/grpc-js';
+import { CallError } from '../../ports/node-api.ts';
+import type { RequestHeader } from '../generated/raft_inspector/v1/client.ts';
+import type { CallGuard, Permit } from './call-guard.ts';
+import type { Outcome } from './client-methods.ts';
+import { toFailure, toStatus } from './failure.ts';
+import { LIMITS } from './limits.ts';
+
+/** Calls in work on one stream. */
+const MAX_PER_STREAM = 1_024;
+
+/** What the calls on a stream are. */
+export interface StreamedCalls<Call, Done> {
+  /** Whether one that gets no answer may have changed something. */
+  readonly effect: 'none' | 'possible';
+  /** @throws {CallError} */
+  decode(bytes: Buffer): { readonly header: RequestHeader | undefined; readonly calls: readonly Call[] };
+  /** @throws {CallError} When this caller may not make it. */
+  judge(permit: Permit, call: Call): void;
+  answer(call: Call): Promise<Done>;
+}
+
+/**
+ * Serves one stream of proposals or queries. Each is answered as it is done; a bad message ends the stream, a refused
+ * call only itself.
+ */
+export class CallStream<Call extends { id: number; deadlineMs: number }, Done extends { result: Uint8Array }> {
+  private permit: Permit | null = null;
+  private open = 0;
+  private taken = 0;
+  private readonly answers: Outcome<Done>[] = [];
+  /** The client does not read: nothing more is taken from it until it does. */
+  private isStuck = false;
+  private isEnded = false;
+  private isReadDone = false;
+
+  constructor(
+    private readonly call: ServerDuplexStream<Buffer, { outcomes: Outcome<Done>[] }>,
+    private readonly guard: CallGuard,
+    private readonly calls: StreamedCalls<Call, Done>,
+  ) {}
+
+  start(): void {
+    this.call.on('error', () => this.end());
+    this.call.on('cancelled', () => this.end());
+    this.call.on('close', () => this.end());
+    this.call.on('end', () => this.endWhenAnswered());
+    this.call.on('data', (bytes: Buffer) => {
+      if (this.isEnded) return;
+      try {
+        this.take(bytes);
+      } catch (error) {
+        this.end();
+        this.call.emit(
+          'error',
+          toStatus(
+            this.taken === 0 || this.calls.effect === 'none'
+              ? error
+              : new CallError('unknown', 'bad-request', 'the stream broke after proposals were taken from it', null),
+          ),
+        );
+      }
+    });
+  }
+
+  private take(bytes: Buffer): void {
+    const { header, calls } = this.calls.decode(bytes);
+    // A stream has no deadline of its own: each call has one.
+    this.permit ??= this.guard.admit(this.call, header, 'must-name', 'endless', () => this.endWhenAnswered());
+    for (const call of calls) {
+      if (call.deadlineMs === 0) throw new CallError('failed', 'bad-request', `call ${call.id} has no deadline`);
+      this.taken += 1;
+      this.serve(this.permit, call).catch(() => this.end());
+    }
+  }
+
+  private async serve(permit: Permit, call: Call): Promise<void> {
+    let outcome: Outcome<Done>['outcome'];
+    let release: (() => void) | undefined;
+    this.open += 1;
+    try {
+      this.calls.judge(permit, call);
+      if (this.open > MAX_PER_STREAM)
+        throw new CallError('failed', 'overloaded', `${MAX_PER_STREAM} calls are in work on this stream already`);
+      release = this.guard.admitStreamed();
+      outcome = { $case: 'done', value: await this.calls.answer(call) };
+    } catch (error) {
+      const unexpected = 'the member failed to answer; its log says why';
+      const failure = error instanceof CallError ? error : new CallError('unknown', 'storage-failed', unexpected);
+      outcome = { $case: 'failure', value: toFailure(failure) };
+    }
+    release?.();
+    this.open -= 1;
+    this.answer({ id: call.id, outcome });
+  }
+
+  /** The library sends one message a turn: outcomes of the same turn travel together. */
+  private answer(outcome: Outcome<Done>): void {
+    this.answers.push(outcome);
+    if (this.answers.length === 1 && !this.isStuck) setImmediate(() => this.flush());
+  }
+
+  private flush(): void {
+    while (this.answers.length > 0 && !this.isStuck && !this.isEnded)
+      this.isStuck = !this.call.write({ outcomes: this.answers.splice(0, fittingIn(this.answers)) });
+    if (this.isStuck && !this.isEnded) {
+      this.call.pause();
+      this.call.once('drain', () => {
+        this.isStuck = false;
+        this.call.resume();
+        this.flush();
+      });
+    }
+    this.finish();
+  }
+
+  private endWhenAnswered(): void {
+    this.isReadDone = true;
+    this.finish();
+  }
+
+  private finish(): void {
+    if (!this.isReadDone || this.open > 0 || this.answers.length > 0 || this.isEnded) return;
+    this.end();
+    this.call.end();
+  }
+
+  private end(): void {
+    this.isEnded = true;
+    this.permit?.release();
+  }
+}
+
+/** How many of the first outcomes one message takes. */
+function fittingIn(outcomes: readonly Outcome<{ result: Uint8Array }>[]): number {
+  let bytes = 0;
+  const end = outcomes.findIndex(({ outcome }, at) => {
+    bytes += outcome?.$case === 'done' ? outcome.value.result.length : 0;
+    return at > 0 && bytes > LIMITS.frameTargetBytes;
+  });
+  return end === -1 ? outcomes.length : end;
+}
