@@ -19,6 +19,7 @@ import {
   PRODUCTS,
   type ServerHealth,
 } from './products.ts';
+import { downloadSnapshot } from './snapshot-download.ts';
 
 /** How long one endpoint may take for a look, so that the next one gets its turn. */
 const LOOK_MS = 2000;
@@ -167,46 +168,17 @@ export class HashicorpCluster implements LiveCluster {
   }
 
   async takeSnapshot({ timeoutMs }: CallOptions): Promise<SnapshotOffer> {
-    const { client, product } = this;
+    const { client, product, endpoints } = this;
     const list = await this.memberList({ timeoutMs });
     if (list.leader === null)
       throw new UnreachableError('take a snapshot: the cluster has no leader', 'raft-inspector member list');
-    const what = 'download a snapshot';
-    const open = async (url: string): Promise<AsyncIterable<Buffer>> => {
-      const response = await client.open(url, { timeoutMs }).catch((error: unknown) => {
-        throw silenceOf(error, what, url, 'none');
-      });
-      if (response.statusCode === 200) return response;
-      response.destroy();
-      // A standby of Vault names the active node: the token goes there only when the operator named it as well.
-      const { location } = response.headers;
-      const named = this.endpoints.find((endpoint) => location?.startsWith(`${endpoint}/`) === true);
-      if (response.statusCode === 307 && location !== undefined && named !== undefined && !url.startsWith(named))
-        return open(location);
-      if (location !== undefined)
-        throw new RefusedError(
-          'not-leader',
-          `${what}: this member is a standby`,
-          `Name the active one: --endpoint ${new URL(location).origin}`,
-        );
-      throw refusalOf({ status: response.statusCode ?? 0, headers: response.headers, body: '' }, what, product);
-    };
-    const [endpoint = ''] = this.endpoints;
     return {
       id: 'of the leader',
       member: list.leader,
       memberName: nameOf(list, list.leader),
       index: null,
       term: null,
-      async *chunks() {
-        try {
-          yield* await open(`${endpoint}${product.snapshot}`);
-        } catch (error) {
-          throw error instanceof RefusedError || error instanceof UnreachableError
-            ? error
-            : silenceOf(error, what, endpoint, 'none');
-        }
-      },
+      chunks: () => downloadSnapshot({ client, product, endpoints }, timeoutMs),
     };
   }
 

@@ -37,29 +37,33 @@ export class NoAnswerError extends Error {
 /** Lists of servers take a few hundred bytes each, a value at most 512 KiB before its base64. */
 const MAX_ANSWER_BYTES = 8 * 1024 * 1024;
 
+/** Reads a whole answer. @throws {NoAnswerError} */
+export async function answerOf(response: http.IncomingMessage): Promise<HttpAnswer> {
+  const pieces: Buffer[] = [];
+  let bytes = 0;
+  try {
+    for await (const piece of response as AsyncIterable<Buffer>) {
+      bytes += piece.length;
+      if (bytes > MAX_ANSWER_BYTES) throw new Error(`its answer is longer than ${MAX_ANSWER_BYTES >> 20} MiB`);
+      pieces.push(piece);
+    }
+  } catch (cause) {
+    throw new NoAnswerError(wordsOf(cause), true, cause);
+  }
+  return {
+    status: response.statusCode ?? 0,
+    headers: response.headers,
+    body: Buffer.concat(pieces).toString('utf8'),
+  };
+}
+
 /** Speaks to servers with an HTTP API. Every call is a connection of its own: these are few, and members come and go. */
 export class HttpClient {
   constructor(private readonly identity: HttpIdentity) {}
 
   /** @throws {NoAnswerError} */
   async ask(url: string, request: HttpRequest): Promise<HttpAnswer> {
-    const response = await this.open(url, request);
-    const pieces: Buffer[] = [];
-    let bytes = 0;
-    try {
-      for await (const piece of response as AsyncIterable<Buffer>) {
-        bytes += piece.length;
-        if (bytes > MAX_ANSWER_BYTES) throw new Error(`its answer is longer than ${MAX_ANSWER_BYTES >> 20} MiB`);
-        pieces.push(piece);
-      }
-    } catch (cause) {
-      throw new NoAnswerError(wordsOf(cause), true, cause);
-    }
-    return {
-      status: response.statusCode ?? 0,
-      headers: response.headers,
-      body: Buffer.concat(pieces).toString('utf8'),
-    };
+    return await answerOf(await this.open(url, request));
   }
 
   /** An answer whose body is still to come, within the same time limit. @throws {NoAnswerError} */

@@ -19,6 +19,7 @@ describe('endpoints of Consul', () => {
   async function serve(answers: Readonly<Record<string, unknown>>): Promise<string> {
     const server = http.createServer((request, response) => {
       const answer = answers[request.url ?? ''];
+      if (typeof answer === 'function') return answer(response);
       response.statusCode = answer === undefined ? 404 : 200;
       response.end(JSON.stringify(answer ?? 'not found'));
     });
@@ -35,6 +36,37 @@ describe('endpoints of Consul', () => {
       open([consul, other]).memberList({ timeoutMs: 2000 }),
       new RegExp(`not-supported: ${other} does not answer like Consul`),
     );
+  });
+
+  describe('a snapshot', () => {
+    const NOT_YET = 'cannot take snapshot now, wait until the configuration entry at 9 has been applied';
+    /** Fails with each of the reasons in turn, and then gives one. */
+    const failing = (...reasons: string[]) =>
+      serve({
+        ...ANSWERS,
+        '/v1/snapshot': (response: http.ServerResponse) =>
+          response.writeHead(reasons.length > 0 ? 500 : 200).end(reasons.shift() ?? 'state'),
+      });
+    async function download(endpoints: string[], timeoutMs = 30_000): Promise<string> {
+      const cluster = openHashicorpCluster('consul', { endpoints, clusterId: null, tls: null });
+      let text = '';
+      for await (const chunk of (await cluster.takeSnapshot({ timeoutMs })).chunks())
+        text += Buffer.from(chunk).toString();
+      return text;
+    }
+
+    it('comes through the next endpoint when one fails, and else the reason is named', async () => {
+      assert.equal(await download([await failing('rpc error'), await failing()]), 'state');
+      await assert.rejects(download([await failing('no space left')]), /HTTP 500, no space left/);
+    });
+
+    it('is waited for right after a change of members, as long as there is time', async () => {
+      assert.equal(await download([await failing(NOT_YET)]), 'state');
+      await assert.rejects(
+        download([await failing(...Array<string>(9).fill(NOT_YET))], 3000),
+        /members have just changed/,
+      );
+    });
   });
 
   it('an error that may have come after the entry was written leaves the outcome open, and is not asked again', async () => {
