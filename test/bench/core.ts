@@ -62,6 +62,7 @@ measure('heartbeat at a follower', 1_000_000, () => {
       term: state.term,
       commit: state.commit,
       newest: 0,
+      doubtMs: 0,
       hasAmnesia: false,
       round: ++round,
     },

@@ -49,7 +49,7 @@ export const MALFORMED_FRAMES: [string, () => Buffer][] = [
           term: 1,
           body: {
             $case: 'heartbeat',
-            value: { commit: Number.MAX_SAFE_INTEGER, newest: 0, hasAmnesia: false, round: 1 },
+            value: { commit: Number.MAX_SAFE_INTEGER, newest: 0, doubtMs: 0, hasAmnesia: false, round: 1 },
           },
         },
       ]);

@@ -34,7 +34,7 @@ export async function openEndpoint(memberId: string, options: Partial<GrpcTransp
 }
 
 export function heartbeat(from: string, to: string, round: number): PeerBody {
-  return { kind: 'heartbeat', from, to, term: 1, commit: 0, round, newest: 0, hasAmnesia: false };
+  return { kind: 'heartbeat', from, to, term: 1, commit: 0, round, newest: 0, doubtMs: 0, hasAmnesia: false };
 }
 
 export function envelope(body: PeerBody, overrides: Partial<Envelope> = {}): Envelope {

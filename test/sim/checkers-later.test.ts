@@ -145,7 +145,17 @@ const cases: readonly CheckCase[] = [
       const leads = { role: 'leader', term: 2, commit: 2 } as const;
       bench.step('n1', leads, leads, {
         messages: [
-          { kind: 'heartbeat', from: 'n1', to: 'n2', term: 2, commit: 1, round: 1, newest: 0, hasAmnesia: false },
+          {
+            kind: 'heartbeat',
+            from: 'n1',
+            to: 'n2',
+            term: 2,
+            commit: 1,
+            round: 1,
+            newest: 0,
+            doubtMs: 0,
+            hasAmnesia: false,
+          },
         ],
       });
       bench.step('n1', leads, leads, {}, { kind: 'read', id: 1 });
@@ -169,7 +179,17 @@ const cases: readonly CheckCase[] = [
         leads,
         {
           messages: [
-            { kind: 'heartbeat', from: 'n1', to: 'l1', term: 2, commit: 1, round: 1, newest: 0, hasAmnesia: false },
+            {
+              kind: 'heartbeat',
+              from: 'n1',
+              to: 'l1',
+              term: 2,
+              commit: 1,
+              round: 1,
+              newest: 0,
+              doubtMs: 0,
+              hasAmnesia: false,
+            },
           ],
         },
         { kind: 'read', id: 1 },
@@ -194,7 +214,17 @@ const cases: readonly CheckCase[] = [
         leads,
         {
           messages: [
-            { kind: 'heartbeat', from: 'n1', to: 'n2', term: 2, commit: 1, round: 1, newest: 0, hasAmnesia: false },
+            {
+              kind: 'heartbeat',
+              from: 'n1',
+              to: 'n2',
+              term: 2,
+              commit: 1,
+              round: 1,
+              newest: 0,
+              doubtMs: 0,
+              hasAmnesia: false,
+            },
           ],
         },
         { kind: 'read', id: 1 },

@@ -104,7 +104,17 @@ const cases: readonly CheckCase[] = [
       bench.append('n1', [noop(3, 2)], ['n1', 'n2']);
       bench.receive(
         'n2',
-        { kind: 'heartbeat', from: 'n1', to: 'n2', term: 2, commit: 3, round: 1, newest: 0, hasAmnesia: false },
+        {
+          kind: 'heartbeat',
+          from: 'n1',
+          to: 'n2',
+          term: 2,
+          commit: 3,
+          round: 1,
+          newest: 0,
+          doubtMs: 0,
+          hasAmnesia: false,
+        },
         { term: 2, commit: 1 },
         { term: 2, commit: 3 },
       );

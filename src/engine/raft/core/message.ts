@@ -64,6 +64,8 @@ export interface Heartbeat extends MessageHead {
   readonly round: number;
   /** No entry behind this one was committed when the heartbeat left. 0: an older release, which does not say. */
   readonly newest: LogIndex;
+  /** `newest` was certain only so long before that. The core has no clock: the driver fills it in. */
+  readonly doubtMs: number;
   /** The addressee lost what it had acknowledged, and must not take part any more. */
   readonly hasAmnesia: boolean;
 }

@@ -25,6 +25,7 @@ export function broadcastHeartbeat(state: RaftState, out: Outbox): RaftState {
       commit: Math.min(state.commit, peer.match),
       round,
       newest: newestIndex(state),
+      doubtMs: 0,
       hasAmnesia: peer.hasAmnesia,
     });
   }
@@ -45,15 +46,20 @@ export function broadcastHeartbeat(state: RaftState, out: Outbox): RaftState {
   return confirmReads(next, out);
 }
 
-/** Answers the reads whose round a quorum of voters has answered; this member counts itself when it is a voter. */
-export function confirmReads(state: RaftState, out: Outbox): RaftState {
-  const { leading } = state;
-  if (leading === null || leading.readRounds.length === 0) return state;
-  const confirmed = quorumValue(activeConfiguration(state), (voter) => {
+/** The newest round that a quorum of voters has answered; this member counts itself when it is a voter. */
+export function confirmedRound(state: RaftState): number {
+  return quorumValue(activeConfiguration(state), (voter) => {
     if (voter === state.id) return state.lastRound;
     const peer = peerOf(state, voter);
     return peer === undefined || peer.hasAmnesia ? 0 : peer.answeredRound;
   });
+}
+
+/** Answers the reads whose round is confirmed. */
+export function confirmReads(state: RaftState, out: Outbox): RaftState {
+  const { leading } = state;
+  if (leading === null || leading.readRounds.length === 0) return state;
+  const confirmed = confirmedRound(state);
   const open = leading.readRounds.filter((readRound) => readRound.round > confirmed);
   if (open.length === leading.readRounds.length) return state;
   for (const readRound of leading.readRounds)

@@ -8,6 +8,7 @@ import type { Identity, NamedSnapshot, StorageWrite } from '../ports/storage.ts'
 import { PROTOCOL_VERSION, type PeerBody } from '../ports/transport.ts';
 import type { NodeObserver, NodeOptions, NodePorts } from './contract.ts';
 import { EntryTail } from './entry-tail.ts';
+import { Standing } from './standing.ts';
 import { WriteQueue } from './write-queue.ts';
 
 const TAIL_BYTES = 16 * 1024 * 1024;
@@ -31,6 +32,7 @@ export class Driver {
   readonly tail: EntryTail;
   readonly writes: WriteQueue;
   private readonly inputs: Input[] = [];
+  private readonly standing = new Standing();
   private isStepping = false;
   private hasEnded = false;
   private readonly endings = new Set<(error: Error) => void>();
@@ -61,6 +63,11 @@ export class Driver {
     return this.hasEnded;
   }
 
+  /** Of a leader: see `Standing`. */
+  get doubtMs(): number {
+    return this.standing.doubtMs(this.current, this.ports.clock.nowMs());
+  }
+
   input(input: Input): void {
     if (this.hasEnded) return;
     this.inputs.push(input);
@@ -86,7 +93,7 @@ export class Driver {
       to: body.to,
       version: PROTOCOL_VERSION,
       maxFeatureLevel: this.options.maxFeatureLevel,
-      body,
+      body: body.kind === 'heartbeat' ? { ...body, doubtMs: this.doubtMs } : body,
     });
   }
 
@@ -140,6 +147,7 @@ export class Driver {
     const before = this.current;
     const { state, ready } = step(before, input);
     this.current = state;
+    this.standing.stepped(before, state, this.ports.clock);
     this.observer.stepped?.(before, input, state, ready);
     if (ready.configuration !== null) this.announcePeers();
     if (ready.write !== null) this.queueWrite(ready.write);

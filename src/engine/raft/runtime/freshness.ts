@@ -21,7 +21,7 @@ export class Freshness {
   advanced(appliedIndex: LogIndex): void {
     const open = this.awaited.findIndex(({ upTo }) => upTo > appliedIndex);
     const done = this.awaited.splice(0, open === -1 ? this.awaited.length : open);
-    this.freshMs = done.at(-1)?.atMs ?? this.freshMs;
+    for (const { atMs } of done) this.freshMs = Math.max(this.freshMs ?? atMs, atMs);
   }
 
   get isBehind(): boolean {

@@ -305,11 +305,11 @@ export class RaftNode implements NodeApi {
   }
 
   /** A heartbeat that the core took in, or one that is old. */
-  private heardLeader({ from, term, round, newest, hasAmnesia }: Heartbeat): void {
+  private heardLeader({ from, term, round, newest, doubtMs, hasAmnesia }: Heartbeat): void {
     const { state, identity } = this.driver;
     if (state.leader !== from || state.term !== term || state.heardRound !== round) return;
     if (hasAmnesia) this.driver.fail(new OlderDiskError(identity.memberId, from));
-    else this.reads.heard(newest);
+    else this.reads.heard(newest, doubtMs);
   }
 
   private carriedOut(before: RaftState, after: RaftState, ready: Ready): void {

@@ -51,9 +51,9 @@ export class Reads {
     return this.freshness.isBehind;
   }
 
-  /** The leader says up to where entries may be committed. */
-  heard(newest: LogIndex): void {
-    this.freshness.heard(newest, this.countedMs(), this.appliedIndex());
+  /** The leader says up to where entries may be committed, and since when it cannot be sure. */
+  heard(newest: LogIndex, doubtMs: number): void {
+    this.freshness.heard(newest, this.countedMs() - doubtMs, this.appliedIndex());
   }
 
   async read(request: Uint8Array, level: ReadLevel, timeoutMs: number): Promise<ReadAnswer> {
@@ -96,7 +96,7 @@ export class Reads {
   advanced(appliedIndex: LogIndex): void {
     const { state } = this.driver;
     // A leader hears of nobody how old its own state is.
-    if (state.role === 'leader') this.heard(newestIndex(state));
+    if (state.role === 'leader') this.heard(newestIndex(state), this.driver.doubtMs);
     else this.freshness.advanced(appliedIndex);
     this.waiters.release(appliedIndex);
   }
@@ -153,7 +153,7 @@ export class Reads {
       throw new CallError('failed', 'too-stale', `the leader was last heard ${heard}; ${allowed}`);
     }
     const isWhole = state.role === 'leader' && this.appliedIndex() >= newestIndex(state);
-    const ageMs = isWhole ? 0 : this.freshness.ageMs(this.ports.clock.nowMs());
+    const ageMs = isWhole ? this.driver.doubtMs : this.freshness.ageMs(this.ports.clock.nowMs());
     if (ageMs === null || !(ageMs <= level.maxStalenessMs)) {
       const age = ageMs === null ? 'of an unknown age' : `${Math.round(ageMs)} ms old`;
       throw new CallError('failed', 'too-stale', `the data here is ${age}: this member lags behind; ${allowed}`);

@@ -41,7 +41,7 @@ const bodies: PeerBody[] = [
     incarnation: 2,
     result: { kind: 'conflict', conflictTerm: 0, firstIndex: 5, lastIndex: 4 },
   },
-  { ...head, kind: 'heartbeat', commit: Number.MAX_SAFE_INTEGER, round: 1, newest: 0, hasAmnesia: false },
+  { ...head, kind: 'heartbeat', commit: Number.MAX_SAFE_INTEGER, round: 1, newest: 0, doubtMs: 0, hasAmnesia: false },
   { ...head, kind: 'heartbeat-reply', round: 1, incarnation: 9, durableIndex: 50 },
   { ...head, kind: 'read-index', id: 5 },
   { ...head, kind: 'read-index-reply', id: 5, index: null },

@@ -26,7 +26,17 @@ describe('core: snapshots', () => {
       member.takeSnapshot();
       member.trim(compacted + 1);
     }
-    hear(member, { kind: 'heartbeat', from: 'b', to: 'a', term: 2, commit: 0, round: 1, newest: 0, hasAmnesia: false });
+    hear(member, {
+      kind: 'heartbeat',
+      from: 'b',
+      to: 'a',
+      term: 2,
+      commit: 0,
+      round: 1,
+      newest: 0,
+      doubtMs: 0,
+      hasAmnesia: false,
+    });
     return member;
   };
   const shape = (member: CoreMember): number[] => [
@@ -188,7 +198,17 @@ describe('core: inputs that cannot be', () => {
     assert.equal(
       step(state, {
         kind: 'message',
-        message: { kind: 'heartbeat', from: 'b', to: 'c', term: 9, commit: 0, round: 1, newest: 0, hasAmnesia: false },
+        message: {
+          kind: 'heartbeat',
+          from: 'b',
+          to: 'c',
+          term: 9,
+          commit: 0,
+          round: 1,
+          newest: 0,
+          doubtMs: 0,
+          hasAmnesia: false,
+        },
       }).state,
       state,
     );

@@ -52,7 +52,7 @@ function garbage(
             lastIndex: around(near.index),
           },
     },
-    { ...head, kind: 'heartbeat', commit: index, round: around(near.round), newest: 0, hasAmnesia: false },
+    { ...head, kind: 'heartbeat', commit: index, round: around(near.round), newest: 0, doubtMs: 0, hasAmnesia: false },
     { ...head, kind: 'heartbeat-reply', round: around(near.round), incarnation, durableIndex: index },
     { ...head, kind: 'read-index', id: dice.below(9) },
     { ...head, kind: 'read-index-reply', id: 2 ** 32 + dice.below(5), index: dice.chance(50) ? null : index },

@@ -268,6 +268,7 @@ describe('core: reads', () => {
       commit: 0,
       round: 1,
       newest: 0,
+      doubtMs: 0,
       hasAmnesia: false,
     });
     for (const member of [leader, follower]) {
@@ -288,6 +289,7 @@ describe('core: reads', () => {
         commit: 0,
         round: 1,
         newest: 0,
+        doubtMs: 0,
         hasAmnesia: false,
       });
       follower.give({ kind: 'read', id: 1 });

@@ -53,7 +53,17 @@ describe('core: votes', () => {
 
   it('who hears a leader refuses without raising its term, unless the leader asked for it', () => {
     const member = memberWith([1, 1, 2], { term: 5 });
-    hear(member, { kind: 'heartbeat', from: 'c', to: 'a', term: 5, commit: 0, round: 1, newest: 0, hasAmnesia: false });
+    hear(member, {
+      kind: 'heartbeat',
+      from: 'c',
+      to: 'a',
+      term: 5,
+      commit: 0,
+      round: 1,
+      newest: 0,
+      doubtMs: 0,
+      hasAmnesia: false,
+    });
     tick(member, 1);
     for (const [ticks, isTransfer, term] of [
       [0, false, 5],
@@ -69,7 +79,17 @@ describe('core: votes', () => {
 
   it('lets go of contact after 150 ms', () => {
     const member = memberWith([1, 1, 2], { term: 5 });
-    hear(member, { kind: 'heartbeat', from: 'c', to: 'a', term: 5, commit: 0, round: 1, newest: 0, hasAmnesia: false });
+    hear(member, {
+      kind: 'heartbeat',
+      from: 'c',
+      to: 'a',
+      term: 5,
+      commit: 0,
+      round: 1,
+      newest: 0,
+      doubtMs: 0,
+      hasAmnesia: false,
+    });
     tick(member, 1);
     tick(member, 14);
     hear(member, request(6, 2, 3));
@@ -90,6 +110,7 @@ describe('core: votes', () => {
         commit: 0,
         round: 7,
         newest: 0,
+        doubtMs: 0,
         hasAmnesia: false,
       });
       tick(member, 1);

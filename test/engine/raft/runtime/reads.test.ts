@@ -102,6 +102,28 @@ describe('reads', () => {
     );
   });
 
+  it('follower are refused at and behind a deposed leader that wakes up to old answers', async () => {
+    const world = await MiniWorld.start({ ids: ['a', 'b', 'c', 'd', 'e'] });
+    const leader = await world.elect();
+    await world.time.outcome(world.put(leader, 'k', 'old'));
+    await world.time.run(200);
+    const [near = '', ...far] = ['a', 'b', 'c', 'd', 'e'].filter((id) => id !== leader);
+    const { sent, clock } = world.host(leader);
+    const before = sent.length;
+    while (sent.length === before) await world.time.run(1);
+    const wakesMs = (clock.stalledUntilMs = world.time.nowMs + 3000);
+    await world.time.run(5); // the answers to its last round wait for it
+    world.cut(...far);
+    await world.time.outcome(world.put(await world.elect(far), 'k', 'new'));
+    await world.time.run(wakesMs + 80 - world.time.nowMs);
+    assert.equal(world.node(near).status().leader, leader, 'it has not noticed yet');
+    for (const id of [leader, near])
+      await assert.rejects(
+        world.get(id, 'k', { kind: 'follower', maxStalenessMs: 500 }),
+        failure('failed', 'too-stale'),
+      );
+  });
+
   it('follower are refused by a leader that has not applied what the others have committed', async () => {
     const world = await MiniWorld.start();
     const leader = await world.elect();

@@ -104,7 +104,7 @@ const MESSAGES: Readonly<Record<Message['kind'], Message>> = {
     incarnation: 1,
     result: { kind: 'stored', match: 9_999 },
   },
-  heartbeat: { kind: 'heartbeat', ...head, commit: 9_999, round: 9, newest: 0, hasAmnesia: false },
+  heartbeat: { kind: 'heartbeat', ...head, commit: 9_999, round: 9, newest: 0, doubtMs: 0, hasAmnesia: false },
   'heartbeat-reply': { kind: 'heartbeat-reply', ...head, round: 9, incarnation: 1, durableIndex: 9_999 },
   'read-index': { kind: 'read-index', ...head, id: 1 },
   'read-index-reply': { kind: 'read-index-reply', ...head, id: 1, index: 9_999 },

@@ -151,6 +151,8 @@ export interface Heartbeat {
   newest: number;
   /** The addressee lost what it had acknowledged: it ends, and is not started again. */
   hasAmnesia: boolean;
+  /** `newest` was certain only so long before the heartbeat left: no quorum has answered since. */
+  doubtMs: number;
 }
 
 export interface HeartbeatReply {
@@ -1293,7 +1295,7 @@ export const Conflict: MessageFns<Conflict> = {
 };
 
 function createBaseHeartbeat(): Heartbeat {
-  return { commit: 0, round: 0, newest: 0, hasAmnesia: false };
+  return { commit: 0, round: 0, newest: 0, hasAmnesia: false, doubtMs: 0 };
 }
 
 export const Heartbeat: MessageFns<Heartbeat> = {
@@ -1309,6 +1311,9 @@ export const Heartbeat: MessageFns<Heartbeat> = {
     }
     if (message.hasAmnesia !== false) {
       writer.uint32(32).bool(message.hasAmnesia);
+    }
+    if (message.doubtMs !== 0) {
+      writer.uint32(40).uint32(message.doubtMs);
     }
     return writer;
   },
@@ -1356,6 +1361,14 @@ export const Heartbeat: MessageFns<Heartbeat> = {
             }
 
             message.hasAmnesia = reader.bool();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.doubtMs = reader.uint32();
             continue;
           }
         }
