@@ -110,6 +110,14 @@ export class Cluster {
     this.byAddress.set(address, id);
   }
 
+  /** One more address for a member. Never that of another: a recovered member lives at the addresses of its source. */
+  newAddress(id: MemberId, port: number): string {
+    const address = `${id}:${port}`;
+    if ((this.byAddress.get(address) ?? id) !== id) return this.newAddress(id, port + 10_000);
+    this.addAddress(id, address);
+    return address;
+  }
+
   hostAt(address: string): Host | null {
     return this.hosts.get(this.byAddress.get(address) ?? '') ?? null;
   }

@@ -105,8 +105,7 @@ export class Operator {
   }
 
   private move(id: string): void {
-    const address = `${id}:${7000 + this.prng.between(1, 1000)}`;
-    this.cluster.addAddress(id, address);
+    const address = this.cluster.newAddress(id, 7000 + this.prng.between(1, 1000));
     this.change({ kind: 'change-address', id, address });
   }
 
@@ -132,8 +131,7 @@ export class Operator {
     this.changes += 1;
     const changeId = `rival-${this.changes}`;
     const id = this.prng.pick(ids);
-    const address = `${id}:${8000 + this.changes}`;
-    cluster.addAddress(id, address);
+    const address = cluster.newAddress(id, 8000 + this.changes);
     cluster.world.after(this.prng.between(0, 3_000), null, () =>
       this.attempt({ kind: 'change-address', id, address }, changeId, 8, () => void (this.rivals -= 1)),
     );
