@@ -28,7 +28,7 @@ export class EtcdBench implements BenchCluster {
     private readonly ports: readonly { readonly client: number; readonly peer: number }[],
   ) {
     this.software = `etcd ${options.etcd.version}`;
-    this.clients = ports.map(({ client }) => new LeanGrpc(`http://127.0.0.1:${client}`));
+    this.clients = ports.map(({ client }) => new LeanGrpc(client));
   }
 
   static async start(options: EtcdBenchOptions): Promise<EtcdBench> {
