@@ -23,6 +23,11 @@ const runs = [
     env: { RAFT_INSPECTOR_FUZZ_COUNT: '20000', RAFT_INSPECTOR_FUZZ_SEED: seed },
   },
   {
+    title: 'write-ahead file: 1,600 power failures',
+    files: ['test/engine/raft/storage/write-ahead-crashes.test.ts'],
+    env: { RAFT_INSPECTOR_WAL_SEEDS: '200' },
+  },
+  {
     title: 'lab: kill -9 at random moments, 300 times',
     files: ['test/lab/long/kill-loop.test.ts'],
     env: { RAFT_INSPECTOR_KILLS: '300' },

@@ -1,4 +1,4 @@
-import type { Disk, DiskFile } from '../../src/engine/raft/ports/disk.ts';
+import type { Disk, DiskFile, OpenMode } from '../../src/engine/raft/ports/disk.ts';
 
 interface Inode {
   content: Buffer;
@@ -65,10 +65,11 @@ export class MemoryDisk implements Disk {
     this.#durableNames.set(path, inode);
   }
 
-  async open(path: string, mode: 'read' | 'create' | 'update'): Promise<DiskFile> {
+  async open(path: string, mode: OpenMode): Promise<DiskFile> {
     await Promise.resolve();
     let inode = this.#names.get(path);
-    if (mode === 'read' || (mode === 'update' && inode !== undefined)) return this.#file(path, this.#inode(path));
+    if (mode === 'read' || mode === 'in-place' || (mode === 'update' && inode !== undefined))
+      return this.#file(path, this.#inode(path));
     this.#change(`${mode} ${path}`);
     if (!this.#directories.has(parentOf(path)) && parentOf(path) !== '') throw systemError('ENOENT', path);
     if (inode === undefined) {

@@ -18,7 +18,7 @@ const PROGRESS = [
 async function writeMember(
   directory: string,
   { id, newer, commit }: { id: string; newer: number; commit: number },
-  featureLevel?: 2 | 3,
+  featureLevel?: 2 | 3 | 4,
   keys?: Keyring,
 ): Promise<void> {
   const writer = await NativeWriter.create(
@@ -42,6 +42,7 @@ async function writeMember(
   await writer.snapshot();
   for (let i = 0; i < 16; i++) await writer.puts(1, [[`job/${i}`, 'queued']], { commit: Math.min(38, 25 + i) });
   if (featureLevel === 3) await writer.snapshot();
+  if (featureLevel === 4) await writer.writeAhead();
   for (let i = 0; i < newer; i++)
     await writer.puts(2, [[`user/${i}`, `second ${i}`]], {
       noop: i === 0,
@@ -50,7 +51,13 @@ async function writeMember(
     });
   if (featureLevel === 3) await writer.snapshot(8);
   await writer.vote(2, 'n1');
+  const asKilled = `${directory}.killed`;
+  if (featureLevel === 4) fs.cpSync(directory, asKilled, { recursive: true });
   await writer.close();
+  if (featureLevel === 4) {
+    fs.rmSync(directory, { recursive: true });
+    fs.renameSync(asKilled, directory);
+  }
   for (const environment of ['raft', 'state'])
     fs.rmSync(path.join(directory, environment, 'lock.mdb'), { force: true });
 }
@@ -70,12 +77,13 @@ function damage(directory: string): void {
   fs.writeFileSync(file, bytes);
 }
 
-/** `v1`: as 0.1.0 wrote it. `level-2`: with client sessions. `level-3`: with an increment. `v2`: that, encrypted. */
+/** `v1`: as 0.1.0 wrote it. `level-2`: with client sessions. `level-3`: with an increment. `v2`: that, encrypted. `v3`: killed. */
 export async function makeFixtures(root: string): Promise<void> {
   const [first] = PROGRESS;
   if (first !== undefined) await writeMember(path.join(root, 'level-2-sessions', first.id), first, 2);
   if (first !== undefined) await writeMember(path.join(root, 'level-3-increments', first.id), first, 3);
   if (first !== undefined) await writeMember(path.join(root, 'v2-encrypted', first.id), first, 3, sampleKeys(1));
+  if (first !== undefined) await writeMember(path.join(root, 'v3-killed', first.id), first, 4);
   for (const member of PROGRESS) await writeMember(path.join(root, 'v1-healthy', member.id), member);
   fs.mkdirSync(path.join(root, 'v1-damaged'), { recursive: true });
   fs.cpSync(path.join(root, 'v1-healthy/n1'), path.join(root, 'v1-damaged/n1'), { recursive: true });

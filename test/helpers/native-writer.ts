@@ -15,6 +15,8 @@ import type { Identity, NamedSnapshot } from '../../src/engine/raft/ports/storag
 import { initialise } from '../../src/engine/raft/storage/initialise.ts';
 import { LogStorage } from '../../src/engine/raft/storage/log-storage.ts';
 import { SnapshotFileStore } from '../../src/engine/raft/storage/snapshot-files.ts';
+import { WriteAheadStore } from '../../src/engine/raft/storage/write-ahead-store.ts';
+import { beginWriteAhead } from './write-ahead.ts';
 import { NO_KEYS } from '../../src/engine/raft/native/keyring.ts';
 import { encryptedState } from '../../src/engine/raft/storage/encrypted-state.ts';
 
@@ -43,6 +45,7 @@ export class NativeWriter {
   private constructor(
     readonly directory: string,
     private readonly identity: Identity,
+    private readonly raft: WriteAheadStore,
     private readonly storage: LogStorage,
     private readonly files: SnapshotFileStore,
     private readonly machine: KvMachine,
@@ -55,7 +58,8 @@ export class NativeWriter {
     configuration: Configuration | null,
     keys = NO_KEYS,
   ): Promise<NativeWriter> {
-    const kv = await LmdbKvStore.open(path.join(directory, 'raft'));
+    const raft = path.join(directory, 'raft');
+    const kv = await WriteAheadStore.open(await LmdbKvStore.open(raft), new NodeDisk(raft));
     await initialise(kv, identity, configuration, keys.currentId);
     fs.mkdirSync(path.join(directory, 'snapshots'), { recursive: true });
     const storage = new LogStorage(kv, keys);
@@ -64,6 +68,7 @@ export class NativeWriter {
     const writer = new NativeWriter(
       directory,
       identity,
+      kv,
       storage,
       new SnapshotFileStore(new NodeDisk(directory), 'snapshots', keys),
       machine,
@@ -210,6 +215,11 @@ export class NativeWriter {
       install: { snapshot: { id, index, term, chainHash, configuration }, keepSuffix: false },
     });
     this.next = index + 1;
+  }
+
+  /** Later commits stay in the write-ahead file until `close`. */
+  writeAhead(): Promise<void> {
+    return beginWriteAhead(this.raft);
   }
 
   trim(firstIndex: number): Promise<void> {

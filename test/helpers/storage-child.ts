@@ -1,7 +1,10 @@
 import { LmdbKvStore } from '../../src/engine/raft/adapters/lmdb-kv-store.ts';
+import { systemClock } from '../../src/engine/raft/adapters/system-clock.ts';
+import { openLog } from '../../src/engine/raft/node/environment.ts';
 import { StorageFailedError } from '../../src/engine/raft/ports/damage.ts';
 import { LogStorage } from '../../src/engine/raft/storage/log-storage.ts';
 import { entry, write } from '../engine/raft/storage/storage-fixtures.ts';
+import { beginWriteAhead } from './write-ahead.ts';
 
 /** Text of entry `index` when it was written as part of `round`; a truncation brings a later round. */
 export function roundPayload(index: number, round: number): string {
@@ -68,10 +71,12 @@ async function makeTables(directory: string): Promise<void> {
   process.stdout.write(`${JSON.stringify({ stallMs, commitMs })}\n`);
 }
 
-async function main([mode = '', directory = '']: string[]): Promise<void> {
+async function main([mode = '', directory = '', ahead]: string[]): Promise<void> {
   if (mode === 'tables') return await makeTables(directory);
-  const storage = new LogStorage(await LmdbKvStore.open(directory));
+  const store = await openLog(directory);
+  const storage = new LogStorage(store);
   const { log, hardState } = await storage.open();
+  if (ahead === 'ahead') await beginWriteAhead(store, systemClock);
   const last = log.base.index + log.sizes.length;
   if (mode === 'fill') await fill(storage, last);
   else if (mode === 'commit') await commitMany(storage, last, hardState.term + 1, Infinity);

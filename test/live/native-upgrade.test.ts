@@ -90,7 +90,7 @@ describe('live: members of version 0.1.0 and of today in one cluster', function 
     assert.equal(unconfirmed.code, 2);
     const { clusterId } = (await cli<MemberList>('member', 'list', ...trio.words, '--json')).envelope.data;
     const done = await enable('--execute', '--confirm', clusterId);
-    assert.deepEqual([done.envelope.data.state, done.envelope.data.featureLevel], ['done', 3]);
+    assert.deepEqual([done.envelope.data.state, done.envelope.data.featureLevel], ['done', 4]);
     assert.equal((await enable('--execute')).envelope.data.state, 'already');
     await put();
 

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { StorageFailedError } from '../../raft/ports/damage.ts';
-import type { Disk, DiskFile } from '../../raft/ports/disk.ts';
+import type { Disk, DiskFile, OpenMode } from '../../raft/ports/disk.ts';
 import type { KvOperation, KvRange, KvStore, KvView } from '../../raft/ports/kv-store.ts';
 import type { DiskFault } from './member-fault.ts';
 
@@ -63,7 +63,7 @@ export class FaultyDisk implements Disk {
     private readonly fault: FaultOf,
   ) {}
 
-  async open(path: string, mode: 'read' | 'create' | 'update'): Promise<DiskFile> {
+  async open(path: string, mode: OpenMode): Promise<DiskFile> {
     if (mode !== 'read') this.check('open');
     return new FaultyFile(await this.inner.open(path, mode), (doing) => this.check(doing), this.fault);
   }

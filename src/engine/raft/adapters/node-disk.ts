@@ -2,12 +2,17 @@ import { constants } from 'node:fs';
 import { lstat, mkdir, open, readdir, realpath, rename, unlink, type FileHandle } from 'node:fs/promises';
 import path from 'node:path';
 import { RefusedError } from '../../errors.ts';
-import type { Disk, DiskFile } from '../ports/disk.ts';
+import type { Disk, DiskFile, OpenMode } from '../ports/disk.ts';
+
+/** There a write with O_DSYNC is as durable as a write and an fsync; on macOS it leaves out the drive's cache. */
+const WRITES_THROUGH = process.platform === 'linux';
 
 const MODES = {
   read: constants.O_RDONLY,
   create: constants.O_RDWR | constants.O_CREAT | constants.O_TRUNC,
   update: constants.O_RDWR | constants.O_CREAT,
+  // One call and one wait for the disk, and none for the file's times.
+  'in-place': constants.O_RDWR | (WRITES_THROUGH ? constants.O_DSYNC : 0),
 } as const;
 
 /**
@@ -22,7 +27,7 @@ export class NodeDisk implements Disk {
     this.#root = root;
   }
 
-  async open(file: string, mode: 'read' | 'create' | 'update'): Promise<DiskFile> {
+  async open(file: string, mode: OpenMode): Promise<DiskFile> {
     const full = await this.#inside(file);
     // A FIFO put in the file's place must not hold us forever: O_NONBLOCK changes nothing for files.
     const handle = await open(full, MODES[mode] | constants.O_NOFOLLOW | constants.O_NONBLOCK, 0o600);
@@ -33,7 +38,7 @@ export class NodeDisk implements Disk {
       await handle.close();
       throw error;
     }
-    return new NodeDiskFile(handle);
+    return new NodeDiskFile(handle, mode);
   }
 
   async rename(from: string, to: string): Promise<void> {
@@ -95,9 +100,11 @@ export class NodeDisk implements Disk {
 
 class NodeDiskFile implements DiskFile {
   readonly #handle: FileHandle;
+  readonly #mode: OpenMode;
 
-  constructor(handle: FileHandle) {
+  constructor(handle: FileHandle, mode: OpenMode) {
     this.#handle = handle;
+    this.#mode = mode;
   }
 
   async read(position: number, length: number): Promise<Uint8Array> {
@@ -123,7 +130,7 @@ class NodeDiskFile implements DiskFile {
   }
 
   async sync(): Promise<void> {
-    await this.#handle.sync();
+    if (this.#mode !== 'in-place' || !WRITES_THROUGH) await this.#handle.sync();
   }
 
   async size(): Promise<number> {

@@ -31,9 +31,11 @@ export const FEATURE_LEVELS = {
   sessions: 2,
   /** Snapshot files that hold only what changed since another one. */
   increments: 3,
+  /** The write-ahead file: what a member leaves when it is killed opens only with software that knows it. */
+  writeAhead: 4,
 } as const;
 /** The highest that this software knows. */
-export const NEWEST_FEATURE_LEVEL: number = FEATURE_LEVELS.increments;
+export const NEWEST_FEATURE_LEVEL: number = FEATURE_LEVELS.writeAhead;
 
 /** A configuration and the index of the entry (or snapshot) it came from. */
 export interface PlacedConfiguration {

@@ -12,8 +12,14 @@ export const FOUNDERS_FILE = 'founders';
 /** There only when the directory must not be started any more: see fence-record.ts. */
 export const FENCE_FILE = 'FENCED';
 
-/** Newest version of the native format as a whole; the record `format` holds it. Only encryption needs version 2. */
-export const FORMAT_VERSION = 2;
+/** Beside `data.mdb` of `raft`, while a member runs and after it was killed: see wal-sectors.ts. */
+export const WAL_FILE = 'wal';
+
+/**
+ * Newest version of the native format as a whole; the record `format` holds it. Only encryption needs version 2, and
+ * only a write-ahead file version 3.
+ */
+export const FORMAT_VERSION = 3;
 
 /** Sub-databases of the environment `raft`, besides the segments of the log. */
 export const META_DATABASE = 'meta';

@@ -7,6 +7,7 @@ import { MAX_ID_BYTES } from './position-records.ts';
 import { frameRecord, unframeRecord, type RecordType } from './record-frame.ts';
 import { isSnapshotId } from './snapshot-manifest.ts';
 import { KEY_ID, NO_KEY } from './keyring.ts';
+import type { WalMark } from './wal-commits.ts';
 
 /** Snapshots named at one time: the newest, and the one before it. */
 const MAX_NAMED_SNAPSHOTS = 2;
@@ -20,12 +21,18 @@ export interface StoreFormat {
   readonly version: number;
   /** From version 2 on: ids of all keys that data of this directory may be under, `NO_KEY` for data in clear. */
   readonly keys?: readonly string[];
+  /** In version 3: the newest commits are in the write-ahead file. */
+  readonly wal?: WalMark;
 }
 
-/** Format (type 1): `{"format":"raft-inspector","version":1}`; with encryption version 2, and `"keys":[id]`. */
-export function encodeFormat(keys: readonly string[] = []): Buffer {
+/**
+ * Format (type 1): `{"format":"raft-inspector","version":1}`; with encryption version 2, and `"keys":[id]`; with a
+ * write-ahead file version 3, and `"wal":{id, from}`.
+ */
+export function encodeFormat(keys: readonly string[] = [], wal: WalMark | null = null): Buffer {
   const isEncrypted = keys.some((id) => id !== NO_KEY);
-  return frameJson('format', { format: FORMAT_NAME, ...(isEncrypted ? { version: 2, keys } : { version: 1 }) });
+  const version = wal !== null ? 3 : isEncrypted ? 2 : 1;
+  return frameJson('format', { format: FORMAT_NAME, version, ...(isEncrypted && { keys }), ...(wal && { wal }) });
 }
 
 export function decodeFormat(bytes: Uint8Array): Decoded<StoreFormat> {
@@ -33,7 +40,12 @@ export function decodeFormat(bytes: Uint8Array): Decoded<StoreFormat> {
     fields.constant('format', FORMAT_NAME);
     const version = fields.counter('version');
     if (version > FORMAT_VERSION) fields.skipRest();
-    return version === 2 ? { version, keys: fields.list('keys', MAX_KEY_IDS).map(keyIdFromJson) } : { version };
+    const hasKeys = version === 2 || (version === 3 && fields.has('keys'));
+    return {
+      version,
+      ...(hasKeys && { keys: fields.list('keys', MAX_KEY_IDS).map(keyIdFromJson) }),
+      ...(version === 3 && { wal: markFromJson(fields.fields('wal')) }),
+    };
   });
   if (!format.ok) return format;
   if (format.value.version === 0) return undecodable('record-invalid', 'format version 0');
@@ -42,6 +54,12 @@ export function decodeFormat(bytes: Uint8Array): Decoded<StoreFormat> {
     'record-newer',
     `the store has format version ${format.value.version}, this software reads up to ${FORMAT_VERSION}`,
   );
+}
+
+function markFromJson(fields: Fields): WalMark {
+  const mark = { id: fields.counter('id'), from: fields.counter('from') };
+  fields.end();
+  return mark;
 }
 
 function keyIdFromJson(id: unknown): string {

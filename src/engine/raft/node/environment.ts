@@ -2,6 +2,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { DataLock } from '../adapters/data-lock.ts';
 import { LmdbKvStore } from '../adapters/lmdb-kv-store.ts';
+import { NodeDisk } from '../adapters/node-disk.ts';
 import type { Configuration } from '../core/configuration.ts';
 import { RefusedError } from '../../errors.ts';
 import { FENCE_FILE, META_DATABASE, META_KEY, RAFT_DIRECTORY } from '../native/layout.ts';
@@ -16,6 +17,7 @@ import type { Identity } from '../ports/storage.ts';
 import { readRecoveries } from '../storage/bootstrap.ts';
 import { readMeta } from '../storage/meta.ts';
 import { readStore } from '../storage/stored-state.ts';
+import { WriteAheadStore } from '../storage/write-ahead-store.ts';
 import type { NodeConfig } from './config.ts';
 
 /**
@@ -32,6 +34,11 @@ export async function openEnvironment(directory: string): Promise<KvStore> {
       check.problem,
     );
   return LmdbKvStore.open(directory);
+}
+
+/** The environment `raft` in `directory`, with what its write-ahead file holds. @throws {StorageDamagedError} */
+export async function openLog(directory: string): Promise<WriteAheadStore> {
+  return WriteAheadStore.open(await openEnvironment(directory), new NodeDisk(directory));
 }
 
 /** @throws {RefusedError} `not-initialised` when no member was ever made in the data directory. */
@@ -102,7 +109,7 @@ export function identityIn(dataDir: string): Identity | null {
 export async function configurationIn(dataDir: string): Promise<Configuration | null> {
   const lock = DataLock.take(dataDir);
   try {
-    const store = await openEnvironment(path.join(dataDir, RAFT_DIRECTORY));
+    const store = await openLog(path.join(dataDir, RAFT_DIRECTORY));
     try {
       return readStore(store).configurations.at(-1)?.configuration ?? null;
     } finally {

@@ -3,7 +3,7 @@ import { GrpcTransport } from '../adapters/grpc-transport.ts';
 import { NodeDisk } from '../adapters/node-disk.ts';
 import { systemClock, systemRng } from '../adapters/system-clock.ts';
 import { RefusedError } from '../../errors.ts';
-import { NEWEST_FEATURE_LEVEL } from '../core/configuration.ts';
+import { FEATURE_LEVELS, NEWEST_FEATURE_LEVEL } from '../core/configuration.ts';
 import type { Gateway, GatewayOptions } from '../gateway/start-gateway.ts';
 import { programNamed } from '../machines/built-in.ts';
 import { TableMachine } from '../machines/table/table-machine.ts';
@@ -24,7 +24,14 @@ import { ConfigError } from './config-error.ts';
 import type { NodeConfig } from './config.ts';
 import { DataLock } from '../adapters/data-lock.ts';
 import type { Decorators } from './decorators.ts';
-import { checkFence, checkIdentity, checkInitialised, checkSnapshots, openEnvironment } from './environment.ts';
+import {
+  checkFence,
+  checkIdentity,
+  checkInitialised,
+  checkSnapshots,
+  openEnvironment,
+  openLog,
+} from './environment.ts';
 import type { Log } from './line-log.ts';
 import { splitAddress, toListenError } from './listen.ts';
 import { openKeys } from './member-keys.ts';
@@ -109,7 +116,7 @@ export class Member {
 async function openNode(config: NodeConfig, around: MemberSurroundings, closers: Closers): Promise<RaftNode> {
   const { dataDir } = config;
   const { decorators, log } = around;
-  const raft = await openEnvironment(path.join(dataDir, RAFT_DIRECTORY));
+  const raft = await openLog(path.join(dataDir, RAFT_DIRECTORY));
   closers.push(() => raft.close());
   const identity = checkIdentity(raft, config);
   const keys = await openKeys(raft, config);
@@ -160,6 +167,16 @@ async function openNode(config: NodeConfig, around: MemberSurroundings, closers:
   metrics?.measurePorts(ports, stateStore);
   const node = await RaftNode.start(ports, nodeOptions(config, around.version), observer);
   closers.push(() => node.stop());
+  raft.writeAhead({
+    clock: systemClock,
+    rng: systemRng,
+    isAllowed: () => node.status().featureLevel >= FEATURE_LEVELS.writeAhead,
+    failed: around.fatal,
+    unavailable: (error) =>
+      log.write('warn', 'the write-ahead file could not be made: writes are slower until the next start', {
+        reason: (error as Error).message,
+      }),
+  });
   metrics?.measureCalls(node);
   transport.serve(node);
   const gateway = config.http && (await serveHttp(config, config.http, node, { tls, tokens, refused }, log));

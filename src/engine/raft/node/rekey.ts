@@ -17,7 +17,7 @@ import { toStorageFailure } from '../storage/storage-failure.ts';
 import { readStore } from '../storage/stored-state.ts';
 import { ConfigError } from './config-error.ts';
 import type { NodeConfig } from './config.ts';
-import { checkIdentity, checkInitialised, openEnvironment } from './environment.ts';
+import { checkIdentity, checkInitialised, openEnvironment, openLog } from './environment.ts';
 import { checkKeys, keysInUse, keysOf, noteKey } from './member-keys.ts';
 
 export interface Rekeyed {
@@ -49,7 +49,7 @@ export async function rekeyMember(config: NodeConfig, wanted: 'encrypted' | 'cle
   const keys = wanted === 'clear' ? keysOf(config).to('decrypt-only') : keysOf(config);
   const lock = DataLock.take(dataDir);
   try {
-    const { memberId, from } = await inEnvironment(path.join(dataDir, RAFT_DIRECTORY), async (raft) => {
+    const { memberId, from } = await inLog(dataDir, async (raft) => {
       // The configuration of a service does not name its state machine.
       const identity = checkIdentity(raft, { ...config, machine: null });
       checkKeys(raft, keys, config);
@@ -69,13 +69,15 @@ async function rewrite(dataDir: string, keys: Keyring): Promise<string[]> {
   const written: string[] = [];
   const files = new SnapshotFileStore(new NodeDisk(dataDir), SNAPSHOT_DIRECTORY, keys);
   const hasState = fs.existsSync(path.join(dataDir, STATE_DIRECTORY, DATA_FILE));
-  const ids = await inEnvironment(path.join(dataDir, RAFT_DIRECTORY), async (raft) => {
+  const ids = await inLog(dataDir, async (raft) => {
     const named = readStore(raft, keys).snapshots.map(({ id }) => id);
     checkRoom(dataDir);
     // A member may run with damage that it has not read yet. Half rewritten it would not, so all is read first.
     for (const id of named) await files.verify(id);
     if (hasState)
       await inEnvironment(path.join(dataDir, STATE_DIRECTORY), async (state) => readAll(encryptedState(state, keys)));
+    // Any commit empties and removes the write-ahead file, which holds data under the old key.
+    await raft.transact([]);
     await noteKey(raft, keys);
     return named;
   });
@@ -116,8 +118,16 @@ async function replaceEnvironment(
   return `${name}/${DATA_FILE}`;
 }
 
-async function inEnvironment<T>(directory: string, use: (store: KvStore) => Promise<T>): Promise<T> {
-  const store = await openEnvironment(directory);
+function inLog<T>(dataDir: string, use: (store: KvStore) => Promise<T>): Promise<T> {
+  return inEnvironment(path.join(dataDir, RAFT_DIRECTORY), use, openLog);
+}
+
+async function inEnvironment<T>(
+  directory: string,
+  use: (store: KvStore) => Promise<T>,
+  open = openEnvironment,
+): Promise<T> {
+  const store = await open(directory);
   try {
     return await use(store);
   } finally {

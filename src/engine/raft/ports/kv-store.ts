@@ -1,6 +1,13 @@
+export interface KvPut {
+  readonly kind: 'put';
+  readonly database: string;
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+}
+
 /** One change of a transaction. Keys order as bytes; a database comes into being with its first put. */
 export type KvOperation =
-  | { readonly kind: 'put'; readonly database: string; readonly key: Uint8Array; readonly value: Uint8Array }
+  | KvPut
   | { readonly kind: 'remove'; readonly database: string; readonly key: Uint8Array }
   /** Removes a whole database, cheaply. */
   | { readonly kind: 'drop'; readonly database: string };

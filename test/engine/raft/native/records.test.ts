@@ -142,7 +142,7 @@ describe('native records', () => {
       'a counter above 2^53-1',
     );
     assert.equal(
-      ruleOf(decodeFormat(frameRecord('format', Buffer.from('{"format":"raft-inspector","version":3,"new":true}')))),
+      ruleOf(decodeFormat(frameRecord('format', Buffer.from('{"format":"raft-inspector","version":4,"new":true}')))),
       'record-newer',
     );
     assert.equal(ruleOf(decodeIdentity(frameRecord('identity', Buffer.from('{"clusterId":"c"}')))), 'record-invalid');

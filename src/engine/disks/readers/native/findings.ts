@@ -2,6 +2,7 @@ import { chainHex } from '../../../raft/native/chain-hash.ts';
 import type { ChainPosition } from '../../../raft/native/position-records.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { LogReading } from './log-reading.ts';
+import { placeIn } from './log-view.ts';
 import { isUsable, type MemberSnapshot } from './snapshot-directory.ts';
 import type { Stored, StoredRecords } from './stored-records.ts';
 
@@ -18,7 +19,8 @@ class FileErrors {
   constructor(private readonly file: string) {}
 
   add(rule: string, byteOffset: number | null, message: string, fix = DO_NOT_START): void {
-    this.found.push(finding(rule, 'error', message, { file: this.file, byteOffset, fix }));
+    const place = byteOffset === null ? { file: this.file, byteOffset } : placeIn(this.file, byteOffset);
+    this.found.push(finding(rule, 'error', message, { ...place, fix }));
   }
 }
 
@@ -35,10 +37,14 @@ export function logFindings(file: string, log: LogReading): Finding[] {
   return errors.found;
 }
 
-function checkPages(errors: FileErrors, { badMetas, pageDamage, freeDamage, lostCommit, survey }: LogReading): void {
+function checkPages(errors: FileErrors, log: LogReading): void {
+  const { badMetas, pageDamage, freeDamage, walDamage, lostCommit, survey } = log;
+  const isWal = (byteOffset: number): boolean => walDamage.some((damage) => damage.byteOffset === byteOffset);
+  for (const { byteOffset, problem } of walDamage.slice(0, MAX_PER_RULE))
+    errors.add('wal-damaged', byteOffset, `the write-ahead file: ${problem}`);
   for (const { byteOffset, problem } of badMetas)
     errors.add('meta-page-bad', byteOffset, `${problem}; the other one was read`, COPY_FIRST);
-  if (lostCommit !== null) {
+  if (lostCommit !== null && !isWal(lostCommit.damage.byteOffset)) {
     const { damage, tail } = lostCommit;
     const far =
       tail === null

@@ -3,12 +3,13 @@ import type { HardState } from '../../../raft/core/entry.ts';
 import type { LogIndex } from '../../../raft/core/types.ts';
 import { keyIdOf, type Keyring, NO_KEY } from '../../../raft/native/keyring.ts';
 import type { PageDamage } from '../../../raft/native/pages/byte-source.ts';
-import { hasMoved, openLmdb, type LmdbView } from '../../../raft/native/pages/lmdb-file.ts';
+import { hasMoved, openLmdb } from '../../../raft/native/pages/lmdb-file.ts';
 import type { BadMeta } from '../../../raft/native/pages/meta.ts';
 import type { ChainPosition } from '../../../raft/native/position-records.ts';
 import type { EntryRange, LogEntry, LogRecord } from '../../../model/reading.ts';
 import { FileSource } from '../file-source.ts';
 import { laterRecords, readEnvironment, type Environment } from './environment.ts';
+import { LogView, placeIn } from './log-view.ts';
 import { walkLog, type LogBounds, type WalkedEntry } from './log-walk.ts';
 import { shownEntry } from './shown-entry.ts';
 import { surveyLog, type LogSurvey } from './log-survey.ts';
@@ -27,7 +28,7 @@ export interface LostCommit {
   readonly hardState: HardState | null;
 }
 
-/** The environment `raft`, read once. */
+/** The environment `raft`, read once. Offsets are those of a `LogView`. */
 export interface LogReading {
   readonly transaction: number;
   readonly bytes: number;
@@ -38,6 +39,7 @@ export interface LogReading {
   readonly badMetas: readonly BadMeta[];
   readonly pageDamage: PageDamage | null;
   readonly freeDamage: PageDamage | null;
+  readonly walDamage: readonly PageDamage[];
   readonly lostCommit: LostCommit | null;
   readonly isDamaged: boolean;
 }
@@ -56,13 +58,14 @@ export function readLog(
     const { view, badMetas } = environment;
     return view === null
       ? { badMetas, isDamaged: true, survey: null }
-      : readView(environment, view, keys, snapshotIndex);
+      : readView(environment, directory, new LogView(view, directory.root, directory.log), keys, snapshotIndex);
   });
 }
 
 function readView(
   environment: Environment,
-  view: LmdbView,
+  directory: NativeDir,
+  view: LogView,
   keys: Keyring,
   snapshotIndex: (records: StoredRecords) => LogIndex,
 ): LogReading {
@@ -76,29 +79,34 @@ function readView(
     chainAt: records.snapshots.value?.map((snapshot) => snapshot.index) ?? [],
   });
   return {
-    transaction: view.meta.transaction,
+    transaction: view.stored.meta.transaction,
     bytes: source.size,
-    mtimeMs: source.mtimeMs,
+    mtimeMs: Math.max(source.mtimeMs, view.walMtimeMs),
     records,
     tail,
     survey,
     badMetas,
     pageDamage: damage,
     freeDamage,
-    lostCommit: lostCommitOf(environment, view),
-    isDamaged: survey.damagedPlaces > 0 || badMetas.length > 0,
+    walDamage: view.walDamage,
+    lostCommit: lostCommitOf(environment, directory, view),
+    isDamaged: survey.damagedPlaces > 0 || badMetas.length > 0 || view.walDamage.length > 0,
   };
 }
 
-function lostCommitOf({ forsaken, badMetas }: Environment, view: LmdbView): LostCommit | null {
+function lostCommitOf({ forsaken, badMetas }: Environment, { root, log }: NativeDir, view: LogView): LostCommit | null {
   if (forsaken !== null) {
-    const records = readStoredRecords(forsaken.view);
-    return { damage: forsaken.damage, tail: tailOf(records), hardState: records.hardState.value };
+    const newest = new LogView(forsaken.view, root, log);
+    const records = readStoredRecords(newest);
+    const tail = newest.walCut === null ? tailOf(records) : null;
+    return { damage: forsaken.damage, tail, hardState: records.hardState.value };
   }
   const [bad] = badMetas;
-  if (bad === undefined) return null;
-  const later = laterRecords(view);
-  return later.isThere ? { damage: bad, tail: later.tail, hardState: later.hardState } : null;
+  const later = bad && laterRecords(view.stored);
+  if (bad === undefined || later?.isThere !== true)
+    return view.walCut && { damage: view.walCut, tail: null, hardState: null };
+  // The lost commit may have named a write-ahead file, whose commits went further still.
+  return { damage: bad, tail: view.isWalThere ? null : later.tail, hardState: later.hardState };
 }
 
 /** As a start judges it: where all should be encrypted, a command in clear is damage. */
@@ -129,17 +137,19 @@ export function* readRecords(
   for (let attempt = 1; attempt <= RESTARTS; attempt++) {
     using source = FileSource.open(path.join(directory.root, directory.log), directory.log);
     const { views } = openLmdb(source);
-    const view = (attempt === 1 ? views.find((view) => view.meta.transaction === transaction) : undefined) ?? views[0];
-    if (view === undefined) return;
+    const stored =
+      (attempt === 1 ? views.find((view) => view.meta.transaction === transaction) : undefined) ?? views[0];
+    if (stored === undefined) return;
+    const view = new LogView(stored, directory.root, directory.log);
     let isMoved = false;
     const records = readStoredRecords(view);
     for (const item of walkLog(view, directory.log, boundsOf(records), keysFor(records, keys), from)) {
-      isMoved = item.type === 'damage' && attempt < RESTARTS && hasMoved(view);
+      isMoved = item.type === 'damage' && attempt < RESTARTS && hasMoved(stored);
       if (isMoved) break;
       if (item.type === 'damage') {
         if ((item.toIndex ?? Infinity) < from) continue;
         if ((item.fromIndex ?? 0) > to) return;
-        yield item;
+        yield { ...item, ...placeIn(directory.log, item.byteOffset) };
         continue;
       }
       if (item.entry.index > to) return;
@@ -162,8 +172,7 @@ function toLogEntry({ entry, chainHash, byteOffset }: WalkedEntry, file: string)
     index,
     term,
     ...shownEntry(entry),
-    file,
-    byteOffset,
+    ...placeIn(file, byteOffset),
     bytes: payload.length,
     extensions: chainHash,
   };

@@ -4,15 +4,15 @@ import { decodeBatch, salvageBatch } from '../../../raft/native/batch-record.ts'
 import type { PlacedEntry, StoredEntry } from '../../../raft/native/entry-record.ts';
 import type { Keyring } from '../../../raft/native/keyring.ts';
 import { parseIndexKey, parseSegmentName, SEGMENT_ENTRIES } from '../../../raft/native/layout.ts';
-import type { LmdbView } from '../../../raft/native/pages/lmdb-file.ts';
-import type { Lost, Pair } from '../../../raft/native/pages/tree-walk.ts';
+import type { Lost } from '../../../raft/native/pages/tree-walk.ts';
 import { BODY_OFFSET } from '../../../raft/native/record-frame.ts';
+import type { LogPair, LogView } from './log-view.ts';
 
 export interface WalkedEntry {
   readonly type: 'entry';
   readonly entry: StoredEntry;
   readonly chainHash: Uint8Array;
-  /** Where the entry begins in the file. */
+  /** Where the entry begins, as an offset of the view. */
   readonly byteOffset: number;
 }
 
@@ -37,7 +37,7 @@ interface Loss {
  * @param from Batches that end before it are passed over.
  */
 export function* walkLog(
-  view: LmdbView,
+  view: LogView,
   file: string,
   bounds: LogBounds,
   keys: Keyring,
@@ -53,7 +53,7 @@ class LogWalk {
   private losses: Loss[] = [];
 
   constructor(
-    private readonly view: LmdbView,
+    private readonly view: LogView,
     private readonly file: string,
     private readonly bounds: LogBounds,
     private readonly keys: Keyring,
@@ -63,10 +63,10 @@ class LogWalk {
   }
 
   *items(): Generator<WalkItem, void, void> {
-    for (const lost of this.view.lostDatabases())
+    for (const lost of this.view.stored.lostDatabases())
       this.lose(null, lost.byteOffset, `the list of databases cannot be read: ${lost.problem}`);
     const segments: { start: LogIndex; name: string }[] = [];
-    for (const { name, byteOffset } of this.view.databases().values()) {
+    for (const [name, { byteOffset }] of this.view.databases()) {
       const start = parseSegmentName(name);
       if (start !== null) segments.push({ start, name });
       else if (name.startsWith('log-'))
@@ -83,7 +83,7 @@ class LogWalk {
 
   /** Decodes a batch only when the one behind it begins after `from`: keys alone tell where a batch ends. */
   private *segment(name: string, start: LogIndex): Generator<WalkItem, void, void> {
-    let held: Pair | null = null;
+    let held: LogPair | null = null;
     for (const item of this.view.items(name)) {
       if (item.kind === 'lost') {
         if (held !== null) yield* this.batch(held, start);
@@ -105,7 +105,7 @@ class LogWalk {
     this.lose(isInside && (this.next === null || index >= this.next) ? index : null, byteOffset, problem);
   }
 
-  private *batch(pair: Pair, start: LogIndex): Generator<WalkItem, void, void> {
+  private *batch(pair: LogPair, start: LogIndex): Generator<WalkItem, void, void> {
     const key = parseIndexKey(pair.key);
     if (key === null || key < start || key >= start + SEGMENT_ENTRIES) {
       this.lose(
@@ -132,9 +132,12 @@ class LogWalk {
       this.lose(last.entry.index + 1, pair.byteOffset, batch.problem);
   }
 
-  private *entries(entries: readonly PlacedEntry[], { byteOffset }: Pair): Generator<WalkItem, void, void> {
+  private *entries(
+    entries: readonly PlacedEntry[],
+    { byteOffset, offsetOf }: LogPair,
+  ): Generator<WalkItem, void, void> {
     for (const { entry, chainHash, offset } of entries) {
-      const at = byteOffset + BODY_OFFSET + offset;
+      const at = offsetOf?.(BODY_OFFSET + offset) ?? byteOffset + BODY_OFFSET + offset;
       if (this.next !== null && entry.index < this.next) {
         this.lose(null, at, `entry ${entry.index} is there twice`);
         continue;

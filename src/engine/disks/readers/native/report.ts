@@ -8,6 +8,7 @@ import type { MemberReading } from '../../../model/reading.ts';
 import type { NativeDir } from './data-dir.ts';
 import { encryptionFindings } from './encryption-findings.ts';
 import type { LogReading } from './log-reading.ts';
+import { placeIn } from './log-view.ts';
 import { toStored } from './log-survey.ts';
 import { isUsable, toSnapshotReport, type MemberSnapshot } from './snapshot-directory.ts';
 import type { MemberState } from './state.ts';
@@ -126,7 +127,7 @@ function damageOf(file: string, log: LogReading | null, tail: LogPosition | null
     add(lostCommit.damage.byteOffset, isMore ? behind : null, isMore ? (tail?.index ?? null) : null);
   }
   if (log.tail === null) add(records.tail.byteOffset, behind, null);
-  return places;
+  return places.map((place) => ({ ...place, ...placeIn(file, place.byteOffset) }));
 }
 
 function healthOf(log: LogReading | null, findings: readonly Finding[]): Health {

@@ -7,11 +7,11 @@ import {
   decodeSnapshotNames,
   type StoreFormat,
 } from '../../../raft/native/named-records.ts';
-import type { LmdbView } from '../../../raft/native/pages/lmdb-file.ts';
 import { decodeHardState, decodeIncarnation, decodePosition } from '../../../raft/native/position-records.ts';
 import type { ChainPosition } from '../../../raft/native/position-records.ts';
 import { decodeRecoveries, type RecoveryMark } from '../../../raft/native/recovery-record.ts';
 import type { Identity, NamedSnapshot } from '../../../raft/ports/storage.ts';
+import type { LogView } from './log-view.ts';
 
 /** One record of the environment: its value, or why there is none. */
 export type Stored<T> =
@@ -37,7 +37,7 @@ export interface StoredRecords {
   readonly recoveries: Stored<readonly RecoveryMark[]>;
 }
 
-export function readStoredRecords(view: LmdbView): StoredRecords {
+export function readStoredRecords(view: LogView): StoredRecords {
   const meta = <T>(key: Uint8Array, decode: (bytes: Uint8Array) => Decoded<T>): Stored<T> =>
     readOne(view, META_DATABASE, key, decode);
   return {
@@ -54,7 +54,7 @@ export function readStoredRecords(view: LmdbView): StoredRecords {
 }
 
 function readOne<T>(
-  view: LmdbView,
+  view: LogView,
   database: string,
   key: Uint8Array,
   decode: (bytes: Uint8Array) => Decoded<T>,
@@ -62,7 +62,7 @@ function readOne<T>(
   const name = `${database}/${Buffer.from(key).toString('latin1')}`;
   const found = view.get(database, Buffer.from(key));
   if (found === undefined) {
-    const byteOffset = view.databases().get(database)?.byteOffset ?? view.meta.byteOffset;
+    const byteOffset = view.databases().get(database)?.byteOffset ?? view.stored.meta.byteOffset;
     return { value: null, byteOffset, rule: 'record-missing', problem: `the record ${name} is not there` };
   }
   if (!('value' in found))

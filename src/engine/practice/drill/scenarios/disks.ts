@@ -1,5 +1,6 @@
 import fs from 'node:fs';
 import path from 'node:path';
+import { WAL_FILE } from '../../../raft/native/layout.ts';
 import { heldBy, readingOf } from '../ground-truth.ts';
 import { rescue } from '../rescue.ts';
 import { NOTHING_LOST, type Scenario, type ScenarioResult, USUAL } from '../scenario.ts';
@@ -80,7 +81,11 @@ export const staleSnapshot: Scenario = {
  * hit.
  */
 function damage(directory: string, writes: readonly Write[]): number {
-  const file = path.join(directory, 'raft', 'data.mdb');
+  const files = ['data.mdb', WAL_FILE].map((name) => path.join(directory, 'raft', name));
+  return files.reduce((hits, file) => hits + (fs.existsSync(file) ? damageFile(file, writes) : 0), 0);
+}
+
+function damageFile(file: string, writes: readonly Write[]): number {
   const bytes = fs.readFileSync(file);
   let hits = 0;
   for (const { mark } of writes) {

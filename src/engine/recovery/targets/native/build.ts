@@ -1,18 +1,22 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { LmdbKvStore } from '../../../raft/adapters/lmdb-kv-store.ts';
+import { NodeDisk } from '../../../raft/adapters/node-disk.ts';
 import { copyFile } from '../../../files/copy.ts';
 import { syncDirectory } from '../../../files/new-file.ts';
-import { RAFT_DIRECTORY } from '../../../raft/native/layout.ts';
+import { RAFT_DIRECTORY, WAL_FILE } from '../../../raft/native/layout.ts';
 import { checkBeforeOpen, DATA_FILE } from '../../../raft/native/pages/check-before-open.ts';
 import { StorageDamagedError } from '../../../raft/ports/damage.ts';
 import type { KvStore } from '../../../raft/ports/kv-store.ts';
 import { planNativeBootstrap } from '../../../raft/storage/bootstrap.ts';
+import { WriteAheadStore } from '../../../raft/storage/write-ahead-store.ts';
 import type { BuildRequest } from '../target.ts';
 import { readParameters } from './parameters.ts';
 
 /** Path of the one file that a native recovery changes, below the data directory. */
 export const CHANGED_FILE = `${RAFT_DIRECTORY}/${DATA_FILE}`;
+/** A member that was killed leaves it; its commits go into the changed file. */
+export const FOLDED_FILE = `${RAFT_DIRECTORY}/${WAL_FILE}`;
 
 /**
  * Writes `raft/data.mdb` of the new lineage: a copy of the old one, and one transaction on it. LMDB works in a
@@ -25,6 +29,8 @@ export async function buildNative({ dataDir, into, parameters, progress }: Build
   try {
     const copy = path.join(workshop, DATA_FILE);
     await copyFile(path.join(dataDir, CHANGED_FILE), copy);
+    const wal = path.join(dataDir, FOLDED_FILE);
+    if (fs.existsSync(wal)) await copyFile(wal, path.join(workshop, WAL_FILE));
     const bytes = fs.statSync(copy).size;
     progress?.(bytes, bytes, CHANGED_FILE);
     await editStore(workshop, (store) => store.transact(planNativeBootstrap(store, bootstrap)));
@@ -46,7 +52,7 @@ export async function editStore(directory: string, edit: (store: KvStore) => Pro
       check.byteOffset === null ? check.file : `${check.file}, byte ${check.byteOffset}`,
       check.problem,
     );
-  const store = await LmdbKvStore.open(directory);
+  const store = await WriteAheadStore.open(await LmdbKvStore.open(directory), new NodeDisk(directory));
   try {
     await edit(store);
   } finally {

@@ -3,13 +3,13 @@ import path from 'node:path';
 import type { LogIndex, MemberId } from '../../../raft/core/types.ts';
 import { RefusedError } from '../../../errors.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
-import type { Fence, Join, PlannedMember } from '../../../model/plan.ts';
+import type { Fence, FileChange, Join, PlannedMember } from '../../../model/plan.ts';
 import type { MemberReading } from '../../../model/reading.ts';
 import { yamlText } from '../../../model/yaml-text.ts';
 import { FENCE_FILE } from '../../../raft/native/layout.ts';
 import { recoveredId } from '../../../raft/storage/bootstrap.ts';
 import type { Decision, SourceDirectory, TargetDraft } from '../target.ts';
-import { CHANGED_FILE } from './build.ts';
+import { CHANGED_FILE, FOLDED_FILE } from './build.ts';
 import type { NativeParameters } from './parameters.ts';
 
 /**
@@ -83,6 +83,7 @@ export function draftNative({ dataDir, reading }: SourceDirectory, decision: Dec
         bytesAfter: null,
         lines: linesOf(report, parameters, commitIndex),
       },
+      ...removalOfWal(dataDir),
     ],
     swap: { kind: 'files' },
     parameters: { ...parameters },
@@ -103,6 +104,14 @@ export function draftNative({ dataDir, reading }: SourceDirectory, decision: Dec
     notes: notesOf(parameters, report.inDoubt?.to ?? null),
     startHints: startHintsOf(recovered),
   };
+}
+
+/** It comes second: the new store names no write-ahead file, the old one needs it. */
+function removalOfWal(dataDir: string): FileChange[] {
+  const bytesBefore = fs.statSync(path.join(dataDir, FOLDED_FILE), { throwIfNoEntry: false })?.size;
+  if (bytesBefore === undefined) return [];
+  const lines = [`  its commits are in the new ${CHANGED_FILE}`];
+  return [{ path: FOLDED_FILE, kind: 'remove', bytesBefore, bytesAfter: null, lines }];
 }
 
 function checkSource(

@@ -33,6 +33,7 @@ const EXPECTED: Record<
   'level-2-sessions/n1': { last: { term: 2, index: 53 }, commit: 48, health: 'ok', lost: [], keys: 17 },
   'level-3-increments/n1': WITH_INCREMENT,
   'v2-encrypted/n1': WITH_INCREMENT,
+  'v3-killed/n1': { last: { term: 2, index: 53 }, commit: 48, health: 'ok', lost: [], keys: 17 },
   'v1-damaged/n1': { last: { term: 1, index: 27 }, commit: 48, health: 'damaged', lost: [28] },
 };
 

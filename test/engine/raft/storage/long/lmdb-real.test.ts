@@ -4,6 +4,7 @@ import fs from 'node:fs/promises';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { LmdbKvStore } from '../../../../../src/engine/raft/adapters/lmdb-kv-store.ts';
+import { openLog } from '../../../../../src/engine/raft/node/environment.ts';
 import { LogStorage } from '../../../../../src/engine/raft/storage/log-storage.ts';
 import { ROOT } from '../../../../helpers/cli.ts';
 import { programMissing, skipSaying, skipWithout } from '../../../../helpers/skip-without.ts';
@@ -30,8 +31,9 @@ async function killedAfter(
   directory: string,
   lines: number,
   delayMs: number,
+  how: string,
 ): Promise<{ last: number; round: number }> {
-  const child = spawn(process.execPath, [...CHILD, 'commit', directory], {
+  const child = spawn(process.execPath, [...CHILD, 'commit', directory, how], {
     stdio: ['ignore', 'pipe', 'inherit'],
     cwd: ROOT,
   });
@@ -47,29 +49,30 @@ async function killedAfter(
 }
 
 describe('LMDB on a real disk', () => {
-  it('I10: nothing reported is missing after SIGKILL, ten times', async function () {
-    this.timeout(120_000);
-    const directory = await scratch('kill');
-    try {
-      await prepared(directory);
-      for (let n = 0; n < 10; n++) {
-        const report = await killedAfter(directory, 20 + n * 13, n % 4);
-        const storage = new LogStorage(await LmdbKvStore.open(directory));
-        const { log, hardState } = await storage.open();
-        const last = log.sizes.length;
-        assert.equal(hardState.term, report.round);
-        // Of what was not reported at most one commit may be there; it may have taken one entry back and brought
-        // others.
-        assert.ok(last >= report.last && last <= report.last + 5, `reported ${report.last}, found ${last}`);
-        const newest = storage.entries(Math.max(2, report.last - 30), last + 1, Number.MAX_SAFE_INTEGER);
-        for (const entry of newest)
-          assert.equal(Buffer.from(entry.payload).toString(), roundPayload(entry.index, entry.term));
-        await storage.close();
+  for (const how of ['direct', 'ahead'])
+    it(`I10: nothing reported is missing after SIGKILL, ten times: ${how}`, async function () {
+      this.timeout(120_000);
+      const directory = await scratch('kill');
+      try {
+        await prepared(directory);
+        for (let n = 0; n < 10; n++) {
+          const report = await killedAfter(directory, 20 + n * 13, n % 4, how);
+          const storage = new LogStorage(await openLog(directory));
+          const { log, hardState } = await storage.open();
+          const last = log.sizes.length;
+          assert.equal(hardState.term, report.round);
+          // Of what was not reported at most one commit may be there; it may have taken one entry back and brought
+          // others.
+          assert.ok(last >= report.last && last <= report.last + 5, `reported ${report.last}, found ${last}`);
+          const newest = storage.entries(Math.max(2, report.last - 30), last + 1, Number.MAX_SAFE_INTEGER);
+          for (const entry of newest)
+            assert.equal(Buffer.from(entry.payload).toString(), roundPayload(entry.index, entry.term));
+          await storage.close();
+        }
+      } finally {
+        await fs.rm(directory, { recursive: true });
       }
-    } finally {
-      await fs.rm(directory, { recursive: true });
-    }
-  });
+    });
 
   it('pages, fdatasync, then the synchronous meta page, before a commit is reported', async function () {
     this.timeout(60_000);
@@ -101,6 +104,28 @@ describe('LMDB on a real disk', () => {
       const commits = calls.join(' ').split('report').slice(0, 3);
       for (const commit of commits) assert.match(commit.trim(), /(pages )+sync meta$/);
       assert.equal(calls.filter((call) => call === 'report').length, 3);
+    } finally {
+      await fs.rm(directory, { recursive: true });
+    }
+  });
+
+  it('with a write-ahead file, one synchronous write before a commit is reported', async function () {
+    this.timeout(60_000);
+    skipWithoutTrace(this);
+    const directory = await scratch('trace');
+    try {
+      await prepared(directory);
+      const trace = path.join(directory, 'trace');
+      const traced = ['-f', '-y', '-e', 'trace=openat,write,pwrite64', '-o', trace, process.execPath, ...CHILD];
+      assert.equal(spawnSync('strace', [...traced, 'three', directory, 'ahead'], { cwd: ROOT }).status, 0);
+      const lines = (await fs.readFile(trace, 'utf8')).split('\n');
+      const opened = lines.findLastIndex((line) => /openat\(.*\/wal", /.test(line));
+      assert.match(lines[opened] ?? '', /O_DSYNC/);
+      const calls = lines.slice(opened).flatMap((line) => {
+        if (/write\(1<.*"\d+ \d+\\n"/.test(line)) return ['report'];
+        return /pwrite64\(\d+<[^>]*\/wal>/.test(line) ? ['wal'] : [];
+      });
+      assert.deepEqual(calls, ['wal', 'report', 'wal', 'report', 'wal', 'report']);
     } finally {
       await fs.rm(directory, { recursive: true });
     }

@@ -1,0 +1,139 @@
+import type { KvPut } from '../ports/kv-store.ts';
+import { crc32c } from './crc32c.ts';
+import type { PageDamage } from './pages/byte-source.ts';
+import {
+  BLOCK_SECTORS,
+  byteOffsetOf,
+  CONTENT_BYTES,
+  contentOffset,
+  FIRST_SECTOR,
+  gather,
+  headOf,
+  SECTOR_BYTES,
+  type SectorHead,
+  sectorsFor,
+  spreadOver,
+  WAL_SECTORS,
+} from './wal-sectors.ts';
+
+/**
+ * The content of a commit in the write-ahead file: its puts, one after another.
+ *
+ * ```text
+ *  | length of database | length of key | length of value | database | key | crc32c of all before | value |
+ *  | u8                 | u16           | u32             |          |     | u32                  |       |
+ * ```
+ *
+ * That checksum starts from the file's id xor the commit's first sector. Values are records with checksums of their own, so that a damaged commit still shows where the log ended.
+ */
+const LENGTHS_BYTES = 7;
+const CRC_BYTES = 4;
+
+/** Which file belongs to a store, and the first sector of it that the store does not hold itself. */
+export interface WalMark {
+  readonly id: number;
+  readonly from: number;
+}
+
+export interface WalPut extends KvPut {
+  readonly key: Buffer;
+  readonly value: Buffer;
+  /** Where a byte of the value lies in the file. */
+  readonly offsetOf: (inValue: number) => number;
+}
+
+export interface WalContent {
+  /** Of all commits from the mark on, in order. With damage they may be damaged themselves. */
+  readonly puts: readonly WalPut[];
+  /** How many of them are of the commits before the first damage. */
+  readonly soundPuts: number;
+  readonly damage: readonly PageDamage[];
+  /** The damage behind which commits are missing from `puts`, or may be. */
+  readonly cut: PageDamage | null;
+  /** First sector of the newest commit that has left any trace. */
+  readonly newest: number;
+}
+
+export function contentBytesOf(puts: readonly KvPut[]): number {
+  let bytes = 0;
+  for (const { database, key, value } of puts)
+    bytes += LENGTHS_BYTES + database.length + key.length + CRC_BYTES + value.length;
+  return bytes;
+}
+
+/** The sectors of a commit, at the beginning of `room`. Names of databases are ASCII. */
+export function encodeCommit(room: Buffer, puts: readonly KvPut[], id: number, first: number): Buffer {
+  let at = 0;
+  for (const { database, key, value } of puts) {
+    const start = at;
+    at = room.writeUInt32BE(value.length, room.writeUInt16BE(key.length, room.writeUInt8(database.length, at)));
+    at += room.write(database, at, 'latin1');
+    room.set(key, at);
+    at += key.length;
+    at = room.writeUInt32BE(crc32c(room.subarray(start, at), (id ^ first) >>> 0), at);
+    room.set(value, at);
+    at += value.length;
+  }
+  const sectors = room.subarray(0, sectorsFor(at) * SECTOR_BYTES);
+  spreadOver(sectors, id, { first, bytes: at });
+  return sectors;
+}
+
+/** Reads all finished commits from the mark on. A last one that was cut off was never acknowledged, and is no damage. */
+export function decodeWal(file: Buffer, { id, from }: WalMark): WalContent {
+  const heads = Array.from({ length: WAL_SECTORS }, (_, place) => headOf(file, id, place));
+  const headsFrom = (first: number, count: number): (SectorHead | null)[] =>
+    Array.from({ length: count }, (_, n) => heads[(first + n) % WAL_SECTORS] ?? null);
+  const puts: WalPut[] = [];
+  const damage: PageDamage[] = [];
+  const newest = heads.reduce((greatest, head) => Math.max(greatest, head?.first ?? 0), 0);
+  let soundPuts = 0;
+  const cutAt = (byteOffset: number, problem: string): WalContent => {
+    const cut = { byteOffset, problem };
+    return { puts, soundPuts, damage: [...damage, cut], cut, newest };
+  };
+  // The block before the mark is never written over, so it shows whether the file has come that far.
+  const before = from > FIRST_SECTOR ? headsFrom(from - BLOCK_SECTORS, BLOCK_SECTORS) : [];
+  if (before.some((head) => head !== null && head.first + sectorsFor(head.bytes) !== from))
+    return cutAt(byteOffsetOf(from - BLOCK_SECTORS), 'it is of another moment than data.mdb');
+  let next = from;
+  for (;;) {
+    const block = headsFrom(next, BLOCK_SECTORS);
+    if (block.every((head) => head === null)) return cutAt(byteOffsetOf(next), 'a whole block is unsound');
+    const commit = block.find((head) => head?.first === next && head.bytes > 0) ?? null;
+    if (commit === null) break;
+    const own = headsFrom(next, sectorsFor(commit.bytes));
+    if (own.some((head) => head !== null && head.first !== next)) break;
+    // Sectors that only fill up a block hold nothing.
+    const unsound = own.slice(0, Math.ceil(commit.bytes / CONTENT_BYTES)).indexOf(null);
+    if (unsound >= 0) damage.push({ byteOffset: byteOffsetOf(next + unsound), problem: 'a sector is unsound' });
+    const stoppedAt = decodePuts(gather(file, commit), id, next, puts);
+    if (stoppedAt !== null) return cutAt(stoppedAt, 'a commit cannot be taken apart');
+    if (damage.length === 0) soundPuts = puts.length;
+    next += own.length;
+  }
+  if (newest > next) return cutAt(byteOffsetOf(next), 'a commit is missing and later ones are there');
+  return { puts, soundPuts, damage, cut: null, newest };
+}
+
+/** Gives the place in the file at which it could not go on; null when all was read. */
+function decodePuts(content: Buffer, id: number, first: number, into: WalPut[]): number | null {
+  for (let at = 0; at < content.length;) {
+    if (at + LENGTHS_BYTES > content.length) return contentOffset(first, at);
+    const keyAt = at + LENGTHS_BYTES + content.readUInt8(at);
+    const crcAt = keyAt + content.readUInt16BE(at + 1);
+    const valueAt = crcAt + CRC_BYTES;
+    const end = valueAt + content.readUInt32BE(at + 3);
+    if (end > content.length || content.readUInt32BE(crcAt) !== crc32c(content.subarray(at, crcAt), (id ^ first) >>> 0))
+      return contentOffset(first, at);
+    into.push({
+      kind: 'put',
+      database: content.toString('latin1', at + LENGTHS_BYTES, keyAt),
+      key: content.subarray(keyAt, crcAt),
+      value: content.subarray(valueAt, end),
+      offsetOf: (inValue) => contentOffset(first, valueAt + inValue),
+    });
+    at = end;
+  }
+  return null;
+}

@@ -1,0 +1,226 @@
+import { META_DATABASE, META_KEY } from '../native/layout.ts';
+import { decodeFormat, encodeFormat } from '../native/named-records.ts';
+import type { WalMark } from '../native/wal-commits.ts';
+import type { Clock, Rng, Timer } from '../ports/clock.ts';
+import { StorageFailedError } from '../ports/damage.ts';
+import type { Disk } from '../ports/disk.ts';
+import type { KvOperation, KvPut, KvRange, KvStore, KvView } from '../ports/kv-store.ts';
+import { putMeta, readMeta, required } from './meta.ts';
+import { toStorageFailure } from './storage-failure.ts';
+import { UnstoredPuts } from './unstored-puts.ts';
+import { readWalPuts, removeWal, WalFile } from './wal-file.ts';
+
+/** The store catches up after this long, or when this share of the file is used. */
+const CHECKPOINT_MS = 500;
+const CHECKPOINT_SHARE = 0.4;
+
+export interface WriteAhead {
+  readonly clock: Clock;
+  readonly rng: Rng;
+  /** Asked at each commit until it says yes. */
+  isAllowed(): boolean;
+  /** The file could not be made; commits go on without it. */
+  unavailable(error: unknown): void;
+  /** A checkpoint has failed, for which no caller waits. Every later commit fails too. */
+  failed(error: Error): void;
+}
+
+/**
+ * The environment `raft` with the write-ahead file before it. A commit of puts is one write to that file, where one of
+ * LMDB waits for the disk twice; the store follows with many of them in one transaction, a checkpoint. Any other commit
+ * goes to the store, and takes along all that is waiting.
+ *
+ * The record `format` says whether there is a file and from where on it counts, and changes in the same transaction as
+ * the rows. Closing leaves a store without a file. Whoever only reads changes nothing.
+ */
+export class WriteAheadStore implements KvStore {
+  private readonly unstored: UnstoredPuts;
+  private ahead: WriteAhead | null = null;
+  private making: Promise<void> | null = null;
+  private file: WalFile | null = null;
+  /** What the store durably says of `file`; null while it names none, or that of an earlier process. */
+  private stored: WalMark | null = null;
+  private hasWritten = false;
+  private queue: Promise<void> = Promise.resolve();
+  private checkpointing: Promise<void> | null = null;
+  private isCommitting = false;
+  private timer: Timer | null = null;
+  private failure: Error | null = null;
+  private closing: Promise<void> | null = null;
+
+  private constructor(
+    private readonly store: KvStore,
+    private readonly disk: Disk,
+    /** The store names a write-ahead file. */
+    private isMarked: boolean,
+  ) {
+    this.unstored = new UnstoredPuts(store);
+  }
+
+  /**
+   * @param disk The directory of the environment.
+   * @throws {StorageDamagedError} `wal-damaged`; `store` is closed then.
+   */
+  static async open(store: KvStore, disk: Disk): Promise<WriteAheadStore> {
+    try {
+      const bytes = store.get(META_DATABASE, META_KEY.format);
+      const mark = bytes && required('raft/meta/format', decodeFormat(bytes)).wal;
+      const opened = new WriteAheadStore(store, disk, mark !== undefined);
+      if (mark !== undefined) opened.unstored.add(await readWalPuts(disk, mark));
+      return opened;
+    } catch (error) {
+      await store.close();
+      throw error;
+    }
+  }
+
+  /** Until then every commit goes to the store. */
+  writeAhead(ahead: WriteAhead): void {
+    this.ahead = ahead;
+  }
+
+  transact(operations: readonly KvOperation[]): Promise<void> {
+    return this.enqueue(async () => {
+      const { file, stored } = this;
+      if (file === null || stored === null || !operations.every(isPlainPut) || !file.hasRoom(operations, stored))
+        return await this.commit(operations, file?.mark ?? null);
+      const sectors = await file.write(operations);
+      // In one step, so that a checkpoint finds the mark and the puts of the same moment.
+      file.advance(sectors);
+      this.unstored.add(operations);
+      if (file.usedSince(this.stored ?? stored) >= CHECKPOINT_SHARE) this.checkpoint();
+      this.checkpointLater();
+    });
+  }
+
+  get(database: string, key: Uint8Array): Uint8Array | undefined {
+    return this.unstored.get(database, key);
+  }
+
+  range(database: string, range?: KvRange): Iterable<readonly [Uint8Array, Uint8Array]> {
+    return this.unstored.range(database, range);
+  }
+
+  databases(): string[] {
+    return this.unstored.databases();
+  }
+
+  view(): KvView {
+    const view = this.store.view();
+    const moment = this.unstored.over(view);
+    return {
+      get: (database, key) => moment.get(database, key),
+      range: (database, range) => moment.range(database, range),
+      databases: () => moment.databases(),
+      release: () => view.release(),
+    };
+  }
+
+  /** May be called twice. After a failure the files stay as they are. */
+  close(): Promise<void> {
+    return (this.closing ??= this.closeOnce());
+  }
+
+  private async closeOnce(): Promise<void> {
+    await this.queue;
+    await this.making;
+    await this.checkpointing;
+    try {
+      const { file } = this;
+      if (file === null || this.failure !== null) return;
+      await this.enqueue(async () => {
+        if (this.isMarked) await this.commit([], null);
+        await removeWal(this.disk);
+      });
+    } finally {
+      this.failure ??= new StorageFailedError('io', 'the store is closed');
+      this.timer?.cancel();
+      await this.file?.close();
+      await this.store.close();
+    }
+  }
+
+  private enqueue(run: () => Promise<void>): Promise<void> {
+    const done = this.queue.then(() => {
+      if (this.failure !== null) throw this.failure;
+      return run();
+    });
+    this.queue = done.catch((error: unknown) => void this.fail(error));
+    return done;
+  }
+
+  /** A commit of the store itself. `mark`: what it is to say of the file. */
+  private async commit(operations: readonly KvOperation[], mark: WalMark | null): Promise<void> {
+    this.isCommitting = true;
+    await this.checkpointing;
+    if (this.failure !== null) throw this.failure;
+    await this.storeAll(operations, mark);
+    this.isCommitting = false;
+    // That of an earlier process: the store names it no longer.
+    if (!this.hasWritten) await removeWal(this.disk);
+    this.hasWritten = true;
+    if (this.making === null && this.closing === null && this.ahead?.isAllowed() === true)
+      this.making = this.make(this.ahead);
+  }
+
+  private async storeAll(operations: readonly KvOperation[], mark: WalMark | null): Promise<void> {
+    const waiting = this.unstored.all();
+    const format = this.isMarked || mark !== null ? [this.formatWith(operations, mark)] : [];
+    await this.store.transact([...waiting, ...operations, ...format]);
+    this.unstored.stored(waiting);
+    [this.stored, this.isMarked] = [mark, mark !== null];
+  }
+
+  private formatWith(operations: readonly KvOperation[], mark: WalMark | null): KvOperation {
+    const own = operations.findLast(isFormat);
+    const { keys } = own
+      ? required('raft/meta/format', decodeFormat(own.value))
+      : readMeta(this.store, 'format', decodeFormat);
+    return putMeta('format', encodeFormat(keys, mark));
+  }
+
+  /** Beside the commits; the next one names the file. */
+  private async make(ahead: WriteAhead): Promise<void> {
+    try {
+      this.file = await WalFile.create(this.disk, ahead.rng.nextU32());
+    } catch (error) {
+      ahead.unavailable(error);
+      await removeWal(this.disk).catch(() => undefined); // the next start tries again
+    }
+  }
+
+  private checkpointLater(): void {
+    if (this.timer !== null || this.ahead === null || this.unstored.isEmpty) return;
+    this.timer = this.ahead.clock.after(CHECKPOINT_MS, () => {
+      this.timer = null;
+      this.checkpoint();
+    });
+  }
+
+  private checkpoint(): void {
+    const { file } = this;
+    const isBusy = this.checkpointing !== null || this.isCommitting || this.closing !== null;
+    if (file === null || isBusy || this.failure !== null || this.unstored.isEmpty) return;
+    this.timer?.cancel();
+    this.timer = null;
+    this.checkpointing = this.storeAll([], file.mark)
+      .catch((error: unknown) => this.ahead?.failed(this.fail(error)))
+      .then(() => {
+        this.checkpointing = null;
+        this.checkpointLater();
+      });
+  }
+
+  private fail(error: unknown): Error {
+    return (this.failure ??= toStorageFailure(error, 'commit'));
+  }
+}
+
+function isFormat(operation: KvOperation): operation is KvPut {
+  if (operation.kind !== 'put' || operation.database !== META_DATABASE) return false;
+  return Buffer.compare(operation.key, META_KEY.format) === 0;
+}
+
+function isPlainPut(operation: KvOperation): operation is KvPut {
+  return operation.kind === 'put' && !isFormat(operation);
+}
