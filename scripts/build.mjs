@@ -31,7 +31,6 @@ function bundle(entryPoints, outdir) {
     format: 'esm',
     platform: 'node',
     target: 'node20.19',
-    keepNames: true,
     define: {
       __RAFT_INSPECTOR_VERSION__: JSON.stringify(version),
       __RAFT_INSPECTOR_BUILD__: JSON.stringify(buildId(root)),
