@@ -179,7 +179,8 @@ export class GrpcService {
             ),
           );
         waitingBytes += event.length;
-        call.write({ event }, () => (waitingBytes -= event.length));
+        // An event that has to wait must not keep the memory that it shares with others.
+        call.write({ event: call.writableLength > 0 ? event.slice() : event }, () => (waitingBytes -= event.length));
       });
       if (isEnded) stop();
       else if (report !== null) progress = setInterval(report, WATCH_PROGRESS_MS).unref();

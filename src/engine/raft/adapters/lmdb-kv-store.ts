@@ -1,5 +1,6 @@
 import { statfs } from 'node:fs/promises';
 import type { Database, RangeOptions, RootDatabase, Transaction } from 'lmdb';
+import { pooledCopy } from '../native/pooled-bytes.ts';
 import { StorageDamagedError, StorageFailedError } from '../ports/damage.ts';
 import type { KvOperation, KvRange, KvReader, KvStore, KvView } from '../ports/kv-store.ts';
 
@@ -37,6 +38,7 @@ export class LmdbKvStore implements KvStore {
   readonly #path: string;
   readonly #root: RootDatabase<Buffer, Uint8Array>;
   readonly #tables = new Map<string, Table>();
+  readonly #newest = this.#reader(undefined, this.#tables);
   #queue: Promise<void> = Promise.resolve();
   #failure: Error | null = null;
   #views = 0;
@@ -81,15 +83,15 @@ export class LmdbKvStore implements KvStore {
   }
 
   get(database: string, key: Uint8Array): Uint8Array | undefined {
-    return this.#reader(undefined, this.#tables).get(database, key);
+    return this.#newest.get(database, key);
   }
 
   range(database: string, range?: KvRange): Iterable<readonly [Uint8Array, Uint8Array]> {
-    return this.#reader(undefined, this.#tables).range(database, range);
+    return this.#newest.range(database, range);
   }
 
   databases(): string[] {
-    return this.#reader(undefined, this.#tables).databases();
+    return this.#newest.databases();
   }
 
   view(): KvView {
@@ -128,19 +130,20 @@ export class LmdbKvStore implements KvStore {
         await this.#createTable(operation.database);
     }
     const gone = this.#droppedForGood(operations);
-    const writes: Promise<unknown>[] = [];
-    writes.push(
+    // Most changes of a batch share one promise.
+    const writes = new Set<Promise<unknown>>();
+    writes.add(
       this.#root.batch(() => {
         for (const operation of operations) {
           const table = this.#tables.get(operation.database);
           if (table === undefined) continue;
-          if (operation.kind === 'put') writes.push(table.put(operation.key, asBuffer(operation.value)));
-          else if (operation.kind === 'remove') writes.push(table.remove(operation.key));
-          else writes.push(table.clearAsync());
+          if (operation.kind === 'put') writes.add(table.put(operation.key, asBuffer(operation.value)));
+          else if (operation.kind === 'remove') writes.add(table.remove(operation.key));
+          else writes.add(table.clearAsync());
         }
         for (const database of gone) {
           const table = this.#tables.get(database);
-          if (table !== undefined) writes.push(table.drop());
+          if (table !== undefined) writes.add(table.drop());
         }
       }),
     );
@@ -191,9 +194,10 @@ export class LmdbKvStore implements KvStore {
     return {
       get: (database, key) =>
         guarded(() => {
-          const value =
-            key.length === 0 || key.length > MAX_KEY_BYTES ? undefined : tables.get(database)?.get(key, within);
-          return value === undefined ? undefined : Uint8Array.from(value);
+          const table = key.length === 0 || key.length > MAX_KEY_BYTES ? undefined : tables.get(database);
+          const value = transaction === undefined ? table?.getBinaryFast(key) : table?.get(key, within);
+          // The fast one lies at the beginning of a buffer that is used again, and only its `length` says where it ends.
+          return value && pooledCopy(new Uint8Array(value.buffer, value.byteOffset, value.length));
         }),
       range: (database, range = {}) => copies(tables.get(database), { ...rangeOptions(range), ...within }, this.#path),
       databases: () =>
@@ -252,7 +256,7 @@ function step(
 ): readonly [Uint8Array, Uint8Array] | null {
   try {
     const next = rows.next();
-    return next.done === true ? null : [Uint8Array.from(next.value.key), Uint8Array.from(next.value.value)];
+    return next.done === true ? null : [pooledCopy(next.value.key), pooledCopy(next.value.value)];
   } catch (error) {
     throw unreadable(path, error);
   }

@@ -1,17 +1,18 @@
+import { pooledBytes } from './pooled-bytes.ts';
+
 const MAX_UINT32 = 0xffff_ffff;
 
-// V8 keeps arrays up to this size on its heap, which is many times cheaper, until `.buffer` or a DataView moves them out.
-const FIRST_BYTES = 64;
+const FIRST_BYTES = 32;
 const encoder = new TextEncoder();
 
-/** Builds a record: big-endian numbers and length-prefixed bytes, in one growing buffer. */
+/** Builds a record: big-endian numbers and length-prefixed bytes, in one growing buffer of `pooledBytes`. */
 export class ByteBuilder {
   private buffer: Uint8Array;
   private size = 0;
 
-  /** @param expectedBytes Where it is exact, the record is built without a copy. */
+  /** @param expectedBytes Where it is enough, the record is built without a copy. */
   constructor(expectedBytes = FIRST_BYTES) {
-    this.buffer = new Uint8Array(expectedBytes);
+    this.buffer = pooledBytes(expectedBytes);
   }
 
   u8(value: number): this {
@@ -51,7 +52,7 @@ export class ByteBuilder {
   }
 
   build(): Uint8Array {
-    return this.size === this.buffer.length ? this.buffer : this.buffer.slice(0, this.size);
+    return this.size === this.buffer.length ? this.buffer : this.buffer.subarray(0, this.size);
   }
 
   /** Makes room for `bytes` more; gives where they go. */
@@ -59,7 +60,7 @@ export class ByteBuilder {
     const at = this.size;
     this.size += bytes;
     if (this.size <= this.buffer.length) return at;
-    const larger = new Uint8Array(Math.max(this.size, 2 * this.buffer.length));
+    const larger = pooledBytes(Math.max(this.size, 2 * this.buffer.length));
     larger.set(this.buffer);
     this.buffer = larger;
     return at;

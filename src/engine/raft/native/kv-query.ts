@@ -155,7 +155,8 @@ export function decodeKvWatch(bytes: Uint8Array): KvWatch {
 }
 
 export function encodeKvEvent(event: KvEvent): Uint8Array {
-  const out = new ByteBuilder().u8(VERSION).u8(EVENTS[event.kind]).u64(event.revision);
+  const expectedBytes = event.kind === 'put' ? 18 + event.key.length + event.value.length : undefined;
+  const out = new ByteBuilder(expectedBytes).u8(VERSION).u8(EVENTS[event.kind]).u64(event.revision);
   if (event.kind !== 'lost') out.bytes(event.key);
   return event.kind === 'put' ? out.bytes(event.value).build() : out.build();
 }

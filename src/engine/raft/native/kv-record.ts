@@ -38,14 +38,13 @@ export function placeOf(key: Uint8Array): Uint8Array {
  */
 export function encodeRecord(record: KvRecord): Uint8Array {
   const bodyBytes = HEAD_BYTES + record.key.length + record.value.length;
-  const body = new ByteBuilder(bodyBytes)
+  const out = new ByteBuilder(bodyBytes + CRC_BYTES)
     .u8(VERSION)
     .u8(PLAIN)
     .u64(record.revision)
     .bytes(record.key)
-    .bytes(record.value)
-    .build();
-  return new ByteBuilder(bodyBytes + CRC_BYTES).raw(body).u32(crc32c(body)).build();
+    .bytes(record.value);
+  return out.u32(crc32c(out.build())).build();
 }
 
 /** @throws {StorageDamagedError} `kv-record`, when the checksum or a length does not fit. */

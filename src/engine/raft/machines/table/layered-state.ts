@@ -78,12 +78,16 @@ export class LayeredState {
   beginStoring(): KvOperation[] {
     this.storing = this.pending;
     this.pending = new Layer();
-    return [...this.storing.changes].map(([name, record]) => {
-      const [database, key] = [this.database, placeFrom(name)];
-      return record === null
-        ? { kind: 'remove', database, key }
-        : { kind: 'put', database, key, value: encodeRecord(record) };
-    });
+    const { database } = this;
+    const operations: KvOperation[] = [];
+    this.storing.changes.forEach((record, name) =>
+      operations.push(
+        record === null
+          ? { kind: 'remove', database, key: placeFrom(name) }
+          : { kind: 'put', database, key: placeOf(record.key), value: encodeRecord(record) },
+      ),
+    );
+    return operations;
   }
 
   endStoring(): void {
@@ -111,6 +115,8 @@ export class LayeredState {
 }
 
 function nameOf(place: Uint8Array): string {
+  // For short ones this is several times faster than a Buffer's `toString`.
+  if (place.length <= 64) return String.fromCharCode.apply(null, place as unknown as number[]);
   return Buffer.from(place.buffer, place.byteOffset, place.byteLength).toString('latin1');
 }
 

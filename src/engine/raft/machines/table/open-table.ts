@@ -2,6 +2,7 @@ import { KV_MAX_KEY_BYTES, KV_MAX_VALUE_BYTES } from '../../native/kv-command.ts
 import type { KvEvent } from '../../native/kv-query.ts';
 import { afterPrefix, compareBytes, type KvRecord, PLAIN_KEY_BYTES, startsWith } from '../../native/kv-record.ts';
 import type { KvStateHash } from '../../native/kv-state-hash.ts';
+import { pooledCopy } from '../../native/pooled-bytes.ts';
 import type { LayeredState } from './layered-state.ts';
 import type { Table } from './program.ts';
 
@@ -21,7 +22,9 @@ export class OpenTable implements Table {
 
   /** Runs one command; gives its result and what it changed. */
   at<T>(index: number, run: () => T): { readonly result: T; readonly changes: readonly Change[] } {
-    [this.index, this.changes, this.found] = [index, [], null];
+    this.index = index;
+    this.changes = [];
+    this.found = null;
     const result = run();
     return { result, changes: this.changes };
   }
@@ -45,11 +48,11 @@ export class OpenTable implements Table {
     const before = this.get(key);
     if (before !== null) this.hash.remove(before.key, before.value, before.revision);
     // Copies: what was decoded are views into an entry, which must not be kept alive by one small value.
-    const record = { key: key.slice(), value: value.slice(), revision: this.index };
+    const record = { key: pooledCopy(key), value: pooledCopy(value), revision: this.index };
     this.hash.add(record.key, record.value, record.revision);
     this.state.set(record);
     this.found = null;
-    this.changes.push({ kind: 'put', ...record });
+    this.changes.push({ kind: 'put', key: record.key, value: record.value, revision: record.revision });
   }
 
   delete(key: Uint8Array): void {
@@ -58,6 +61,6 @@ export class OpenTable implements Table {
     this.hash.remove(before.key, before.value, before.revision);
     this.state.delete(before.key);
     this.found = null;
-    this.changes.push({ kind: 'delete', key: key.slice(), revision: this.index });
+    this.changes.push({ kind: 'delete', key: before.key, revision: this.index });
   }
 }

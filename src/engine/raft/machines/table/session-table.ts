@@ -122,7 +122,8 @@ export class SessionTable {
       .raw(isKept ? result : new Uint8Array(0))
       .build();
     const key = keyOf(call.generation, call.index, call.sequence);
-    session.answers.set(call.sequence, { revision, result: isKept ? result : null, value });
+    const kept = { revision, result: isKept ? new Uint8Array(result) : null, value: value.slice() };
+    session.answers.set(call.sequence, kept);
     this.bytes += value.length + ROW_BYTES;
     this.hash.add(key, value, revision);
     this.rows.set({ key, value, revision });
