@@ -56,26 +56,11 @@ export const STORAGE_BUGS: PlantedBugs = {
     edits: [edit('storage/log-storage.ts', 'store.incarnation + 1;', 'Math.max(1, store.incarnation);')],
   },
   'keeps-cut-batches-in-memory': {
-    what: 'batches that were removed stay in the cache',
-    edits: [edit('storage/log-storage.ts', 'for (const first of edit.removed()) this.#cache.delete(first);', '')],
-    harmless: {
-      why: 'a batch that is written takes the place of an older one in the cache',
-      without: ['caches-no-written-batches'],
-    },
-  },
-  'caches-no-written-batches': {
-    what: 'written batches do not go into the cache',
+    what: 'batches that were removed or written anew stay in the cache',
     edits: [
-      edit(
-        'storage/log-storage.ts',
-        'for (const batch of edit.added) this.#cache.set(batch.first, batch.entries, batch.record.length);',
-        '',
-      ),
+      edit('storage/log-storage.ts', 'for (const first of edit.removed()) this.#cache.delete(first);', ''),
+      edit('storage/log-storage.ts', 'for (const batch of edit.added) this.#cache.delete(batch.first);', ''),
     ],
-    harmless: {
-      why: 'removed batches leave the cache, so that the disk is read',
-      without: ['keeps-cut-batches-in-memory'],
-    },
   },
   'trims-one-entry-too-many': {
     what: 'the batch that is cut by compaction loses one entry more',

@@ -155,6 +155,8 @@ export class Driver {
     for (const order of ready.appends) this.sendAppend(order);
     for (const message of ready.messages) this.send(message);
     this.sendWhenDurable(ready.messagesAfterWrite);
+    if (state.lastApplied !== before.lastApplied)
+      this.tail.setDoneWith(Math.min(state.lastApplied, ...(state.leading?.peers.map(({ next }) => next - 1) ?? [])));
     this.hooks.carriedOut(before, state, ready);
   }
 

@@ -7,8 +7,8 @@ const COMPACT_AFTER = 1024;
 const READ_BYTES = 1024 * 1024;
 
 /**
- * The newest entries, in memory: all that are not durable yet, and as many of the others as the limit allows, so that
- * sending and applying seldom read the disk. What lies before `first` is durable and read from the storage. Invariant:
+ * The newest entries, in memory: all that are not durable yet, and, within a limit, those still to be sent or applied, so
+ * that neither often reads the disk. What lies before `first` is durable and read from the storage. Invariant:
  * no gap between the two.
  */
 export class EntryTail {
@@ -17,6 +17,7 @@ export class EntryTail {
   private heldBytes = 0;
   private first: LogIndex;
   private durable: LogIndex;
+  private doneWith = 0;
 
   constructor(
     private readonly storage: Pick<Storage, 'entries'>,
@@ -50,6 +51,12 @@ export class EntryTail {
   /** Entries up to here are in the storage: the oldest of them may be forgotten. */
   setDurable(index: LogIndex): void {
     this.durable = index;
+    this.shrink();
+  }
+
+  /** Entries up to here are applied and sent. Forgotten now they die young, which costs the garbage collector nothing. */
+  setDoneWith(index: LogIndex): void {
+    this.doneWith = index;
     this.shrink();
   }
 
@@ -91,7 +98,7 @@ export class EntryTail {
   }
 
   private shrink(): void {
-    while (this.heldBytes > this.maxBytes && this.first <= this.durable) {
+    while ((this.heldBytes > this.maxBytes || this.first <= this.doneWith) && this.first <= this.durable) {
       const oldest = this.held[this.start];
       if (oldest === undefined) break;
       this.heldBytes -= costOf(oldest);

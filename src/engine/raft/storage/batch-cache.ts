@@ -1,8 +1,8 @@
 import type { ChainedEntry } from '../native/entry-record.ts';
 
 /**
- * The batches read or written last, decoded, up to a number of bytes: a leader sends what it has just appended, and a
- * follower that lags reads the same batch several times. Holds durable batches only.
+ * The batches read last, decoded, up to a number of bytes: a member that lags needs the same batch several times. Holds
+ * durable batches only.
  */
 export class BatchCache {
   readonly #batches = new Map<number, { readonly entries: readonly ChainedEntry[]; readonly bytes: number }>();

@@ -18,7 +18,7 @@ import { readStore } from './stored-state.ts';
 
 /** Entries that one commit of a trim removes, unless it drops a whole segment. */
 const TRIM_ENTRIES = 2_000;
-/** Payload bytes of recently read or written batches kept in memory. */
+/** Payload bytes of recently read batches kept in memory. */
 const CACHE_BYTES = 8 * 1024 * 1024;
 
 /** What the disk holds after the last commit that returned. */
@@ -206,7 +206,7 @@ export class LogStorage implements Storage {
 
   #settle(edit: LogEdit, rest: Omit<Durable, 'extent'>): void {
     for (const first of edit.removed()) this.#cache.delete(first);
-    for (const batch of edit.added) this.#cache.set(batch.first, batch.entries, batch.record.length);
+    for (const batch of edit.added) this.#cache.delete(batch.first);
     this.#durable = { hardState: rest.hardState, snapshots: rest.snapshots, extent: edit.applyTo(this.#firsts) };
   }
 

@@ -1,12 +1,20 @@
-import { encodeKvEvent, encodeKvEvents, type KvEvent, type KvWatch } from '../../native/kv-query.ts';
+import { ByteCursor } from '../../native/byte-cursor.ts';
+import {
+  decodeKvEvent,
+  encodeKvEvent,
+  encodeKvEvents,
+  type KvEvent,
+  type KvWatch,
+} from '../../native/kv-query.ts';
 import { startsWith } from '../../native/kv-record.ts';
 import { CallError } from '../../ports/node-api.ts';
+
+type Change = Exclude<KvEvent, { kind: 'lost' }>;
 
 /** What one command changed. */
 interface Held {
   readonly revision: number;
   readonly changes: readonly { readonly key: Uint8Array; readonly event: Uint8Array }[];
-  readonly bytes: number;
 }
 
 interface Watcher {
@@ -15,12 +23,26 @@ interface Watcher {
 }
 
 /**
+ * Commands one after another: revision f64, bytes of its events u32, their number u32, and each with its length, u32.
+ * As objects they would be most of what the garbage collector has to move.
+ */
+interface Page {
+  readonly bytes: Buffer;
+  start: number;
+  end: number;
+}
+
+const PAGE_BYTES = 64 * 1024;
+const HEAD_BYTES = 16;
+const LENGTH_BYTES = 4;
+
+/**
  * The newest changes, bounded by number and bytes, and who wants to hear of them. Everything above `floor` is held.
  * Kept in memory alone: after a restart the floor is the index the state was opened at.
  */
 export class EventRing {
-  private held: (Held | undefined)[] = [];
-  private start = 0;
+  private pages: Page[] = [];
+  private commands = 0;
   private bytes = 0;
   private readonly watchers = new Set<Watcher>();
 
@@ -30,13 +52,12 @@ export class EventRing {
     private readonly maxBytes: number,
   ) {}
 
-  push(revision: number, events: readonly Exclude<KvEvent, { kind: 'lost' }>[]): void {
+  push(revision: number, events: readonly Change[]): void {
     if (events.length === 0) return;
-    const changes = events.map((event) => ({ key: event.key, event: encodeKvEvent(event) }));
-    const held: Held = { revision, changes, bytes: changes.reduce((sum, { event }) => sum + event.length, 0) };
-    this.held.push(held);
-    this.bytes += held.bytes;
-    while (this.held.length - this.start > this.maxEvents || this.bytes > this.maxBytes) this.dropOldest();
+    const held: Held = { revision, changes: events.map((event) => ({ key: event.key, event: encodeKvEvent(event) })) };
+    this.keep(held);
+    while (this.commands > this.maxEvents || this.bytes > this.maxBytes) this.dropOldest();
+    if (this.watchers.size === 0) return;
     const watchers = [...this.watchers]; // who starts to watch because of this event is told only later ones
     for (const watcher of watchers) this.tell(watcher, () => tell(watcher, held));
   }
@@ -51,7 +72,7 @@ export class EventRing {
         `changes up to revision ${this.floor} are no longer kept; revision ${from} was requested`,
       );
     const watcher = { watch, emit };
-    if (from !== null) for (let at = this.start; at < this.held.length; at++) tell(watcher, this.held[at]);
+    if (from !== null) for (const held of this.since(from)) tell(watcher, held);
     this.watchers.add(watcher);
     return () => void this.watchers.delete(watcher);
   }
@@ -61,7 +82,7 @@ export class EventRing {
     const lost = encodeKvEvent({ kind: 'lost', revision: floor });
     const ended = [...this.watchers].filter(({ watch }) => (watch.fromRevision ?? 0) <= floor);
     for (const watcher of ended) this.watchers.delete(watcher);
-    [this.held, this.start, this.bytes, this.floor] = [[], 0, 0, floor];
+    [this.pages, this.commands, this.bytes, this.floor] = [[], 0, 0, floor];
     for (const watcher of ended) this.tell(watcher, () => watcher.emit(lost));
   }
 
@@ -74,19 +95,53 @@ export class EventRing {
     }
   }
 
+  private keep({ revision, changes }: Held): void {
+    const bytes = changes.reduce((sum, { event }) => sum + event.length, 0);
+    const needed = HEAD_BYTES + LENGTH_BYTES * changes.length + bytes;
+    let page = this.pages.at(-1);
+    if (page === undefined || page.end + needed > page.bytes.length) {
+      page = { bytes: Buffer.alloc(Math.max(PAGE_BYTES, needed)), start: 0, end: 0 };
+      this.pages.push(page);
+    }
+    let at = page.bytes.writeUInt32BE(bytes, page.bytes.writeDoubleBE(revision, page.end));
+    at = page.bytes.writeUInt32BE(changes.length, at);
+    for (const { event } of changes) {
+      page.bytes.set(event, page.bytes.writeUInt32BE(event.length, at));
+      at += LENGTH_BYTES + event.length;
+    }
+    page.end = at;
+    this.commands += 1;
+    this.bytes += bytes;
+  }
+
   private dropOldest(): void {
-    const oldest = this.held[this.start];
-    if (oldest === undefined) return;
-    this.floor = oldest.revision;
-    this.bytes -= oldest.bytes;
-    this.held[this.start++] = undefined;
-    // Moves what is left down only now and then, so that a drop costs little.
-    if (this.start > this.maxEvents) [this.held, this.start] = [this.held.slice(this.start), 0];
+    const [page] = this.pages;
+    if (page === undefined) return;
+    this.floor = page.bytes.readDoubleBE(page.start);
+    this.bytes -= page.bytes.readUInt32BE(page.start + 8);
+    this.commands -= 1;
+    page.start = endOf(page, page.start);
+    if (page.start === page.end) this.pages.shift();
+  }
+
+  private *since(from: number): Generator<Held, void, void> {
+    for (const page of this.pages)
+      for (let at = page.start; at < page.end; at = endOf(page, at)) {
+        const revision = page.bytes.readDoubleBE(at);
+        if (revision < from) continue;
+        const events = new ByteCursor(new Uint8Array(page.bytes.buffer, page.bytes.byteOffset + at + 12));
+        const changes = Array.from({ length: events.u32() }, () => events.bytes());
+        yield { revision, changes: changes.map((event) => ({ key: (decodeKvEvent(event) as Change).key, event })) };
+      }
   }
 }
 
-function tell(watcher: Watcher, held: Held | undefined): void {
-  if (held === undefined || held.revision < (watcher.watch.fromRevision ?? 0)) return;
+function endOf({ bytes }: Page, at: number): number {
+  return at + HEAD_BYTES + bytes.readUInt32BE(at + 8) + LENGTH_BYTES * bytes.readUInt32BE(at + 12);
+}
+
+function tell(watcher: Watcher, held: Held): void {
+  if (held.revision < (watcher.watch.fromRevision ?? 0)) return;
   const events = held.changes.filter(({ key }) => startsWith(key, watcher.watch.prefix)).map(({ event }) => event);
   const [first] = events;
   if (first !== undefined) watcher.emit(events.length === 1 ? first : encodeKvEvents(held.revision, events));
