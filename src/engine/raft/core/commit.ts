@@ -3,11 +3,14 @@ import { quorumValue } from './configuration.ts';
 import { withFields } from './copies.ts';
 import { termAt } from './log.ts';
 import type { Outbox } from './outbox.ts';
-import { peerOf } from './peers.ts';
+import { peerOf, withLeading } from './peers.ts';
 import { tellRemoved } from './removed.ts';
 import { broadcastHeartbeat } from './rounds.ts';
 import type { RaftState } from './state.ts';
 import type { LogIndex, MemberId } from './types.ts';
+
+/** After so many in a row, commits are told once a tick: a round for each lone write doubles the messages. */
+const STEADY_COMMITS = 8;
 
 /** How far a member's durable log is known to equal the leader's; of this member itself, its own durable log. */
 function storedBy(state: RaftState, id: MemberId): LogIndex {
@@ -31,7 +34,11 @@ export function advanceCommit(state: RaftState, out: Outbox): RaftState {
   // reads begin.
   const isQuiet = index === state.log.last;
   const mayReadsBegin = state.leading.waitingReads !== null && state.leading.readRounds.length === 0;
-  return isQuiet || mayReadsBegin ? broadcastHeartbeat(committed, out) : committed;
+  if (!isQuiet && !mayReadsBegin) return committed;
+  const loneCommits = state.leading.loneCommits + 1;
+  if (loneCommits > STEADY_COMMITS && !mayReadsBegin)
+    return withLeading(committed, { loneCommits, isCommitUntold: true });
+  return broadcastHeartbeat(withLeading(committed, { loneCommits }), out);
 }
 
 /** Applying must stop here: no state machine may be ahead of its own durable log (Ongaro thesis 10.2.1). */

@@ -203,6 +203,8 @@ function becomeLeader(state: RaftState, out: Outbox): RaftState {
     leading: {
       sinceTick: state.now,
       heartbeatElapsed: 0,
+      loneCommits: 0,
+      isCommitUntold: false,
       peers: others.map((member) => newProgress(state, member.id, state.log.last + 1)),
       waitingReads: null,
       readRounds: [],

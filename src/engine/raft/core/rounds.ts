@@ -35,6 +35,7 @@ export function broadcastHeartbeat(state: RaftState, out: Outbox): RaftState {
     leading: {
       ...leading,
       heartbeatElapsed: 0,
+      isCommitUntold: false,
       waitingReads: mayRead ? null : leading.waitingReads,
       readRounds:
         mayRead && leading.waitingReads !== null

@@ -64,6 +64,10 @@ interface ReadRound {
 export interface Leading {
   readonly sinceTick: number;
   readonly heartbeatElapsed: number;
+  /** Commits that left nothing under way, since the leader last idled for a whole heartbeat. */
+  readonly loneCommits: number;
+  /** The commit index has moved since the last round, and the next tick is to send one. */
+  readonly isCommitUntold: boolean;
   /** One for each other member of the newest configuration, in its order. */
   readonly peers: readonly Progress[];
   /** Reads that no round sent so far may answer. */

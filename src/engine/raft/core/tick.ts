@@ -68,14 +68,15 @@ function tickLeader(state: RaftState, leading: Leading, now: number, ticks: numb
     ? leading.peers.map((peer) => (peer.isHeard ? withProgress(peer, { isHeard: false, contactTick: now }) : peer))
     : leading.peers;
   const heartbeatElapsed = leading.heartbeatElapsed + ticks;
-  let next: RaftState = withFields(state, { now, leading: { ...leading, peers, heartbeatElapsed } });
+  const loneCommits = heartbeatElapsed < state.settings.heartbeatTicks ? leading.loneCommits : 0;
+  let next: RaftState = withFields(state, { now, leading: { ...leading, peers, heartbeatElapsed, loneCommits } });
   if (!hasContact(next, leading) || isDiskStalled(next) || isApplyStalled(next))
     return becomeFollower(next, next.term, null, out);
   next = expireTransfer(next);
   if (heartbeatElapsed >= next.settings.heartbeatTicks) {
     retryTransfer(next, out);
     next = broadcastHeartbeat(next, out);
-  }
+  } else if (leading.isCommitUntold) next = broadcastHeartbeat(next, out);
   // By the timer of each member: steady commits and reads send heartbeats of their own, and this one is never due.
   return retryPeers(next, out);
 }
