@@ -62,7 +62,7 @@ export class LaneQueue {
   take(): Batch | null {
     const next = this.items[this.first];
     if (next === undefined) return null;
-    const { body: _body, ...head } = next.envelope;
+    const head = next.envelope;
     const bodies: PeerBody[] = [];
     let bytes = 0;
     for (

@@ -198,12 +198,14 @@ function encodeResult(result: AppendReply['result']): NonNullable<wire.AppendRep
 }
 
 function decodeBody(message: wire.PeerMessage, { from, to }: FrameHead): PeerBody {
-  const { body } = message;
-  const head = { from, to, term: message.term };
+  // Fields by name: an object that begins with a spread and grows is several times slower to make.
+  const { body, term } = message;
   switch (body?.$case) {
     case 'vote':
       return {
-        ...head,
+        from,
+        to,
+        term,
         kind: 'vote',
         phase: keyOf(PHASES, body.value.phase, 'phase'),
         campaign: body.value.campaign,
@@ -212,47 +214,55 @@ function decodeBody(message: wire.PeerMessage, { from, to }: FrameHead): PeerBod
       };
     case 'voteReply':
       return {
-        ...head,
+        from,
+        to,
+        term,
         kind: 'vote-reply',
         phase: keyOf(PHASES, body.value.phase, 'phase'),
         campaign: body.value.campaign,
         isGranted: body.value.isGranted,
       };
     case 'append':
-      return { ...head, kind: 'append', ...decodeAppend(body.value, message.term) };
+      return { from, to, term, kind: 'append', ...decodeAppend(body.value, term) };
     case 'appendReply':
       return {
-        ...head,
+        from,
+        to,
+        term,
         kind: 'append-reply',
         number: body.value.number,
         incarnation: body.value.incarnation,
         result: decodeResult(body.value),
       };
     case 'heartbeat':
-      return { ...head, kind: 'heartbeat', ...body.value };
+      return { from, to, term, kind: 'heartbeat', ...body.value };
     case 'heartbeatReply':
       return {
-        ...head,
+        from,
+        to,
+        term,
         kind: 'heartbeat-reply',
         round: body.value.round,
         incarnation: body.value.incarnation,
         durableIndex: body.value.durableIndex,
       };
     case 'readIndex':
-      return { ...head, kind: 'read-index', id: body.value.id };
+      return { from, to, term, kind: 'read-index', id: body.value.id };
     case 'readIndexReply':
-      return { ...head, kind: 'read-index-reply', id: body.value.id, index: body.value.index ?? null };
+      return { from, to, term, kind: 'read-index-reply', id: body.value.id, index: body.value.index ?? null };
     case 'timeoutNow':
-      return { ...head, kind: 'timeout-now' };
+      return { from, to, term, kind: 'timeout-now' };
     case 'snapshotReply':
-      return { ...head, kind: 'snapshot-reply', index: body.value.index, incarnation: body.value.incarnation };
+      return { from, to, term, kind: 'snapshot-reply', index: body.value.index, incarnation: body.value.incarnation };
     case 'removed':
-      return { ...head, kind: 'removed', configurationIndex: body.value.configurationIndex };
+      return { from, to, term, kind: 'removed', configurationIndex: body.value.configurationIndex };
     case 'snapshotChunk':
-      return { ...head, kind: 'snapshot-chunk', ...decodeChunk(body.value) };
+      return { from, to, term, kind: 'snapshot-chunk', ...decodeChunk(body.value) };
     case 'snapshotAck':
       return {
-        ...head,
+        from,
+        to,
+        term,
         kind: 'snapshot-ack',
         snapshotId: name(body.value.snapshotId, 'snapshot id'),
         offset: body.value.offset,
@@ -279,15 +289,10 @@ function decodeAppend(
       throw new MalformedFrameError(
         `entry ${entry.index} of term ${entry.term} follows term ${last.term} in an append of term ${term}`,
       );
-    last = { term: entry.term, index: entry.index };
-    return {
-      index: entry.index,
-      term: entry.term,
-      kind: keyOf(KINDS, entry.kind, 'kind of entry'),
-      wallClockMs: entry.wallClockMs,
-      payload: entry.payload,
-      ...(entry.traceparent?.length === TRACEPARENT_LENGTH && { traceparent: entry.traceparent }),
-    };
+    last = entry;
+    const { index, wallClockMs, payload, traceparent } = entry;
+    const decoded = { index, term: entry.term, kind: keyOf(KINDS, entry.kind, 'kind of entry'), wallClockMs, payload };
+    return traceparent?.length === TRACEPARENT_LENGTH ? { ...decoded, traceparent } : decoded;
   });
   return { number: append.number, prev, entries, commit: append.commit };
 }
@@ -338,6 +343,6 @@ function name(text: string, what: string): string {
 }
 
 function keyOf<K extends string>(table: Readonly<Record<K, number>>, value: number, what: string): K {
-  for (const key of Object.keys(table) as K[]) if (table[key] === value) return key;
+  for (const key in table) if (table[key] === value) return key;
   throw new MalformedFrameError(`${what} ${value} is not known`);
 }

@@ -87,7 +87,9 @@ export class PeerService {
         key = this.enter(call, frame);
       }
       this.options.heard(frame.head.from, frame.address);
-      for (const body of frame.bodies) this.options.receive({ ...frame.head, body });
+      const { clusterId, generation, from, to, version, maxFeatureLevel } = frame.head;
+      for (const body of frame.bodies)
+        this.options.receive({ clusterId, generation, from, to, version, maxFeatureLevel, body });
     });
     const forget = (): void => {
       if (key !== null && this.streams.get(key) === call) this.streams.delete(key);
