@@ -9,6 +9,7 @@ export interface Endpoint {
   readonly transport: GrpcTransport;
   readonly received: Envelope[];
   readonly refused: string[];
+  readonly disconnected: string[];
   readonly address: string;
 }
 
@@ -29,8 +30,12 @@ export async function openEndpoint(memberId: string, options: Partial<GrpcTransp
     ...(options.tls === undefined ? { insecureLoopback: true } : {}),
     ...options,
   });
-  await transport.start((envelope) => void received.push(envelope));
-  return { transport, received, refused, address: `127.0.0.1:${transport.port}` };
+  const disconnected: string[] = [];
+  await transport.start(
+    (envelope) => void received.push(envelope),
+    (from) => void disconnected.push(from),
+  );
+  return { transport, received, refused, disconnected, address: `127.0.0.1:${transport.port}` };
 }
 
 export function heartbeat(from: string, to: string, round: number): PeerBody {

@@ -16,6 +16,7 @@ export interface WireWatcher {
 interface Station {
   readonly process: SimProcess;
   readonly receive: (envelope: Envelope) => void;
+  readonly disconnected: ((from: string) => void) | undefined;
 }
 
 type Fate = 'normal' | 'repeat' | 'foreign';
@@ -43,9 +44,12 @@ export class Network {
   transport(node: string, process: SimProcess): Transport {
     let peers = new Map<string, string>();
     return {
-      start: async (receive) =>
+      start: async (receive, disconnected) =>
         process.waitFor(50, () => {
-          this.stations.set(node, { process, receive });
+          this.stations.set(node, { process, receive, disconnected });
+          process.whenDead(() => {
+            for (const other of this.stations.keys()) if (other !== node) this.disconnect(node, other);
+          });
         }),
       send: (envelope) => {
         if (!process.enter()) return;
@@ -118,6 +122,13 @@ export class Network {
     this.deliverAfter(this.link(envelope.from, envelope.to), envelope, 0, 'repeat');
   }
 
+  /** Half of the connections that end are noticed at the other end: a machine that loses power says nothing. */
+  private disconnect(from: string, to: string): void {
+    const station = this.stations.get(to);
+    if (station === undefined || !this.isOpen(from, to) || this.world.nowUs % 2 === 0) return;
+    station.process.after(1, () => station.disconnected?.(from));
+  }
+
   /** The answer to an earlier process comes again, before anybody can answer this one. */
   private answerAgain(from: string, to: string, question: Envelope, process: SimProcess): void {
     const answer = this.oldAnswers.to(question, process);
@@ -140,8 +151,10 @@ export class Network {
         stream.prng.between(HEALTHY_DELAY_US.from, HEALTHY_DELAY_US.until),
         'normal',
       );
-    if (faults.fires('drop', stream, quality.drop))
+    if (faults.fires('drop', stream, quality.drop)) {
+      if (envelope.body.kind === 'heartbeat') this.disconnect(from, to);
       return world.note(from, 'dropped', 0, 0, () => `${to} ${envelope.body.kind}`);
+    }
     if (faults.isOn('queue-limit') && link.queued >= quality.queueLimit) {
       if (faults.allow(`${stream.name}/full#${stream.drawn}`, 'queue-limit'))
         return world.note(from, 'queue-full', 0, 0, () => `${to} ${envelope.body.kind}`);

@@ -29,8 +29,8 @@ export class FaultyTransport implements Transport {
     }
   }
 
-  start(receive: (envelope: Envelope) => void): Promise<void> {
-    return this.inner.start(receive);
+  start(...listeners: Parameters<Transport['start']>): Promise<void> {
+    return this.inner.start(...listeners);
   }
 
   send(envelope: Envelope): void {

@@ -148,7 +148,7 @@ export class GrpcTransport implements Transport {
     this.certificateEndsMs = certificateEndsMs(material);
   }
 
-  async start(receive: (envelope: Envelope) => void): Promise<void> {
+  async start(receive: (envelope: Envelope) => void, disconnected?: (from: MemberId) => void): Promise<void> {
     const peerService = new PeerService({
       dialer: this.dialer,
       receive: (envelope) => {
@@ -156,6 +156,7 @@ export class GrpcTransport implements Transport {
         if (!this.isStopped) receive(envelope);
       },
       heard: (id, address) => this.heard(id, address),
+      disconnected: (id) => (this.isStopped ? undefined : disconnected?.(id)),
       refused: (rule, from) => this.refused(rule, from),
     });
     this.server.addService(PEER_SERVICE, peerService.implementation);

@@ -18,6 +18,8 @@ export type Input =
   // The wall clock is for the entries a new leader makes by itself; absent: as last told.
   | { readonly kind: 'tick'; readonly ticks: number; readonly wallClockMs?: number }
   | { readonly kind: 'message'; readonly message: Message }
+  /** The connection on which a member sends has ended. A hint: it may be wrong, or never come. */
+  | { readonly kind: 'disconnected'; readonly from: MemberId }
   | { readonly kind: 'propose'; readonly proposals: readonly Proposal[]; readonly wallClockMs: number }
   | { readonly kind: 'read'; readonly id: number }
   | {

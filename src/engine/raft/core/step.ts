@@ -1,5 +1,6 @@
 import { advanceCommit } from './commit.ts';
 import { withFields } from './copies.ts';
+import { onDisconnected } from './disconnection.ts';
 import { onMessage } from './dispatch.ts';
 import { countOwnVote } from './election.ts';
 import type { Input } from './input.ts';
@@ -33,6 +34,8 @@ function handle(state: RaftState, input: Input, out: Outbox): RaftState {
       return onTick(state, input, out);
     case 'message':
       return onMessage(state, input.message, out);
+    case 'disconnected':
+      return onDisconnected(state, input.from);
     case 'propose':
       return onPropose(state, input, out);
     case 'read':

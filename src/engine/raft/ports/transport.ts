@@ -77,8 +77,9 @@ export function laneOf(body: PeerBody): Lane {
 export interface Transport {
   /**
    * `receive` is called once per arrived envelope; the sender's certificate was checked against `from` and `clusterId`.
+   * `disconnected` may be called when the connection on which a member sends has ended.
    */
-  start(receive: (envelope: Envelope) => void): Promise<void>;
+  start(receive: (envelope: Envelope) => void, disconnected?: (from: MemberId) => void): Promise<void>;
   /** Never blocks and never throws; drops when the peer cannot be reached or its bounded queue is full. */
   send(envelope: Envelope): void;
   /** Who may be spoken to, and where. Connections to others are closed. */

@@ -1,6 +1,7 @@
 import type { Input } from '../core/input.ts';
 import type { Message } from '../core/message.ts';
 import type { AppendOrder, Ready, Write } from '../core/ready.ts';
+import { TICK_MS } from '../core/settings.ts';
 import { step } from '../core/step.ts';
 import type { RaftState } from '../core/state.ts';
 import type { MemberId } from '../core/types.ts';
@@ -81,6 +82,11 @@ export class Driver {
     } finally {
       this.isStepping = false;
     }
+  }
+
+  /** Told two ticks later: the member's last messages have restarted the election timer by then. */
+  disconnected(from: MemberId): void {
+    if (!this.hasEnded) this.ports.clock.after(2 * TICK_MS, () => this.input({ kind: 'disconnected', from }));
   }
 
   send(body: PeerBody): void {

@@ -58,7 +58,7 @@ export class RaftNode implements NodeApi {
     const appliedIndex = await openMachine(ports, stored);
     await ports.snapshots.keepOnly(stored.snapshots.map((snapshot) => snapshot.id));
     const node = new RaftNode(ports, options, observer, stored, appliedIndex);
-    await ports.transport.start((envelope) => node.receive(envelope));
+    await ports.transport.start(node.receive.bind(node), (from) => node.driver.disconnected(from));
     node.driver.announcePeers();
     node.ticker.start();
     node.expiry?.start();

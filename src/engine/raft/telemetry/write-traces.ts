@@ -85,7 +85,7 @@ export class WriteTraces implements NodeObserver {
       return trace?.term === entry.term ? { ...entry, traceparent: trace.traceparent } : entry;
     };
     return {
-      start: (receive) => inner.start(receive),
+      start: (receive, disconnected) => inner.start(receive, disconnected),
       send: ({ body, ...head }) =>
         inner.send({
           ...head,

@@ -66,6 +66,16 @@ describe('gRPC transport', () => {
     assert.deepEqual([...a.refused, ...b.refused], []);
   });
 
+  it('tells once that the connection of a member has ended', async () => {
+    const [a, b] = [await member('a'), await member('b')];
+    a.transport.setPeers([{ id: 'b', address: b.address }]);
+    for (const body of [heartbeat('a', 'b', 1), append(0)]) a.transport.send(envelope(body));
+    await until('b hears a on two lanes', () => b.received.length === 2);
+    await a.transport.stop();
+    await until('b is told', () => b.disconnected.length > 0);
+    assert.deepEqual(b.disconnected, ['a']);
+  });
+
   it('keeps the order within a lane and packs the messages of one turn', async () => {
     const [a, b] = [await member('a'), await member('b')];
     a.transport.setPeers([{ id: 'b', address: b.address }]);

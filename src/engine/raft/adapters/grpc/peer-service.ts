@@ -23,6 +23,8 @@ export const PEER_SERVICE: ServiceDefinition = {
   },
 };
 
+const CONTROL_KEY = 'control/';
+
 type Call = ServerDuplexStream<Buffer, DeliverResponse>;
 
 interface PeerServiceOptions {
@@ -30,6 +32,8 @@ interface PeerServiceOptions {
   readonly receive: (envelope: Envelope) => void;
   /** A member was authenticated, or heard again; `address` is where it says it can be reached. */
   readonly heard: (id: string, address: string) => void;
+  /** The newest stream of a member's control lane has ended. */
+  readonly disconnected: (id: string) => void;
   readonly refused: RefusalObserver;
 }
 
@@ -92,7 +96,9 @@ export class PeerService {
         this.options.receive({ clusterId, generation, from, to, version, maxFeatureLevel, body });
     });
     const forget = (): void => {
-      if (key !== null && this.streams.get(key) === call) this.streams.delete(key);
+      if (key === null || this.streams.get(key) !== call) return;
+      this.streams.delete(key);
+      if (key.startsWith(CONTROL_KEY)) this.options.disconnected(key.slice(CONTROL_KEY.length));
     };
     call.on('cancelled', forget);
     call.on('close', forget);
