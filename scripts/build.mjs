@@ -6,10 +6,15 @@ import process from 'node:process';
 import { Plugin, settings } from '@oclif/core';
 import { build } from 'esbuild';
 import { buildId } from './build-id.mjs';
+import { bundleThread, cacheThread } from './reading-thread.mjs';
 
 const root = path.resolve(import.meta.dirname, '..');
 const { version } = JSON.parse(fs.readFileSync(path.join(root, 'package.json'), 'utf8'));
 const partial = process.argv.includes('--partial');
+const define = {
+  __RAFT_INSPECTOR_VERSION__: JSON.stringify(version),
+  __RAFT_INSPECTOR_BUILD__: JSON.stringify(buildId(root)),
+};
 
 /** Every file under src/commands is a command, and only those. */
 function commandFiles() {
@@ -31,10 +36,8 @@ function bundle(entryPoints, outdir) {
     format: 'esm',
     platform: 'node',
     target: 'node20.19',
-    define: {
-      __RAFT_INSPECTOR_VERSION__: JSON.stringify(version),
-      __RAFT_INSPECTOR_BUILD__: JSON.stringify(buildId(root)),
-    },
+    // No `keepNames`: it names every closure anew each time that one is made.
+    define,
     legalComments: 'none', // licences are in a file of their own
     metafile: true,
     logLevel: partial ? 'silent' : 'warning',
@@ -90,7 +93,7 @@ function licences(packages) {
 }
 
 const shared = [
-  ...['supervise', 'thread', 'main', 'lab-supervisor'].map((name) => `src/cli/${name}.ts`),
+  ...['supervise', 'main', 'lab-supervisor'].map((name) => `src/cli/${name}.ts`),
   ...['index', 'testing'].map((name) => `src/engine/library/${name}.ts`),
 ];
 const commands = commandFiles();
@@ -100,6 +103,7 @@ try {
     if (!partial) throw error;
     return bundleWhatWorks(shared, commands, aside);
   });
+  await bundleThread(root, path.join(aside, 'cli'), define);
   const packages = bundledPackages(metafile);
   fs.writeFileSync(path.join(aside, 'licences.txt'), licences(packages));
   fs.writeFileSync(path.join(aside, 'bundled.json'), JSON.stringify(packages));
@@ -125,4 +129,5 @@ const manifest = {
 const file = path.join(root, 'oclif.manifest.json');
 fs.writeFileSync(`${file}.new`, `${JSON.stringify(manifest, null, 2)}\n`);
 fs.renameSync(`${file}.new`, file);
+cacheThread(root);
 process.stderr.write(`built ${Object.keys(manifest.commands).length} commands\n`);

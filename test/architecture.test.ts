@@ -66,6 +66,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   cli: ['engine'],
   commands: ['cli', 'engine'],
   rescue: ['cli', 'commands'],
+  thread: ['cli', 'commands'],
 };
 
 interface Source {

@@ -9,12 +9,17 @@ import { type Catalogue, readCommandLine, valueIn, wordsBeforeData } from './com
 /**
  * Commands that only read members; those that ask questions or change a member keep the main thread and its terminal.
  */
+const READING_IDS = [
+  ...(['member', 'log', 'membership', 'timeline', 'fsck', 'evidence'] as const).map(
+    (verb) => `inspect:${verb}` as const,
+  ),
+  ...(['collect', 'pick', 'compare'] as const).map((verb) => `recover:${verb}` as const),
+  ...(['list', 'inspect', 'verify'] as const).map((verb) => `snapshot:${verb}` as const),
+];
+export type ReadingId = (typeof READING_IDS)[number];
+
 const READING: Catalogue = {
-  ids: [
-    ...['member', 'log', 'membership', 'timeline', 'fsck', 'evidence'].map((verb) => `inspect:${verb}`),
-    ...['collect', 'pick', 'compare'].map((verb) => `recover:${verb}`),
-    ...['list', 'inspect', 'verify'].map((verb) => `snapshot:${verb}`),
-  ],
+  ids: READING_IDS,
   flags: Object.fromEntries(
     ['--format', '--timeout', '--redact', '--log-file', '--from', '--wal-dir'].map((flag) => [flag, true]),
   ),
@@ -46,7 +51,7 @@ export function looksOnly(words: readonly string[]): boolean {
 }
 
 /** Runs a command that looks in a thread; `entry` is the script that the thread begins with. */
-export function supervise(words: string[], root: URL, entry = new URL('./thread.js', import.meta.url)): Promise<void> {
+export function supervise(words: string[], root: URL, entry = new URL('./thread.cjs', import.meta.url)): Promise<void> {
   const { asked } = readCommandLine(words, READING);
   const command = asked.kind === 'command' ? asked.id.replaceAll(':', ' ') : '';
   const stage = new Int32Array(new SharedArrayBuffer(4));

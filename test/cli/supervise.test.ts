@@ -42,8 +42,6 @@ describe('a command that only reads', function () {
     for (const part of ['src', 'bin', 'scripts', 'package.json'])
       fs.cpSync(path.join(ROOT, part), path.join(tree, part), { recursive: true });
     fs.symlinkSync(path.join(ROOT, 'node_modules'), path.join(tree, 'node_modules'));
-    fs.rmSync(path.join(tree, 'src/commands'), { recursive: true });
-    fs.mkdirSync(path.join(tree, 'src/commands/inspect'), { recursive: true });
     fs.writeFileSync(path.join(tree, 'src/commands/inspect/log.ts'), HANGING);
     const built = runNode([path.join(tree, 'scripts/build.mjs')]);
     assert.equal(built.code, 0, built.stderr);

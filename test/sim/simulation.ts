@@ -112,7 +112,7 @@ export class Simulation {
   async run(): Promise<SimulationResult> {
     const { world } = this;
     await setImmediate(); // the process gets a turn between runs, and every run begins within a microtask
-    crc32c(new Uint8Array(65_536)); // loads its native part, which no run may do
+    crc32c(new Uint8Array(2 ** 20)); // loads its native part, which no run may do
     // Refusals are errors with a stack, thousands of them; a replay, which keeps lines, shows the stacks.
     const stackDepth = Error.stackTraceLimit;
     if ((this.options.keepLines ?? 0) === 0) Error.stackTraceLimit = 0;

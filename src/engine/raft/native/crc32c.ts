@@ -7,7 +7,11 @@ const TABLE_LIMIT_BYTES = 160;
 
 const TABLE = /* @__PURE__ */ buildTable();
 
+/** Loading the native library takes as long as the table takes for this much. */
+const WORTH_LOADING_BYTES = 1024 * 1024;
+
 let native: Crc32c | undefined;
+let bytesWithout = 0;
 
 function buildTable(): Int32Array {
   const table = new Int32Array(8 * 256);
@@ -65,10 +69,11 @@ function loadNative(): Crc32c {
 
 /**
  * CRC-32C (Castagnoli) of `data` continued from `seed`, which is an earlier finalised value (Go's `crc32.Update`). The
- * native library serves large inputs and is loaded on the first of them.
+ * native library serves large inputs once there have been enough of them.
  */
 export function crc32c(data: Uint8Array, seed = 0): number {
   if (data.length < TABLE_LIMIT_BYTES) return crc32cTable(data, seed);
+  if (native === undefined && (bytesWithout += data.length) < WORTH_LOADING_BYTES) return crc32cTable(data, seed);
   native ??= loadNative();
   return native(data, seed);
 }

@@ -1,0 +1,37 @@
+// The thread of a command that only reads. The build makes one script of it, with V8's code cache beside it: modules
+// that are found, read and compiled one by one took longer than reading a small member.
+import fs from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { workerData } from 'node:worker_threads';
+import { type Cargo, carriedCommands } from '../cli/carried-commands.ts';
+import { main } from '../cli/main.ts';
+import { shareStage } from '../cli/output.ts';
+import type { ReadingId, ThreadData } from '../cli/supervise.ts';
+
+const COMMANDS: Record<ReadingId, () => ReturnType<Cargo['load']>> = {
+  'inspect:member': () => import('../commands/inspect/member.ts'),
+  'inspect:log': () => import('../commands/inspect/log.ts'),
+  'inspect:membership': () => import('../commands/inspect/membership.ts'),
+  'inspect:timeline': () => import('../commands/inspect/timeline.ts'),
+  'inspect:fsck': () => import('../commands/inspect/fsck.ts'),
+  'inspect:evidence': () => import('../commands/inspect/evidence.ts'),
+  'recover:collect': () => import('../commands/recover/collect.ts'),
+  'recover:pick': () => import('../commands/recover/pick.ts'),
+  'recover:compare': () => import('../commands/recover/compare.ts'),
+  'snapshot:list': () => import('../commands/snapshot/list.ts'),
+  'snapshot:inspect': () => import('../commands/snapshot/inspect.ts'),
+  'snapshot:verify': () => import('../commands/snapshot/verify.ts'),
+};
+
+async function start({ words, root, stage }: ThreadData): Promise<void> {
+  shareStage(stage);
+  const read = <T>(name: string): T => JSON.parse(fs.readFileSync(new URL(name, root), 'utf8')) as T;
+  const files = {
+    pjson: read<Cargo['pjson']>('package.json'),
+    manifest: read<Cargo['manifest']>('oclif.manifest.json'),
+  };
+  const load = (id: string): ReturnType<Cargo['load']> => COMMANDS[id as ReadingId]();
+  await main(words, new URL(root), await carriedCommands({ root: fileURLToPath(root), ...files, load }));
+}
+
+void start(workerData as ThreadData);
