@@ -1,4 +1,5 @@
-import { TICK_MS } from '../core/settings.ts';
+import { activeConfiguration } from '../core/active-configuration.ts';
+import { hasQuorum } from '../core/configuration.ts';
 import { confirmedRound } from '../core/rounds.ts';
 import type { RaftState } from '../core/state.ts';
 import type { Clock } from '../ports/clock.ts';
@@ -7,9 +8,9 @@ import type { Clock } from '../ports/clock.ts';
 const MAX_DOUBT_MS = 0xffff_ffff;
 
 /**
- * Since when another member may lead without this leader knowing. A quorum that answers a round elects nobody for the
- * shortest election timeout after that round left. What counts is when it left: to a process that stood still, old
- * answers look new. Only reads with a bound on their age rest on this; linearizable reads trust no clock.
+ * Since when another member may lead without this leader knowing. A quorum that answers a round had elected nobody else
+ * when that round left. Nothing is known of the time since: after a transfer or a restart a voter does not wait for its
+ * election timeout, and to a process that stood still, old answers look new. Only reads with a bound on their age rest on this; linearizable reads trust no clock.
  */
 export class Standing {
   /** Rounds that no quorum has answered yet, oldest first. */
@@ -27,11 +28,11 @@ export class Standing {
     this.confirm(after);
   }
 
-  /** For how long entries may have been committed that this leader knows nothing of; 0 while a quorum answers. */
+  /** For how long entries may have been committed that this leader knows nothing of: about one heartbeat. */
   doubtMs(state: RaftState, nowMs: number): number {
-    const sinceMs = (): number => nowMs - this.confirmedMs - state.settings.electionMinTicks * TICK_MS;
-    if (sinceMs() > 0) this.confirm(state);
-    return Math.min(MAX_DOUBT_MS, Math.max(0, Math.ceil(sinceMs())));
+    if (hasQuorum(activeConfiguration(state), (voter) => voter === state.id)) return 0;
+    this.confirm(state);
+    return Math.min(MAX_DOUBT_MS, Math.max(0, Math.ceil(nowMs - this.confirmedMs)));
   }
 
   private confirm(state: RaftState): void {
