@@ -61,6 +61,19 @@ describe('stream of queries', () => {
     assert.deepEqual(paths, ['GetStatus', 'Query', 'QueryStream']);
   });
 
+  it('begins few queries in one turn of the event loop, however many a message brings', async () => {
+    let [inTurn, most] = [0, 0];
+    node.query = async (request) => {
+      if (inTurn++ === 0) process.nextTick(() => (inTurn = 0));
+      most = Math.max(most, inTurn);
+      return { index: 1, leaderContactMs: 0, result: new Uint8Array(20_000).fill(request[0] ?? 0) };
+    };
+    connect(METHODS.queryStream.path);
+    const numbers = Array.from({ length: 2000 }, (_, n) => n % 200);
+    assert.deepEqual(await ask(numbers), numbers);
+    assert.ok(most <= 32, `${most} in one turn`);
+  });
+
   it('is given up where the member does not know it, and no query fails', async () => {
     connect(`${METHODS.queryStream.path}Unknown`);
     assert.deepEqual([await ask([1, 2, 3]), await ask([4])], [[1, 2, 3], [4]]);

@@ -8,11 +8,15 @@ import { LIMITS } from './limits.ts';
 
 /** Calls in work on one stream. */
 const MAX_PER_STREAM = 1_024;
+/** What an outcome takes in a message beside its result, at most: a failure has a text. */
+const OUTCOME_BYTES = 256;
 
 /** What the calls on a stream are. */
 export interface StreamedCalls<Call, Done> {
   /** Whether one that gets no answer may have changed something. */
   readonly effect: 'none' | 'possible';
+  /** Calls begun in one turn of the event loop: a small query may be answered at once, with a mebibyte. */
+  readonly perTurn: number;
   /** @throws {CallError} */
   decode(bytes: Buffer): { readonly header: RequestHeader | undefined; readonly calls: readonly Call[] };
   /** @throws {CallError} When this caller may not make it. */
@@ -28,6 +32,8 @@ export class CallStream<Call extends { id: number; deadlineMs: number }, Done ex
   private permit: Permit | null = null;
   private open = 0;
   private taken = 0;
+  /** Calls that are taken and not begun, the next one last. Nothing more is read meanwhile. */
+  private backlog: Call[] = [];
   private readonly answers: Outcome<Done>[] = [];
   /** The client does not read: nothing more is taken from it until it does. */
   private isStuck = false;
@@ -67,11 +73,21 @@ export class CallStream<Call extends { id: number; deadlineMs: number }, Done ex
     const { header, calls } = this.calls.decode(bytes);
     // A stream has no deadline of its own: each call has one.
     this.permit ??= this.guard.admit(this.call, header, 'must-name', 'endless', () => this.endWhenAnswered());
-    for (const call of calls) {
-      if (call.deadlineMs === 0) throw new CallError('failed', 'bad-request', `call ${call.id} has no deadline`);
-      this.taken += 1;
-      this.serve(this.permit, call).catch(() => this.end());
-    }
+    const endless = calls.find(({ deadlineMs }) => deadlineMs === 0);
+    if (endless !== undefined) throw new CallError('failed', 'bad-request', `call ${endless.id} has no deadline`);
+    this.taken += calls.length;
+    this.backlog = [...calls.toReversed(), ...this.backlog];
+    this.begin();
+  }
+
+  private begin(): void {
+    const { permit, backlog } = this;
+    if (permit === null || this.isEnded || this.isStuck) return;
+    for (const call of backlog.splice(-Math.min(backlog.length, this.calls.perTurn)).reverse())
+      this.serve(permit, call).catch(() => this.end());
+    if (backlog.length === 0) return void this.call.resume();
+    this.call.pause();
+    setImmediate(() => this.begin());
   }
 
   private async serve(permit: Permit, call: Call): Promise<void> {
@@ -107,8 +123,8 @@ export class CallStream<Call extends { id: number; deadlineMs: number }, Done ex
       this.call.pause();
       this.call.once('drain', () => {
         this.isStuck = false;
-        this.call.resume();
         this.flush();
+        this.begin();
       });
     }
     this.finish();
@@ -120,7 +136,7 @@ export class CallStream<Call extends { id: number; deadlineMs: number }, Done ex
   }
 
   private finish(): void {
-    if (!this.isReadDone || this.open > 0 || this.answers.length > 0 || this.isEnded) return;
+    if (!this.isReadDone || this.open + this.backlog.length + this.answers.length > 0 || this.isEnded) return;
     this.end();
     this.call.end();
   }
@@ -135,7 +151,7 @@ export class CallStream<Call extends { id: number; deadlineMs: number }, Done ex
 function fittingIn(outcomes: readonly Outcome<{ result: Uint8Array }>[]): number {
   let bytes = 0;
   const end = outcomes.findIndex(({ outcome }, at) => {
-    bytes += outcome?.$case === 'done' ? outcome.value.result.length : 0;
+    bytes += OUTCOME_BYTES + (outcome?.$case === 'done' ? outcome.value.result.length : 0);
     return at > 0 && bytes > LIMITS.frameTargetBytes;
   });
   return end === -1 ? outcomes.length : end;

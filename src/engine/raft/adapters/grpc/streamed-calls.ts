@@ -23,6 +23,7 @@ export function streamedProposals(
 ): StreamedCalls<wire.StreamProposal, wire.ProposeResponse> {
   return {
     effect: 'possible',
+    perTurn: Infinity,
     decode(bytes) {
       const { header, proposals } = decodeRequest(METHODS.proposeStream, bytes);
       return { header, calls: proposals };
@@ -39,6 +40,7 @@ export function streamedQueries(
 ): StreamedCalls<wire.StreamQuery, wire.QueryResponse> {
   return {
     effect: 'none',
+    perTurn: 32,
     decode(bytes) {
       const { header, queries } = decodeRequest(METHODS.queryStream, bytes);
       return { header, calls: queries };
