@@ -10,6 +10,7 @@ import { Freshness } from './freshness.ts';
 import { leaderContactMs } from './node-status.ts';
 import { PendingCall } from './pending-call.ts';
 import { ReadWaiters } from './read-waiters.ts';
+import { TurnBudget } from './turn-budget.ts';
 
 /** An answer, and the index of the state it is from. */
 interface ReadAnswer {
@@ -33,6 +34,8 @@ export class Reads {
   private readonly asked = new Map<number, Read[]>();
   private readonly waiters = new ReadWaiters();
   private readonly freshness = new Freshness();
+  /** Many costly queries in one turn would hold up heartbeats. */
+  private readonly budget: TurnBudget;
   private open = 0;
   /** Once set, whoever still waits is told this instead of being answered. */
   private ending: (() => CallError) | null = null;
@@ -45,7 +48,9 @@ export class Reads {
     private readonly refused: RefusalError,
     /** Up to when the core has counted time. */
     private readonly countedMs: () => number,
-  ) {}
+  ) {
+    this.budget = new TurnBudget(ports.clock);
+  }
 
   get isBehind(): boolean {
     return this.freshness.isBehind;
@@ -60,16 +65,13 @@ export class Reads {
     // What it holds grows no more, and whoever asks takes it for a member.
     if (this.driver.state.isRemoved)
       throw new CallError('failed', 'removed', 'this member was removed from the cluster');
-    if (level.kind === 'stale') return this.answer(request);
-    if (level.kind === 'follower') {
-      this.checkFollower(this.driver.state, level);
-      return this.answer(request);
-    }
+    if (level.kind !== 'linearizable' && !this.budget.isSpent) return this.answer(request, level);
     const limit = this.driver.state.settings.maxPendingReads;
     if (this.open >= limit) throw new CallError('failed', 'overloaded', `${limit} reads are waiting already`);
     this.open++;
     const call = new PendingCall<ReadAnswer>(this.ports.clock, timeoutMs, 'read', () => void this.open--);
-    if (this.gathering.push({ request, call }) === 1) this.ports.clock.soon(() => this.ask());
+    if (level.kind !== 'linearizable') this.budget.whenLeft(() => this.settle({ request, call }, level));
+    else if (this.gathering.push({ request, call }) === 1) this.ports.clock.soon(() => this.ask());
     return await call.promise;
   }
 
@@ -88,7 +90,7 @@ export class Reads {
       return;
     }
     this.waiters.add(outcome.value, () => {
-      for (const { request, call } of reads) if (!call.isEnded) this.settle(request, call);
+      for (const read of reads) this.budget.whenLeft(() => this.settle(read, null));
     });
     this.waiters.release(this.appliedIndex());
   }
@@ -117,20 +119,22 @@ export class Reads {
     this.driver.input({ kind: 'read', id });
   }
 
-  private settle(request: Uint8Array, call: PendingCall<ReadAnswer>): void {
+  private settle({ request, call }: Read, level: ReadLevel | null): void {
+    if (call.isEnded) return;
     if (this.ending !== null) return call.reject(this.ending());
     try {
-      call.resolve(this.answer(request));
+      call.resolve(this.answer(request, level));
     } catch (error) {
       call.reject(error instanceof Error ? error : new Error(String(error)));
     }
   }
 
   /** @throws {CallError} When the stored state cannot be read: then the member has ended. */
-  private answer(request: Uint8Array): ReadAnswer {
+  private answer(request: Uint8Array, level: ReadLevel | null): ReadAnswer {
+    if (level?.kind === 'follower') this.checkFollower(this.driver.state, level);
     if (this.driver.isEnded) throw new CallError('failed', 'stopping', 'the member has ended');
     try {
-      const result = this.ports.machine.query(request);
+      const result = this.budget.spend(() => this.ports.machine.query(request));
       return { index: this.ports.machine.appliedIndex(), leaderContactMs: this.contactMs(), result };
     } catch (error) {
       if (error instanceof CallError) throw error;

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { CallError } from '../../../../src/engine/raft/ports/node-api.ts';
+import { KvMachine } from '../../../../src/engine/raft/machines/kv/kv-machine.ts';
 import { MiniWorld } from '../../../helpers/mini-world.ts';
 
 const failure =
@@ -19,6 +20,29 @@ describe('reads', () => {
       for (const id of ['a', 'b', 'c']) assert.equal((await world.time.outcome(world.get(id, 'k'))).value, `v${n}`, id);
     }
   });
+
+  for (const kind of ['linearizable', 'stale'] as const)
+    it(`${kind}: a second's worth of them at once does not cost the leader its term`, async () => {
+      const world = await MiniWorld.start();
+      const leader = await world.elect();
+      await world.time.outcome(world.put(leader, 'k', 'v'));
+      const { query } = KvMachine.prototype;
+      let [longestMs, turnBeganMs] = [0, null as number | null];
+      KvMachine.prototype.query = function (request) {
+        if (turnBeganMs === null) setImmediate(() => (turnBeganMs = null));
+        turnBeganMs ??= world.time.nowMs;
+        longestMs = Math.max(longestMs, (world.time.nowMs += 2) - turnBeganMs);
+        return query.call(this, request);
+      };
+      try {
+        const reads = Promise.all(Array.from({ length: 500 }, () => world.get(leader, 'k', { kind }, 5000)));
+        assert.ok((await world.time.outcome(reads)).every(({ value }) => value === 'v'));
+      } finally {
+        KvMachine.prototype.query = query;
+      }
+      assert.ok(longestMs < 20, `one turn took ${longestMs} ms`);
+      assert.equal(await world.elect(), leader);
+    });
 
   it('follower and stale answer at once, and say how old the contact is; too stale and behind the token are refused (I16)', async () => {
     const world = await MiniWorld.start();
