@@ -6,6 +6,11 @@ import type { RaftState } from './state.ts';
 /** Attempts are told apart over restarts: 2^21 starts of 2^32 attempts each are safe integers. */
 const ATTEMPTS_A_LIFE = 2 ** 32;
 
+/** A disk that went back in time counts a start twice, so a life also begins at a random place in its first half. */
+function firstAttemptOf({ incarnation, seed }: Start): number {
+  return incarnation * ATTEMPTS_A_LIFE + (seed >>> 1);
+}
+
 /**
  * The state of a member that just started, from what its storage held.
  * @throws {RangeError} When that contradicts itself; nothing is repaired.
@@ -66,7 +71,7 @@ export function startRaft(start: Start): RaftState {
     leading: null,
     lastRound: 0,
     lastNumber: 0,
-    lastAttempt: start.incarnation * ATTEMPTS_A_LIFE,
+    lastAttempt: firstAttemptOf(start),
     asked: null,
     unasked: null,
     handover: null,
