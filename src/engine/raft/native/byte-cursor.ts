@@ -45,7 +45,9 @@ export class ByteBuilder {
     return this.bytes(encoder.encode(value));
   }
 
+  /** @throws {TypeError} For a string from untyped code: its characters would silently become zeros. */
   raw(value: Uint8Array): this {
+    if (!ArrayBuffer.isView(value)) throw new TypeError('keys and values are bytes: use Buffer.from for a string');
     const at = this.grow(value.length);
     this.buffer.set(value, at);
     return this;

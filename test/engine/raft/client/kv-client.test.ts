@@ -115,6 +115,14 @@ describe('kv client', () => {
     );
   });
 
+  it('a string is refused as a key or value, not stored as zeros', async () => {
+    const text = 'foo' as unknown as Uint8Array;
+    await assert.rejects(kv.put(text, bytes('v'), time), TypeError);
+    await assert.rejects(kv.put(bytes('k'), text, time), TypeError);
+    await assert.rejects(kv.get(text, { level, ...time }), TypeError);
+    assert.equal(node.cluster.lastIndex, 0);
+  });
+
   it('a key past its limit is refused before it is sent; what the machine refuses is a failed call', async () => {
     await assert.rejects(kv.put(new Uint8Array(KV_MAX_KEY_BYTES + 1), bytes('v'), time), RangeError);
     assert.equal(node.cluster.lastIndex, 0);
