@@ -98,7 +98,8 @@ function readWal(stored: LmdbView, root: string, name: string): ReadWal | null {
     return readSettled(path.join(root, name), format.value.wal);
   } catch (error) {
     if (!(error instanceof InspectorError)) throw error;
-    return unread(`it held the newest commits; ${error.message}`);
+    const why = isFile(path.join(root, name)) ? `cannot be read (${error.message})` : 'is missing';
+    return unread(`it ${why}, and held the newest commits. A copy needs it beside data.mdb`);
   }
 }
 

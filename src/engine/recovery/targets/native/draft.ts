@@ -247,8 +247,8 @@ function joinsOf(
 function startHintsOf({ clusterId, generation, memberId, address, keys }: Recovered): string[] {
   return [
     `start it with a configuration that says member: {id: ${yamlText(memberId)}}, generation: ${generation}, ` +
-      `clusterId: ${yamlText(clusterId)}, advertise: ${yamlText(address)}, and neither initialMembers nor join`,
-    `give it a certificate for member ${memberId} of cluster ${clusterId}: that of the old id is refused`,
+      `clusterId: ${yamlText(clusterId)}, advertise: ${yamlText(address)}, and neither initialMembers nor join; ` +
+      `with TLS it needs a new certificate for member ${memberId} of cluster ${clusterId}`,
     ...(keys.length === 0 ? [] : [`keep encryption: in its configuration: it needs key ${keys.join(', ')}`]),
   ];
 }
