@@ -24,7 +24,8 @@ import {
  *  | u8                 | u16           | u32             |          |     | u32                  |       |
  * ```
  *
- * That checksum starts from the file's id xor the commit's first sector. Values are records with checksums of their own, so that a damaged commit still shows where the log ended.
+ * That checksum starts from the file's id xor the commit's first sector. Values are records with checksums of their
+ * own, so that a damaged commit still shows where the log ended.
  */
 const LENGTHS_BYTES = 7;
 const CRC_BYTES = 4;

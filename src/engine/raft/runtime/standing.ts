@@ -10,7 +10,8 @@ const MAX_DOUBT_MS = 0xffff_ffff;
 /**
  * Since when another member may lead without this leader knowing. A quorum that answers a round had elected nobody else
  * when that round left. Nothing is known of the time since: after a transfer or a restart a voter does not wait for its
- * election timeout, and to a process that stood still, old answers look new. Only reads with a bound on their age rest on this; linearizable reads trust no clock.
+ * election timeout, and to a process that stood still, old answers look new. Only reads with a bound on their age rest
+ * on this; linearizable reads trust no clock.
  */
 export class Standing {
   /** Rounds that no quorum has answered yet, oldest first. */
