@@ -96,8 +96,7 @@ export class TestLab {
       dir,
       '--nodes',
       String(nodes),
-      '--lifetime',
-      '20m',
+      ...(flags.includes('--lifetime') ? [] : ['--lifetime', '20m']),
       // Patience costs an idle machine nothing.
       '--timeout',
       '2m',

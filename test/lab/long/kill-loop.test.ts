@@ -28,7 +28,7 @@ describe(`lab: kill -9 at random moments under load, ${KILLS} times, RAFT_INSPEC
   before(async () => {
     ensureBuilt();
     // Small snapshots: kills also fall into taking, naming and trimming.
-    lab = await TestLab.up(3, '--snapshot-entries', '100');
+    lab = await TestLab.up(3, '--snapshot-entries', '100', '--lifetime', `${20 + Math.ceil(KILLS / 4)}m`);
   });
   after(() => lab?.end());
 
