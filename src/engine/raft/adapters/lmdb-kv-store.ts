@@ -1,5 +1,6 @@
 import { statfs } from 'node:fs/promises';
 import type { Database, RangeOptions, RootDatabase, Transaction } from 'lmdb';
+import { asBuffer } from '../native/counter.ts';
 import { pooledCopy } from '../native/pooled-bytes.ts';
 import { StorageDamagedError, StorageFailedError } from '../ports/damage.ts';
 import type { KvOperation, KvRange, KvReader, KvStore, KvView } from '../ports/kv-store.ts';
@@ -297,8 +298,4 @@ function unreadable(path: string, error: unknown): StorageDamagedError {
   return new StorageDamagedError('store-unreadable', path, error instanceof Error ? error.message : String(error), {
     cause: error,
   });
-}
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

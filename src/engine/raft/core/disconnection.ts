@@ -8,7 +8,7 @@ const SKEW_TICKS = 2;
 
 /**
  * A leader whose connection has ended has most likely died. Its followers still wait the shortest election timeout, so
- * a false alarm costs nothing; but then they stand in turn, not by chance, which is sooner and splits no vote. The next
+ * a false alarm costs nothing; but then they stand in turn, not by chance, which is sooner and rarely splits a vote. The next
  * message of the leader draws a usual timeout again.
  */
 export function onDisconnected(state: RaftState, from: MemberId): RaftState {

@@ -1,3 +1,4 @@
+import { asBuffer } from '../native/counter.ts';
 import { WAL_FILE } from '../native/layout.ts';
 import { contentBytesOf, decodeWal, encodeCommit, type WalMark } from '../native/wal-commits.ts';
 import {
@@ -84,7 +85,7 @@ export async function readWalPuts(disk: Disk, mark: WalMark): Promise<readonly K
     throw new StorageDamagedError('wal-damaged', `raft/${WAL_FILE}`, 'it is missing, and held the newest commits');
   const file = await disk.open(WAL_FILE, 'read');
   const bytes = await file.read(0, WAL_BYTES).finally(() => file.close());
-  const { puts, damage } = decodeWal(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), mark);
+  const { puts, damage } = decodeWal(asBuffer(bytes), mark);
   const [first] = damage;
   if (first === undefined) return puts;
   throw new StorageDamagedError('wal-damaged', `raft/${WAL_FILE}, byte ${first.byteOffset}`, first.problem);

@@ -44,7 +44,7 @@ export async function buildNative({ dataDir, into, parameters, progress }: Build
  * Opens the environment in `directory`, which no other process has open, after a look at its pages; closes and syncs it
  * behind.
  */
-export async function editStore(directory: string, edit: (store: KvStore) => Promise<void>): Promise<void> {
+async function editStore(directory: string, edit: (store: KvStore) => Promise<void>): Promise<void> {
   const check = checkBeforeOpen(directory);
   if (!check.ok)
     throw new StorageDamagedError(

@@ -74,61 +74,46 @@ describe('LMDB on a real disk', () => {
       }
     });
 
-  it('pages, fdatasync, then the synchronous meta page, before a commit is reported', async function () {
-    this.timeout(60_000);
-    skipWithoutTrace(this);
+  /** The lines that strace writes of these system calls while a child makes three commits. */
+  async function traceOfThree(test: Mocha.Context, calls: string, how: string): Promise<string[]> {
+    test.timeout(60_000);
+    skipWithoutTrace(test);
     const directory = await scratch('trace');
     try {
       await prepared(directory);
       const trace = path.join(directory, 'trace');
-      const traced = [
-        '-f',
-        '-y',
-        '-e',
-        'trace=write,pwrite64,pwritev,fdatasync',
-        '-o',
-        trace,
-        process.execPath,
-        ...CHILD,
-        'three',
-        directory,
-      ];
-      assert.equal(spawnSync('strace', traced, { cwd: ROOT, encoding: 'utf8' }).status, 0);
-      const calls = (await fs.readFile(trace, 'utf8')).split('\n').flatMap((line) => {
-        if (/write\(1<.*"\d+ \d+\\n"/.test(line)) return ['report'];
-        const call = /(pwrite64|pwritev|fdatasync)\(\d+<[^>]*data\.mdb>/.exec(line)?.[1];
-        if (call === undefined) return [];
-        // Only the meta page is written in part: 128 bytes within the first two pages.
-        return [call === 'fdatasync' ? 'sync' : line.endsWith(' = 128') ? 'meta' : 'pages'];
-      });
-      const commits = calls.join(' ').split('report').slice(0, 3);
-      for (const commit of commits) assert.match(commit.trim(), /(pages )+sync meta$/);
-      assert.equal(calls.filter((call) => call === 'report').length, 3);
+      const traced = ['-f', '-y', '-e', `trace=${calls}`, '-o', trace, process.execPath, ...CHILD];
+      assert.equal(spawnSync('strace', [...traced, 'three', directory, how], { cwd: ROOT }).status, 0);
+      return (await fs.readFile(trace, 'utf8')).split('\n');
     } finally {
       await fs.rm(directory, { recursive: true });
     }
+  }
+
+  const isReport = (line: string): boolean => /write\(1<.*"\d+ \d+\\n"/.test(line);
+
+  it('pages, fdatasync, then the synchronous meta page, before a commit is reported', async function () {
+    const calls = (await traceOfThree(this, 'write,pwrite64,pwritev,fdatasync', 'direct')).flatMap((line) => {
+      if (isReport(line)) return ['report'];
+      const call = /(pwrite64|pwritev|fdatasync)\(\d+<[^>]*data\.mdb>/.exec(line)?.[1];
+      if (call === undefined) return [];
+      // Only the meta page is written in part: 128 bytes within the first two pages.
+      return [call === 'fdatasync' ? 'sync' : line.endsWith(' = 128') ? 'meta' : 'pages'];
+    });
+    const commits = calls.join(' ').split('report').slice(0, 3);
+    for (const commit of commits) assert.match(commit.trim(), /(pages )+sync meta$/);
+    assert.equal(calls.filter((call) => call === 'report').length, 3);
   });
 
   it('with a write-ahead file, one synchronous write before a commit is reported', async function () {
-    this.timeout(60_000);
-    skipWithoutTrace(this);
-    const directory = await scratch('trace');
-    try {
-      await prepared(directory);
-      const trace = path.join(directory, 'trace');
-      const traced = ['-f', '-y', '-e', 'trace=openat,write,pwrite64', '-o', trace, process.execPath, ...CHILD];
-      assert.equal(spawnSync('strace', [...traced, 'three', directory, 'ahead'], { cwd: ROOT }).status, 0);
-      const lines = (await fs.readFile(trace, 'utf8')).split('\n');
-      const opened = lines.findLastIndex((line) => /openat\(.*\/wal", /.test(line));
-      assert.match(lines[opened] ?? '', /O_DSYNC/);
-      const calls = lines.slice(opened).flatMap((line) => {
-        if (/write\(1<.*"\d+ \d+\\n"/.test(line)) return ['report'];
-        return /pwrite64\(\d+<[^>]*\/wal>/.test(line) ? ['wal'] : [];
-      });
-      assert.deepEqual(calls, ['wal', 'report', 'wal', 'report', 'wal', 'report']);
-    } finally {
-      await fs.rm(directory, { recursive: true });
-    }
+    const lines = await traceOfThree(this, 'openat,write,pwrite64', 'ahead');
+    const opened = lines.findLastIndex((line) => /openat\(.*\/wal", /.test(line));
+    assert.match(lines[opened] ?? '', /O_DSYNC/);
+    const calls = lines.slice(opened).flatMap((line) => {
+      if (isReport(line)) return ['report'];
+      return /pwrite64\(\d+<[^>]*\/wal>/.test(line) ? ['wal'] : [];
+    });
+    assert.deepEqual(calls, ['wal', 'report', 'wal', 'report', 'wal', 'report']);
   });
 
   it('a slow fsync never holds up the event loop, and with it heartbeats: not even where a new segment begins', async function () {
