@@ -2,12 +2,11 @@ import { encodeConfiguration, type Configuration } from '../core/configuration.t
 import type { Entry } from '../core/entry.ts';
 import { RefusedError } from '../../errors.ts';
 import { EMPTY_CHAIN } from '../native/chain-hash.ts';
-import { encodeFormat, encodeIdentity, encodeSnapshotNames } from '../native/named-records.ts';
-import { encodeHardState, encodeIncarnation, encodePosition, type ChainPosition } from '../native/position-records.ts';
+import type { ChainPosition } from '../native/position-records.ts';
 import type { KvStore } from '../ports/kv-store.ts';
 import type { Identity } from '../ports/storage.ts';
 import { LogEdit } from './log-edit.ts';
-import { putMeta, putTail } from './meta.ts';
+import { putStore } from './meta.ts';
 import { toStorageFailure } from './storage-failure.ts';
 
 const EMPTY_LOG: ChainPosition = { index: 0, term: 0, chainHash: EMPTY_CHAIN };
@@ -33,15 +32,10 @@ export async function initialise(
   const edit = new LogEdit({ base: EMPTY_LOG, tail: EMPTY_LOG, firsts: [] }, () => []);
   if (configuration !== null) edit.append([firstEntry(configuration)]);
   const hardState = configuration === null ? { term: 0, vote: '', commit: 0 } : { term: 1, vote: '', commit: 1 };
+  const keys = keyId === null ? [] : [keyId];
   const operations = [
     ...edit.operations(),
-    ...putTail(edit.tail),
-    putMeta('base', encodePosition('base', EMPTY_LOG)),
-    putMeta('hardState', encodeHardState(hardState)),
-    putMeta('incarnation', encodeIncarnation(0)),
-    putMeta('snapshots', encodeSnapshotNames([])),
-    putMeta('identity', encodeIdentity(identity)),
-    putMeta('format', encodeFormat(keyId === null ? [] : [keyId])),
+    ...putStore({ identity, keys, snapshots: [], hardState, base: EMPTY_LOG, tail: edit.tail }),
   ];
   try {
     await kv.transact(operations);

@@ -1,8 +1,11 @@
+import type { HardState } from '../core/entry.ts';
 import type { Decoded } from '../native/decoded.ts';
 import type { KvOperation, KvReader } from '../ports/kv-store.ts';
 import { META_DATABASE, META_KEY, TAIL_COPY_KEY, TAIL_DATABASE } from '../native/layout.ts';
-import { encodePosition, type ChainPosition } from '../native/position-records.ts';
+import { encodeFormat, encodeIdentity, encodeSnapshotNames } from '../native/named-records.ts';
+import { encodeHardState, encodeIncarnation, encodePosition, type ChainPosition } from '../native/position-records.ts';
 import { StorageDamagedError } from '../ports/damage.ts';
+import type { Identity, NamedSnapshot } from '../ports/storage.ts';
 
 type MetaKey = keyof typeof META_KEY;
 
@@ -31,6 +34,29 @@ export function readRecord<T>(
 
 export function putMeta(key: MetaKey, value: Uint8Array): KvOperation {
   return { kind: 'put', database: META_DATABASE, key: META_KEY[key], value };
+}
+
+/** What a new store says beside its entries. */
+export interface NewStore {
+  readonly identity: Identity;
+  /** Ids of the keys that its data is under. */
+  readonly keys: readonly string[];
+  readonly snapshots: readonly NamedSnapshot[];
+  readonly hardState: HardState;
+  readonly base: ChainPosition;
+  readonly tail: ChainPosition;
+}
+
+export function putStore({ identity, keys, snapshots, hardState, base, tail }: NewStore): KvOperation[] {
+  return [
+    ...putTail(tail),
+    putMeta('base', encodePosition('base', base)),
+    putMeta('hardState', encodeHardState(hardState)),
+    putMeta('incarnation', encodeIncarnation(0)),
+    putMeta('snapshots', encodeSnapshotNames(snapshots)),
+    putMeta('identity', encodeIdentity(identity)),
+    putMeta('format', encodeFormat(keys)),
+  ];
 }
 
 /**

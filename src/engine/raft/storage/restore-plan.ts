@@ -2,14 +2,12 @@ import { type Configuration } from '../core/configuration.ts';
 import type { LogPosition, MemberId, Term } from '../core/types.ts';
 import { RefusedError } from '../../errors.ts';
 import { chainBytes } from '../native/chain-hash.ts';
-import { encodeFormat, encodeIdentity, encodeSnapshotNames } from '../native/named-records.ts';
-import { encodeHardState, encodeIncarnation, encodePosition } from '../native/position-records.ts';
 import { boundedMark, encodeRecoveries, encodeRecoveryEntry, type RecoveryMark } from '../native/recovery-record.ts';
 import type { KvOperation } from '../ports/kv-store.ts';
 import type { SnapshotManifest } from '../ports/snapshot-files.ts';
 import type { Identity } from '../ports/storage.ts';
 import { LogEdit } from './log-edit.ts';
-import { putMeta, putTail } from './meta.ts';
+import { putMeta, putStore } from './meta.ts';
 
 /** Whose store is made of a snapshot. */
 export interface NativeRestore {
@@ -55,7 +53,7 @@ export function planNativeRestore(
       `term ${term} is not above term ${manifest.term} of the snapshot`,
       'Ask for a later one',
     );
-  const { id, index, configuration } = manifest;
+  const { index, configuration } = manifest;
   const kept: LogPosition = { term: manifest.term, index };
   const identity: Identity = {
     clusterId: to.clusterId,
@@ -92,17 +90,15 @@ export function planNativeRestore(
   return {
     operations: [
       ...edit.operations(),
-      ...putTail(edit.tail),
-      putMeta('base', encodePosition('base', base)),
-      putMeta('hardState', encodeHardState({ term, vote: '', commit: index })),
-      putMeta('incarnation', encodeIncarnation(0)),
-      putMeta(
-        'snapshots',
-        encodeSnapshotNames([{ id, index, term: manifest.term, chainHash: manifest.chainHash, configuration }]),
-      ),
+      ...putStore({
+        identity,
+        keys: manifest.keyId === undefined ? [] : [manifest.keyId],
+        snapshots: [manifest],
+        hardState: { term, vote: '', commit: index },
+        base,
+        tail: edit.tail,
+      }),
       putMeta('recoveries', encodeRecoveries([mark])),
-      putMeta('identity', encodeIdentity(identity)),
-      putMeta('format', encodeFormat(manifest.keyId === undefined ? [] : [manifest.keyId])),
     ],
     identity,
     last: { term, index: index + 1 },
