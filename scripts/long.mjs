@@ -28,6 +28,11 @@ const runs = [
     env: { RAFT_INSPECTOR_WAL_SEEDS: '200' },
   },
   {
+    title: `damaged members rebuilt, 1,000 from seed ${seed}`,
+    files: ['test/engine/recovery/native/salvage.test.ts'],
+    env: { RAFT_INSPECTOR_SALVAGE_SEEDS: '250', RAFT_INSPECTOR_SALVAGE_FROM: seed },
+  },
+  {
     title: 'lab: kill -9 at random moments, 300 times',
     files: ['test/lab/long/kill-loop.test.ts'],
     env: { RAFT_INSPECTOR_KILLS: '300' },

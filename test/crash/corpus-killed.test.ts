@@ -27,6 +27,7 @@ const CASES: readonly { name: string; from: () => string; words: string[] }[] = 
     words: ['--id', 'data=5a898d6a-a0f4-4e29-8865-e01ca3b1129a'],
   },
   { name: 'native/v1-healthy', from: () => path.join(ROOT, 'fixtures/native/v1-healthy/n1'), words: [] },
+  { name: 'native/v1-damaged', from: () => path.join(ROOT, 'fixtures/native/v1-damaged/n1'), words: [] },
 ];
 const WORLD: ApplyWorld = { ...OFFLINE_WORLD, useOf: () => ({ users: [], hidden: 0 }) };
 

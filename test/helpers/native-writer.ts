@@ -226,9 +226,13 @@ export class NativeWriter {
     return this.storage.trim(firstIndex);
   }
 
+  /** Stores what is applied. */
+  async storeState(): Promise<void> {
+    (await this.machine.snapshot()).release();
+  }
+
   async close(): Promise<void> {
-    const view = await this.machine.snapshot(); // stores what is applied
-    view.release();
+    await this.storeState();
     await this.storage.close();
     await this.machine.close();
     await this.state.close();

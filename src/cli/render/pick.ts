@@ -1,3 +1,4 @@
+import { salvageWords } from '../../engine/model/member-report.ts';
 import { readableSpans, showSpans } from '../../engine/disks/inspect/coverage.ts';
 import { faultInShort } from '../../engine/recovery/pick/advice.ts';
 import type { OperatorFacts } from '../../engine/recovery/pick/facts.ts';
@@ -47,12 +48,14 @@ export function* pickScreen(screen: PickScreen, style: Style): Lines {
   const live = isLive ? 'preliminary: a surveyed member is running. Stop it and ask again' : null;
   const meaning = source !== undefined && (isCertain || !explain) ? loss.statement : null;
   const fault = source && !explain && present === undefined ? faultInShort(source) : null;
+  const salvage = outcome.resort?.salvage;
   const list: Paragraph[] = [
     ['Refused', source ? null : (refused ?? ''), style.bad],
     ['You said', facts.map(({ message, fix }) => (fix === null ? message : `${message}. ${fix}`)), style.caution],
     ['Running', source ? live : null, style.caution],
     ['Means', meaning, isCertain ? style.bad : undefined],
     ['Start', fault && `not as it is: ${fault}`, style.caution],
+    ['Rebuilt', source && salvage ? `from ${salvageWords(salvage)}, as the last resort` : null],
     ...(source && explain ? [...reasoning(screen, source), ...drops(screen, source)] : []),
     [present === undefined ? 'Better' : 'Do', source && !explain ? null : advice],
   ];

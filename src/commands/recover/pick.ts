@@ -134,7 +134,7 @@ function nextAfter(outcome: PickOutcome, words: (facts: FactFlagValues) => strin
   const moved = movePeersFile(outcome);
   if (moved.length > 0) return [...explain, ...moved, pick({})];
   // Nothing but the loss stands in its way, and what was named is all there is.
-  const accepted = resort === null ? [] : ['--override', 'certain-loss'];
+  const accepted = resort !== null && report.loss.verdict === 'certain' ? ['--override', 'certain-loss'] : [];
   const unnamed = namelessSource(outcome);
   const id = unnamed === null ? [] : ['--id', `${unnamed}=<server id>`];
   return [...explain, commandLine('raft-inspector', 'recover', 'plan', ...words({}), ...id, ...accepted)];

@@ -15,6 +15,13 @@ const position = z.strictObject({ term: counter, index: counter });
 const run = z.strictObject({ term: counter, first: counter, last: counter });
 const confSets = { voters: ids, learners: ids };
 
+export const salvageSchema = z.strictObject({
+  from: z.enum(['log', 'snapshot', 'state']),
+  baseIndex: counter,
+  lastEntry: position,
+  committed: counter,
+});
+
 const findingSchema = z.strictObject({
   rule: text,
   severity: z.enum(['info', 'warn', 'error']),
@@ -99,6 +106,7 @@ const reportSchema = z.strictObject({
   encryption: z.strictObject({ keys: z.array(text), missing: z.array(text) }).optional(),
   restored: z.boolean().optional(),
   heldTo: position.optional(),
+  salvage: salvageSchema.optional(),
   alarms: z.array(text).optional(),
 });
 

@@ -74,7 +74,7 @@ export interface Evidence {
   findings: Finding[];
   configurations: ConfigurationChange[];
   log: LogFingerprint;
-  /** What lies in `report.inDoubt`, or behind the floor up to `report.heldTo`; null when nothing does. */
+  /** What lies in `report.inDoubt`, or in doubt up to `report.heldTo` or in `report.salvage`; null when nothing does. */
   doubt: DoubtSummary | null;
   /**
    * Where the store keeps no id of its server: equal on copies of one disk, with an equal log. SHA-256, lower-case hex.

@@ -174,11 +174,31 @@ export interface MemberReport {
    * here, although the server itself would drop it.
    */
   heldTo?: LogPosition;
+  /** Of an embedded member that cannot be started: what a recovery keeps when no other disk qualifies. */
+  salvage?: SalvageReport;
   /**
    * Alarms that are raised in the state (etcd: `NOSPACE`, `CORRUPT`): the cluster takes no writes until they are
    * disarmed.
    */
   alarms?: string[];
+}
+
+/** The sound part of a damaged member. */
+export interface SalvageReport {
+  /** What holds everything up to `baseIndex`; with `log` that is 0. */
+  from: 'log' | 'snapshot' | 'state';
+  baseIndex: LogIndex;
+  /** The last of the entries that follow it without a gap. */
+  lastEntry: LogPosition;
+  /** Up to here they are known to be the committed ones. */
+  committed: LogIndex;
+}
+
+/** `its snapshot at 20 and entries 21-53`. */
+export function salvageWords({ from, baseIndex, lastEntry: { index } }: SalvageReport): string {
+  const entries = index === baseIndex + 1 ? `entry ${index}` : `entries ${baseIndex + 1}-${index}`;
+  if (from === 'log') return entries;
+  return `its ${from} at ${baseIndex}${index > baseIndex ? ` and ${entries}` : ''}`;
 }
 
 /** An empty log that would begin at `firstIndex`. */

@@ -1,6 +1,12 @@
 import path from 'node:path';
 import { finding, type Finding } from '../../model/finding.ts';
-import { inDoubtAfter, type DamageReport, type LogReport, type MemberReport } from '../../model/member-report.ts';
+import {
+  inDoubtAfter,
+  type DamageReport,
+  type LogReport,
+  type MemberReport,
+  salvageWords,
+} from '../../model/member-report.ts';
 import { comparePositions, type LogPosition } from '../../raft/core/types.ts';
 
 type Known = 'store' | 'software' | 'hardState' | 'log' | 'snapshots' | 'lastEntry' | 'commitFloor';
@@ -61,9 +67,10 @@ export function damageReport({ file, byteOffset, fromIndex, toIndex, tail }: Dam
 }
 
 /** Says that a recovery cannot begin with this member; of a member that was never used that is no fault. */
-export function startableFindings({ startable, lastEntry, health }: MemberReport): Finding[] {
+export function startableFindings({ startable, lastEntry, health, salvage }: MemberReport): Finding[] {
   if (startable.ok) return [];
   const isNew = lastEntry.index === 0 && (health === 'ok' || health === 'encrypted');
-  const fix = isNew ? '' : 'Recover from another member, or restore the missing files';
+  const resort = salvage ? `. With neither, recover plan rebuilds it from ${salvageWords(salvage)}` : '';
+  const fix = isNew ? '' : `Recover from another member, or restore the missing files${resort}`;
   return [finding('not-startable', isNew ? 'info' : 'warn', `cannot be started: ${startable.reason}`, { fix })];
 }

@@ -18,7 +18,7 @@ const HEX = /^[0-9a-f]*$/;
 const SNAPSHOT_ID = /^\d{1,16}-\d{1,16}-[0-9a-f]{16}$/;
 
 /** `<term>-<index>-<first 16 of sha256>`. */
-function snapshotId(head: { readonly term: number; readonly index: number }, sha256: string): string {
+export function snapshotId(head: { readonly term: number; readonly index: number }, sha256: string): string {
   return `${head.term}-${head.index}-${sha256.slice(0, 16)}`;
 }
 

@@ -1,5 +1,5 @@
 import type { LossReport, NothingToRecover } from '../../model/pick-report.ts';
-import { idChoices, type MemberReport, type StoreName } from '../../model/member-report.ts';
+import { idChoices, type MemberReport, salvageWords, type StoreName } from '../../model/member-report.ts';
 import type { OperatorFacts } from './facts.ts';
 import { whichCluster } from './lineage.ts';
 import type { PickOutcome } from './pick-outcome.ts';
@@ -189,6 +189,9 @@ function adviceWithout(outcome: Omit<PickOutcome, 'report'>): string[] {
     .filter((candidate) => candidate.gated && candidate.disqualified !== null)
     .map((candidate) => candidate.member.label);
   if (gated.length > 0 && !floorConflict) {
+    for (const { label, salvage } of outcome.surveys.map(({ evidence }) => evidence.report))
+      if (salvage !== undefined && salvage.committed >= floor.index)
+        return [...advice, `Name ${label} alone: it can be rebuilt from ${salvageWords(salvage)}`];
     const holder = floor.provenBy.join(', ');
     advice.push(
       `${holder} holds entry ${floor.index}, which is committed, but cannot be the source. Repair ` +
@@ -197,6 +200,10 @@ function adviceWithout(outcome: Omit<PickOutcome, 'report'>): string[] {
     );
   }
   return advice;
+}
+
+function isSalvageable({ evidence }: Survey): boolean {
+  return evidence.report.salvage !== undefined;
 }
 
 /** A cluster of one has no other disks to read. */
@@ -217,7 +224,7 @@ function waysOut({ surveys, resort }: Omit<PickOutcome, 'report'>): string[] {
     : ["Read the dead members' disks too: any other disk of this cluster may qualify"];
   const ways: string[] = [];
   const flagged = surveys.filter(({ member }) => member.role === 'none' || member.role === 'learner');
-  for (const { member } of flagged.filter((survey) => survey.evidence.report.startable.ok))
+  for (const { member } of flagged.filter(({ evidence: { report } }) => report.startable.ok || report.salvage))
     ways.push(
       member.role === 'none'
         ? `If ${member.label} is the only disk left: --allow-removed makes it the source. What was ` +
@@ -233,14 +240,14 @@ function waysOut({ surveys, resort }: Omit<PickOutcome, 'report'>): string[] {
       );
     // Of an embedded member, a file that is there and neither bad nor verified is encrypted.
     const snapshot = report.snapshots.find(({ status, bytes }) => status !== 'bad' && bytes > 0);
-    if (report.store === 'native' && !report.startable.ok && snapshot !== undefined)
+    if (report.store === 'native' && !report.startable.ok && !report.salvage && snapshot !== undefined)
       ways.push(
         `${snapshot.file} of ${member.label} is ${snapshot.status === 'verified' ? 'whole' : 'encrypted, and its checksums hold'}: ` +
           'snapshot restore makes a new cluster of it. ' +
           `What was written after entry ${snapshot.index} is lost then`,
       );
   }
-  if (ways.length === 0 && surveys.length > 0 && resort === null)
+  if (ways.length === 0 && surveys.length > 0 && resort === null && !surveys.some(isSalvageable))
     ways.push('Without another disk or a backup, no member can be rebuilt from these files');
   return [...others, ...ways];
 }

@@ -28,7 +28,7 @@ export function collectEvidence(reading: MemberReading, options: CollectOptions)
   const label = options.label ?? reading.report.label;
   const report = { ...reading.report, label };
   const fingerprint = new FingerprintBuilder(knownEnd(report));
-  const inDoubt = report.heldTo ? inDoubtAfter(report.commitFloor, report.heldTo.index) : report.inDoubt;
+  const inDoubt = inDoubtOf(report);
   const doubt = inDoubt ? new DoubtBuilder(inDoubt.from, inDoubt.to, options.decode ?? null) : null;
   for (const record of reading.records()) {
     if (record.type !== 'entry') continue;
@@ -48,6 +48,12 @@ export function collectEvidence(reading: MemberReading, options: CollectOptions)
     doubt: hideKeys(doubt?.finish(report.revisionAtEnd) ?? null, options.showKey),
     ...(storeDigest === null ? {} : { storeDigest }),
   });
+}
+
+/** Of what a recovery would keep. */
+function inDoubtOf({ salvage, heldTo, commitFloor, inDoubt }: MemberReport): MemberReport['inDoubt'] {
+  if (salvage !== undefined) return inDoubtAfter(salvage.committed, salvage.lastEntry.index);
+  return heldTo ? inDoubtAfter(commitFloor, heldTo.index) : inDoubt;
 }
 
 function hideKeys(doubt: DoubtSummary | null, showKey: CollectOptions['showKey']): DoubtSummary | null {

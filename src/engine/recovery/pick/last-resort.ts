@@ -1,40 +1,56 @@
-import type { LogPosition } from '../../raft/core/types.ts';
+import { comparePositions, type LogIndex, type LogPosition } from '../../raft/core/types.ts';
+import { type SalvageReport, salvageWords } from '../../model/member-report.ts';
 import type { LossReport } from '../../model/pick-report.ts';
 import type { OperatorFacts } from './facts.ts';
-import { lostWords } from './loss.ts';
-import type { Ranking } from './rank.ts';
+import { assessLoss, type LossQuestion, lostWords } from './loss.ts';
+import type { Floor, Ranking } from './rank.ts';
 import type { Survey } from './survey.ts';
+import { termAt } from './surveyed-member.ts';
 
-/** A disk whose log cannot be used, and whose newest snapshot can: what lies behind that is given up. */
+/** A disk that cannot be started, and of which a part is sound: what lies behind that part is given up. */
 export interface LastResort {
   label: string;
-  /** The snapshot's last entry. */
-  from: LogPosition;
-  /** Why its log cannot be used. */
+  /** The last entry that can be kept. */
+  last: LogPosition;
+  /** Why it cannot be started. */
   why: string;
+  /** Of the embedded engine. Null: a log of hashicorp/raft, which is cut at its snapshot. */
+  salvage: SalvageReport | null;
 }
 
 /**
- * The disk to go on from where none qualifies: a recovery can cut the log of hashicorp/raft at a snapshot. Where the
- * known committed entry is all that a healthy disk lacks, that one holds more, and nothing is named here.
+ * The disk to go on from where none qualifies. Where the known committed entry is all that a healthy disk lacks, that
+ * one may hold more, and nothing is named here.
  */
 export function lastResortOf(kin: readonly Survey[], ranking: Ranking, facts: OperatorFacts): LastResort | null {
   if (ranking.source !== null || ranking.floorConflict || ranking.order.some((candidate) => candidate.gated))
     return null;
-  const found = kin.flatMap((survey) => resortOf(survey, facts) ?? []);
-  return found.sort((a, b) => b.from.term - a.from.term || b.from.index - a.from.index)[0] ?? null;
+  const found = kin.flatMap((survey) => {
+    const resort = resortOf(survey, facts);
+    return resort === null ? [] : { resort, held: committedIn(survey, resort, ranking.floor) };
+  });
+  return found.sort((a, b) => b.held - a.held || comparePositions(b.resort.last, a.resort.last))[0]?.resort ?? null;
 }
 
 function resortOf({ member, evidence: { report } }: Survey, facts: OperatorFacts): LastResort | null {
   if (report.startable.ok) return null;
-  // Vault's state is in a file of its own, which has moved on with the log.
-  if (!report.store.startsWith('raft-') || report.software?.name === 'vault') return null;
   if (member.role === 'learner' && facts.allowLearner !== true) return null;
   if (member.role === 'none' && facts.allowRemoved !== true) return null;
+  const [{ label }, { salvage }, why] = [member, report, report.startable.reason];
+  if (salvage !== undefined) return { label, last: salvage.lastEntry, why, salvage };
+  // Vault's state is in a file of its own, which has moved on with the log.
+  if (!report.store.startsWith('raft-') || report.software?.name === 'vault') return null;
   const newest = report.snapshots.find(({ status }) => status !== 'bad');
   if (newest?.status !== 'verified') return null;
-  const { label } = member;
-  return { label, from: { term: newest.term, index: newest.index }, why: report.startable.reason };
+  return { label, last: { term: newest.term, index: newest.index }, why, salvage: null };
+}
+
+/** How much of what is known committed it would keep: as the floor gate, this counts before the last term. */
+function committedIn({ member }: Survey, { last, salvage }: LastResort, floor: Floor): LogIndex {
+  const committed = salvage?.committed ?? last.index;
+  const term = termAt(member, floor.index);
+  const isOther = term !== null && floor.term !== null && term !== floor.term;
+  return Math.min(isOther ? committed : last.index, floor.index);
 }
 
 /** The ranking with that disk as its only candidate. */
@@ -47,8 +63,32 @@ export function rankResort(ranking: Ranking, { label }: LastResort): Ranking {
   return { ...ranking, order, source: order[0]?.member ?? null, decidedBy: 'only-candidate' };
 }
 
+/** Its line in the ranking. */
+export function resortWords({ last, salvage }: LastResort): string {
+  return salvage === null
+    ? `the last resort: its log cannot be used, its snapshot at ${last.index} can`
+    : `the last resort: it is damaged, and can be rebuilt from ${salvageWords(salvage)}`;
+}
+
+export function lossOfResort(resort: LastResort, question: LossQuestion): LossReport {
+  return resort.salvage === null ? lossOfCut(resort, question) : lossOfSalvage(resort, resort.salvage, question);
+}
+
+/** That of a disk which holds the sound part alone. Damage may hide a change of the voters, so nothing is proven. */
+function lossOfSalvage({ label, last, why }: LastResort, salvage: SalvageReport, question: LossQuestion): LossReport {
+  const { member } = question.source;
+  const kept = { ...member, last: member.last.index > last.index ? last : member.last, heldTo: last };
+  const loss = assessLoss({
+    ...question,
+    source: { ...question.source, member: { ...kept, appliedIndex: null } },
+    proof: { ...question.proof, proof: 'best-effort' },
+    safeTo: salvage.committed,
+  });
+  return { ...loss, why: `no disk can be started, and most can be kept of ${label}: ${why}` };
+}
+
 /** Everything behind the snapshot is given up, readable or not: that is never less than certain. */
-export function lossOfResort({ label, from, why }: LastResort, source: Survey, { floor }: Ranking): LossReport {
+function lossOfCut({ label, last: from, why }: LastResort, { source, ranking: { floor } }: LossQuestion): LossReport {
   const { member } = source;
   const first = from.index + 1;
   const last = Math.max(member.last.index, member.end.index, floor.index);

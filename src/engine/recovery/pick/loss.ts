@@ -37,6 +37,8 @@ export interface LossQuestion {
   nameless: number;
   /** How a key from the data may be shown. */
   showKey: (key: string) => string;
+  /** Set where the floor does not show how far the source's entries are the committed ones. */
+  safeTo?: LogIndex;
 }
 
 /** What recovering from the source loses, in numbers and in the operator's words. */
@@ -48,7 +50,7 @@ export function assessLoss(question: LossQuestion): LossReport {
   const floor = ranking.floor.index;
   const reach = reachOf(source);
   const certain = certainLoss(source, ranking, facts);
-  const safeTo = Math.min(floor, reach);
+  const safeTo = question.safeTo ?? Math.min(floor, reach);
   const last = Math.max(lastHeld(member).index, safeTo);
   const inDoubt = last > safeTo ? { from: safeTo + 1, to: last, entries: last - safeTo } : null;
   const base = { floor, safeTo, inDoubt };

@@ -81,21 +81,18 @@ export function examine(
 
   const shown = refused === null ? source : undefined;
   const showKey = options.showKey ?? ((key: string) => key);
-  const loss = !shown
-    ? noLoss(refused, ranking)
-    : resort !== null
-      ? lossOfResort(resort, shown, ranking)
-      : assessLoss({
-          source: shown,
-          kin,
-          ranking,
-          proof,
-          facts,
-          running,
-          unread: unread.map((member) => member.name),
-          nameless: kin.filter((survey) => survey.member.serverId === null && survey.member.barred === null).length,
-          showKey,
-        });
+  const question = shown && {
+    source: shown,
+    kin,
+    ranking,
+    proof,
+    facts,
+    running,
+    unread: unread.map((member) => member.name),
+    nameless: kin.filter((survey) => survey.member.serverId === null && survey.member.barred === null).length,
+    showKey,
+  };
+  const loss = !question ? noLoss(refused, ranking) : resort ? lossOfResort(resort, question) : assessLoss(question);
   if (shown) findings.push(...lossFindings(shown, loss, facts));
   findings.push(...factFindings(kin, shown, facts));
   const outcome: Omit<PickOutcome, 'report'> = {

@@ -1,4 +1,5 @@
 import type { RankedMember } from '../../model/pick-report.ts';
+import { resortWords } from './last-resort.ts';
 import { clusterName } from './pick-clusters.ts';
 import type { PickOutcome } from './pick-outcome.ts';
 import { reasonFor } from './reason.ts';
@@ -33,7 +34,7 @@ export function rankingOf({
       reason:
         disqualified ??
         (resort?.label === member.label && refused === null
-          ? `the last resort: its log cannot be used, its snapshot at ${resort.from.index} can`
+          ? resortWords(resort)
           : refused === null
             ? reasonFor(survey, kin, ranking, pairs)
             : `a candidate, ${(isMixed ? clusterName(member.label, clusters) : null) ?? 'but no source can be named'}`),

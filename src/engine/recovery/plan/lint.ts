@@ -56,7 +56,7 @@ function checkRange({ keepTo, why, source, outcome, target }: RecoveryPlan, bad:
   // A state machine that is durable on its own may be ahead of its log, and whole entries behind damage may join it: a
   // log made anew has both.
   const last =
-    target === 'etcd-rebuild'
+    target === 'etcd-rebuild' || target === 'native'
       ? Math.max(ranked.lastEntry.index, why.loss.safeTo, why.loss.inDoubt?.to ?? 0)
       : ranked.lastEntry.index;
   const known = Math.min(last, Math.max(why.loss.floor, ranked.commitFloor));

@@ -66,7 +66,7 @@ export async function makePlan(request: PlanRequest): Promise<RecoveryPlan> {
     now: request.now ?? new Date(),
   };
   const first = await draftDisk(
-    resort === null ? request : cutting(request),
+    resort?.salvage === null ? cutting(request) : request,
     disk,
     decide(request, { ...known, survey, serverId }),
   );
@@ -139,11 +139,10 @@ function decide(
 ): Decision {
   const { survey, resort, loss, members, serverId, newAddresses, kin, planId, now } = known;
   const { report } = survey.evidence;
-  const last = (report.heldTo ?? report.lastEntry).index;
+  const last = (resort?.last ?? report.heldTo ?? report.lastEntry).index;
   // What this disk itself knows committed, or what others do and it holds, is never cut.
-  const floor =
-    resort?.from.index ?? Math.min(last, Math.max(loss.floor, report.commitFloor, report.appliedIndex ?? 0));
-  const inDoubt = resort === null ? request.inDoubt : 'drop';
+  const floor = Math.min(last, Math.max(loss.floor, loss.safeTo, report.commitFloor, report.appliedIndex ?? 0));
+  const inDoubt = resort?.salvage === null ? 'drop' : request.inDoubt;
   return {
     inDoubt,
     keepTo: inDoubt === 'keep' ? last : floor,

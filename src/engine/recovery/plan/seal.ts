@@ -45,9 +45,9 @@ export function seal(request: PlanRequest, parts: Parts): RecoveryPlan {
       members: decision.members,
       loss,
       // Nothing was left to decide: the loss says what is given up.
-      inDoubt: parts.outcome.resort?.label === ranked.label ? 'keep' : decision.inDoubt,
+      inDoubt: parts.outcome.resort?.salvage === null ? 'keep' : decision.inDoubt,
       keepTo: draft.keepTo ?? decision.keepTo,
-      lastIndex: (member.heldTo ?? member.lastEntry).index,
+      lastIndex: (member.salvage?.lastEntry ?? member.heldTo ?? member.lastEntry).index,
       keepsCommit: member.hardState.commitIndex !== null,
       targetMembers: decision.targetMembers,
     }),

@@ -223,12 +223,10 @@ describe('native target', () => {
     },
     { what: 'a revision bump', rule: 'bump-revision', prepare: () => undefined, over: { bumpRevision: 1000 } },
     {
-      what: 'a lost snapshot',
+      what: 'a trimmed log without snapshots and state',
       rule: 'not-startable',
       prepare: (directory) =>
-        fs
-          .readdirSync(path.join(directory, 'snapshots'))
-          .forEach((name) => fs.rmSync(path.join(directory, 'snapshots', name))),
+        ['snapshots', 'state'].forEach((name) => fs.rmSync(path.join(directory, name), { recursive: true })),
     },
   ];
   for (const { what, rule, prepare, over } of unfit) {

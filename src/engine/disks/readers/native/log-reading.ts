@@ -2,10 +2,11 @@ import path from 'node:path';
 import type { HardState } from '../../../raft/core/entry.ts';
 import type { LogIndex } from '../../../raft/core/types.ts';
 import { keyIdOf, type Keyring, NO_KEY } from '../../../raft/native/keyring.ts';
+import { META_DATABASE, META_KEY } from '../../../raft/native/layout.ts';
 import type { PageDamage } from '../../../raft/native/pages/byte-source.ts';
 import { hasMoved, openLmdb } from '../../../raft/native/pages/lmdb-file.ts';
 import type { BadMeta } from '../../../raft/native/pages/meta.ts';
-import type { ChainPosition } from '../../../raft/native/position-records.ts';
+import { type ChainPosition, decodeHardState } from '../../../raft/native/position-records.ts';
 import type { EntryRange, LogEntry, LogRecord } from '../../../model/reading.ts';
 import { FileSource } from '../file-source.ts';
 import { laterRecords, readEnvironment, type Environment } from './environment.ts';
@@ -41,6 +42,8 @@ export interface LogReading {
   readonly freeDamage: PageDamage | null;
   readonly walDamage: readonly PageDamage[];
   readonly lostCommit: LostCommit | null;
+  /** The commit index in `data.mdb` itself, without the write-ahead file; 0 when it cannot be read. */
+  readonly storedCommit: LogIndex;
   readonly isDamaged: boolean;
 }
 
@@ -90,8 +93,15 @@ function readView(
     freeDamage,
     walDamage: view.walDamage,
     lostCommit: lostCommitOf(environment, directory, view),
+    storedCommit: storedCommitOf(view),
     isDamaged: survey.damagedPlaces > 0 || badMetas.length > 0 || view.walDamage.length > 0,
   };
+}
+
+function storedCommitOf({ stored }: LogView): LogIndex {
+  const found = stored.get(META_DATABASE, Buffer.from(META_KEY.hardState));
+  const hardState = found !== undefined && 'value' in found ? decodeHardState(found.value) : null;
+  return hardState?.ok === true ? hardState.value.commit : 0;
 }
 
 function lostCommitOf({ forsaken, badMetas }: Environment, { root, log }: NativeDir, view: LogView): LostCommit | null {
@@ -159,6 +169,17 @@ export function* readRecords(
     }
     if (!isMoved) return;
   }
+}
+
+/** Every entry of a stopped member that can be read in one view, as it is stored. */
+export function* storedEntries(directory: NativeDir, keys: Keyring, transaction: number): Generator<WalkedEntry> {
+  using source = FileSource.open(path.join(directory.root, directory.log), directory.log);
+  const stored = openLmdb(source).views.find((view) => view.meta.transaction === transaction);
+  if (stored === undefined) return;
+  const view = new LogView(stored, directory.root, directory.log);
+  const records = readStoredRecords(view);
+  for (const item of walkLog(view, directory.log, boundsOf(records), keysFor(records, keys)))
+    if (item.type === 'entry') yield item;
 }
 
 /**

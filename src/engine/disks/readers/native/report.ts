@@ -3,28 +3,14 @@ import { finding, type Finding } from '../../../model/finding.ts';
 import { emptyLog, type DamageReport, type Health, type MemberReport } from '../../../model/member-report.ts';
 import { toConfState, type StoredConfiguration } from '../configurations.ts';
 import { damageReport, lastEntryOf, memberReport, startableFindings } from '../member-report.ts';
-import type { HeldLock } from '../process-locks.ts';
 import type { MemberReading } from '../../../model/reading.ts';
-import type { NativeDir } from './data-dir.ts';
 import { encryptionFindings } from './encryption-findings.ts';
 import type { LogReading } from './log-reading.ts';
 import { placeIn } from './log-view.ts';
 import { toStored } from './log-survey.ts';
-import { isUsable, toSnapshotReport, type MemberSnapshot } from './snapshot-directory.ts';
-import type { MemberState } from './state.ts';
-import type { Keyring } from '../../../raft/native/keyring.ts';
-
-/** Everything that was read of one member. `log` is null when its environment leads nowhere. */
-export interface MemberParts {
-  readonly place: string;
-  readonly directory: NativeDir;
-  readonly log: LogReading | null;
-  readonly snapshots: readonly MemberSnapshot[];
-  readonly state: MemberState;
-  readonly running: HeldLock | null;
-  readonly keys: Keyring;
-  readonly findings: readonly Finding[];
-}
+import { areNamesKnown, type MemberParts } from './parts.ts';
+import { salvagesOf, toSalvageReport } from './salvage.ts';
+import { isUsable, toSnapshotReport } from './snapshot-directory.ts';
 
 /** Configurations of snapshots and log, oldest first, each index once. */
 export function configurationsOf({ log, snapshots }: Pick<MemberParts, 'log' | 'snapshots'>): StoredConfiguration[] {
@@ -60,6 +46,7 @@ export function assemble(parts: MemberParts): Pick<MemberReading, 'report' | 'fi
   const encryption = used && { keys: [...used], missing: parts.keys.lacking(used) };
   if (used !== undefined) findings.push(...encryptionFindings(used, parts));
   const whyNotStartable = faultOf(parts, findings, configuration, lastEntry);
+  const [salvage] = whyNotStartable === null ? [] : salvagesOf(parts);
   const report = memberReport({
     place,
     mtimes: [log?.mtimeMs ?? 0, state.mtimeMs, ...snapshots.map((snapshot) => snapshot.mtimeMs)],
@@ -83,14 +70,11 @@ export function assemble(parts: MemberParts): Pick<MemberReading, 'report' | 'fi
     name: identity?.name || null,
     running,
     whyNotStartable,
+    ...(salvage && { salvage: toSalvageReport(salvage) }),
     serverStarts: running === null ? whyNotStartable === null && !state.isDamaged : null,
   });
   findings.push(...startableFindings(report));
   return { report, findings };
-}
-
-export function areNamesKnown(log: LogReading | null): boolean {
-  return log !== null && log.records.snapshots.value !== null;
 }
 
 /** That of the lost commit where it can still be read: a vote given there binds. */

@@ -1,3 +1,4 @@
+import path from 'node:path';
 import { InspectorError, UnreadableError } from '../../../errors.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { StateReport } from '../../../model/member-report.ts';
@@ -6,8 +7,10 @@ import { isBuiltIn } from '../../../raft/native/machine-names.ts';
 import { KvStateHash } from '../../../raft/native/kv-state-hash.ts';
 import { decodeStateRecord, sessionsOf, STATE_DATABASE, STATE_KEY } from '../../../raft/native/kv-state-record.ts';
 import type { StateRecord } from '../../../raft/native/kv-state-record.ts';
-import type { LmdbView } from '../../../raft/native/pages/lmdb-file.ts';
+import { END_OF_SESSIONS, frameOf, streamHead } from '../../../raft/native/kv-stream.ts';
+import { type LmdbView, openLmdb } from '../../../raft/native/pages/lmdb-file.ts';
 import { StorageDamagedError } from '../../../raft/ports/damage.ts';
+import { FileSource } from '../file-source.ts';
 import type { NativeDir } from './data-dir.ts';
 import { readEnvironment, type Environment } from './environment.ts';
 import { decodeRow, isEncryptedRow } from '../../../raft/native/encrypted-row.ts';
@@ -28,8 +31,8 @@ const NO_STATE: MemberState = { appliedIndex: null, state: null, mtimeMs: 0, fin
 const FIX = 'Log and snapshots are not affected: if they are whole, move state/ away, and the next start rebuilds it';
 
 /**
- * The kv state: counted and hashed in `full` depth, else only how far it is. It is no source of anything: what is wrong
- * here is a warning, since snapshot and log build it anew.
+ * The kv state: counted and hashed in `full` depth, else only how far it is. What is wrong here is a warning, since
+ * snapshot and log build it anew.
  */
 export function readState(
   directory: NativeDir,
@@ -46,6 +49,29 @@ export function readState(
     return problem === 'no such file'
       ? NO_STATE
       : { ...NO_STATE, ...damagedState([{ file: directory.state, byteOffset: null, problem }]) };
+  }
+}
+
+/** A state in clear that `readState` found sound, as the content of a snapshot. */
+export function* stateContent({ root, state: file }: NativeDir): Generator<Uint8Array> {
+  if (file === null) return;
+  using source = FileSource.open(path.join(root, file), file);
+  const [view] = openLmdb(source).views;
+  const record = view && stateRecord(view, file, []);
+  if (view === undefined || record == null) throw new UnreadableError(file, 'it has changed since it was read');
+  const [session] = view.items(sessionsOf(record.database));
+  yield streamHead(session !== undefined);
+  if (session !== undefined) {
+    yield* framesOf(view, sessionsOf(record.database), file);
+    yield END_OF_SESSIONS;
+  }
+  yield* framesOf(view, record.database, file);
+}
+
+function* framesOf(view: LmdbView, database: string, file: string): Generator<Uint8Array> {
+  for (const item of view.items(database)) {
+    if (item.kind === 'lost') throw new UnreadableError(file, item.problem);
+    yield frameOf(item.value);
   }
 }
 

@@ -12,15 +12,17 @@ import { planNativeBootstrap } from '../../../raft/storage/bootstrap.ts';
 import { WriteAheadStore } from '../../../raft/storage/write-ahead-store.ts';
 import type { BuildRequest } from '../target.ts';
 import { readParameters } from './parameters.ts';
+import { rebuildStore } from './rebuild.ts';
 
-/** Path of the one file that a native recovery changes, below the data directory. */
+/** Path of the log's store, below the data directory. */
 export const CHANGED_FILE = `${RAFT_DIRECTORY}/${DATA_FILE}`;
 /** A member that was killed leaves it; its commits go into the changed file. */
 export const FOLDED_FILE = `${RAFT_DIRECTORY}/${WAL_FILE}`;
 
 /**
- * Writes `raft/data.mdb` of the new lineage: a copy of the old one, and one transaction on it. LMDB works in a
- * directory of its own, because it makes a lock file and the one beside the result may be a link to the original's.
+ * Writes `raft/data.mdb` of the new lineage: a copy of the old one, or of what is sound in it, and one transaction on
+ * that. LMDB works in a directory of its own, because it makes a lock file and the one beside the result may be a link
+ * to the original's.
  */
 export async function buildNative({ dataDir, into, parameters, progress }: BuildRequest): Promise<void> {
   const bootstrap = readParameters(parameters);
@@ -28,16 +30,24 @@ export async function buildNative({ dataDir, into, parameters, progress }: Build
   const workshop = fs.mkdtempSync(path.join(into, '.native-'));
   try {
     const copy = path.join(workshop, DATA_FILE);
-    await copyFile(path.join(dataDir, CHANGED_FILE), copy);
-    const wal = path.join(dataDir, FOLDED_FILE);
-    if (fs.existsSync(wal)) await copyFile(wal, path.join(workshop, WAL_FILE));
+    const { salvage } = bootstrap;
+    if (salvage === undefined) await copyStore(dataDir, workshop);
+    await editStore(workshop, async (store) => {
+      if (salvage !== undefined) await rebuildStore(store, { dataDir, into }, bootstrap, salvage);
+      await store.transact(planNativeBootstrap(store, bootstrap));
+    });
     const bytes = fs.statSync(copy).size;
     progress?.(bytes, bytes, CHANGED_FILE);
-    await editStore(workshop, (store) => store.transact(planNativeBootstrap(store, bootstrap)));
     publish(copy, target);
   } finally {
     fs.rmSync(workshop, { recursive: true, force: true });
   }
+}
+
+async function copyStore(dataDir: string, workshop: string): Promise<void> {
+  await copyFile(path.join(dataDir, CHANGED_FILE), path.join(workshop, DATA_FILE));
+  const wal = path.join(dataDir, FOLDED_FILE);
+  if (fs.existsSync(wal)) await copyFile(wal, path.join(workshop, WAL_FILE));
 }
 
 /**

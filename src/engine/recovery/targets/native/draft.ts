@@ -2,7 +2,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { LogIndex, MemberId } from '../../../raft/core/types.ts';
 import { RefusedError } from '../../../errors.ts';
-import type { MemberReport } from '../../../model/member-report.ts';
+import { type MemberReport, salvageWords } from '../../../model/member-report.ts';
 import type { Fence, FileChange, Join, PlannedMember } from '../../../model/plan.ts';
 import type { MemberReading } from '../../../model/reading.ts';
 import { yamlText } from '../../../model/yaml-text.ts';
@@ -11,6 +11,7 @@ import { recoveredId } from '../../../raft/storage/bootstrap.ts';
 import type { Decision, SourceDirectory, TargetDraft } from '../target.ts';
 import { CHANGED_FILE, FOLDED_FILE } from './build.ts';
 import type { NativeParameters } from './parameters.ts';
+import { salvageChanges, salvageNote } from './salvage-changes.ts';
 
 /**
  * How far the term of a new lineage lies above every term seen: whatever a lost disk may hold in secret stays below.
@@ -23,6 +24,7 @@ export const TERM_STEP = 1000;
  */
 export function draftNative({ dataDir, reading }: SourceDirectory, decision: Decision): TargetDraft {
   const { report } = reading;
+  const { salvage } = report;
   const old = checkSource(dataDir, report, decision);
   const used = new Set([
     ...reading.configurations.flatMap((configuration) => [...configuration.voters, ...configuration.learners]),
@@ -45,7 +47,8 @@ export function draftNative({ dataDir, reading }: SourceDirectory, decision: Dec
       `no configuration of the log says where ${old.memberId} is reached`,
       'Name it: --self-address <host:port>',
     );
-  const term = Math.max(decision.highestTerm, report.hardState.currentTerm, report.lastEntry.term) + TERM_STEP;
+  const term =
+    Math.max(decision.highestTerm, report.hardState.currentTerm, (salvage ?? report).lastEntry.term) + TERM_STEP;
   const parameters: NativeParameters = {
     from: old,
     to: {
@@ -68,14 +71,16 @@ export function draftNative({ dataDir, reading }: SourceDirectory, decision: Dec
       statement: decision.why.statement,
       facts: [...decision.why.facts],
     },
-    keptChain: chainAt(reading, decision.keepTo),
-    commitBefore: report.hardState.commitIndex ?? 0,
+    keptChain: decision.keepTo === salvage?.baseIndex ? null : chainAt(reading, decision.keepTo),
+    commitBefore: salvage?.committed ?? report.hardState.commitIndex ?? 0,
+    ...(salvage && { salvage }),
   };
-  const commitIndex = Math.max(Math.min(parameters.commitBefore, decision.keepTo), report.snapshots[0]?.index ?? 0);
+  const commitIndex = Math.max(Math.min(parameters.commitBefore, decision.keepTo), baseIndexOf(report));
   const recovered = { clusterId, generation, memberId, address, keys: report.encryption?.keys ?? [] };
   return {
     kind: 'native',
     changes: [
+      ...(salvage ? salvageChanges(dataDir, salvage) : []),
       {
         path: CHANGED_FILE,
         kind: 'replace',
@@ -83,7 +88,7 @@ export function draftNative({ dataDir, reading }: SourceDirectory, decision: Dec
         bytesAfter: null,
         lines: linesOf(report, parameters, commitIndex),
       },
-      ...removalOfWal(dataDir),
+      ...removalOfWal(dataDir, salvage ? 'what can be kept of it is' : 'its commits are'),
     ],
     swap: { kind: 'files' },
     parameters: { ...parameters },
@@ -101,16 +106,18 @@ export function draftNative({ dataDir, reading }: SourceDirectory, decision: Dec
     newClusterId: clusterId === old.clusterId ? null : clusterId,
     fences: fencesOf(decision.members, old, generation),
     joins: joinsOf(decision, recovered, old.memberId, used),
-    notes: notesOf(parameters, report.inDoubt?.to ?? null),
+    notes: salvage
+      ? [salvageNote(report, salvage), ...notesOf(parameters, null)]
+      : notesOf(parameters, report.inDoubt?.to ?? null),
     startHints: startHintsOf(recovered),
   };
 }
 
 /** It comes second: the new store names no write-ahead file, the old one needs it. */
-function removalOfWal(dataDir: string): FileChange[] {
+function removalOfWal(dataDir: string, content: string): FileChange[] {
   const bytesBefore = fs.statSync(path.join(dataDir, FOLDED_FILE), { throwIfNoEntry: false })?.size;
   if (bytesBefore === undefined) return [];
-  const lines = [`  its commits are in the new ${CHANGED_FILE}`];
+  const lines = [`  ${content} in the new ${CHANGED_FILE}`];
   return [{ path: FOLDED_FILE, kind: 'remove', bytesBefore, bytesAfter: null, lines }];
 }
 
@@ -119,7 +126,8 @@ function checkSource(
   report: MemberReport,
   decision: Decision,
 ): { clusterId: string; generation: number; memberId: MemberId } {
-  const { clusterId, memberId, lastEntry, snapshots, startable } = report;
+  const { clusterId, memberId, salvage, startable } = report;
+  const { lastEntry } = salvage ?? report;
   const generation = report.generation ?? null;
   if (!fs.existsSync(path.join(dataDir, CHANGED_FILE)))
     throw new RefusedError(
@@ -133,7 +141,7 @@ function checkSource(
       `${dataDir} does not say whose data it is`,
       'Its identity record is lost: take another member as the source',
     );
-  if (startable?.ok === false)
+  if (!startable.ok && salvage === undefined)
     throw new RefusedError(
       'not-startable',
       `${dataDir} cannot be started from its own files: ${startable.reason}`,
@@ -151,8 +159,7 @@ function checkSource(
       'native clusters need no revision bump',
       'Leave --bump-revision out: clients and watchers of the old lineage are refused by its generation',
     );
-  const newest = snapshots[0]?.index ?? 0;
-  const least = Math.max(newest, decision.floor, report.appliedIndex ?? 0);
+  const least = Math.max(baseIndexOf(report), decision.floor, salvage?.committed ?? report.appliedIndex ?? 0);
   if (decision.keepTo < least || decision.keepTo > lastEntry.index) {
     throw new RefusedError(
       'below-floor',
@@ -164,6 +171,11 @@ function checkSource(
   return { clusterId, generation, memberId };
 }
 
+/** The last entry of the snapshot that the new log follows. */
+function baseIndexOf({ salvage, snapshots }: MemberReport): LogIndex {
+  return salvage?.baseIndex ?? snapshots[0]?.index ?? 0;
+}
+
 function chainAt(reading: MemberReading, index: LogIndex): string | null {
   for (const record of reading.records({ from: index, to: index })) {
     if (record.type === 'entry' && record.index === index && record.extensions !== undefined)
@@ -173,9 +185,11 @@ function chainAt(reading: MemberReading, index: LogIndex): string | null {
 }
 
 function linesOf(report: MemberReport, { from, to, term, keepTo }: NativeParameters, commit: LogIndex): string[] {
-  const dropped = report.lastEntry.index - keepTo;
+  const { lastEntry } = report.salvage ?? report;
+  const dropped = lastEntry.index - keepTo;
   const voters = report.confState?.voters.join(' ') ?? '?';
   return [
+    ...(report.salvage ? [`~ log         written anew from ${salvageWords(report.salvage)}`] : []),
     ...(from.clusterId === to.clusterId
       ? [`  cluster     ${to.clusterId}`]
       : [`~ cluster     ${from.clusterId} -> ${to.clusterId}`]),
@@ -183,7 +197,7 @@ function linesOf(report: MemberReport, { from, to, term, keepTo }: NativeParamet
     `~ member      ${from.memberId} -> ${to.memberId}`,
     `~ term        ${report.hardState.currentTerm} -> ${term}, no vote`,
     `  commit      ${commit}`,
-    ...(dropped > 0 ? [`- entries     ${keepTo + 1} to ${report.lastEntry.index}, ${dropped} in doubt, dropped`] : []),
+    ...(dropped > 0 ? [`- entries     ${keepTo + 1} to ${lastEntry.index}, ${dropped} in doubt, dropped`] : []),
     `+ entry       ${term}/${keepTo + 1} recovery: voters ${voters} -> ${to.memberId}`,
     '+ record      recoveries: this plan, its source, floor and verdict',
   ];

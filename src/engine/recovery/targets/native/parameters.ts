@@ -1,5 +1,7 @@
 import { z } from 'zod';
 import { RefusedError } from '../../../errors.ts';
+import { salvageSchema } from '../../../model/evidence-schema.ts';
+import type { SalvageReport } from '../../../model/member-report.ts';
 import type { NativeBootstrap } from '../../../raft/storage/bootstrap.ts';
 
 const counter = z.int().min(0);
@@ -33,12 +35,15 @@ const schema = z.strictObject({
     .nullable(),
   /** Commit index of the source, as the plan saw it. */
   commitBefore: counter,
+  /** The source is damaged: its store is written anew from this part of it. */
+  salvage: salvageSchema.optional(),
 });
 
 /** What a plan of kind `native` keeps to build and check by. */
 export interface NativeParameters extends NativeBootstrap {
   readonly keptChain: string | null;
   readonly commitBefore: number;
+  readonly salvage?: SalvageReport | undefined;
 }
 
 /** A plan comes from a file: what it says is looked at before it is done. @throws {RefusedError} `bad-plan`. */

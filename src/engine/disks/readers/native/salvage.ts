@@ -1,0 +1,139 @@
+import type { SalvageReport } from '../../../model/member-report.ts';
+import { decodeConfiguration, type PlacedConfiguration } from '../../../raft/core/configuration.ts';
+import type { LogIndex } from '../../../raft/core/types.ts';
+import { CHAIN_BYTES, chainBytes, EMPTY_CHAIN } from '../../../raft/native/chain-hash.ts';
+import { expectedChain } from '../../../raft/native/entry-record.ts';
+import type { ChainPosition } from '../../../raft/native/position-records.ts';
+import type { SnapshotManifest } from '../../../raft/ports/snapshot-files.ts';
+import { type LogReading, storedEntries } from './log-reading.ts';
+import type { WalkedEntry } from './log-walk.ts';
+import type { MemberParts } from './parts.ts';
+
+/** One way to rebuild a damaged member: something sound to begin with, and the entries that provably follow it. */
+export type Salvage = Way & { readonly committed: LogIndex };
+
+type Way = { base: ChainPosition; last: ChainPosition; isEnded: boolean } & (
+  | { readonly from: 'log' }
+  | { readonly from: 'snapshot'; readonly manifest: SnapshotManifest }
+  | { readonly from: 'state'; readonly stateHash: string; configuration: PlacedConfiguration | null }
+);
+
+/**
+ * Every way to rebuild a stopped member, the best first: what is known committed counts before what is in doubt. Reads
+ * its log once more.
+ */
+export function salvagesOf(parts: MemberParts): Salvage[] {
+  const { log, directory, keys, running } = parts;
+  if (log === null || running !== null || directory.snapshots === null) return [];
+  const { format, identity, recoveries } = log.records;
+  if (format.value === null || identity.value === null || recoveries.value === null) return [];
+  const known = knownCommitted(log, parts.state.appliedIndex ?? 0);
+  const manifests = soundSnapshots(parts, log);
+  const ways: Way[] = [
+    ...manifests.map((manifest) => ({ from: 'snapshot' as const, manifest, ...startAt(positionOf(manifest)) })),
+    { from: 'log', ...startAt({ index: 0, term: 0, chainHash: EMPTY_CHAIN }) },
+    ...stateWay(parts, log, manifests),
+  ];
+  for (const item of storedEntries(directory, keys, log.transaction))
+    for (const way of ways) {
+      if (way.from === 'state') anchor(way, item, known);
+      follow(way, item);
+    }
+  return ways
+    .filter(({ last }) => last.index > 0)
+    .map((way) => ({ ...way, committed: Math.max(way.base.index, Math.min(known, way.last.index)) }))
+    .sort((a, b) => b.committed - a.committed || b.last.index - a.last.index);
+}
+
+export function toSalvageReport({ from, base, last, committed }: Salvage): SalvageReport {
+  return { from, baseIndex: base.index, lastEntry: { term: last.term, index: last.index }, committed };
+}
+
+/**
+ * Up to where the entries that can be read are the committed ones. A commit that is lost may have replaced entries, so
+ * then neither it nor the state vouches for those that are left.
+ */
+function knownCommitted({ lostCommit, records, storedCommit, tail }: LogReading, applied: LogIndex): LogIndex {
+  if (lostCommit !== null) return storedCommit;
+  const commit = records.hardState.value?.commit ?? storedCommit;
+  return applied <= (tail?.position.index ?? 0) ? Math.max(commit, applied) : commit;
+}
+
+/** Newest first. The commit that named one may be lost; only what is committed gets into a snapshot. */
+function soundSnapshots({ snapshots }: MemberParts, { records }: LogReading): SnapshotManifest[] {
+  const own = records.identity.value;
+  const earlier = (records.recoveries.value ?? []).map((mark) => mark.from);
+  // An increment may verify although its base is damaged in a part that it replaces.
+  const isSound = (id: string): boolean => {
+    const { manifest, problem } = snapshots.find((snapshot) => snapshot.id === id) ?? {};
+    return manifest != null && problem === null && (manifest.base === null || isSound(manifest.base.id));
+  };
+  return snapshots.flatMap(({ id, manifest, named }) => {
+    if (manifest === null || !isSound(id) || manifest.machine !== own?.machine) return [];
+    const isOwn = [own, ...(named === null ? [] : earlier)].some(
+      ({ clusterId, generation }) => clusterId === manifest.clusterId && generation === manifest.generation,
+    );
+    return isOwn ? manifest : [];
+  });
+}
+
+/**
+ * A state that was verified to its last row. It becomes a snapshot, which a recovery could not encrypt. It records
+ * neither term nor chain hash: until its entry is met, the newest term and the state's digest stand in for them.
+ */
+function stateWay({ state }: MemberParts, log: LogReading, manifests: readonly SnapshotManifest[]): Way[] {
+  const { appliedIndex: index, state: content, isDamaged } = state;
+  if (index === null || isDamaged || content?.revision == null || typeof content.hash !== 'string') return [];
+  if (log.records.format.value?.keys !== undefined || manifests.some((manifest) => manifest.index >= index)) return [];
+  const [newest] = manifests;
+  const term = Math.max(log.survey.last?.term ?? 1, newest?.term ?? 1);
+  const chainHash = Buffer.alloc(CHAIN_BYTES, content.hash, 'hex');
+  const configuration = newest?.configuration ?? null;
+  return [
+    { from: 'state', stateHash: content.hash, configuration, ...startAt({ index, term, chainHash }), isEnded: true },
+  ];
+}
+
+/** Learns from an entry what the state does not record. */
+function anchor(way: Way & { from: 'state' }, { entry, chainHash }: WalkedEntry, known: LogIndex): void {
+  if (entry.index > Math.min(way.base.index, known)) return;
+  if (entry.kind === 'confChange' && entry.index > (way.configuration?.index ?? 0))
+    way.configuration = configurationIn(entry) ?? way.configuration;
+  if (entry.index === way.base.index) Object.assign(way, startAt(copied(entry, chainHash)));
+}
+
+function follow(way: Way, { entry, chainHash }: WalkedEntry): void {
+  const { last } = way;
+  if (way.isEnded || entry.index < last.index) return;
+  // An encrypted entry is taken at its word, so another history shows only at the snapshot's own entry.
+  if (entry.index === last.index) way.isEnded = Buffer.compare(chainHash, last.chainHash) !== 0;
+  else if (
+    entry.index === last.index + 1 &&
+    entry.term >= last.term &&
+    expectedChain(entry, last.chainHash).equals(chainHash) &&
+    (entry.kind !== 'confChange' || configurationIn(entry) !== null)
+  )
+    way.last = copied(entry, chainHash);
+  else way.isEnded = true;
+}
+
+function configurationIn({ index, payload }: WalkedEntry['entry']): PlacedConfiguration | null {
+  try {
+    return { index, configuration: decodeConfiguration(Uint8Array.from(payload)) };
+  } catch (error) {
+    if (error instanceof RangeError) return null;
+    throw error;
+  }
+}
+
+function startAt(base: ChainPosition): Pick<Way, 'base' | 'last' | 'isEnded'> {
+  return { base, last: base, isEnded: false };
+}
+
+function positionOf({ index, term, chainHash }: SnapshotManifest): ChainPosition {
+  return { index, term, chainHash: chainBytes(chainHash) ?? EMPTY_CHAIN };
+}
+
+function copied({ index, term }: WalkedEntry['entry'], chainHash: Uint8Array): ChainPosition {
+  return { index, term, chainHash: Uint8Array.from(chainHash) };
+}
