@@ -62,14 +62,14 @@ const REFUSALS: ReadonlySet<string> = new Set(Object.keys(HINTS));
  * A failed call as the error that commands end with. Nothing that may have happened is called a failure: `unknown`
  * stays unknown.
  * @param what The call in the operator's words: `put a`.
- * @param howToFindOut What to type when the outcome is unknown.
+ * @param howToFindOut What to type when the outcome is unknown; null for a call that only reads.
  */
-export function toFailure(error: CallError, what: string, howToFindOut: string): InspectorError {
+export function toFailure(error: CallError, what: string, howToFindOut: string | null): InspectorError {
   const options = { cause: error };
   if (error.outcome === 'unknown')
     return new OutcomeUnknownError(
       `${what}: it may or may not have taken effect (${error.message})`,
-      howToFindOut,
+      howToFindOut ?? 'Ask again',
       options,
     );
   const leader = error.leader === null ? '' : `; the leader is ${error.leader.id} at ${error.leader.address}`;
@@ -78,7 +78,7 @@ export function toFailure(error: CallError, what: string, howToFindOut: string):
   if (error.rule === 'bad-request' || error.rule === 'too-large')
     return new UsageError(`${what}: ${error.message}`, LIMITS, options);
   return new UnreachableError(
-    `${what}: ${error.message}${leader}; it did not take effect`,
+    `${what}: ${error.message}${leader}${howToFindOut === null ? '' : '; it did not take effect'}`,
     error.check ?? 'A majority of the voters has to answer. See which do: raft-inspector member list',
     options,
   );
@@ -87,7 +87,7 @@ export function toFailure(error: CallError, what: string, howToFindOut: string):
 const READ_IT_BACK = 'See what is stored now: raft-inspector kv get <key> --consistency linearizable';
 
 /** Whatever a call was rejected with, as the error that commands end with. */
-export function failureOf(error: unknown, what: string, howToFindOut = READ_IT_BACK): Error {
+export function failureOf(error: unknown, what: string, howToFindOut: string | null = READ_IT_BACK): Error {
   if (error instanceof CallError) return toFailure(error, what, howToFindOut);
   if (error instanceof InspectorError) return error;
   if (error instanceof RangeError) return new UsageError(`${what}: ${error.message}`, LIMITS, { cause: error });

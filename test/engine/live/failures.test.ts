@@ -7,6 +7,11 @@ describe('failed calls as errors of commands', () => {
   const failure = (outcome: CallError['outcome'], rule: CallError['rule']) =>
     toFailure(new CallError(outcome, rule, 'why', { id: 'n2', address: 'h:2' }), 'put a', 'kv get a');
 
+  it('a read has no effect to speak of', () => {
+    assert.match(failure('failed', 'timeout').message, /; it did not take effect$/);
+    assert.equal(toFailure(new CallError('failed', 'timeout', 'why'), 'get', null).message, 'get: why');
+  });
+
   it('what may have happened is never called a failure, whatever the reason', () => {
     for (const rule of [
       'timeout',

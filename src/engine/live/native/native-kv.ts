@@ -9,7 +9,7 @@ export function nativeKv(client: RaftClient, traceparent?: string): KvAccess {
   const kv = new KvClient(client);
   let isKv = false;
   /** A state machine of a service could take these commands for some of its own. */
-  const asked = async <T>(what: string, timeoutMs: number, call: () => Promise<T>): Promise<T> => {
+  const asked = async <T>(what: string, timeoutMs: number, call: () => Promise<T>, howToFindOut?: null): Promise<T> => {
     try {
       const { machine } = isKv ? { machine: 'kv' } : await client.status({ timeoutMs });
       if (machine !== 'kv')
@@ -20,12 +20,12 @@ export function nativeKv(client: RaftClient, traceparent?: string): KvAccess {
       isKv = true;
       return await call();
     } catch (error) {
-      throw error instanceof UsageError ? error : failureOf(error, what);
+      throw error instanceof UsageError ? error : failureOf(error, what, howToFindOut);
     }
   };
   return {
     put: (key, value, { timeoutMs }) => asked('put', timeoutMs, () => kv.put(key, value, { timeoutMs, traceparent })),
-    get: (...call) => asked(`get (${call[1].level.kind})`, call[1].timeoutMs, () => kv.get(...call)),
+    get: (...call) => asked(`get (${call[1].level.kind})`, call[1].timeoutMs, () => kv.get(...call), null),
     delete: (key, { timeoutMs }) => asked('delete', timeoutMs, () => kv.delete(key, { timeoutMs, traceparent })),
     cas: (key, expected, value, { timeoutMs }) =>
       asked('cas', timeoutMs, () => kv.cas(key, expected, value, { timeoutMs, traceparent })),
@@ -39,7 +39,7 @@ export function nativeKv(client: RaftClient, traceparent?: string): KvAccess {
             if (event.kind !== 'lost') yield event;
           }
         } catch (error) {
-          if (!options.signal.aborted) throw failureOf(error, 'watch');
+          if (!options.signal.aborted) throw failureOf(error, 'watch', null);
         }
         if (!options.signal.aborted) options.onResume?.('the member took over a snapshot of the others');
       }
