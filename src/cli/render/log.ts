@@ -1,4 +1,6 @@
+import path from 'node:path';
 import type { DecodedEntry } from '../../engine/model/reading.ts';
+import { WAL_FILE } from '../../engine/raft/native/layout.ts';
 import { jsonKey, type Redaction, showKey, showValue } from '../redact.ts';
 import type { Lines, Style } from './style.ts';
 import { columns } from './table.ts';
@@ -48,9 +50,14 @@ export function* logLines(head: readonly string[], rows: Iterable<LogRow>, redac
     { header: 'TERM', cell: (row) => (row.damaged ? '?' : row.term), align: 'right' },
     { header: 'KIND', cell: ({ kind }) => (kind === 'confChange' ? 'conf-change' : style.state(kind)) },
     { header: 'BYTES', cell: (row) => row.bytes, align: 'right' },
-    { header: 'AT BYTE', cell: (row) => row.byteOffset, align: 'right' },
+    { header: 'AT BYTE', cell: placeOf, align: 'right' },
     { header: 'WHAT', cell: (row) => whatOf(row, redaction, style) },
   ]);
+}
+
+/** The embedded engine keeps its newest entries in a second file. */
+function placeOf({ file, byteOffset }: LogRow): string | number {
+  return path.posix.basename(file) === WAL_FILE ? `${WAL_FILE} ${byteOffset}` : byteOffset;
 }
 
 function whatOf({ damaged, index, detail, op, key, valueBytes, value }: LogRow, redaction: Redaction, style: Style) {

@@ -6,6 +6,7 @@ import {
   RAFT_DIRECTORY,
   SNAPSHOT_DIRECTORY,
   STATE_DIRECTORY,
+  WAL_FILE,
 } from '../../../raft/native/layout.ts';
 import { DATA_FILE } from '../../../raft/native/pages/check-before-open.ts';
 import { openLmdb } from '../../../raft/native/pages/lmdb-file.ts';
@@ -23,8 +24,9 @@ export interface NativeDir {
   readonly lock: string | null;
 }
 
-/** The data directory of a member, or its `raft` directory alone; null when it is neither. Never throws. */
+/** The data directory of a member, its `raft` directory, or a file of that; null when it is none. Never throws. */
 export function findNativeDir(place: string): NativeDir | null {
+  if ([DATA_FILE, WAL_FILE].includes(path.basename(place)) && isFile(place)) return findNativeDir(path.dirname(place));
   if (isMember(place)) return whole(place);
   if (!isFile(path.join(place, DATA_FILE))) return null;
   const parent = path.dirname(path.resolve(place));

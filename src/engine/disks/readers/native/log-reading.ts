@@ -167,8 +167,16 @@ export function* readRecords(
       from = item.entry.index + 1;
       yield toLogEntry(item, directory.log);
     }
-    if (!isMoved) return;
+    if (isMoved) continue;
+    if (view.walCut !== null && from <= to) yield lostEnd(view.walCut, directory.log, tailOf(records));
+    return;
   }
+}
+
+/** The commits that a write-ahead file no longer gives. */
+function lostEnd({ byteOffset, problem }: PageDamage, log: string, tail: PlacedTail | null): LogRecord {
+  const [fromIndex, reason] = [tail && tail.position.index + 1, `the write-ahead file: ${problem}`];
+  return { type: 'damage', fromIndex, toIndex: null, ...placeIn(log, byteOffset), reason };
 }
 
 /** Every entry of a stopped member that can be read in one view, as it is stored. */

@@ -66,6 +66,20 @@ describe('the command line on native directories', function () {
     assert.equal(run('inspect/member', healthy).code, 0);
   });
 
+  it('a file of the log stands for its member', () => {
+    for (const file of ['data.mdb', 'wal']) {
+      const { code, stdout } = run('inspect/member', member(`v3-killed/n1/raft/${file}`));
+      assert.equal(code, 0);
+      assert.match(stdout, /name-n1 +ok +2\/53/);
+    }
+    assert.equal(run('inspect/member', member('v3-killed/n1/state/data.mdb')).code, 3);
+  });
+
+  it('inspect log tells the write-ahead file from data.mdb', () => {
+    const { stdout } = run('inspect/log', member('v3-killed/n1'), '--from', '40', '--to', '41');
+    assert.match(stdout, /40 +1 +command +22 +\d+ .*\n +41 +2 +noop +0 +wal \d+ /);
+  });
+
   it('inspect log, with keys and places, and around a damaged batch', () => {
     const shown = run('inspect/log', healthy, '--tail', '2').stdout;
     assert.match(shown, /52 +2 +command +\d+ +\d+ +put user\/10 +9 B/);

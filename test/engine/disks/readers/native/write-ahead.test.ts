@@ -71,6 +71,8 @@ describe('a native member that was killed, with commits in its write-ahead file'
       const { report, rules } = errorsOf();
       assert.deepEqual(rules, ['wal-damaged']);
       assert.ok(report.damage.length > 0 && report.damage.every(({ tail }) => tail === null));
+      const last = [...nativeReader.read(directory, {}).records({})].at(-1);
+      assert.deepEqual([last?.type, last?.file], ['damage', 'raft/wal']);
     });
 
   it('is recovered with all its entries, and undo brings both files back', async () => {
