@@ -93,8 +93,9 @@ export class NativeWriter {
   async puts(
     term: number,
     pairs: readonly (readonly [key: string, value: string | Uint8Array])[],
-    options: { commit?: number; noop?: boolean; session?: number } = {},
+    options: { commit?: number; noop?: boolean; session?: number; replaceFrom?: number } = {},
   ): Promise<void> {
+    this.next = options.replaceFrom ?? this.next;
     const entries: Entry[] = [];
     const add = (kind: Entry['kind'], payload: Uint8Array): void =>
       void entries.push({
@@ -110,7 +111,7 @@ export class NativeWriter {
       if (options.session === undefined) add('command', command);
       else add('session', encodeSessionCall(this.callOf(options.session), command));
     }
-    await this.write(entries, options.commit);
+    await this.write(entries, options.commit, options.replaceFrom);
   }
 
   /** Opens a client session; gives its index, for `puts`. */
@@ -126,7 +127,8 @@ export class NativeWriter {
     return { generation: 1, index, sequence, lowestOpen: Math.max(1, sequence - 2) };
   }
 
-  async configure(term: number, configuration: Configuration, commit?: number): Promise<void> {
+  /** @param text What is stored, where this software would not write it. */
+  async configure(term: number, configuration: Configuration, commit?: number, text?: string): Promise<void> {
     const index = this.next++;
     [this.configuration, this.configurationIndex] = [configuration, index];
     await this.write(
@@ -136,18 +138,22 @@ export class NativeWriter {
           term,
           kind: 'confChange',
           wallClockMs: Date.UTC(2026, 0, 2),
-          payload: encodeConfiguration(configuration),
+          payload: text === undefined ? encodeConfiguration(configuration) : Buffer.from(text),
         },
       ],
       commit,
     );
   }
 
-  private async write(entries: readonly Entry[], commit = this.hardState.commit): Promise<void> {
+  private async write(
+    entries: readonly Entry[],
+    commit = this.hardState.commit,
+    truncateFrom: number | null = null,
+  ): Promise<void> {
     const last = entries.at(-1);
     if (last !== undefined) this.last = { term: last.term, index: last.index };
     this.hardState = { term: Math.max(this.hardState.term, this.last.term), vote: this.hardState.vote, commit };
-    await this.storage.commit({ hardState: this.hardState, truncateFrom: null, entries, install: null });
+    await this.storage.commit({ hardState: this.hardState, truncateFrom, entries, install: null });
     const applied = this.storage.entries(this.machine.appliedIndex() + 1, commit + 1, 1 << 30);
     if (applied.length > 0)
       await this.machine.apply(

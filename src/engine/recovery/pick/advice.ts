@@ -1,5 +1,5 @@
 import type { LossReport, NothingToRecover } from '../../model/pick-report.ts';
-import { idChoices, type MemberReport, salvageWords, type StoreName } from '../../model/member-report.ts';
+import { idChoices, type MemberReport, type StoreName } from '../../model/member-report.ts';
 import type { OperatorFacts } from './facts.ts';
 import { whichCluster } from './lineage.ts';
 import type { PickOutcome } from './pick-outcome.ts';
@@ -189,9 +189,6 @@ function adviceWithout(outcome: Omit<PickOutcome, 'report'>): string[] {
     .filter((candidate) => candidate.gated && candidate.disqualified !== null)
     .map((candidate) => candidate.member.label);
   if (gated.length > 0 && !floorConflict) {
-    for (const { label, salvage } of outcome.surveys.map(({ evidence }) => evidence.report))
-      if (salvage !== undefined && salvage.committed >= floor.index)
-        return [...advice, `Name ${label} alone: it can be rebuilt from ${salvageWords(salvage)}`];
     const holder = floor.provenBy.join(', ');
     advice.push(
       `${holder} holds entry ${floor.index}, which is committed, but cannot be the source. Repair ` +

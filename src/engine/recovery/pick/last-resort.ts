@@ -1,8 +1,9 @@
 import { comparePositions, type LogIndex, type LogPosition } from '../../raft/core/types.ts';
 import { type SalvageReport, salvageWords } from '../../model/member-report.ts';
 import type { LossReport } from '../../model/pick-report.ts';
+import type { PairComparison } from './divergence.ts';
 import type { OperatorFacts } from './facts.ts';
-import { assessLoss, type LossQuestion, lostWords } from './loss.ts';
+import { assessLoss, type LossQuestion, lostWords, reachOf } from './loss.ts';
 import type { Floor, Ranking } from './rank.ts';
 import type { Survey } from './survey.ts';
 import { termAt } from './surveyed-member.ts';
@@ -18,18 +19,51 @@ export interface LastResort {
   salvage: SalvageReport | null;
 }
 
-/**
- * The disk to go on from where none qualifies. Where the known committed entry is all that a healthy disk lacks, that
- * one may hold more, and nothing is named here.
- */
-export function lastResortOf(kin: readonly Survey[], ranking: Ranking, facts: OperatorFacts): LastResort | null {
-  if (ranking.source !== null || ranking.floorConflict || ranking.order.some((candidate) => candidate.gated))
-    return null;
+/** The disk to go on from where none qualifies, or where it holds committed entries that every whole one lacks. */
+export function lastResortOf(
+  kin: readonly Survey[],
+  ranking: Ranking,
+  pairs: readonly PairComparison[],
+  facts: OperatorFacts,
+): LastResort | null {
+  if (ranking.floorConflict) return null;
   const found = kin.flatMap((survey) => {
-    const resort = resortOf(survey, facts);
-    return resort === null ? [] : { resort, held: committedIn(survey, resort, ranking.floor) };
+    const whole = resortOf(survey, facts);
+    if (whole === null || !beatsOthers(whole, kin, ranking)) return [];
+    const resort = cutAt(whole, survey, firstRefuted(survey, kin, pairs));
+    return { resort, held: committedIn(survey, resort, ranking.floor) };
   });
   return found.sort((a, b) => b.held - a.held || comparePositions(b.resort.last, a.resort.last))[0]?.resort ?? null;
+}
+
+/** A disk that can be started is passed over only for one that provably holds more. */
+function beatsOthers({ salvage }: LastResort, kin: readonly Survey[], { source, floor }: Ranking): boolean {
+  const others = kin.filter(({ member }) => member.barred === null);
+  if (others.length === 0) return true;
+  if (salvage === null || others.some(({ evidence }) => evidence.report.running !== null)) return false;
+  return (
+    (source === null && salvage.committed >= floor.index) || others.every((other) => reachOf(other) < salvage.committed)
+  );
+}
+
+/** The first entry of a disk in whose place another disk holds a committed one. */
+function firstRefuted({ member }: Survey, kin: readonly Survey[], pairs: readonly PairComparison[]): LogIndex {
+  const refuted = pairs.flatMap(({ a, b, divergesAt, aTerm, bTerm }) => {
+    const [label, own, others] = a === member.label ? [b, aTerm, bTerm] : [b === member.label && a, bTerm, aTerm];
+    const other = kin.find((survey) => survey.member.label === label);
+    if (other === undefined || divergesAt === null) return [];
+    // Beyond its sound part a damaged disk may itself hold entries that were replaced, as a rule by a later term.
+    const committed = (others ?? 0) > (own ?? 0) ? other.member.floor : (other.evidence.report.salvage?.committed ?? 0);
+    return divergesAt <= committed ? divergesAt : [];
+  });
+  return Math.min(...refuted);
+}
+
+function cutAt(resort: LastResort, { member }: Survey, refuted: LogIndex): LastResort {
+  const { salvage, last } = resort;
+  if (salvage === null || refuted > last.index || refuted <= salvage.committed) return resort;
+  const lastEntry = { index: refuted - 1, term: termAt(member, refuted - 1) ?? last.term };
+  return { ...resort, last: lastEntry, salvage: { ...salvage, lastEntry } };
 }
 
 function resortOf({ member, evidence: { report } }: Survey, facts: OperatorFacts): LastResort | null {
@@ -54,11 +88,14 @@ function committedIn({ member }: Survey, { last, salvage }: LastResort, floor: F
 }
 
 /** The ranking with that disk as its only candidate. */
-export function rankResort(ranking: Ranking, { label }: LastResort): Ranking {
+export function rankResort(ranking: Ranking, { label, salvage }: LastResort): Ranking {
+  const lacks = `lacks entry ${salvage?.committed}, which is committed and can be kept of ${label}`;
   const isIt = ({ member }: Ranking['order'][number]): boolean => member.label === label;
   const order = [
     ...ranking.order.filter(isIt).map((candidate) => ({ ...candidate, disqualified: null })),
-    ...ranking.order.filter((candidate) => !isIt(candidate)),
+    ...ranking.order
+      .filter((candidate) => !isIt(candidate))
+      .map((candidate) => ({ ...candidate, disqualified: candidate.disqualified ?? lacks })),
   ];
   return { ...ranking, order, source: order[0]?.member ?? null, decidedBy: 'only-candidate' };
 }
@@ -84,7 +121,7 @@ function lossOfSalvage({ label, last, why }: LastResort, salvage: SalvageReport,
     proof: { ...question.proof, proof: 'best-effort' },
     safeTo: salvage.committed,
   });
-  return { ...loss, why: `no disk can be started, and most can be kept of ${label}: ${why}` };
+  return { ...loss, why: `${label} holds most, and is damaged: ${why}` };
 }
 
 /** Everything behind the snapshot is given up, readable or not: that is never less than certain. */

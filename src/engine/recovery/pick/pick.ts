@@ -59,7 +59,7 @@ export function examine(
   noteForcedAlone(kin);
   const members = kin.map((survey) => survey.member);
   const usual = isMixed ? rankApart(members, lineage.clusters, seen) : rankMembers(members, seen);
-  const resort = isMixed ? null : lastResortOf(kin, usual, facts);
+  const resort = isMixed ? null : lastResortOf(kin, usual, pairs, facts);
   const ranking = resort === null ? usual : rankResort(usual, resort);
   const source = surveys.find((survey) => survey.member === ranking.source);
   if (source) weighLineage(kin, source, pairs);
@@ -111,7 +111,11 @@ export function examine(
     resort,
   };
   const present =
-    shown && loss.verdict !== 'certain' && states.unclear === null && (proof.leftBehind ?? []).length === 0
+    shown &&
+    resort === null &&
+    loss.verdict !== 'certain' &&
+    states.unclear === null &&
+    (proof.leftBehind ?? []).length === 0
       ? presentQuorum(kin, votersOf(shown))
       : null;
   const report: PickReport = {

@@ -76,16 +76,14 @@ function checkRange({ keepTo, why, source, outcome, target }: RecoveryPlan, bad:
     );
 }
 
-function checkMembers(
-  { source, evidence, dead, fences, joins, outcome, cluster, target, store }: RecoveryPlan,
-  bad: Bad,
-): void {
+function checkMembers(plan: RecoveryPlan, bad: Bad): void {
+  const { source, evidence, dead, fences, joins, outcome, cluster, target, store } = plan;
   const labels = evidence.map((value) => value.label);
   if (!labels.includes(source))
     bad('source-unknown', `the source ${source} is not among the evidence (${labels.join(', ')})`);
   const twice = labels.filter((label, at) => labels.indexOf(label) !== at);
   if (twice.length > 0) bad('evidence-twice', `the evidence names ${twice.join(', ')} twice`);
-  const own = ownNames({ outcome, cluster, target });
+  const own = ownNames(plan);
   // The label of a disk is what the operator called it: it means the source only where no other member is called so.
   if (!cluster.members.some((member) => (member.name === source || member.id === source) && !own.has(member.id)))
     own.add(source);
@@ -104,10 +102,11 @@ function checkMembers(
   if (!STORES[target].includes(store)) bad('wrong-target', `a ${target} plan does not fit a ${store} store`);
 }
 
-/** Names and ids that mean the source; a new lineage gives it a new id, made of its old one. */
-function ownNames({ outcome, cluster, target }: Pick<RecoveryPlan, 'outcome' | 'cluster' | 'target'>): Set<string> {
+/** Names and ids that mean the source; a new lineage gives it a new id beside its old one. */
+function ownNames({ outcome, cluster, target, parameters }: RecoveryPlan): Set<string> {
   const own = new Set(outcome.voters);
-  if (target === 'native') for (const id of outcome.voters) own.add(id.replace(/-g\d+$/, ''));
+  const old = (parameters['from'] as { memberId?: unknown } | null | undefined)?.memberId;
+  if (target === 'native' && typeof old === 'string') own.add(old);
   for (const member of cluster.members) if (own.has(member.id) && member.name !== null) own.add(member.name);
   return own;
 }

@@ -116,7 +116,9 @@ function addressesIn(
 /** The statement of a pick assumes that entries in doubt are kept. */
 function lossAsDecided(loss: LossReport, inDoubt: 'keep' | 'drop'): LossReport {
   if (inDoubt === 'keep' || loss.inDoubt === null) return loss;
-  const { from, to } = loss.inDoubt;
+  // Of a damaged disk, entries below the floor can be in doubt too; they are never cut.
+  const [from, to] = [Math.max(loss.inDoubt.from, loss.floor + 1), loss.inDoubt.to];
+  if (from > to) return loss;
   return {
     ...loss,
     statement: `${loss.statement} The operator decided to drop ${from === to ? from : `${from}-${to}`}.`,

@@ -47,7 +47,7 @@ export function seal(request: PlanRequest, parts: Parts): RecoveryPlan {
       // Nothing was left to decide: the loss says what is given up.
       inDoubt: parts.outcome.resort?.salvage === null ? 'keep' : decision.inDoubt,
       keepTo: draft.keepTo ?? decision.keepTo,
-      lastIndex: (member.salvage?.lastEntry ?? member.heldTo ?? member.lastEntry).index,
+      lastIndex: (parts.outcome.resort?.salvage?.lastEntry ?? member.heldTo ?? member.lastEntry).index,
       keepsCommit: member.hardState.commitIndex !== null,
       targetMembers: decision.targetMembers,
     }),

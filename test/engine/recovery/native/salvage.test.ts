@@ -8,7 +8,6 @@ import type { RecoveryPlan } from '../../../../src/engine/model/plan.ts';
 import { undoPlan } from '../../../../src/engine/recovery/apply/undo.ts';
 import { OFFLINE_WORLD } from '../../../../src/engine/recovery/apply/world.ts';
 import { Chance, MutableTree } from '../../../helpers/mutations.ts';
-import { identityOf, NativeWriter, threeMembers } from '../../../helpers/native-writer.ts';
 import { apply, planOf } from '../../../helpers/recover-native.ts';
 import { treeFingerprint } from '../../../helpers/tree-fingerprint.ts';
 import {
@@ -46,6 +45,16 @@ describe('the last resort: a damaged member of the embedded engine', function ()
     const name = fs.readdirSync(path.join(directory, 'snapshots')).find((name) => name.includes(`-${index}-`))!;
     editFile(path.join(directory, 'snapshots', name), (bytes) => (bytes[100]! ^= 1));
   };
+  /** On copies: as it is, and without its state, as a member that joins gets it. */
+  async function assertServes(directory: string, kind: Kind, last: number): Promise<void> {
+    for (const left of ['nothing', 'state']) {
+      const copy = `${directory}-without-${left}`;
+      fs.cpSync(directory, copy, { recursive: true, filter: (file) => path.basename(file) !== left });
+      const { pairs, sessionRows } = await servedBy(copy, KINDS[kind].keys);
+      assert.deepEqual(pairs, pairsAt(last));
+      assert.equal(sessionRows > 0, last > 1, 'client sessions are kept');
+    }
+  }
   const lossOf = ({ why: { loss } }: RecoveryPlan) => [loss.verdict, loss.safeTo, loss.missing?.to ?? null];
 
   const cases: {
@@ -105,6 +114,16 @@ describe('the last resort: a damaged member of the embedded engine', function ()
       loss: ['certain', 376, COMMIT],
     },
     {
+      name: 'keeps the write-ahead file up to a lost block, beyond its state',
+      kind: 'killed',
+      damage: (directory) => {
+        const block = [...nativeReader.read(directory, {}).records({ from: 385, to: 385 })][0]!.byteOffset & ~4095;
+        editFile(path.join(directory, 'raft/wal'), (bytes) => bytes.fill(0, block, block + 4096));
+      },
+      keeps: ['snapshot', 112, 382],
+      loss: ['unknown', 372, null],
+    },
+    {
       name: 'is rebuilt without its key when it is encrypted, but not from its state',
       kind: 'encrypted',
       damage: (directory) => flipEntry(directory, 250),
@@ -124,11 +143,7 @@ describe('the last resort: a damaged member of the embedded engine', function ()
       const fingerprint = () => treeFingerprint(directory, 'bytes').map((line) => line.replace(/ [cm]time=\d+/g, ''));
       const before = fingerprint();
       await apply(plan);
-      const started = `${directory}-started`;
-      fs.cpSync(directory, started, { recursive: true });
-      const served = await servedBy(started, KINDS[kind].keys);
-      assert.deepEqual(served.pairs, pairsAt(keeps[2]));
-      assert.ok(served.sessionRows > 0, 'client sessions are kept');
+      await assertServes(directory, kind, keeps[2]);
       await undoPlan(plan, { caseDir: null, overrides: [] }, OFFLINE_WORLD);
       assert.deepEqual(fingerprint(), before);
     });
@@ -159,24 +174,6 @@ describe('the last resort: a damaged member of the embedded engine', function ()
     assert.equal((await planOf([...places, `whole=${whole}`])).source, 'whole');
   });
 
-  it('prefers its state to a longer log that the lost write-ahead file had replaced', async () => {
-    const [open, directory] = [path.join(root, 'replaced-open'), path.join(root, 'replaced')];
-    const writer = await NativeWriter.create(open, identityOf('n1'), { ...threeMembers(), featureLevel: 4 });
-    const puts = (value: string, ...keys: string[]) => keys.map((key) => [key, value] as const);
-    await writer.puts(1, puts('first', 'a', 'b', 'c', 'd', 'e', 'g'), { commit: 2 });
-    await writer.writeAhead();
-    // A cut inside the last batch only rewrites it, so it goes to the write-ahead file.
-    await writer.truncate(3);
-    await writer.puts(2, puts('second', 'b', 'e', 'f'), { commit: 5 });
-    await writer.storeState();
-    fs.cpSync(open, directory, { recursive: true, filter: (file) => !file.endsWith('/wal') });
-    await writer.close();
-    assert.deepEqual(nativeReader.read(directory, {}).report.lastEntry, { term: 1, index: 7 });
-    await apply(await planOf([directory]));
-    const { pairs } = await servedBy(directory);
-    assert.deepEqual(pairs, new Map([...puts('first', 'a'), ...puts('second', 'b', 'e', 'f')]));
-  });
-
   for (const kind of Object.keys(KINDS) as Kind[])
     for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++)
       it(`serves the history up to where the plan says: ${kind}, RAFT_INSPECTOR_SALVAGE_FROM=${seed}`, async () => {
@@ -194,7 +191,7 @@ describe('the last resort: a damaged member of the embedded engine', function ()
         if (salvage === undefined) return await assert.rejects(planOf([directory], request), InspectorError);
         const plan = await planOf([directory], request);
         await apply(plan);
-        assert.deepEqual((await servedBy(directory, KINDS[kind].keys)).pairs, pairsAt(plan.keepTo));
+        await assertServes(directory, kind, plan.keepTo);
         const { safeTo, verdict } = plan.why.loss;
         assert.ok(safeTo <= Math.min(COMMIT, plan.keepTo) && verdict !== 'none', JSON.stringify(done));
         fs.rmSync(path.dirname(directory), { recursive: true });

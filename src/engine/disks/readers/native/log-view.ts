@@ -15,6 +15,10 @@ const WAL_OFFSET = 2 ** 50;
 /** A value of the write-ahead file does not lie in one piece: `offsetOf` says where a byte of it is. */
 export type LogPair = Pair & { readonly offsetOf?: (inValue: number) => number };
 
+export function isInWal(offset: number): boolean {
+  return offset >= WAL_OFFSET;
+}
+
 /** The file and the byte in it that an offset of a `LogView` of `log` stands for. */
 export function placeIn(log: string, offset: number): { file: string; byteOffset: number } {
   return offset < WAL_OFFSET

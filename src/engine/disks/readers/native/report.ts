@@ -21,6 +21,13 @@ export function configurationsOf({ log, snapshots }: Pick<MemberParts, 'log' | '
     if (placed !== undefined && !known.has(placed.index))
       known.set(placed.index, toStored(placed, position.term, 'snapshot'));
   }
+  // A recovery says who is left, also where its entry cannot be read.
+  const [mark] = log?.records.recoveries.value ?? [];
+  if (mark !== undefined && [...known.keys()].every((index) => index <= mark.kept.index)) {
+    const [index, term] = [mark.kept.index + 1, log?.records.hardState.value?.term ?? mark.kept.term];
+    const members = [{ id: mark.to.memberId, name: null, addresses: [], role: 'voter' as const }];
+    known.set(index, { index, term, source: 'log', members, effective: true });
+  }
   return [...known.values()].sort((a, b) => a.index - b.index);
 }
 

@@ -1,3 +1,4 @@
+import type { Finding } from '../../../model/finding.ts';
 import type { SalvageReport } from '../../../model/member-report.ts';
 import { decodeConfiguration, type PlacedConfiguration } from '../../../raft/core/configuration.ts';
 import type { LogIndex } from '../../../raft/core/types.ts';
@@ -6,6 +7,7 @@ import { expectedChain } from '../../../raft/native/entry-record.ts';
 import type { ChainPosition } from '../../../raft/native/position-records.ts';
 import type { SnapshotManifest } from '../../../raft/ports/snapshot-files.ts';
 import { type LogReading, storedEntries } from './log-reading.ts';
+import { isInWal } from './log-view.ts';
 import type { WalkedEntry } from './log-walk.ts';
 import type { MemberParts } from './parts.ts';
 
@@ -25,8 +27,8 @@ type Way = { base: ChainPosition; last: ChainPosition; isEnded: boolean } & (
 export function salvagesOf(parts: MemberParts): Salvage[] {
   const { log, directory, keys, running } = parts;
   if (log === null || running !== null || directory.snapshots === null) return [];
-  const { format, identity, recoveries } = log.records;
-  if (format.value === null || identity.value === null || recoveries.value === null) return [];
+  const { format, identity } = log.records;
+  if (format.value === null || identity.value === null || parts.findings.some(isOfNewerSoftware)) return [];
   const known = knownCommitted(log, parts.state.appliedIndex ?? 0);
   const manifests = soundSnapshots(parts, log);
   const ways: Way[] = [
@@ -34,11 +36,17 @@ export function salvagesOf(parts: MemberParts): Salvage[] {
     { from: 'log', ...startAt({ index: 0, term: 0, chainHash: EMPTY_CHAIN }) },
     ...stateWay(parts, log, manifests),
   ];
-  for (const item of storedEntries(directory, keys, log.transaction))
+  // Without the key the chain cannot show whether the write-ahead file fits a store that lacks a commit.
+  const isWalUsable = format.value.keys === undefined || !lacksStoreCommit(log);
+  for (const item of storedEntries(directory, keys, log.transaction)) {
+    if (!isWalUsable && isInWal(item.byteOffset)) break;
+    const configuration = item.entry.kind === 'confChange' ? configurationIn(item.entry) : undefined;
+    if (configuration === null) return []; // its checksum holds, so newer software wrote it
     for (const way of ways) {
-      if (way.from === 'state') anchor(way, item, known);
+      if (way.from === 'state' && item.entry.index <= known) anchor(way, item, configuration);
       follow(way, item);
     }
+  }
   return ways
     .filter(({ last }) => last.index > 0)
     .map((way) => ({ ...way, committed: Math.max(way.base.index, Math.min(known, way.last.index)) }))
@@ -49,28 +57,39 @@ export function toSalvageReport({ from, base, last, committed }: Salvage): Salva
   return { from, baseIndex: base.index, lastEntry: { term: last.term, index: last.index }, committed };
 }
 
+/** A record whose checksum holds and which makes no sense is no damage. */
+function isOfNewerSoftware({ rule }: Finding): boolean {
+  return rule === 'record-newer' || rule === 'record-invalid';
+}
+
+function lacksStoreCommit({ lostCommit }: LogReading): boolean {
+  return lostCommit !== null && !isInWal(lostCommit.damage.byteOffset);
+}
+
 /**
  * Up to where the entries that can be read are the committed ones. A commit that is lost may have replaced entries, so
- * then neither it nor the state vouches for those that are left.
+ * nothing that came after it vouches for them, and neither does the state.
  */
-function knownCommitted({ lostCommit, records, storedCommit, tail }: LogReading, applied: LogIndex): LogIndex {
-  if (lostCommit !== null) return storedCommit;
+function knownCommitted(log: LogReading, applied: LogIndex): LogIndex {
+  const { lostCommit, records, storedCommit, tail } = log;
+  if (lacksStoreCommit(log)) return storedCommit;
   const commit = records.hardState.value?.commit ?? storedCommit;
-  return applied <= (tail?.position.index ?? 0) ? Math.max(commit, applied) : commit;
+  return lostCommit === null && applied <= (tail?.position.index ?? 0) ? Math.max(commit, applied) : commit;
 }
 
 /** Newest first. The commit that named one may be lost; only what is committed gets into a snapshot. */
 function soundSnapshots({ snapshots }: MemberParts, { records }: LogReading): SnapshotManifest[] {
   const own = records.identity.value;
-  const earlier = (records.recoveries.value ?? []).map((mark) => mark.from);
+  const marks = records.recoveries.value ?? [];
   // An increment may verify although its base is damaged in a part that it replaces.
   const isSound = (id: string): boolean => {
     const { manifest, problem } = snapshots.find((snapshot) => snapshot.id === id) ?? {};
     return manifest != null && problem === null && (manifest.base === null || isSound(manifest.base.id));
   };
-  return snapshots.flatMap(({ id, manifest, named }) => {
+  return snapshots.flatMap(({ id, manifest }) => {
     if (manifest === null || !isSound(id) || manifest.machine !== own?.machine) return [];
-    const isOwn = [own, ...(named === null ? [] : earlier)].some(
+    const earlier = marks.filter(({ kept }) => manifest.index <= kept.index).map((mark) => mark.from);
+    const isOwn = [own, ...earlier].some(
       ({ clusterId, generation }) => clusterId === manifest.clusterId && generation === manifest.generation,
     );
     return isOwn ? manifest : [];
@@ -82,8 +101,8 @@ function soundSnapshots({ snapshots }: MemberParts, { records }: LogReading): Sn
  * neither term nor chain hash: until its entry is met, the newest term and the state's digest stand in for them.
  */
 function stateWay({ state }: MemberParts, log: LogReading, manifests: readonly SnapshotManifest[]): Way[] {
-  const { appliedIndex: index, state: content, isDamaged } = state;
-  if (index === null || isDamaged || content?.revision == null || typeof content.hash !== 'string') return [];
+  const { appliedIndex: index, state: content, isVerified } = state;
+  if (index === null || isVerified !== true || typeof content?.hash !== 'string') return [];
   if (log.records.format.value?.keys !== undefined || manifests.some((manifest) => manifest.index >= index)) return [];
   const [newest] = manifests;
   const term = Math.max(log.survey.last?.term ?? 1, newest?.term ?? 1);
@@ -94,11 +113,10 @@ function stateWay({ state }: MemberParts, log: LogReading, manifests: readonly S
   ];
 }
 
-/** Learns from an entry what the state does not record. */
-function anchor(way: Way & { from: 'state' }, { entry, chainHash }: WalkedEntry, known: LogIndex): void {
-  if (entry.index > Math.min(way.base.index, known)) return;
-  if (entry.kind === 'confChange' && entry.index > (way.configuration?.index ?? 0))
-    way.configuration = configurationIn(entry) ?? way.configuration;
+/** Learns from a committed entry what the state does not record. */
+function anchor(way: Way & { from: 'state' }, { entry, chainHash }: WalkedEntry, placed?: PlacedConfiguration): void {
+  if (entry.index > way.base.index) return;
+  if (placed !== undefined && placed.index > (way.configuration?.index ?? 0)) way.configuration = placed;
   if (entry.index === way.base.index) Object.assign(way, startAt(copied(entry, chainHash)));
 }
 
@@ -110,8 +128,7 @@ function follow(way: Way, { entry, chainHash }: WalkedEntry): void {
   else if (
     entry.index === last.index + 1 &&
     entry.term >= last.term &&
-    expectedChain(entry, last.chainHash).equals(chainHash) &&
-    (entry.kind !== 'confChange' || configurationIn(entry) !== null)
+    expectedChain(entry, last.chainHash).equals(chainHash)
   )
     way.last = copied(entry, chainHash);
   else way.isEnded = true;

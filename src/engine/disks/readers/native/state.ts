@@ -8,11 +8,11 @@ import { KvStateHash } from '../../../raft/native/kv-state-hash.ts';
 import { decodeStateRecord, sessionsOf, STATE_DATABASE, STATE_KEY } from '../../../raft/native/kv-state-record.ts';
 import type { StateRecord } from '../../../raft/native/kv-state-record.ts';
 import { END_OF_SESSIONS, frameOf, streamHead } from '../../../raft/native/kv-stream.ts';
-import { type LmdbView, openLmdb } from '../../../raft/native/pages/lmdb-file.ts';
+import type { LmdbView } from '../../../raft/native/pages/lmdb-file.ts';
 import { StorageDamagedError } from '../../../raft/ports/damage.ts';
 import { FileSource } from '../file-source.ts';
 import type { NativeDir } from './data-dir.ts';
-import { readEnvironment, type Environment } from './environment.ts';
+import { openEnvironment, readEnvironment, type Environment } from './environment.ts';
 import { decodeRow, isEncryptedRow } from '../../../raft/native/encrypted-row.ts';
 import type { Keyring } from '../../../raft/native/keyring.ts';
 
@@ -23,6 +23,8 @@ export interface MemberState {
   readonly mtimeMs: number;
   readonly findings: readonly Finding[];
   readonly isDamaged: boolean;
+  /** Every row was read, and together they have the digest that is recorded, whatever else is damaged. */
+  readonly isVerified?: boolean;
   /** Judged by its first row. */
   readonly hasClearRows?: boolean;
 }
@@ -52,13 +54,13 @@ export function readState(
   }
 }
 
-/** A state in clear that `readState` found sound, as the content of a snapshot. */
+/** A state in clear that `readState` has verified, as the content of a snapshot. */
 export function* stateContent({ root, state: file }: NativeDir): Generator<Uint8Array> {
   if (file === null) return;
   using source = FileSource.open(path.join(root, file), file);
-  const [view] = openLmdb(source).views;
+  const { view } = openEnvironment(source, file);
   const record = view && stateRecord(view, file, []);
-  if (view === undefined || record == null) throw new UnreadableError(file, 'it has changed since it was read');
+  if (view === null || record === null) throw new UnreadableError(file, 'it has changed since it was read');
   const [session] = view.items(sessionsOf(record.database));
   yield streamHead(session !== undefined);
   if (session !== undefined) {
@@ -97,6 +99,7 @@ function stateOf(environment: Environment, depth: 'log' | 'full', keyring: Keyri
     ...[damage, environment.freeDamage, forsaken?.damage ?? null].filter((value) => value !== null),
   ].map(({ byteOffset, problem }) => ({ file, byteOffset, problem }));
   const record = view === null ? null : stateRecord(view, file, problems);
+  const besideContent = problems.length;
   const content =
     view === null || record === null || depth === 'log'
       ? { keys: null, revision: null }
@@ -113,6 +116,7 @@ function stateOf(environment: Environment, depth: 'log' | 'full', keyring: Keyri
     appliedIndex: record?.appliedIndex ?? null,
     state,
     mtimeMs: source.mtimeMs,
+    isVerified: content.revision !== null && problems.length === besideContent,
     hasClearRows,
     ...damagedState(problems),
   };

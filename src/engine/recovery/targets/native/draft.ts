@@ -11,7 +11,7 @@ import { recoveredId } from '../../../raft/storage/bootstrap.ts';
 import type { Decision, SourceDirectory, TargetDraft } from '../target.ts';
 import { CHANGED_FILE, FOLDED_FILE } from './build.ts';
 import type { NativeParameters } from './parameters.ts';
-import { salvageChanges, salvageNote } from './salvage-changes.ts';
+import { salvageChanges, salvageNotes } from './salvage-changes.ts';
 
 /**
  * How far the term of a new lineage lies above every term seen: whatever a lost disk may hold in secret stays below.
@@ -77,10 +77,11 @@ export function draftNative({ dataDir, reading }: SourceDirectory, decision: Dec
   };
   const commitIndex = Math.max(Math.min(parameters.commitBefore, decision.keepTo), baseIndexOf(report));
   const recovered = { clusterId, generation, memberId, address, keys: report.encryption?.keys ?? [] };
+  const beside = salvageChanges({ dataDir, reading }, decision.keepTo);
   return {
     kind: 'native',
     changes: [
-      ...(salvage ? salvageChanges(dataDir, salvage) : []),
+      ...beside.before,
       {
         path: CHANGED_FILE,
         kind: 'replace',
@@ -89,6 +90,7 @@ export function draftNative({ dataDir, reading }: SourceDirectory, decision: Dec
         lines: linesOf(report, parameters, commitIndex),
       },
       ...removalOfWal(dataDir, salvage ? 'what can be kept of it is' : 'its commits are'),
+      ...beside.after,
     ],
     swap: { kind: 'files' },
     parameters: { ...parameters },
@@ -107,7 +109,7 @@ export function draftNative({ dataDir, reading }: SourceDirectory, decision: Dec
     fences: fencesOf(decision.members, old, generation),
     joins: joinsOf(decision, recovered, old.memberId, used),
     notes: salvage
-      ? [salvageNote(report, salvage), ...notesOf(parameters, null)]
+      ? [...salvageNotes(report, salvage), ...notesOf(parameters, null)]
       : notesOf(parameters, report.inDoubt?.to ?? null),
     startHints: startHintsOf(recovered),
   };

@@ -2,38 +2,48 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { type MemberReport, type SalvageReport, salvageWords } from '../../../model/member-report.ts';
 import type { FileChange } from '../../../model/plan.ts';
+import type { LogIndex } from '../../../raft/core/types.ts';
 import { STATE_DIRECTORY } from '../../../raft/native/layout.ts';
 import { DATA_FILE } from '../../../raft/native/pages/check-before-open.ts';
+import type { SourceDirectory } from '../target.ts';
 import { stateSnapshotFile } from './rebuild.ts';
 
 const STATE_FILE = `${STATE_DIRECTORY}/${DATA_FILE}`;
 
-/**
- * What changes in a damaged member before its log does. The state goes first, because it may have applied entries that
- * the new log does not hold.
- */
-export function salvageChanges(dataDir: string, salvage: SalvageReport): FileChange[] {
-  const sizeOf = (file: string): number | null =>
-    fs.statSync(path.join(dataDir, file), { throwIfNoEntry: false })?.size ?? null;
-  const changes: FileChange[] = [];
+/** What changes in a damaged member before its log does, and what after. */
+export function salvageChanges(
+  { dataDir, reading: { report, findings } }: SourceDirectory,
+  keepTo: LogIndex,
+): { before: FileChange[]; after: FileChange[] } {
+  const { salvage } = report;
+  const changes = { before: [] as FileChange[], after: [] as FileChange[] };
+  if (salvage === undefined) return changes;
+  const change = (file: string, kind: 'replace' | 'remove', line: string): FileChange => {
+    const bytesBefore = fs.statSync(path.join(dataDir, file), { throwIfNoEntry: false })?.size ?? null;
+    return { path: file, kind: bytesBefore === null ? 'create' : kind, bytesBefore, bytesAfter: null, lines: [line] };
+  };
+  const applied = report.appliedIndex ?? 0;
   if (salvage.from === 'state') {
-    const file = stateSnapshotFile(dataDir, salvage);
-    const bytesBefore = sizeOf(file);
-    const lines = [`+ snapshot    of ${STATE_FILE}, which has applied ${salvage.baseIndex}`];
-    changes.push({
-      path: file,
-      kind: bytesBefore === null ? 'create' : 'replace',
-      bytesBefore,
-      bytesAfter: null,
-      lines,
-    });
+    const line = `+ snapshot    of ${STATE_FILE}, which has applied ${applied}`;
+    changes.before.push(change(stateSnapshotFile(dataDir, salvage), 'replace', line));
   }
-  const bytesBefore = sizeOf(STATE_FILE);
-  const lines = ['  the next start builds the state anew'];
-  if (bytesBefore !== null) changes.push({ path: STATE_FILE, kind: 'remove', bytesBefore, bytesAfter: null, lines });
+  if (applied <= salvage.committed && !findings.some(({ rule }) => rule === 'state-damaged')) return changes;
+  // A state beyond the log may be all that keeps the old member from starting, so it goes last if the new one either
+  // fits it or refuses it. Otherwise the new one might start on a state that its log does not lead to.
+  const isLast = salvage.from === 'state' || applied > keepTo + 1;
+  changes[isLast ? 'after' : 'before'].push(change(STATE_FILE, 'remove', '  the next start builds the state anew'));
   return changes;
 }
 
-export function salvageNote({ label, startable }: MemberReport, salvage: SalvageReport): string {
-  return `${label} is damaged, and is rebuilt from ${salvageWords(salvage)}${startable.ok ? '' : `: ${startable.reason}`}`;
+export function salvageNotes({ label, startable, appliedIndex }: MemberReport, salvage: SalvageReport): string[] {
+  const why = startable.ok ? '' : `: ${startable.reason}`;
+  const notes = [`${label} is damaged, and is rebuilt from ${salvageWords(salvage)}${why}`];
+  if ((appliedIndex ?? 0) > salvage.committed)
+    notes.push(
+      `Its state has applied ${appliedIndex} and cannot be used. It is removed; what it holds after ` +
+        `${salvage.committed} may be in the backup alone`,
+    );
+  if (salvage.from === 'state')
+    notes.push('If the damage hides that the feature level was raised, raise it again afterwards: upgrade enable');
+  return notes;
 }
