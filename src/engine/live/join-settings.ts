@@ -1,5 +1,6 @@
 import fs from 'node:fs';
 import type { MemberId } from '../raft/core/types.ts';
+import { isBuiltIn } from '../raft/native/machine-names.ts';
 import { RefusedError, UsageError } from '../errors.ts';
 import type { ClusterKind } from './cluster.ts';
 import { shellQuote } from '../model/shell-quote.ts';
@@ -33,7 +34,8 @@ export function startCommand(kind: ClusterKind, settings: readonly string[], id:
   return continued([
     "printf '%s\\n'",
     ...settings.map((line) => `  ${shellQuote(line)}`),
-    `  > ${file} && raft-inspector node start --config ${file}`,
+    `  > ${file} && raft-inspector node init --config ${file}`,
+    `  && raft-inspector node start --config ${file}`,
   ]);
 }
 
@@ -93,8 +95,10 @@ function nativeSettings(list: MemberList, { id, name, address }: Newcomer): stri
     `member: { id: ${yamlText(id)}, name: ${yamlText(name)} }`,
     `listen: ${yamlText(address)}`,
     'join: true',
+    ...(list.machine !== undefined && isBuiltIn(list.machine) ? [`machine: ${list.machine}`] : []),
     `dataDir: ${yamlText(`${id}.data`)}`,
     `tls: { ca: ca.crt, cert: ${yamlText(`${id}.crt`)}, key: ${yamlText(`${id}.key`)} }`,
+    ...(list.encrypted === true ? [`encryption: { keyFile: ${yamlText(`${id}.keys`)} }`] : []),
   ];
 }
 

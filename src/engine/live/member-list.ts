@@ -41,6 +41,10 @@ export interface MemberList {
   readonly removedIds: readonly MemberId[];
   /** How often the cluster was made anew by a recovery, for members of the embedded engine. */
   readonly generation?: number;
+  /** Embedded engine: its state machine, where that is not `kv`. */
+  readonly machine?: string;
+  /** Embedded engine: set where a member encrypts its data at rest. */
+  readonly encrypted?: true;
   /** What the members raise an alarm about, for which they may take no writes. Left out: nothing. */
   readonly alarms?: readonly string[];
   readonly quorum: number;

@@ -68,6 +68,8 @@ export function mergeStatuses(statuses: readonly NodeStatus[]): MemberList {
     configurationIndex: source?.configurationIndex ?? 0,
     removedIds: source?.removedIds ?? [],
     generation: Math.max(0, ...statuses.map((status) => status.generation)),
+    ...(source !== null && source.machine !== 'kv' && { machine: source.machine }),
+    ...(statuses.some((status) => status.isEncrypted === true) && { encrypted: true }),
     quorum,
     failuresTolerated,
   };

@@ -38,7 +38,8 @@ export class GrpcService {
 
   constructor(
     private readonly options: CallGuardOptions,
-    private readonly certificateEndsMs: () => number | undefined,
+    /** What the status says beside the member's own. */
+    private readonly facts: () => { certificateEndsMs: number | undefined; isEncrypted: boolean | undefined },
   ) {
     this.guard = new CallGuard(options);
   }
@@ -68,7 +69,7 @@ export class GrpcService {
       getStatus: this.unary(METHODS.getStatus, 'none', (api) =>
         Promise.resolve({
           ...encodeStatus(api.status(), this.options.founders),
-          certificateEndsMs: this.certificateEndsMs(),
+          ...this.facts(),
         }),
       ),
       changeMembership: this.unary(METHODS.changeMembership, 'possible', (api, request, permit) => {

@@ -38,6 +38,8 @@ export interface GrpcTransportOptions {
   readonly maxClientCalls?: number;
   readonly mayCall?: MayCall | undefined;
   readonly tokens?: Tokens | undefined;
+  /** For the status: a member that is added should encrypt its data too. */
+  readonly isEncrypted?: boolean;
   /** Larger commands are refused before the member sees them. */
   readonly maxCommandBytes?: number;
   /** A connection to a member that is no peer closes after this silence. Default 10 s. */
@@ -123,7 +125,7 @@ export class GrpcTransport implements Transport {
         maxCommandBytes: options.maxCommandBytes,
         refused: (rule, from) => this.refused(rule, from),
       },
-      () => this.certificateEndsMs,
+      () => ({ certificateEndsMs: this.certificateEndsMs, isEncrypted: options.isEncrypted }),
     );
   }
 

@@ -144,6 +144,7 @@ async function openNode(config: NodeConfig, around: MemberSurroundings, closers:
     mayCall: around.mayCall,
     tokens,
     maxCommandBytes: config.limits.maxCommandBytes,
+    isEncrypted: keys.currentId !== null,
     ...(around.dial === undefined ? {} : { dial: around.dial }),
     observer: {
       refused,

@@ -114,6 +114,8 @@ export interface NodeStatus {
   readonly isBehind: boolean;
   /** When its certificate expires; absent without one, and from older versions. */
   readonly certificateEndsMs?: number;
+  /** Set where it encrypts its data at rest. */
+  readonly isEncrypted?: boolean;
 }
 
 /** What a running member offers its clients and operators. Every call takes a deadline and ends by it. */

@@ -45,10 +45,12 @@ export function encodeStatus(status: NodeStatus, founders: string): wire.GetStat
 }
 
 export function decodeStatus(status: wire.GetStatusResponse): NodeStatus & Lineage {
-  const { role, votedFor, leader, leaderSinceMs, lastIndex, lastTerm, members, certificateEndsMs, ...same } = status;
+  const { role, votedFor, leader, leaderSinceMs, lastIndex, lastTerm, members, ...rest } = status;
+  const { certificateEndsMs, isEncrypted, ...same } = rest;
   return {
     ...same,
     ...(certificateEndsMs === undefined ? {} : { certificateEndsMs }),
+    ...(isEncrypted === true && { isEncrypted }),
     machine: same.machine === '' ? 'kv' : same.machine,
     role: keyOf(ROLES, role, 'role'),
     votedFor: votedFor ?? null,

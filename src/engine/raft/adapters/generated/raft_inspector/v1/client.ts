@@ -244,7 +244,11 @@ export interface GetStatusResponse {
   /** Name of the state machine; empty: kv, before there were others. */
   machine: string;
   /** When the member's certificate expires, in milliseconds since 1970. */
-  certificateEndsMs?: number | undefined;
+  certificateEndsMs?:
+    | number
+    | undefined;
+  /** Set where the member encrypts its data at rest. */
+  isEncrypted?: boolean | undefined;
 }
 
 export interface AddLearner {
@@ -1995,6 +1999,7 @@ function createBaseGetStatusResponse(): GetStatusResponse {
     founders: "",
     machine: "",
     certificateEndsMs: undefined,
+    isEncrypted: undefined,
   };
 }
 
@@ -2086,6 +2091,9 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
     }
     if (message.certificateEndsMs !== undefined) {
       writer.uint32(344).uint64(message.certificateEndsMs);
+    }
+    if (message.isEncrypted !== undefined) {
+      writer.uint32(352).bool(message.isEncrypted);
     }
     return writer;
   },
@@ -2333,6 +2341,14 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
             }
 
             message.certificateEndsMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 44: {
+            if (tag !== 352) {
+              break;
+            }
+
+            message.isEncrypted = reader.bool();
             continue;
           }
         }
