@@ -28,7 +28,7 @@ export default class LabDown extends BaseCommand<LabDownReport> {
     const { flags } = await this.parse(LabDown);
     const { labDown } = await import('../../engine/practice/lab/down.ts');
     const { before, wasRunning, isPurged } = await labDown(path.resolve(flags.dir), flags.purge ? 'purge' : 'keep');
-    const data = isPurged ? [] : before.members.map((member) => path.join(flags.dir, member.id));
+    const data = isPurged ? [] : before.members.map((member) => path.join(flags.dir, path.basename(member.dataDir)));
     const inspect = commandLine('raft-inspector', 'inspect', 'timeline', ...data);
     return {
       data: { dir: flags.dir, clusterId: before.clusterId, changed: wasRunning || isPurged, purged: isPurged, data },
