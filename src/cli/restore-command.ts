@@ -1,6 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { hasWholeDb } from '../engine/recovery/pick/advice.ts';
+import type { MemberReport } from '../engine/model/member-report.ts';
+import { hasWholeDb, snapshotLeftOf } from '../engine/recovery/pick/advice.ts';
 import { whichCluster } from '../engine/recovery/pick/lineage.ts';
 import type { PickOutcome } from '../engine/recovery/pick/pick-outcome.ts';
 import { NoSourceError } from '../engine/recovery/plan/refusals.ts';
@@ -8,12 +9,27 @@ import { UNVERIFIED } from '../engine/recovery/restore/restore.ts';
 import { commandLine, toolCommand } from './quote.ts';
 
 /**
- * The command that makes a new cluster from an etcd database whose log is unusable, for when no disk can be the source.
- * It names the most recent database, if that is on this machine.
+ * The command that makes a new cluster from an etcd database or a snapshot of the embedded engine, for when no disk can
+ * be the source. It names the most recent one, if that is on this machine.
  */
 export function restoreCommands({ report, surveys }: Pick<PickOutcome, 'report' | 'surveys'>): string[] {
   if (report.source !== null) return [];
-  const whole = surveys.map(({ evidence }) => evidence.report).filter(hasWholeDb);
+  const reports = surveys.map(({ evidence }) => evidence.report);
+  return [...ofDatabase(reports), ...ofSnapshot(reports)];
+}
+
+function ofSnapshot(reports: readonly MemberReport[]): string[] {
+  const found = reports.flatMap((report) => {
+    const snapshot = snapshotLeftOf(report);
+    return snapshot === undefined ? [] : { ...snapshot, root: report.path.replace(/\/+$/, '') };
+  });
+  const [newest] = found.sort((a, b) => b.index - a.index);
+  if (newest === undefined || !fs.existsSync(path.join(newest.root, newest.file))) return [];
+  return [toolCommand('snapshot restore', path.join(newest.root, newest.file), '--into', `${newest.root}-restored`)];
+}
+
+function ofDatabase(reports: readonly MemberReport[]): string[] {
+  const whole = reports.filter(hasWholeDb);
   whole.sort((a, b) => (b.appliedIndex ?? 0) - (a.appliedIndex ?? 0));
   return whole.slice(0, 1).flatMap((member) => {
     const place = path.posix.dirname(member.snapshots[0]?.file ?? 'member/snap/db');
@@ -42,7 +58,7 @@ export function refuseWithoutSource(outcome: PickOutcome, words: readonly string
   const restore = restoreCommands(outcome);
   throw new NoSourceError(
     message,
-    restore.length === 0 ? 'See the reason for each' : 'See the reason for each, or restore from the database alone',
+    restore.length === 0 ? 'See the reason for each' : 'See the reason for each, or restore from what is left',
     { next: [toolCommand('recover pick', ...words, '--explain'), ...restore] },
   );
 }

@@ -1,5 +1,5 @@
 import type { LossReport, NothingToRecover } from '../../model/pick-report.ts';
-import { idChoices, type MemberReport, type StoreName } from '../../model/member-report.ts';
+import { idChoices, type MemberReport, type SnapshotReport, type StoreName } from '../../model/member-report.ts';
 import type { OperatorFacts } from './facts.ts';
 import { whichCluster } from './lineage.ts';
 import type { PickOutcome } from './pick-outcome.ts';
@@ -214,6 +214,12 @@ export function hasWholeDb({ startable, store, state }: MemberReport): boolean {
   return !startable.ok && store === 'etcd' && state?.hash != null;
 }
 
+/** Of an embedded member that cannot be rebuilt. A file that is there and neither bad nor verified is encrypted. */
+export function snapshotLeftOf({ store, startable, salvage, snapshots }: MemberReport): SnapshotReport | undefined {
+  if (store !== 'native' || startable.ok || salvage !== undefined) return undefined;
+  return snapshots.find(({ status, bytes }) => status !== 'bad' && bytes > 0);
+}
+
 /** What is left when no disk qualifies: another disk, a flag, the state alone, or nothing. */
 function waysOut({ surveys, resort }: Omit<PickOutcome, 'report'>): string[] {
   const others = surveys.some(isOnlyVoter)
@@ -235,9 +241,8 @@ function waysOut({ surveys, resort }: Omit<PickOutcome, 'report'>): string[] {
         `The db of ${member.label} is whole up to revision ${report.state?.revision}: snapshot ` +
           'restore makes a new cluster of it. What was written after that revision is lost then',
       );
-    // Of an embedded member, a file that is there and neither bad nor verified is encrypted.
-    const snapshot = report.snapshots.find(({ status, bytes }) => status !== 'bad' && bytes > 0);
-    if (report.store === 'native' && !report.startable.ok && !report.salvage && snapshot !== undefined)
+    const snapshot = snapshotLeftOf(report);
+    if (snapshot !== undefined)
       ways.push(
         `${snapshot.file} of ${member.label} is ${snapshot.status === 'verified' ? 'whole' : 'encrypted, and its checksums hold'}: ` +
           'snapshot restore makes a new cluster of it. ' +

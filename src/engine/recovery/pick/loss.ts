@@ -365,6 +365,6 @@ export function contentWords(doubt: DoubtSummary, showKey: (key: string) => stri
 }
 
 function plural(op: string, entries: number): string {
-  if (entries === 1 || !/^[a-z]/.test(op)) return op;
+  if (entries === 1 || !/^[a-z]/.test(op) || op.endsWith('ed')) return op;
   return op.endsWith('y') ? `${op.slice(0, -1)}ies` : /(s|x|ch)$/.test(op) ? op : `${op}s`;
 }

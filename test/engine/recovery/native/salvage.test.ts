@@ -72,6 +72,13 @@ describe('the last resort: a damaged member of the embedded engine', function ()
       loss: ['unknown', COMMIT, null],
     },
     {
+      name: 'loses nothing when that bit is in the last entry that its state applied',
+      kind: 'young',
+      damage: (directory) => flipEntry(directory, COMMIT),
+      keeps: ['state', COMMIT, LAST],
+      loss: ['unknown', COMMIT, null],
+    },
+    {
       name: 'ends before that bit when the state is gone too, and says what is lost',
       kind: 'young',
       damage: (directory) => (flipEntry(directory, 150), remove(directory, 'state/data.mdb')),
@@ -146,6 +153,18 @@ describe('the last resort: a damaged member of the embedded engine', function ()
       await assertServes(directory, kind, keeps[2]);
       await undoPlan(plan, { caseDir: null, overrides: [] }, OFFLINE_WORLD);
       assert.deepEqual(fingerprint(), before);
+    });
+
+  for (const isLogWhole of [true, false])
+    it(`does not keep a damaged state, beside a log that is ${isLogWhole ? 'whole' : 'damaged'}`, async () => {
+      const directory = copyOf('trimmed');
+      editFile(path.join(directory, 'state/data.mdb'), (bytes) => {
+        const value = `value of entry ${COMMIT - 20}`;
+        for (let at = bytes.indexOf(value); at >= 0; at = bytes.indexOf(value)) bytes[at]! ^= 1;
+      });
+      if (!isLogWhole) flipEntry(directory, 120);
+      await apply(await planOf([directory]));
+      await assertServes(directory, 'trimmed', LAST);
     });
 
   it('drops what is in doubt when told to', async () => {

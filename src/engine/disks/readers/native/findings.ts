@@ -25,23 +25,27 @@ class FileErrors {
 }
 
 /**
- * What is wrong with the environment `raft`, from the pages up to the records. Rules are those the engine's own start
- * refuses with.
+ * What is wrong with the environment `raft`, causes before what follows from them. Rules are those the engine's own
+ * start refuses with.
  */
 export function logFindings(file: string, log: LogReading): Finding[] {
   const errors = new FileErrors(file);
   checkPages(errors, log);
   checkRecords(errors, log.records);
+  for (const { byteOffset, problem } of log.walDamage.slice(0, MAX_PER_RULE))
+    errors.add('wal-damaged', byteOffset, `the write-ahead file: ${problem}`);
   checkEntries(errors, log);
   checkEnd(errors, log);
+  if (log.freeDamage !== null) {
+    const message = `the list of free pages: ${log.freeDamage.problem}; no content is lost by it`;
+    errors.add('free-list-bad', log.freeDamage.byteOffset, message, COPY_FIRST);
+  }
   return errors.found;
 }
 
 function checkPages(errors: FileErrors, log: LogReading): void {
-  const { badMetas, pageDamage, freeDamage, walDamage, lostCommit, survey } = log;
+  const { badMetas, pageDamage, walDamage, lostCommit, survey } = log;
   const isWal = (byteOffset: number): boolean => walDamage.some((damage) => damage.byteOffset === byteOffset);
-  for (const { byteOffset, problem } of walDamage.slice(0, MAX_PER_RULE))
-    errors.add('wal-damaged', byteOffset, `the write-ahead file: ${problem}`);
   for (const { byteOffset, problem } of badMetas)
     errors.add('meta-page-bad', byteOffset, `${problem}; the other one was read`, COPY_FIRST);
   if (lostCommit !== null && !isWal(lostCommit.damage.byteOffset)) {
@@ -55,10 +59,6 @@ function checkPages(errors: FileErrors, log: LogReading): void {
   }
   if (pageDamage !== null && !survey.damage.some((range) => range.byteOffset === pageDamage.byteOffset))
     errors.add('page-bad', pageDamage.byteOffset, pageDamage.problem, COPY_FIRST);
-  if (freeDamage !== null) {
-    const message = `the list of free pages: ${freeDamage.problem}; no content is lost by it`;
-    errors.add('free-list-bad', freeDamage.byteOffset, message, COPY_FIRST);
-  }
 }
 
 function checkRecords(errors: FileErrors, records: StoredRecords): void {

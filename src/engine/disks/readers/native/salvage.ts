@@ -43,7 +43,7 @@ export function salvagesOf(parts: MemberParts): Salvage[] {
     const configuration = item.entry.kind === 'confChange' ? configurationIn(item.entry) : undefined;
     if (configuration === null) return []; // its checksum holds, so newer software wrote it
     for (const way of ways) {
-      if (way.from === 'state' && item.entry.index <= known) anchor(way, item, configuration);
+      if (way.from === 'state' && Math.min(item.entry.index, way.base.index) <= known) anchor(way, item, configuration);
       follow(way, item);
     }
   }
@@ -113,8 +113,13 @@ function stateWay({ state }: MemberParts, log: LogReading, manifests: readonly S
   ];
 }
 
-/** Learns from a committed entry what the state does not record. */
+/** Learns from the log what the state does not record. */
 function anchor(way: Way & { from: 'state' }, { entry, chainHash }: WalkedEntry, placed?: PlacedConfiguration): void {
+  if (entry.index === way.base.index + 1 && way.isEnded) {
+    // Its own entry is damaged, and the log goes on right behind it.
+    const base = { ...way.base, term: Math.min(way.base.term, entry.term) };
+    Object.assign(way, startAt(base), { last: copied(entry, chainHash) });
+  }
   if (entry.index > way.base.index) return;
   if (placed !== undefined && placed.index > (way.configuration?.index ?? 0)) way.configuration = placed;
   if (entry.index === way.base.index) Object.assign(way, startAt(copied(entry, chainHash)));

@@ -7,6 +7,7 @@ import type { Fence, FileChange, Join, PlannedMember } from '../../../model/plan
 import type { MemberReading } from '../../../model/reading.ts';
 import { yamlText } from '../../../model/yaml-text.ts';
 import { FENCE_FILE } from '../../../raft/native/layout.ts';
+import { isBuiltIn } from '../../../raft/native/machine-names.ts';
 import { recoveredId } from '../../../raft/storage/bootstrap.ts';
 import type { Decision, SourceDirectory, TargetDraft } from '../target.ts';
 import { CHANGED_FILE, FOLDED_FILE } from './build.ts';
@@ -71,12 +72,21 @@ export function draftNative({ dataDir, reading }: SourceDirectory, decision: Dec
       statement: decision.why.statement,
       facts: [...decision.why.facts],
     },
-    keptChain: decision.keepTo === salvage?.baseIndex ? null : chainAt(reading, decision.keepTo),
+    // Behind a state, the chain may have to begin anew.
+    keptChain:
+      salvage?.from === 'state' || decision.keepTo === salvage?.baseIndex ? null : chainAt(reading, decision.keepTo),
     commitBefore: salvage?.committed ?? report.hardState.commitIndex ?? 0,
     ...(salvage && { salvage }),
   };
   const commitIndex = Math.max(Math.min(parameters.commitBefore, decision.keepTo), baseIndexOf(report));
-  const recovered = { clusterId, generation, memberId, address, keys: report.encryption?.keys ?? [] };
+  const recovered = {
+    clusterId,
+    generation,
+    memberId,
+    address,
+    keys: report.encryption?.keys ?? [],
+    machine: report.machine ?? 'kv',
+  };
   const beside = salvageChanges({ dataDir, reading }, decision.keepTo);
   return {
     kind: 'native',
@@ -229,12 +239,13 @@ interface Recovered {
   readonly address: string;
   /** Ids of the keys that its data is encrypted with. */
   readonly keys: readonly string[];
+  readonly machine: string;
 }
 
 /** The hosts of the old members come back as new ones, as many as are wanted. */
 function joinsOf(
   { members, targetMembers }: Decision,
-  { clusterId, generation, keys }: Recovered,
+  { clusterId, generation, keys, machine }: Recovered,
   source: MemberId,
   used: ReadonlySet<MemberId>,
 ): Join[] {
@@ -251,6 +262,7 @@ function joinsOf(
         `clusterId: ${yamlText(clusterId)}`,
         `generation: ${generation}`,
         `member: {id: ${yamlText(id)}}`,
+        ...(machine !== 'kv' && isBuiltIn(machine) ? [`machine: ${machine}`] : []),
         'dataDir: <an empty directory>',
         ...(address === undefined ? [] : [`listen: ${yamlText(address)}`]),
         `tls: a certificate for member ${id} of cluster ${clusterId}`,

@@ -27,7 +27,7 @@ const schema = z.strictObject({
   }),
   /**
    * Chain hash of the last entry kept, lower-case hex: two logs with equal hashes are equal up to it. Null: the log
-   * begins behind it.
+   * begins behind it, or is rebuilt behind a state.
    */
   keptChain: z
     .string()

@@ -10,27 +10,27 @@ import { stateSnapshotFile } from './rebuild.ts';
 
 const STATE_FILE = `${STATE_DIRECTORY}/${DATA_FILE}`;
 
-/** What changes in a damaged member before its log does, and what after. */
+/** What damage makes a recovery change before the log, and after it. A damaged state is never kept. */
 export function salvageChanges(
   { dataDir, reading: { report, findings } }: SourceDirectory,
   keepTo: LogIndex,
 ): { before: FileChange[]; after: FileChange[] } {
   const { salvage } = report;
   const changes = { before: [] as FileChange[], after: [] as FileChange[] };
-  if (salvage === undefined) return changes;
   const change = (file: string, kind: 'replace' | 'remove', line: string): FileChange => {
     const bytesBefore = fs.statSync(path.join(dataDir, file), { throwIfNoEntry: false })?.size ?? null;
     return { path: file, kind: bytesBefore === null ? 'create' : kind, bytesBefore, bytesAfter: null, lines: [line] };
   };
   const applied = report.appliedIndex ?? 0;
-  if (salvage.from === 'state') {
+  if (salvage?.from === 'state') {
     const line = `+ snapshot    of ${STATE_FILE}, which has applied ${applied}`;
     changes.before.push(change(stateSnapshotFile(dataDir, salvage), 'replace', line));
   }
-  if (applied <= salvage.committed && !findings.some(({ rule }) => rule === 'state-damaged')) return changes;
+  if (applied <= (salvage?.committed ?? applied) && !findings.some(({ rule }) => rule === 'state-damaged'))
+    return changes;
   // A state beyond the log may be all that keeps the old member from starting, so it goes last if the new one either
   // fits it or refuses it. Otherwise the new one might start on a state that its log does not lead to.
-  const isLast = salvage.from === 'state' || applied > keepTo + 1;
+  const isLast = salvage?.from === 'state' || applied > keepTo + 1;
   changes[isLast ? 'after' : 'before'].push(change(STATE_FILE, 'remove', '  the next start builds the state anew'));
   return changes;
 }

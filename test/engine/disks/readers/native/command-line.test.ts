@@ -75,6 +75,21 @@ describe('the command line on native directories', function () {
     assert.equal(run('inspect/member', member('v3-killed/n1/state/data.mdb')).code, 3);
   });
 
+  it('recover pick leads to snapshot restore when the log says nothing any more', () => {
+    const cut = fs.mkdtempSync(path.join(os.tmpdir(), 'native-cut-'));
+    try {
+      fs.cpSync(member('v3-killed/n1'), path.join(cut, 'n1'), { recursive: true });
+      fs.truncateSync(path.join(cut, 'n1/raft/data.mdb'), 9000);
+      const { code, envelope } = run<{ ranking: { disqualified: string }[] }>('recover/pick', `${cut}/n1`, '--json');
+      assert.equal(code, 9);
+      assert.match(envelope.data.ranking[0]?.disqualified ?? '', /raft\/data\.mdb/);
+      assert.equal(runCli(envelope.next.at(-1)?.split(' ').slice(1) ?? []).code, 0);
+      assert.match(envelope.next.at(-1) ?? '', /^raft-inspector snapshot restore /);
+    } finally {
+      fs.rmSync(cut, { recursive: true });
+    }
+  });
+
   it('inspect log tells the write-ahead file from data.mdb', () => {
     const { stdout } = run('inspect/log', member('v3-killed/n1'), '--from', '40', '--to', '41');
     assert.match(stdout, /40 +1 +command +22 +\d+ .*\n +41 +2 +noop +0 +wal \d+ /);
