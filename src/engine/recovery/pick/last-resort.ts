@@ -28,9 +28,9 @@ export function lastResortOf(
 ): LastResort | null {
   if (ranking.floorConflict) return null;
   const found = kin.flatMap((survey) => {
-    const whole = resortOf(survey, facts);
-    if (whole === null || !beatsOthers(whole, kin, ranking)) return [];
-    const resort = cutAt(whole, survey, firstRefuted(survey, kin, pairs));
+    const alone = resortOf(survey, facts);
+    if (alone === null || !beatsOthers(alone, kin, ranking)) return [];
+    const resort = cutAt(alone, survey, firstRefuted(survey, kin, pairs));
     return { resort, held: committedIn(survey, resort, ranking.floor) };
   });
   return found.sort((a, b) => b.held - a.held || comparePositions(b.resort.last, a.resort.last))[0]?.resort ?? null;
@@ -49,11 +49,13 @@ function beatsOthers({ salvage }: LastResort, kin: readonly Survey[], { source, 
 /** The first entry of a disk in whose place another disk holds a committed one. */
 function firstRefuted({ member }: Survey, kin: readonly Survey[], pairs: readonly PairComparison[]): LogIndex {
   const refuted = pairs.flatMap(({ a, b, divergesAt, aTerm, bTerm }) => {
-    const [label, own, others] = a === member.label ? [b, aTerm, bTerm] : [b === member.label && a, bTerm, aTerm];
+    if (a !== member.label && b !== member.label) return [];
+    const [label, ownTerm, otherTerm] = a === member.label ? [b, aTerm, bTerm] : [a, bTerm, aTerm];
     const other = kin.find((survey) => survey.member.label === label);
     if (other === undefined || divergesAt === null) return [];
     // Beyond its sound part a damaged disk may itself hold entries that were replaced, as a rule by a later term.
-    const committed = (others ?? 0) > (own ?? 0) ? other.member.floor : (other.evidence.report.salvage?.committed ?? 0);
+    const isLater = (otherTerm ?? 0) > (ownTerm ?? 0);
+    const committed = isLater ? other.member.floor : (other.evidence.report.salvage?.committed ?? 0);
     return divergesAt <= committed ? divergesAt : [];
   });
   return Math.min(...refuted);

@@ -125,7 +125,7 @@ export function draftNative({ dataDir, reading }: SourceDirectory, decision: Dec
   };
 }
 
-/** It comes second: the new store names no write-ahead file, the old one needs it. */
+/** It follows the log: the new store names no write-ahead file, the old one needs it. */
 function removalOfWal(dataDir: string, content: string): FileChange[] {
   const bytesBefore = fs.statSync(path.join(dataDir, FOLDED_FILE), { throwIfNoEntry: false })?.size;
   if (bytesBefore === undefined) return [];
