@@ -85,9 +85,11 @@ describe('lab: members of a registry whose snapshots are increments', function (
     execFileSync('tar', ['czf', packed, '-C', lab.dir, 'n1']);
     assert.equal((await cli('snapshot', 'list', packed)).code, 0);
     fs.rmSync(path.join(snapshots, /increment\s+on\s+(\S+\.snap)/.exec(stdout)?.[1] ?? assert.fail(stdout)));
-    assert.match(
-      (await cli('recover', 'pick', dataDir)).stdout.replaceAll(/\s+/g, ' '),
-      /snap of n1 is whole: snapshot restore/,
-    );
+    assert.match((await cli('recover', 'pick', dataDir)).stdout, /Rebuilt +from its (snapshot|state) at /);
+    const inCase = ['--case', path.join(lab.root, 'case')];
+    for (const words of [['plan', dataDir], ['rehearse']]) {
+      const ran = await cli('recover', ...words, ...inCase);
+      assert.equal(ran.code, 0, ran.stdout + ran.stderr);
+    }
   });
 });
