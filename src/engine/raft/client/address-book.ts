@@ -167,14 +167,19 @@ export class AddressBook {
     this.links.clear();
   }
 
-  private learn(status: NodeStatus): void {
-    const addresses = status.members
+  /** Where these members are. */
+  note(members: readonly { readonly id: string; readonly address: string }[]): void {
+    const addresses = members
       .filter(({ address }) => address !== '')
       .map(({ id, address }) => [id, this.dial(id, address)] as const);
     for (const [id, address] of addresses) this.addresses.set(id, address);
     const fresh = addresses.map(([, address]) => address).filter((address) => !this.given.includes(address));
     // Known addresses keep their places: members with different views would otherwise pass a caller back and forth.
     this.learned = [...new Set([...this.learned, ...fresh])].slice(-MAX_LEARNED);
+  }
+
+  private learn(status: NodeStatus): void {
+    this.note(status.members);
     const leader = status.leader === null ? undefined : this.addresses.get(status.leader);
     if (leader !== undefined) this.leaderAddress = leader;
   }

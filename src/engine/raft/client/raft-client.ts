@@ -192,7 +192,10 @@ export class RaftClient {
         leftMs,
         'possible',
       );
-    return await this.repeatable(options.timeoutMs, send, afterDoubtfulChange);
+    const done = await this.repeatable(options.timeoutMs, send, afterDoubtfulChange);
+    // Before the next refresh, this member may be the only one left.
+    if ('address' in change) this.addressBook.note([change]);
+    return done;
   }
 
   /** Settles when another member leads. `to` null: the voter that is furthest. */

@@ -224,6 +224,14 @@ describe('client', () => {
     );
   });
 
+  it('knows a member that it added itself at once', async () => {
+    const client = clientOf([a, b, c]);
+    const { address } = await proxyTo(b);
+    const change = { kind: 'add-learner', id: 'd', name: 'd', address } as const;
+    await client.changeMembership(change, { changeId: 'ch-1', expectedIndex: null, timeoutMs: 3_000 });
+    assert.ok((await client.statuses({ timeoutMs: 2_000 })).some((answer) => answer.address === address));
+  });
+
   it('a membership change that stays in doubt is unknown; one that was refused is failed', async () => {
     const client = clientOf([a, b, c]);
     await client.status({ timeoutMs: 2_000 });
