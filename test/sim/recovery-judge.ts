@@ -46,13 +46,14 @@ async function writeOut(host: Host, directory: string): Promise<void> {
   }
 }
 
-/** Which committed entries the source does not have, by the ground truth of the run. */
-function missingFrom(cluster: Cluster, source: string): { from: number; to: number } | null {
+/** Which committed entries the source does not have up to `keptTo`, by the ground truth of the run. */
+function missingFrom(cluster: Cluster, source: string, keptTo: number): { from: number; to: number } | null {
   const { truth } = cluster;
   const { log } = truth.member(source).disk;
   let from = truth.commitIndex;
-  if (truth.agrees(log, from)) return null;
-  while (from > 1 && !truth.agrees(log, from - 1)) from -= 1;
+  const holds = (index: number): boolean => index <= keptTo && truth.agrees(log, index);
+  if (holds(from)) return null;
+  while (from > 1 && !holds(from - 1)) from -= 1;
   return { from, to: truth.commitIndex };
 }
 
@@ -87,7 +88,10 @@ export async function judgeRecovery({
     }
     // An old image cannot be told from an honest disk: whoever restored it says so.
     const report = pick(evidence, { restored: survivors.filter((host) => host.hasOldImage).map((host) => host.id) });
-    const missing = report.source === null ? null : missingFrom(cluster, report.source);
+    // The truth knows what was written to a disk, not how much of a damaged one can be read.
+    const isRebuilt = evidence.some(({ report: { label, salvage } }) => label === report.source && salvage);
+    const keptTo = isRebuilt ? (report.loss.inDoubt?.to ?? report.loss.safeTo) : Infinity;
+    const missing = report.source === null ? null : missingFrom(cluster, report.source, keptTo);
     return {
       seed,
       survivors: survivors.map((host) => host.id),
