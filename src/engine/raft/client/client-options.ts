@@ -31,7 +31,10 @@ export interface RaftClientOptions {
    * the cluster keeps. Needs feature level 2. Default: no, and an unknown outcome is passed on.
    */
   readonly exactlyOnce?: boolean | undefined;
+  /** For a member's HTTP gateway: `mayCall` has already judged the real caller. It needs a member's certificate. */
+  readonly isJudged?: boolean | undefined;
 }
+
 /** A function that fails or is async must end the call as a CallError, so that earlier attempts are still accounted for. */
 export function tokenSource({ token }: RaftClientOptions): () => string | undefined {
   return () => {

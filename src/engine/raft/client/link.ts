@@ -18,7 +18,14 @@ import type { Timing } from './timing.ts';
 export type Wire = Pick<Client, 'makeUnaryRequest' | 'makeBidiStreamRequest' | 'makeServerStreamRequest' | 'close'>;
 export type Connect = (address: string, credentials: ChannelCredentials) => Wire;
 
-const overGrpc: Connect = (address, credentials) => new Client(address, credentials, { ...CHANNEL_OPTIONS });
+/** @throws {CallError} `unreachable`, for an address that gRPC cannot parse: the other members may still answer. */
+const overGrpc: Connect = (address, credentials) => {
+  try {
+    return new Client(address, credentials, { ...CHANNEL_OPTIONS });
+  } catch {
+    throw new CallError('failed', 'unreachable', `${JSON.stringify(address)} is not an address that can be dialled`);
+  }
+};
 
 /** What every connection of one client has in common. */
 export interface LinkContext {
@@ -30,6 +37,7 @@ export interface LinkContext {
   /** Default: over gRPC. */
   readonly connect?: Connect | undefined;
   readonly name: string;
+  readonly isJudged?: boolean | undefined;
   /** The cluster as far as it is known; null before the first status. */
   lineage(): Lineage | null;
   /** Cluster that is expected, from the options or learned; null: any. */
@@ -288,6 +296,7 @@ export class Link {
       version: PROTOCOL_VERSION,
       deadlineMs: Math.ceil(timeoutMs),
       founders: known?.founders ?? '',
+      isJudged: this.options.isJudged,
     };
   }
 }

@@ -83,6 +83,7 @@ export class RaftClient {
       pace: this.pace,
       connect: options.connect,
       name: options.name ?? 'client',
+      isJudged: options.isJudged,
       lineage: () => this.addressBook.lineage,
       clusterId: () => this.addressBook.lineage?.clusterId ?? options.clusterId ?? null,
     };

@@ -13,6 +13,7 @@ import {
 } from './configuration.ts';
 import { appendOwn } from './entries.ts';
 import type { Input } from './input.ts';
+import { memberFieldsProblem } from './member-fields.ts';
 import { refusal, type Outbox } from './outbox.ts';
 import { isReachable, newProgress, peerOf, withLeading } from './peers.ts';
 import type { Refusal } from './ready.ts';
@@ -158,6 +159,9 @@ function refuseByKind(
       return no('id-reused', `${change.id} was removed before, and an id is never used again`);
   } else if (member === undefined) return no('unknown-member', `${change.id} is not a member`);
   if (change.kind === 'add-learner' || change.kind === 'change-address') {
+    // The id of an existing member is not checked, so that it can always be moved or removed.
+    const problem = memberFieldsProblem(change.kind === 'add-learner' ? change : { address: change.address });
+    if (problem !== null) return no('bad-change', problem);
     const user = configuration.members.find((member) => member.address === change.address && member.id !== change.id);
     if (user !== undefined) return no('address-in-use', `${user.id} has the address ${change.address}`);
   }

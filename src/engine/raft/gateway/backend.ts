@@ -9,7 +9,7 @@ import type { NodeApi } from '../ports/node-api.ts';
 import { LongPolls } from './long-polls.ts';
 import type { Reading } from './query-fields.ts';
 import { type Rendered, ReplyCache } from './reply-cache.ts';
-import type { LeaderContact, Reply } from './route.ts';
+import type { Incoming, LeaderContact, Reply } from './route.ts';
 
 export const TIMEOUT_MS = 10_000;
 const MAX_WAIT_MS = 600_000;
@@ -26,6 +26,9 @@ export interface View {
   readonly mark: string;
   readonly render: (answer: JsonObject) => Reply;
 }
+
+/** The request on whose behalf the backend works. Each call is judged by the bytes that the state machine gets. */
+export type OnBehalf = Pick<Incoming<unknown, unknown>, 'judge' | 'traceparent' | 'gone'>;
 
 export function markOfRow(key: string): string {
   return `${key}\0`;
@@ -50,18 +53,27 @@ export class Backend {
     this.watch();
   }
 
-  async do(command: JsonObject, traceparent: string | undefined): Promise<JsonObject> {
+  async do(command: JsonObject, { judge, traceparent }: OnBehalf): Promise<JsonObject> {
     const payload = encodeJson(command);
+    judge('propose', payload);
     this.checkLimits(payload);
     return decodeAnswer((await this.cluster.propose(payload, { timeoutMs: TIMEOUT_MS, traceparent })).result);
   }
 
-  async ask(question: JsonObject, { stale }: Pick<Reading, 'stale'>): Promise<JsonObject> {
+  async ask(question: JsonObject, reading: Pick<Reading, 'stale'>, { judge }: OnBehalf): Promise<JsonObject> {
+    judge('query', encodeJson(question));
+    return await this.askUnjudged(question, reading);
+  }
+
+  /** For what the gateway itself needs to know. The answer must not reach a caller who has not been judged. */
+  async askUnjudged(question: JsonObject, { stale }: Pick<Reading, 'stale'>): Promise<JsonObject> {
     return decodeAnswer(await this.query(question, stale ? 'stale' : 'linearizable'));
   }
 
   /** The view once its index is above that of `reading`, the time is up, or the caller has gone. */
-  async show(view: View, reading: Reading, gone: () => AbortSignal): Promise<Reply> {
+  async show(view: View, reading: Reading, { judge, gone }: OnBehalf): Promise<Reply> {
+    const request = encodeJson(view.question);
+    judge('query', request);
     const endsAtMs = performance.now() + Math.min(MAX_WAIT_MS, reading.wait ?? WAIT_MS);
     if (!reading.stale) await this.caughtUp();
     if (reading.index === 0) return await this.rendered(view);
@@ -74,6 +86,8 @@ export class Backend {
         const leftMs = endsAtMs - performance.now();
         if (reply.index > reading.index || leftMs <= 0 || signal.aborted) return reply;
         await change.within(leftMs, signal);
+        // The caller may have lost the right during the wait.
+        judge('query', request);
       } finally {
         change.forget();
       }
@@ -132,7 +146,7 @@ export class Backend {
     return this.cache.get(mark, name + JSON.stringify(question), async () => {
       // One in each turn of the event loop: a burst of them must not hold up heartbeats.
       await (this.lastTurn = this.lastTurn.then(() => setImmediate()));
-      const answer = await this.ask(question, { stale: true });
+      const answer = await this.askUnjudged(question, { stale: true });
       const reply = render(answer);
       return { ...reply, index: Math.max(1, Number(answer['index'])), body: Buffer.from(JSON.stringify(reply.body)) };
     });

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { memberFieldsProblem } from '../core/member-fields.ts';
 import { CallError, type NodeStatus } from '../ports/node-api.ts';
 import { type Backend, TIMEOUT_MS } from './backend.ts';
 import { HttpError } from './http-server.ts';
@@ -6,6 +7,7 @@ import { route, type Route } from './route.ts';
 
 const PROMOTE_MS = 30_000;
 const PAUSE_MS = 500;
+const MAX_CHANGE_ID = 255;
 const nothing = z.object({});
 const joining = z.object({ ID: z.string().min(1), Addr: z.string().min(1) });
 
@@ -28,8 +30,12 @@ export function clusterRoutes(backend: Backend): Route[] {
       '/v1/raft/join',
       'Add a member; it is to be started with `join: true`',
       { query: nothing, body: joining },
-      async ({ body }) => {
+      async ({ body, judge }) => {
+        judge('changeMembership', new Uint8Array(0));
         const { ID: id, Addr: address } = body;
+        // The leader checks this too, unless it still runs an older version.
+        const problem = memberFieldsProblem({ id, address });
+        if (problem !== null) throw new HttpError(400, `body: ${problem}`);
         const known = status().members.find((member) => member.id === id);
         if (known !== undefined && known.address !== address)
           throw new HttpError(
@@ -37,7 +43,11 @@ export function clusterRoutes(backend: Backend): Route[] {
             `${id} is a member already, at ${known.address}: raft-inspector member update changes that`,
           );
         if (known === undefined)
-          await change(backend, { kind: 'add-learner', id, name: id, address }, `join ${id} ${address}`);
+          await change(
+            backend,
+            { kind: 'add-learner', id, name: id, address },
+            `join ${id} ${address}`.slice(0, MAX_CHANGE_ID),
+          );
         const isVoter = known?.role === 'voter' || (await promoted(backend, id));
         return { status: isVoter ? 200 : 202, body: { id, address, role: isVoter ? 'voter' : 'learner' } };
       },

@@ -1,10 +1,10 @@
 import { Ajv } from 'ajv';
 import { z } from 'zod';
-import { RefusedCommandError, type JsonObject } from '../client/json-client.ts';
+import { encodeJson, RefusedCommandError, type JsonObject } from '../client/json-client.ts';
 import type { ConfigSchema, ConfigVersion } from '../machines/config/config-program.ts';
 import { valueKey } from '../machines/config/config-program.ts';
 import { whyNotStorable } from '../native/storable-json.ts';
-import { type Backend, markOfRow, type View } from './backend.ts';
+import { type Backend, markOfRow, type OnBehalf, type View } from './backend.ts';
 import { HttpError } from './http-server.ts';
 import { reading } from './query-fields.ts';
 import { type Incoming, route, type Route } from './route.ts';
@@ -27,19 +27,20 @@ export function configRoutes(backend: Backend): Route[] {
     key: string,
     value: unknown,
     expected: number | undefined,
-    traceparent: string | undefined,
+    request: OnBehalf,
   ): Promise<JsonObject> => {
     for (let attempt = 1; ; attempt++) {
-      const { schema } = (await backend.ask({ op: 'schema', key }, { stale: false })) as {
+      const { schema } = (await backend.askUnjudged({ op: 'schema', key }, { stale: false })) as {
         schema: ConfigSchema | null;
       };
-      if (schema !== null) valid(schema, value);
+      const command = { op: 'set', key, value, schema: schema?.revision, expected };
+      if (schema !== null) {
+        // A refused caller must neither learn the schema nor keep the member busy with it.
+        request.judge('propose', encodeJson(command));
+        valid(schema, value);
+      }
       try {
-        const checked = schema === null ? {} : { schema: schema.revision };
-        return await backend.do(
-          { op: 'set', key, value, ...checked, ...(expected === undefined ? {} : { expected }) },
-          traceparent,
-        );
+        return await backend.do(command, request);
       } catch (error) {
         if (!(error instanceof RefusedCommandError) || error.rule !== 'schema-moved' || attempt === ATTEMPTS)
           throw error;
@@ -47,23 +48,23 @@ export function configRoutes(backend: Backend): Route[] {
     }
   };
   return [
-    route('GET', '/v1/config', 'Values below a prefix', { query: listing, body: null }, ({ query, gone }) =>
-      backend.show(values(query), query, gone),
+    route('GET', '/v1/config', 'Values below a prefix', { query: listing, body: null }, (request) =>
+      backend.show(values(request.query), request.query, request),
     ),
     route(
       'GET',
       '/v1/config/*key',
       'One value, or an older version of it',
       { query: getting, body: null },
-      ({ params, query, gone }) => backend.show(oneValue(params['key'] ?? '', query.version), query, gone),
+      ({ params, query, ...request }) => backend.show(oneValue(params['key'] ?? '', query.version), query, request),
     ),
     route(
       'PUT',
       '/v1/config/*key',
       'Set a value',
       { query: expecting, body: any },
-      async ({ params, query, body, traceparent }) => {
-        const answer = await set(params['key'] ?? '', body, query.expected, traceparent);
+      async ({ params, query, body, ...request }) => {
+        const answer = await set(params['key'] ?? '', body, query.expected, request);
         return { index: Number(answer['index']), body: answer };
       },
     ),
@@ -72,9 +73,9 @@ export function configRoutes(backend: Backend): Route[] {
       '/v1/config/*key',
       'Delete a value',
       { query: expecting, body: null },
-      async ({ params, query, traceparent }) => {
+      async ({ params, query, ...request }) => {
         const expected = query.expected === undefined ? {} : { expected: query.expected };
-        const answer = await backend.do({ op: 'delete', key: params['key'], ...expected }, traceparent);
+        const answer = await backend.do({ op: 'delete', key: params['key'], ...expected }, request);
         return { index: Number(answer['index']), body: answer };
       },
     ),
@@ -83,8 +84,8 @@ export function configRoutes(backend: Backend): Route[] {
       '/v1/config-history/*key',
       'The newest versions of a value',
       { query: paging, body: null },
-      async ({ params, query }) => ({
-        body: await backend.ask({ op: 'history', key: params['key'], before: query.before }, query),
+      async ({ params, query, ...request }) => ({
+        body: await backend.ask({ op: 'history', key: params['key'], before: query.before }, query, request),
       }),
     ),
     route(
@@ -92,9 +93,13 @@ export function configRoutes(backend: Backend): Route[] {
       '/v1/config-schema/*prefix',
       'Set the JSON schema of all values below a prefix; null removes it',
       { query: z.object({}), body: any },
-      async ({ params, body, traceparent }) => {
-        if (body !== null) valid({ prefix: '', schema: body, revision: -1 }, undefined, 'compile');
-        return { body: await backend.do({ op: 'schema', prefix: params['prefix'], schema: body }, traceparent) };
+      async ({ params, body, ...request }) => {
+        const command = { op: 'schema', prefix: params['prefix'], schema: body };
+        if (body !== null) {
+          request.judge('propose', encodeJson(command));
+          valid({ prefix: '', schema: body, revision: -1 }, undefined, 'compile');
+        }
+        return { body: await backend.do(command, request) };
       },
     ),
   ];

@@ -1,5 +1,5 @@
 import { wallClockAlarm } from '../adapters/wall-clock-alarm.ts';
-import type { CallMethod } from '../ports/caller.ts';
+import type { Caller, CallMethod, MayCall } from '../ports/caller.ts';
 import { expiredToken, type Grant, TokenError, type Tokens } from '../ports/tokens.ts';
 import { HttpError } from './http-server.ts';
 import type { Incoming, Reply, Route } from './route.ts';
@@ -9,27 +9,43 @@ type Request = Incoming<unknown, unknown>;
 export interface RouteGuard {
   /** Absent: no token is asked for. */
   readonly tokens: Tokens | undefined;
+  /** Absent: the service has no rules of its own. */
+  readonly mayCall: MayCall | undefined;
   readonly refused: (rule: string, from: string) => void;
 }
 
-/** The route, for callers whose token allows `method` on the key of the request. */
+/**
+ * The route, for callers whose token allows `method` on the key of the request. `mayCall` needs the bytes for the state
+ * machine, so it is asked later, through the `judge` of the request.
+ */
 export function guarded(
   route: Route,
   method: CallMethod,
   keyOf: (request: Request) => string,
-  { tokens, refused }: RouteGuard,
+  { tokens, mayCall, refused }: RouteGuard,
 ): Route {
-  if (tokens === undefined) return route;
+  const judgedAs = (caller: Caller, request: Request): Request => ({
+    ...request,
+    caller,
+    judge(called, bytes) {
+      const why = mayCall?.(caller, called, bytes) ?? null;
+      if (why === null) return;
+      refused('http:rights', caller.name);
+      throw new HttpError(403, why);
+    },
+  });
+  if (tokens === undefined) return { ...route, handle: (request) => route.handle(judgedAs(request.caller, request)) };
   const handle = async (request: Request): Promise<Reply> => {
     try {
       const grant = await tokens.verify(request.token);
       const why = grant.whyNot(method, () => Buffer.from(keyOf(request)));
-      if (why === null) return await (method === 'query' ? whileValid(route, request, grant) : route.handle(request));
-      refused('http:rights', request.caller);
+      const judged = judgedAs({ ...request.caller, subject: grant.subject }, request);
+      if (why === null) return await (method === 'query' ? whileValid(route, judged, grant) : route.handle(judged));
+      refused('http:rights', request.caller.name);
       throw new HttpError(403, why);
     } catch (error) {
       if (!(error instanceof TokenError)) throw error;
-      refused(`http:${error.rule}`, request.caller);
+      refused(`http:${error.rule}`, request.caller.name);
       throw new HttpError(error.rule === 'token-keys' ? 503 : 401, error.message);
     }
   };

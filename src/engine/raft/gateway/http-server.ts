@@ -4,6 +4,7 @@ import type { TLSSocket } from 'node:tls';
 import type { TlsMaterial } from '../adapters/grpc/credentials.ts';
 import { identityOf } from '../adapters/grpc/identity.ts';
 import { RefusedCommandError } from '../client/json-client.ts';
+import type { Caller } from '../ports/caller.ts';
 import { CallError } from '../ports/node-api.ts';
 import { bearerOf } from '../ports/tokens.ts';
 import { openApi } from './open-api.ts';
@@ -15,6 +16,16 @@ const MAX_CONNECTIONS = 20_000;
 /** Of every answer that is not stale. */
 const CONFIRMED: LeaderContact = { isKnown: true, agoMs: 0 };
 const STATUS_OF_RULE: Readonly<Record<string, number>> = { 'bad-request': 400, 'too-large': 413 };
+/** Refusals of the cluster that a retry does not change; all others are 503. */
+const STATUS_OF_CALL_RULE: Readonly<Partial<Record<CallError['rule'], number>>> = {
+  'bad-request': 400,
+  'bad-change': 400,
+  'too-large': 400,
+  'not-authorized': 403,
+  'id-reused': 409,
+  'address-in-use': 409,
+};
+const LOOPBACK: Caller = { kind: 'loopback', name: 'loopback' };
 
 export interface HttpOptions {
   readonly host: string;
@@ -96,30 +107,31 @@ async function answer(
     if (response.destroyed) return;
     const { status, message } = toHttp(error, options.onBug);
     if (status === 401) response.setHeader('www-authenticate', 'Bearer');
-    if (status === 413) options.refused('http:too-large', admitted.get(response.socket ?? request) ?? 'loopback');
+    if (status === 413) options.refused('http:too-large', (admitted.get(response.socket ?? request) ?? LOOPBACK).name);
     response.writeHead(status, { 'content-type': 'text/plain; charset=utf-8' }).end(`${message}\n`);
   }
 }
 
 /** Connections whose certificate was checked: reading one takes longer than most replies. */
-const admitted = new WeakMap<object, string>();
+const admitted = new WeakMap<object, Caller>();
 
-function callerOf({ tls, clusterId, refused }: HttpOptions, { socket }: http.IncomingMessage): string {
-  const known = tls === null ? 'loopback' : admitted.get(socket);
+function callerOf({ tls, clusterId, refused }: HttpOptions, { socket }: http.IncomingMessage): Caller {
+  const known = tls === null ? LOOPBACK : admitted.get(socket);
   if (known !== undefined) return known;
   const identity = identityOf((socket as TLSSocket).getPeerCertificate());
   if (identity?.clusterId !== clusterId) {
     refused('http:certificate-cluster', identity?.name ?? 'unknown');
     throw new HttpError(403, `the certificate names nobody of cluster ${clusterId}`);
   }
-  admitted.set(socket, identity.name);
-  return identity.name;
+  const caller = { kind: identity.kind, name: identity.name };
+  admitted.set(socket, caller);
+  return caller;
 }
 
 async function serve(
   routes: readonly Route[],
   request: http.IncomingMessage,
-  caller: string,
+  caller: Caller,
   gone: () => AbortSignal,
 ): Promise<Reply> {
   const url = URL.parse(request.url ?? '/', 'http://gateway');
@@ -138,7 +150,13 @@ async function serve(
   const body = route.body === null ? null : parsed(route.body, await bodyOf(request), 'body');
   const { authorization, traceparent, 'x-consul-token': consulToken } = request.headers;
   const token = bearerOf(authorization) ?? consulToken?.toString();
-  return await route.handle({ params, query, body, gone, caller, token, traceparent: traceparent?.toString() });
+  const incoming = { params, query, body, gone, caller, token, traceparent: traceparent?.toString() };
+  return await route.handle({ ...incoming, judge: refuseUnguarded });
+}
+
+/** `guarded` replaces it. A route that was served without a guard cannot reach the state. */
+function refuseUnguarded(): never {
+  throw new Error('a route without a guard tried to use the state');
 }
 
 /** `tag` may be repeated; of any other name the last value counts. */
@@ -204,8 +222,7 @@ function toHttp(error: unknown, onBug: HttpOptions['onBug']): { readonly status:
     return { status: 500, message: 'the member failed to answer; its log says why' };
   }
   if (error.outcome === 'unknown') return { status: 500, message: `it may have been done: ${error.message}` };
-  const isBad = error.rule === 'bad-request' || error.rule === 'too-large';
-  return { status: isBad ? 400 : 503, message: error.message };
+  return { status: STATUS_OF_CALL_RULE[error.rule] ?? 503, message: error.message };
 }
 
 function describing(routes: readonly Route[]): Route {

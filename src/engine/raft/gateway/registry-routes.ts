@@ -65,12 +65,12 @@ export const registryMarks = 'service/';
 /** The part of Consul's API that services and their agents use, over the registry. */
 export function registryRoutes(backend: Backend): Route[] {
   const report = async (
-    { params, query, traceparent }: Incoming<{ ns: string }, unknown>,
+    { params, query, ...request }: Incoming<{ ns: string }, unknown>,
     status: Check['status'],
     output: string,
   ) => {
     const command = { op: 'report', ns: query.ns, check: params['id'], status, output: shortened(output) };
-    const { index } = await backend.do(command, traceparent);
+    const { index } = await backend.do(command, request);
     return { index: Number(index) };
   };
   const setters = [
@@ -84,7 +84,7 @@ export function registryRoutes(backend: Backend): Route[] {
       '/v1/agent/service/register',
       'Register an instance',
       { query: inSpace, body: registration },
-      async ({ query, body, traceparent }) => {
+      async ({ query, body, ...request }) => {
         const { Name, ID, Address, Port, Tags, Meta, Check, Checks } = body;
         // A token is judged by ?ns= alone.
         if (body.Namespace && body.Namespace !== query.ns)
@@ -104,7 +104,7 @@ export function registryRoutes(backend: Backend): Route[] {
           tags: Tags ?? [],
           meta: Meta ?? {},
         };
-        const { index } = await backend.do({ op: 'register', ns: query.ns, ...instance, checks }, traceparent);
+        const { index } = await backend.do({ op: 'register', ns: query.ns, ...instance, checks }, request);
         return { index: Number(index) };
       },
     ),
@@ -113,8 +113,8 @@ export function registryRoutes(backend: Backend): Route[] {
       '/v1/agent/service/deregister/*id',
       'Deregister an instance',
       { query: inSpace, body: null },
-      async ({ params, query, traceparent }) => {
-        const { index } = await backend.do({ op: 'deregister', ns: query.ns, id: params['id'] }, traceparent);
+      async ({ params, query, ...request }) => {
+        const { index } = await backend.do({ op: 'deregister', ns: query.ns, id: params['id'] }, request);
         return { index: Number(index) };
       },
     ),
@@ -135,23 +135,35 @@ export function registryRoutes(backend: Backend): Route[] {
       '/v1/health/service/:service',
       'Instances with their checks',
       { query: read, body: null },
-      ({ params, query, gone }) => backend.show(instances('health', params['service'] ?? '', query), query, gone),
+      ({ params, query, ...request }) =>
+        backend.show(instances('health', params['service'] ?? '', query), query, request),
     ),
     route(
       'GET',
       '/v1/catalog/service/:service',
       'Instances without their checks',
       { query: read, body: null },
-      ({ params, query, gone }) => backend.show(instances('catalog', params['service'] ?? '', query), query, gone),
+      ({ params, query, ...request }) =>
+        backend.show(instances('catalog', params['service'] ?? '', query), query, request),
     ),
-    route('GET', '/v1/catalog/services', 'Services and their tags', { query: read, body: null }, ({ query, gone }) =>
-      backend.show(services(query.ns), query, gone),
+    route('GET', '/v1/catalog/services', 'Services and their tags', { query: read, body: null }, (request) =>
+      backend.show(services(request.query.ns), request.query, request),
     ),
-    route('GET', '/v1/agent/service/*id', 'One instance', { query: read, body: null }, async ({ params, query }) => {
-      const { service, instance } = await backend.ask({ op: 'instance', ns: query.ns, id: params['id'] }, query);
-      if (instance === null) throw new HttpError(404, `no instance ${params['id']} is registered`);
-      return { body: entryOf(String(service), instance as Instance).Service };
-    }),
+    route(
+      'GET',
+      '/v1/agent/service/*id',
+      'One instance',
+      { query: read, body: null },
+      async ({ params, query, ...request }) => {
+        const { service, instance } = await backend.ask(
+          { op: 'instance', ns: query.ns, id: params['id'] },
+          query,
+          request,
+        );
+        if (instance === null) throw new HttpError(404, `no instance ${params['id']} is registered`);
+        return { body: entryOf(String(service), instance as Instance).Service };
+      },
+    ),
   ];
 }
 

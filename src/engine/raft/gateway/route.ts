@@ -1,4 +1,5 @@
 import type { z } from 'zod';
+import type { Caller, CallMethod } from '../ports/caller.ts';
 
 /** What came in, checked against the schemas of its route. */
 export interface Incoming<Query, Body> {
@@ -6,8 +7,9 @@ export interface Incoming<Query, Body> {
   readonly params: Readonly<Record<string, string>>;
   readonly query: Query;
   readonly body: Body;
-  /** The name in the caller's certificate, or `loopback`. */
-  readonly caller: string;
+  readonly caller: Caller;
+  /** Asks the service's `mayCall` about this caller. @throws {HttpError} 403, when it refuses. */
+  readonly judge: (method: CallMethod, request: Uint8Array) => void;
   readonly token: string | undefined;
   readonly traceparent: string | undefined;
   /** Makes a signal that is aborted when the caller has gone. It costs as much as a short reply, so only waits ask. */

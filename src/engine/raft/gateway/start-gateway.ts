@@ -43,7 +43,8 @@ export async function startGateway(
   { member, tls, insecureLoopback, ...options }: GatewayOptions,
 ): Promise<Gateway> {
   const security = tls === null ? { insecureLoopback: true } : { tls };
-  const client = new RaftClient({ endpoints: [member], ...security, exactlyOnce: true, name: 'gateway' });
+  const isJudged = options.mayCall !== undefined;
+  const client = new RaftClient({ endpoints: [member], ...security, exactlyOnce: true, name: 'gateway', isJudged });
   const { program, marks, routes, keyOf } = MACHINES[machine];
   const backend = new Backend(node, client, program, marks);
   try {

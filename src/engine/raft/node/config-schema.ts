@@ -1,26 +1,22 @@
 import { z } from 'zod';
 import { MACHINE_NAMES } from '../native/machine-names.ts';
+import { addressProblem, idProblem } from '../core/member-fields.ts';
 import { TICK_MS } from '../core/settings.ts';
 import { MAX_INCREMENTS } from '../native/snapshot-manifest.ts';
 import { hasGateway } from '../native/machine-names.ts';
 
-/** Ids become file names, certificate names and parts of addresses: letters, digits, dots, dashes and underscores. */
-const ID = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
-const HOST_PORT = /^(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]+):(\d{1,5})$/;
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-export const memberIdSchema = z
-  .string()
-  .regex(ID, 'must be 1 to 63 letters, digits, dots, dashes or underscores, and begin with a letter or digit');
+function checkedText(problemOf: (text: string) => string | null): z.ZodString {
+  return z.string().superRefine((text, context) => {
+    const message = problemOf(text);
+    if (message !== null) context.addIssue({ code: 'custom', message });
+  });
+}
 
-export const addressSchema = z
-  .string()
-  .regex(HOST_PORT, 'must be host:port')
-  .refine((text) => {
-    const port = Number(HOST_PORT.exec(text)?.[2]);
-    return port >= 1 && port <= 65_535;
-  }, 'has a port outside 1..65535');
+export const memberIdSchema = checkedText(idProblem);
+export const addressSchema = checkedText(addressProblem);
 
 const listedMember = z.strictObject({
   id: memberIdSchema,

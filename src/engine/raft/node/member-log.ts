@@ -3,12 +3,14 @@ import type { Ready } from '../core/ready.ts';
 import type { RaftState } from '../core/state.ts';
 import type { NodeObserver } from '../runtime/contract.ts';
 import { OTHER_FOUNDERS, SUSPECT_FOUNDERS } from '../adapters/grpc/founders.ts';
+import { BAD_ADDRESS } from '../adapters/grpc/lane.ts';
 import type { Log } from './line-log.ts';
 
 const QUIET_MS = 10_000;
 const MAX_KINDS = 256;
 /** What a rule alone would not tell. */
 const SAYINGS: Readonly<Record<string, string>> = {
+  [BAD_ADDRESS]: 'the address of this peer cannot be dialled. Correct it with raft-inspector member update',
   [OTHER_FOUNDERS]:
     'refused: the two were set up with other initialMembers, and would be two clusters of one name. ' +
     'Compare their configurations, and set the wrong one up anew',

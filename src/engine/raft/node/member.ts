@@ -180,7 +180,8 @@ async function openNode(config: NodeConfig, around: MemberSurroundings, closers:
   });
   metrics?.measureCalls(node);
   transport.serve(node);
-  const gateway = config.http && (await serveHttp(config, config.http, node, { tls, tokens, refused }, log));
+  const guard = { tls, tokens, mayCall: around.mayCall, refused };
+  const gateway = config.http && (await serveHttp(config, config.http, node, guard, log));
   const stopWatching = certificate?.watch((renewed) => {
     transport.renewCertificate(renewed);
     gateway?.renewCertificate(renewed);
@@ -209,7 +210,7 @@ async function serveHttp(
   config: NodeConfig,
   { listen, insecureLoopback }: NonNullable<NodeConfig['http']>,
   node: RaftNode,
-  guard: Pick<GatewayOptions, 'tls' | 'tokens' | 'refused'>,
+  guard: Pick<GatewayOptions, 'tls' | 'tokens' | 'mayCall' | 'refused'>,
   log: Log,
 ): Promise<Gateway> {
   const { startGateway } = await import('../gateway/start-gateway.ts');

@@ -32,6 +32,8 @@ export interface Permit {
   readonly caller: Caller;
   /** Null where no token is needed. */
   readonly grant: Grant | null;
+  /** The gateway of a member passes the call on, and has already asked `mayCall` about the real caller. */
+  readonly isJudged: boolean;
   /** Milliseconds that are left of the caller's time. */
   readonly timeoutMs: number;
   release(): void;
@@ -90,22 +92,23 @@ export class CallGuard {
     const timeoutMs = end === 'endless' ? 0 : this.deadline(call, header, from);
     const grant = lineage === 'may-be-first' ? null : this.grantOf(call, caller);
     const free = this.take(1);
-    if (grant === null) return { caller, grant, timeoutMs, release: free };
+    const isJudged = header.isJudged === true && caller.kind === 'member';
+    if (grant === null) return { caller, grant, isJudged, timeoutMs, release: free };
     const callOff = onExpiry && wallClockAlarm(grant.endsMs, () => onExpiry(this.tokenRefusal(expiredToken(), from)));
     const release = (): void => {
       callOff?.();
       free();
     };
-    return { caller: { ...caller, subject: grant.subject }, grant, timeoutMs, release };
+    return { caller: { ...caller, subject: grant.subject }, grant, isJudged, timeoutMs, release };
   }
 
   /** @throws {CallError} `not-authorized`, when the token or the service does not let this caller do this. */
-  judge({ caller, grant }: Permit, method: CallMethod, request: Uint8Array = new Uint8Array(0)): void {
+  judge({ caller, grant, isJudged }: Permit, method: CallMethod, request: Uint8Array = new Uint8Array(0)): void {
     const { tokens, mayCall } = this.options;
     if (grant !== null && Date.now() >= grant.endsMs) throw this.tokenRefusal(expiredToken(), caller.name);
     const why =
       grant?.whyNot(method, () => tokens?.keyOf(method, request) ?? ANY_KEY) ??
-      mayCall?.(caller, method, request) ??
+      (isJudged ? null : mayCall?.(caller, method, request)) ??
       null;
     if (why !== null) throw this.refusal('not-authorized', 'rights', caller.name, why);
   }

@@ -13,6 +13,9 @@ import { encodeFrame } from './peer-codec.ts';
 
 export const DELIVER_PATH = '/raft_inspector.v1.PeerService/Deliver';
 
+/** The rule that is logged for a peer whose address cannot be dialled. */
+export const BAD_ADDRESS = 'bad-address';
+
 const MIN_BACKOFF_MS = 50;
 /** While something waits to be sent, a healed link must be found soon; otherwise once a second is enough. */
 const BUSY_BACKOFF_MS = 150;
@@ -97,7 +100,14 @@ export class OutgoingLane {
     if (this.retryTimer !== null) clearTimeout(this.retryTimer);
     this.retryTimer = null;
     this.dialledAtMs = performance.now();
-    this.begin();
+    try {
+      this.begin();
+    } catch {
+      // gRPC throws on an address that it cannot parse. One unreachable peer must not end this member.
+      this.endAttempt();
+      this.retry(BAD_ADDRESS, false);
+      this.options.refused(BAD_ADDRESS);
+    }
   }
 
   /** The peer was heard, so it can probably be reached: no need to wait out the backoff. */

@@ -1,5 +1,6 @@
 import fs from 'node:fs';
 import path from 'node:path';
+import { memberFieldsProblem } from '../../../raft/core/member-fields.ts';
 import type { LogIndex, MemberId } from '../../../raft/core/types.ts';
 import { RefusedError } from '../../../errors.ts';
 import { type MemberReport, salvageWords } from '../../../model/member-report.ts';
@@ -48,6 +49,8 @@ export function draftNative({ dataDir, reading }: SourceDirectory, decision: Dec
       `no configuration of the log says where ${old.memberId} is reached`,
       'Name it: --self-address <host:port>',
     );
+  const problem = memberFieldsProblem({ address });
+  if (problem !== null) throw new RefusedError('no-address', problem, 'Name a valid one: --self-address <host:port>');
   const term =
     Math.max(decision.highestTerm, report.hardState.currentTerm, (salvage ?? report).lastEntry.term) + TERM_STEP;
   const parameters: NativeParameters = {

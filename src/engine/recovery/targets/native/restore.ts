@@ -2,8 +2,9 @@ import { randomUUID } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { LmdbKvStore } from '../../../raft/adapters/lmdb-kv-store.ts';
+import { memberFieldsProblem } from '../../../raft/core/member-fields.ts';
 import type { LogPosition, MemberId, Term } from '../../../raft/core/types.ts';
-import { RefusedError } from '../../../errors.ts';
+import { RefusedError, UsageError } from '../../../errors.ts';
 import { copyFile } from '../../../files/copy.ts';
 import { syncDirectory } from '../../../files/new-file.ts';
 import { RAFT_DIRECTORY, SNAPSHOT_DIRECTORY, STATE_DIRECTORY } from '../../../raft/native/layout.ts';
@@ -130,6 +131,8 @@ function toRestore(archive: string, manifest: SnapshotManifest, options: Restore
       `${archive} names no member`,
       'Say where the new member is reached: host:port',
     );
+  const problem = memberFieldsProblem({ id: memberId, address });
+  if (problem !== null) throw new UsageError(problem, 'Name a valid one with --id or --address');
   const now = options.now ?? new Date();
   return {
     to: { clusterId: options.clusterId ?? manifest.clusterId, generation, memberId, name: memberId },

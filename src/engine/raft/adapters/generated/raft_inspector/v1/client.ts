@@ -50,6 +50,8 @@ export interface RequestHeader {
   deadlineMs: number;
   /** As in the status of a member; empty: not known. */
   founders: string;
+  /** Set by the HTTP gateway of a member whose `mayCall` has judged the real caller. Ignored without a member's certificate. */
+  isJudged?: boolean | undefined;
 }
 
 export interface CallFailure {
@@ -343,7 +345,16 @@ export interface CompactResponse {
 }
 
 function createBaseRequestHeader(): RequestHeader {
-  return { clusterId: "", generation: 0, from: "", to: "", version: 0, deadlineMs: 0, founders: "" };
+  return {
+    clusterId: "",
+    generation: 0,
+    from: "",
+    to: "",
+    version: 0,
+    deadlineMs: 0,
+    founders: "",
+    isJudged: undefined,
+  };
 }
 
 export const RequestHeader: MessageFns<RequestHeader> = {
@@ -368,6 +379,9 @@ export const RequestHeader: MessageFns<RequestHeader> = {
     }
     if (message.founders !== "") {
       writer.uint32(130).string(message.founders);
+    }
+    if (message.isJudged !== undefined) {
+      writer.uint32(136).bool(message.isJudged);
     }
     return writer;
   },
@@ -439,6 +453,14 @@ export const RequestHeader: MessageFns<RequestHeader> = {
             }
 
             message.founders = reader.string();
+            continue;
+          }
+          case 17: {
+            if (tag !== 136) {
+              break;
+            }
+
+            message.isJudged = reader.bool();
             continue;
           }
         }
