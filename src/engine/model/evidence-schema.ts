@@ -119,6 +119,8 @@ const configurationSchema = z.strictObject({
   effective: z.boolean(),
 });
 
+const entryDigest = z.strictObject({ index: counter, term: counter, digest: hex(16) });
+
 const logSchema = z.strictObject({
   runs: z.array(run),
   blocks: z.array(
@@ -130,7 +132,8 @@ const logSchema = z.strictObject({
       entries: counter.optional(),
     }),
   ),
-  configurations: z.array(z.strictObject({ index: counter, term: counter, digest: hex(16) })),
+  configurations: z.array(entryDigest),
+  firstCommand: entryDigest.optional(),
   tail: z.strictObject({ first: counter, width: z.int().min(8).max(64), digests: z.string().max(1 << 20) }).nullable(),
 });
 

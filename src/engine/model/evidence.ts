@@ -39,6 +39,11 @@ export interface LogFingerprint {
   runs: TermRun[];
   blocks: LogBlock[];
   configurations: ConfigurationDigest[];
+  /**
+   * The first command of the log, where entry 1 cannot tell two clusters apart. Absent for other products, and in the
+   * evidence of older versions.
+   */
+  firstCommand?: ConfigurationDigest;
   /** Digests of neighbouring entries, `width` hex digits each, from index `first` on; null where there is no entry. */
   tail: { first: LogIndex; width: number; digests: string } | null;
 }

@@ -1,4 +1,5 @@
 import { quorumOf, type LogIndex } from '../../raft/core/types.ts';
+import { firstComparedIndex } from '../../model/comparison-rules.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import type { MemberReport } from '../../model/member-report.ts';
 import type { EntryDecoder, LogEntry, MemberReading } from '../../model/reading.ts';
@@ -55,12 +56,13 @@ export function fsck(
     }
   };
   const across = new Across();
+  const start = firstComparedIndex(...readings.map((reading) => reading.report));
   for (const lane of lanes) advance(lane);
   for (;;) {
     const lowest = Math.min(...lanes.map((lane) => lane.current?.index ?? Number.POSITIVE_INFINITY));
     if (!Number.isFinite(lowest)) break;
     const here = lanes.filter((lane) => lane.current?.index === lowest);
-    if (here.length > 1)
+    if (here.length > 1 && lowest >= start)
       across.compare(here.map((lane) => ({ reading: lane.reading, entry: lane.current as LogEntry })));
     for (const lane of here) advance(lane);
   }

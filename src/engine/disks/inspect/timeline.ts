@@ -1,4 +1,5 @@
 import type { LogIndex, Term } from '../../raft/core/types.ts';
+import { firstComparedIndex } from '../../model/comparison-rules.ts';
 import type { MemberReport, TermRun } from '../../model/member-report.ts';
 import type { ConfigurationChange, MemberReading } from '../../model/reading.ts';
 import { readableSpans, type Span } from './coverage.ts';
@@ -121,10 +122,11 @@ function aloneIn(lane: Lane, lanes: readonly Lane[], sources: readonly TimelineS
   const others = lanes.filter((other) => other !== lane);
   if (others.length === 0) return [];
   const spans: Span[] = [];
-  for (const run of lane.runs) {
-    let open: Span[] = [{ from: run.first, to: run.last }];
+  const start = firstComparedIndex(...sources.map((source) => source.report));
+  for (const run of lane.runs.filter(({ last }) => last >= start)) {
+    let open: Span[] = [{ from: Math.max(run.first, start), to: run.last }];
     for (const other of others) {
-      for (const held of heldBy(other, run.term, sources)) open = open.flatMap((span) => cut(span, held));
+      for (const held of heldBy(other, run.term, start, sources)) open = open.flatMap((span) => cut(span, held));
     }
     spans.push(...open);
   }
@@ -132,9 +134,9 @@ function aloneIn(lane: Lane, lanes: readonly Lane[], sources: readonly TimelineS
 }
 
 /** What another member has of a term: its entries, and everything its snapshot covers. */
-function heldBy(other: Lane, term: Term, sources: readonly TimelineSource[]): Span[] {
+function heldBy(other: Lane, term: Term, start: LogIndex, sources: readonly TimelineSource[]): Span[] {
   const held = other.runs.filter((run) => run.term === term).map((run) => ({ from: run.first, to: run.last }));
-  const first = other.runs[0]?.first ?? 0;
+  const first = other.runs.find((run) => run.last >= start)?.first ?? 0;
   const report = sources.find((source) => source.label === other.label)?.report;
   const covered = Math.min(report?.commitFloor ?? 0, first > 0 ? first - 1 : Number.MAX_SAFE_INTEGER);
   return covered > 0 ? [...held, { from: 1, to: covered }] : held;

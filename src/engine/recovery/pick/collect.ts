@@ -1,4 +1,5 @@
 import type { LogIndex } from '../../raft/core/types.ts';
+import { firstComparedIndex } from '../../model/comparison-rules.ts';
 import { EVIDENCE_FORMAT, EVIDENCE_VERSION, sealEvidence } from '../../model/evidence.ts';
 import type { DoubtSummary, Evidence } from '../../model/evidence.ts';
 import { inDoubtAfter, type MemberReport } from '../../model/member-report.ts';
@@ -27,7 +28,7 @@ export function knownEnd(report: MemberReport): LogIndex {
 export function collectEvidence(reading: MemberReading, options: CollectOptions): Evidence {
   const label = options.label ?? reading.report.label;
   const report = { ...reading.report, label };
-  const fingerprint = new FingerprintBuilder(knownEnd(report));
+  const fingerprint = new FingerprintBuilder(knownEnd(report), firstComparedIndex(report) > 1);
   const inDoubt = inDoubtOf(report);
   const doubt = inDoubt ? new DoubtBuilder(inDoubt.from, inDoubt.to, options.decode ?? null) : null;
   for (const record of reading.records()) {

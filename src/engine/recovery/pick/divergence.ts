@@ -1,4 +1,5 @@
 import type { LogIndex, Term } from '../../raft/core/types.ts';
+import { firstComparedIndex } from '../../model/comparison-rules.ts';
 import { BLOCK_ENTRIES, type ConfigurationDigest, type Evidence, type LogBlock } from '../../model/evidence.ts';
 import type { IndexRange } from '../../model/pick-report.ts';
 import type { LogEntry, LogRecord, MemberReading } from '../../model/reading.ts';
@@ -24,6 +25,8 @@ export interface PairComparison {
   commonPrefixEnd: LogIndex | null;
   /** First index where terms or content differ; null when they agree wherever both have entries. */
   divergesAt: LogIndex | null;
+  /** As `divergesAt`, but servers that are only listed in another order are not a difference. */
+  splitsAt: LogIndex | null;
   /** Last common index that differs. */
   divergesTo: LogIndex | null;
   aTerm: Term | null;
@@ -61,6 +64,7 @@ export function comparePair(
   const content =
     readings.a && readings.b ? exactConflict(a, b, readings.a, readings.b, equal) : digestConflict(a, b, equal);
   if (content) conflicts.push(content);
+  else conflicts.push(...kindConflicts(a, b, equal), ...kindConflicts(b, a, equal));
   const first = conflicts.sort((x, y) => x.index - y.index)[0] ?? null;
   const conflict = first === null ? null : { ...first, goesOn: differsBehind(a, b, first.upTo, equal) };
 
@@ -88,6 +92,7 @@ export function comparePair(
     common: stretches.reduce((sum, stretch) => sum + stretch.to - stretch.from + 1, 0),
     commonPrefixEnd,
     divergesAt,
+    splitsAt: split,
     divergesTo: ends.length > 0 ? Math.max(...ends) : null,
     aTerm: at?.aTerm ?? null,
     bTerm: at?.bTerm ?? null,
@@ -116,9 +121,10 @@ function divergesAtOf(parted: readonly Stretch[], conflict: ContentConflict | nu
 function commonStretches(a: Evidence, b: Evidence): Stretch[] {
   const [left, right] = [sorted(a), sorted(b)];
   const stretches: Stretch[] = [];
+  const start = firstComparedIndex(a.report, b.report);
   for (let i = 0, j = 0; i < left.length && j < right.length;) {
     const [x, y] = [left[i] as (typeof left)[number], right[j] as (typeof right)[number]];
-    const [from, to] = [Math.max(x.first, y.first), Math.min(x.last, y.last)];
+    const [from, to] = [Math.max(x.first, y.first, start), Math.min(x.last, y.last)];
     if (from <= to) stretches.push({ from, to, aTerm: x.term, bTerm: y.term });
     if (x.last < y.last) i += 1;
     else j += 1;
@@ -197,7 +203,24 @@ function differsBehind(a: Evidence, b: Evidence, index: LogIndex, stretches: rea
   return other > equal;
 }
 
+/** Tells two clusters apart whose evidence files have no other digest in common, because one log is much longer. */
+function firstCommandConflict(a: Evidence, b: Evidence): Difference | null {
+  const [mine, theirs] = [a.log.firstCommand, b.log.firstCommand];
+  if (!mine || !theirs || mine.index !== theirs.index || mine.term !== theirs.term) return null;
+  return mine.digest === theirs.digest ? null : { index: mine.index, upTo: mine.index, term: mine.term };
+}
+
+/** A membership change in one log where the other holds something else in the same term. */
+function kindConflicts(a: Evidence, b: Evidence, equal: readonly Stretch[]): Difference[] {
+  const theirs = new Set(b.log.configurations.map(({ index }) => index));
+  return a.log.configurations
+    .filter(({ index }) => !theirs.has(index) && isIn(equal, index, index) !== undefined)
+    .map(({ index, term }) => ({ index, upTo: index, term }));
+}
+
 function digestConflict(a: Evidence, b: Evidence, equal: readonly Stretch[]): Difference | null {
+  const atStart = firstCommandConflict(a, b);
+  if (atStart !== null) return atStart;
   // Two membership changes are compared by what they say; one against a command is a difference like any other.
   const theirs = new Set(b.log.configurations.map((configuration) => configuration.index));
   const isConfiguration = new Set(
@@ -245,6 +268,8 @@ function suspectBlocks(
 ): IndexRange[] {
   const theirs = new Map(b.log.blocks.map((block) => [block.block, block]));
   const suspects: IndexRange[] = [];
+  // The entries before it are configurations, which are not part of the digest of a block.
+  const start = firstComparedIndex(a.report, b.report);
   for (const block of a.log.blocks) {
     const other = theirs.get(block.block);
     if (!other) continue;
@@ -254,9 +279,9 @@ function suspectBlocks(
       x.last === y.last &&
       x.entries === y.entries &&
       x.entries === x.last - x.first + 1 &&
-      coveredBy(equal, x.first, x.last);
+      coveredBy(equal, Math.max(x.first, start), x.last);
     if (comparable ? block.digest !== other.digest : which === 'possible') {
-      suspects.push({ from: Math.max(x.first, y.first), to: Math.min(x.last, y.last) });
+      suspects.push({ from: Math.max(x.first, y.first, start), to: Math.min(x.last, y.last) });
     }
   }
   return suspects.filter((range) => range.from <= range.to).sort((x, y) => x.from - y.from);

@@ -27,13 +27,20 @@ export class FingerprintBuilder {
   private readonly blocks: LogBlock[] = [];
   private readonly configurations: ConfigurationDigest[] = [];
   private readonly tailFrom: LogIndex;
+  private firstCommand: ConfigurationDigest | null = null;
   private hasLocked = false;
   private tailFirst: LogIndex | null = null;
   private tailDigests: string[] = [];
   private open: { block: number; first: LogIndex; last: LogIndex; entries: number; hash: crypto.Hash } | null = null;
 
-  /** @param lastIndex Where the log is expected to end; decides which entries get a digest of their own. */
-  constructor(lastIndex: LogIndex) {
+  /**
+   * @param lastIndex Where the log is expected to end; decides which entries get a digest of their own.
+   * @param keepsFirstCommand Whether the first command gets a digest of its own too.
+   */
+  constructor(
+    lastIndex: LogIndex,
+    private readonly keepsFirstCommand = false,
+  ) {
     this.tailFrom = lastIndex - TAIL_ENTRIES + 1;
   }
 
@@ -46,6 +53,8 @@ export class FingerprintBuilder {
     if (entry.kind === 'confChange') {
       this.configurations.push({ index: entry.index, term: entry.term, digest: entryDigest(entry) });
     }
+    if (this.keepsFirstCommand && entry.kind === 'command')
+      this.firstCommand ??= { index: entry.index, term: entry.term, digest: entryDigest(entry) };
     this.addToBlock(entry);
   }
 
@@ -55,7 +64,8 @@ export class FingerprintBuilder {
     this.closeBlock();
     const tail =
       this.tailFirst === null ? null : { first: this.tailFirst, width: TAIL_WIDTH, digests: this.tailDigests.join('') };
-    return { runs: this.runs, blocks: this.blocks, configurations: this.configurations, tail };
+    const { runs, blocks, configurations, firstCommand } = this;
+    return { runs, blocks, configurations, ...(firstCommand && { firstCommand }), tail };
   }
 
   private addToBlock(entry: LogEntry): void {

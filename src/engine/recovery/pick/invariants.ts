@@ -94,11 +94,8 @@ function logMatching(pairs: readonly PairComparison[]): Invariant {
 function committedAgree(evidences: readonly Evidence[], pairs: readonly PairComparison[]): Invariant {
   const floors = new Map(evidences.map((evidence) => [evidence.report.label, evidence.report.commitFloor]));
   const broken = pairs
-    .filter(
-      ({ a, b, divergesAt, reordered }) =>
-        divergesAt !== null && reordered.length === 0 && Math.min(floors.get(a) ?? 0, floors.get(b) ?? 0) >= divergesAt,
-    )
-    .map(({ a, b, divergesAt }) => `${a} and ${b} both know different entries committed from ${divergesAt} on`);
+    .filter(({ a, b, splitsAt }) => splitsAt !== null && Math.min(floors.get(a) ?? 0, floors.get(b) ?? 0) >= splitsAt)
+    .map(({ a, b, splitsAt }) => `${a} and ${b} both know different entries committed from ${splitsAt} on`);
   return verdict('committed-entries-agree', broken, 'no two members know different entries committed');
 }
 

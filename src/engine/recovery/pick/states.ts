@@ -1,3 +1,4 @@
+import { comparisonRules } from '../../model/comparison-rules.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import type { MemberReport } from '../../model/member-report.ts';
 import type { Survey } from './survey.ts';
@@ -94,14 +95,15 @@ export function stateDifference(a: MemberReport, b: MemberReport): string | null
       `both applied entry ${first.appliedIndex}, and stand at the revisions ` +
       `${a.state?.revision} and ${b.state?.revision}: one of them is corrupt`
     );
-  if (low !== null && high !== null && high < low)
+  const areCounters = low !== null && high !== null && comparisonRules(a).countsRevisions;
+  if (areCounters && high < low)
     return (
       `do not share one history: ${first.label} stands at revision ${low} after entry ` +
       `${first.appliedIndex}, ${second.label} at ${high} after ${second.appliedIndex}`
     );
   // An entry makes one revision at most: a database that grew by more did not come from that log.
   const applied = (second.appliedIndex ?? 0) - (first.appliedIndex ?? 0);
-  if (low !== null && high !== null && high - low > applied)
+  if (areCounters && high - low > applied)
     return (
       `do not share one history: ${second.label} is ${high - low} revisions further, ` +
       `and applied ${applied} ${applied === 1 ? 'entry' : 'entries'} more`

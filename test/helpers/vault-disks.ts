@@ -1,0 +1,114 @@
+import crypto from 'node:crypto';
+import fs from 'node:fs';
+import path from 'node:path';
+import type { RaftServer } from '../../src/engine/disks/readers/hashicorp/configuration.ts';
+import { LOG_TYPE } from '../../src/engine/disks/readers/hashicorp/raft-log.ts';
+import { bytesField, varintField } from '../../src/engine/disks/writers/etcd/protobuf.ts';
+import { boltCounter } from '../../src/engine/disks/writers/hashicorp/bolt-store.ts';
+import { encodeConfiguration, encodeMsgpackLog } from '../../src/engine/disks/writers/hashicorp/msgpack-bytes.ts';
+import { writeBolt } from './bbolt-writer.ts';
+
+// Made data directories in Vault's layout. They are stand-ins: test/live has the same situations with the real server.
+
+export const VAULT_NODES: readonly RaftServer[] = ['v1', 'v2', 'v3'].map((id, at) => ({
+  id,
+  address: `127.0.0.${at + 1}:8201`,
+  suffrage: 0,
+}));
+
+export interface MadeVault {
+  /** Which of `VAULT_NODES` it is; its entry 1 lists the nodes up to itself. */
+  node?: number;
+  /** How many of `VAULT_NODES` are voters from entry 4 on. */
+  voters?: number;
+  /** Clusters of different names hold different values. */
+  cluster?: string;
+  first?: number;
+  last?: number;
+  /** How far vault.db is. Default: `last`. */
+  applied?: number;
+  valueBytes?: number;
+  /** Changes the pairs before they are written to vault.db. */
+  edit?: (pairs: Map<string, Buffer>) => void;
+}
+
+/** Looks like a value behind Vault's barrier: key term 1, version 2, and bytes that depend on `seed` alone. */
+export function sealedValue(seed: string, bytes: number): Buffer {
+  const noise = crypto.createHash('shake256', { outputLength: bytes }).update(seed).digest();
+  return Buffer.concat([Buffer.of(0, 0, 0, 1, 2), noise]);
+}
+
+/** Entry 3 writes the keyring, entry 4 names the voters, and every tenth entry deletes the key of the one before. */
+function operationAt(index: number, { cluster = 'a', valueBytes = 200 }: MadeVault): [string, Buffer | null] | null {
+  if (index < 3 || index === 4) return null;
+  if (index % 10 === 0) return [`logical/key-${index - 1}`, null];
+  return [index === 3 ? 'core/keyring' : `logical/key-${index}`, sealedValue(`${cluster} ${index}`, valueBytes)];
+}
+
+function entryAt(index: number, made: MadeVault): Buffer {
+  const { node = 0, voters = 3 } = made;
+  const entry = (type: number, data: Buffer): Buffer =>
+    encodeMsgpackLog({ index, term: index === 1 ? 1 : 2, type, data }, 'absent', 0);
+  const joined = VAULT_NODES.slice(0, node + 1).map((server, at): RaftServer => ({ ...server, suffrage: at ? 1 : 0 }));
+  if (index === 1) return entry(LOG_TYPE.configuration, encodeConfiguration(joined));
+  if (index === 4) return entry(LOG_TYPE.configuration, encodeConfiguration(VAULT_NODES.slice(0, voters)));
+  const operation = operationAt(index, made);
+  if (operation === null) return entry(LOG_TYPE.noop, Buffer.alloc(0));
+  const [key, value] = operation;
+  const fields = [varintField(1, value ? 2 : 1), bytesField(3, key), ...(value ? [bytesField(4, value)] : [])];
+  return entry(LOG_TYPE.command, bytesField(1, Buffer.concat(fields)));
+}
+
+/** What vault.db holds after entry `applied`. */
+export function vaultPairs(made: MadeVault, applied: number): Map<string, Buffer> {
+  const pairs = new Map<string, Buffer>();
+  for (let index = 1; index <= applied; index++) {
+    const [key, value] = operationAt(index, made) ?? [];
+    if (key === undefined) continue;
+    if (value) pairs.set(key, value);
+    else pairs.delete(key);
+  }
+  return pairs;
+}
+
+/** Writes raft/raft.db, vault.db and node-id into `directory`, and returns it. */
+export function layVaultDisk(directory: string, made: MadeVault = {}): string {
+  const { node = 0, voters = 3, first = 1, last = 60, applied = last } = made;
+  fs.mkdirSync(path.join(directory, 'raft/snapshots'), { recursive: true });
+  fs.writeFileSync(path.join(directory, 'node-id'), VAULT_NODES[node]?.id ?? '');
+  const indexes = Array.from({ length: last - first + 1 }, (_, at) => first + at);
+  const logs = indexes.map((index) => [boltCounter(index), entryAt(index, made)] as const);
+  const conf = [[Buffer.from('CurrentTerm'), boltCounter(2)] as const];
+  const buckets = [
+    { name: 'conf', items: conf, inline: true },
+    { name: 'logs', items: logs },
+  ];
+  writeBolt(path.join(directory, 'raft/raft.db'), buckets, { freelist: 'none' });
+
+  const pairs = vaultPairs(made, applied);
+  made.edit?.(pairs);
+  const data = [...pairs].map(([key, value]) => [Buffer.from(key), value] as const);
+  const servers = VAULT_NODES.slice(0, voters).map(({ id, address }) =>
+    bytesField(2, Buffer.concat([bytesField(2, id), bytesField(3, address)])),
+  );
+  const config = [
+    [Buffer.from('latest_config'), Buffer.concat([varintField(1, 4), ...servers])] as const,
+    [Buffer.from('latest_indexes'), Buffer.concat([varintField(1, 2), varintField(2, applied)])] as const,
+  ];
+  const state = [
+    { name: 'config', items: config, inline: true },
+    { name: 'data', items: data.sort(([a], [b]) => Buffer.compare(a, b)) },
+  ];
+  writeBolt(path.join(directory, 'vault.db'), state, { freelist: 'none' });
+  return directory;
+}
+
+/** Overwrites the 4 KiB page at `byteOffset` with zeros. */
+export function zeroPage(file: string, byteOffset: number): void {
+  const fd = fs.openSync(file, 'r+');
+  try {
+    fs.writeSync(fd, Buffer.alloc(4096), 0, 4096, byteOffset - (byteOffset % 4096));
+  } finally {
+    fs.closeSync(fd);
+  }
+}
