@@ -136,7 +136,13 @@ class NativeCluster implements LiveCluster {
 
   private async statuses({ timeoutMs }: CallOptions): Promise<NodeStatus[]> {
     const endsAt = performance.now() + timeoutMs;
-    let answered = await this.survey(Math.min(timeoutMs, STATUS_MS));
+    let answered = await this.survey(Math.min(timeoutMs, STATUS_MS)).catch((error: unknown) => {
+      // When no member was fast enough, they get the rest of the time that the caller allows.
+      const leftMs = endsAt - performance.now();
+      const wasSlow = error instanceof UnreachableError && timeoutMs - leftMs >= STATUS_MS * 0.9;
+      if (!wasSlow || leftMs < 100) throw error;
+      return this.survey(leftMs);
+    });
     const { id, status } = leadershipOf(answered);
     const leftMs = endsAt - performance.now();
     // Only the leader knows how far the others are: where it is named and was too slow, it gets the rest of the time.
