@@ -16,6 +16,7 @@ const VARIABLES = {
     token: 'CONSUL_HTTP_TOKEN',
     tokenFile: 'CONSUL_HTTP_TOKEN_FILE',
     serverName: 'CONSUL_TLS_SERVER_NAME',
+    wantsTls: 'CONSUL_HTTP_SSL',
   },
   nomad: {
     endpoints: 'NOMAD_ADDR',
@@ -47,6 +48,8 @@ export interface ClientEnvironment {
   readonly token: string | null;
   readonly tokenFile: string | null;
   readonly serverName: string | null;
+  /** True: every endpoint is reached with TLS, whatever its scheme. */
+  readonly wantsTls: boolean;
   readonly user: { readonly name: string; readonly password: string } | null;
 }
 
@@ -61,6 +64,7 @@ export function clientEnvironment(kind: (typeof CLIENT_KINDS)[number], env: Node
     token: text(names['token']),
     tokenFile: text(names['tokenFile']),
     serverName: text(names['serverName']),
+    wantsTls: /^(?:1|t|true)$/i.test(text(names['wantsTls']) ?? ''),
     user: kind === 'etcd' ? userOf(text('ETCDCTL_USER'), text('ETCDCTL_PASSWORD')) : null,
   };
 }

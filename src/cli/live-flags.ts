@@ -1,17 +1,16 @@
 import { Flags } from '@oclif/core';
-import { UnreadableError, UsageError } from '../engine/errors.ts';
-import { readTextFile } from '../engine/files/text-file.ts';
+import { UsageError } from '../engine/errors.ts';
 import { CLUSTER_KINDS, openLiveCluster } from '../engine/live/registry.ts';
 import type { Connection } from '../engine/live/connection.ts';
 import type { ClusterKind, LiveCluster } from '../engine/live/cluster.ts';
 import { CLIENT_KINDS, type ClientEnvironment, clientEnvironment, isNamedIn } from './client-environment.ts';
+import { readPem, readToken } from './credential-files.ts';
+import { checkEndpoint, withTls } from './endpoints.ts';
 import { flagsIn, listOf } from './flags.ts';
-import { quote } from './quote.ts';
 import { respell, type Values } from './respell.ts';
 import { nativeToken } from './native-token.ts';
 
 const { certificates, text, texts } = flagsIn('CLUSTER');
-const MAX_PEM_BYTES = 1024 * 1024;
 
 /** How a running cluster is named: the same for every command that connects to one. */
 export const liveFlags = {
@@ -174,43 +173,29 @@ function clientKind(asked: ClusterKind | undefined, env: NodeJS.ProcessEnv): (ty
 
 function connectionOfKind(
   kind: ClusterKind,
-  endpoints: readonly string[],
+  named: readonly string[],
   flags: LiveFlagValues,
   env: NodeJS.ProcessEnv,
 ): Connection {
   const isNative = kind === 'native';
   const client = isNative ? null : clientEnvironment(kind, env);
+  const tls = tlsFrom(flags, client, isNative ? (flags['cluster-kind'] as ClusterKind | undefined) : kind);
+  const endpoints = client?.wantsTls === true ? named.map(withTls) : named;
   return {
     endpoints,
     clusterId: null,
-    tls: tlsFrom(flags, client, isNative ? (flags['cluster-kind'] as ClusterKind | undefined) : kind),
+    tls,
+    requiresTls: endpoints.every((endpoint) => (endpoint.includes('://') ? /^https:/i.test(endpoint) : tls !== null)),
     user: client?.user ?? null,
-    token: isNative || kind === 'etcd' ? null : tokenFrom(flags['token-file'], client),
+    token: isNative || kind === 'etcd' ? null : readToken(flags['token-file'], client),
     serverName: client?.serverName ?? null,
   };
-}
-
-function tokenFrom(file: string | undefined, client: ClientEnvironment | null): string | null {
-  const from = file ?? (client?.token == null ? client?.tokenFile : null);
-  return from == null ? (client?.token ?? null) : readTextFile(from, MAX_PEM_BYTES).trim();
 }
 
 /** Where no member answers, the calls that follow say so. */
 async function detect(connection: Connection): Promise<ClusterKind> {
   const { detectKind } = await import('../engine/live/detect.ts');
   return (await detectKind(connection)) ?? 'native';
-}
-
-/** The products with an HTTP API are often behind a name of their own, at the port of the scheme. */
-function checkEndpoint(endpoint: string, kind: ClusterKind | undefined): void {
-  if (kind !== 'native' && kind !== 'etcd' && /^https?:\/\/[^\s:/@]+\/?$/i.test(endpoint)) return;
-  if ((kind === undefined || kind === 'etcd') && /^unix:\/\/\/\S/.test(endpoint)) return;
-  const port = /^(?:https?:\/\/)?(?:\[[0-9A-Fa-f:.%]+\]|[^\s:/@[\]]+):(\d{1,5})\/?$/i.exec(endpoint)?.[1];
-  if (port === undefined || Number(port) < 1 || Number(port) > 65_535)
-    throw new UsageError(
-      `"${endpoint}" is not an endpoint`,
-      'Write host:port, such as 10.0.0.11:7001 or [::1]:7001; or a URL: https://10.0.0.11:2379',
-    );
 }
 
 /** Members of the embedded engine and their clients identify each other, so they need all three files; etcd does not. */
@@ -230,18 +215,4 @@ function tlsFrom(
     );
   const [ca = null, certificate = null, key = null] = files.map((file) => (file === null ? null : readPem(file)));
   return { ca, certificate, key };
-}
-
-function readPem(file: string): string {
-  const text = readTextFile(file, MAX_PEM_BYTES);
-  if (!text.includes('-----BEGIN '))
-    throw new UnreadableError(file, 'is not a PEM file', 'A PEM file begins with -----BEGIN');
-  if (/^\s*(?:-----BEGIN ENCRYPTED PRIVATE KEY-----|Proc-Type: 4,ENCRYPTED)/m.test(text))
-    throw new UnreadableError(
-      file,
-      'holds an encrypted private key, which cannot be used',
-      `Save a copy without the passphrase: openssl pkey -in ${quote(file)} -out <new file>`,
-    );
-  // Copied out of a YAML file or a mail, a certificate comes indented: TLS passes over such lines without a word.
-  return text.replaceAll(/^[\t ]+/gm, '');
 }

@@ -16,6 +16,8 @@ export interface Connection {
   readonly clusterId: string | null;
   /** Null: plain connections, which members of the embedded engine take on loopback only. */
   readonly tls: PemTexts | null;
+  /** True: all named endpoints use TLS, so no password is sent to a plain address that a member announces. */
+  readonly requiresTls?: boolean;
   /** True: the addresses that members tell of each other are not asked, as for one that was started on a copy. */
   readonly onlyEndpoints?: boolean;
   /** Where the leader takes its peers, when not at the address that its configuration names. */

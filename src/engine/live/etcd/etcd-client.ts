@@ -1,10 +1,19 @@
 import net from 'node:net';
 import { checkServerIdentity as checkIdentity } from 'node:tls';
-import { Client, credentials, Metadata, status, type ChannelCredentials, type ServiceError } from '@grpc/grpc-js';
+import {
+  Client,
+  connectivityState,
+  credentials,
+  Metadata,
+  status,
+  type ChannelCredentials,
+  type ServiceError,
+} from '@grpc/grpc-js';
 import { toBuffer, toPlain } from '../../raft/adapters/grpc/bytes.ts';
 import { type ConnectionTrouble, connectionTrouble } from '../../raft/adapters/grpc/connection-trouble.ts';
 import { UsageError } from '../../errors.ts';
 import type { PemTexts } from '../connection.ts';
+import { knock } from '../others/hear.ts';
 import { type EtcdEndpoint, parseEtcdEndpoint } from './endpoint.ts';
 import { type EtcdMethod, METHODS } from './methods.ts';
 
@@ -33,7 +42,9 @@ interface EtcdClientOptions {
   /** Null: plain connections where the endpoint has no scheme of its own. */
   readonly tls: PemTexts | null;
   readonly user: { readonly name: string; readonly password: string } | null;
-  /** Only to find out what runs there: takes a certificate for any host name. */
+  /** True: calls over plain connections are made without the user. */
+  readonly requiresTls?: boolean;
+  /** Only to find out what runs there: takes a certificate for any host name, and so makes its calls without the user. */
   readonly anyHostName?: boolean;
 }
 
@@ -61,6 +72,13 @@ const NO_NAME = 'etcd.internal';
 
 /** What a token that is no longer good is refused with: a new one is asked for once. */
 const STALE_TOKEN = /invalid auth token|revision of auth store is old/;
+
+const MUTE: ConnectionTrouble = {
+  says: 'accepts connections but does not answer in time',
+  check:
+    'etcd behaves like this when it was started without a majority of its cluster. Start the other members. ' +
+    'If they are lost, stop this one and run on its host: raft-inspector recover pick <data directory>',
+};
 
 /** Calls to etcd members, each to the endpoint that is named. */
 export class EtcdClient {
@@ -135,6 +153,7 @@ export class EtcdClient {
     const metadata = this.metadata(token, !isAnsweredAlone(method.path));
     const channel = this.channel(endpoint);
     return new Promise((resolve, reject) => {
+      const port = watchPort(endpoint, channel, timeoutMs);
       channel.makeUnaryRequest(
         method.path,
         (bytes: Buffer) => bytes,
@@ -143,9 +162,12 @@ export class EtcdClient {
         metadata,
         { deadline: Date.now() + timeoutMs },
         (error, response) => {
+          port.stop();
           if (error === null && response !== undefined) return resolve(response);
           if (error !== null && error.code === status.UNAVAILABLE) this.forget(endpoint, channel);
-          reject(toCallError(error ?? { code: status.INTERNAL, details: 'no answer' }, endpoint));
+          const failure = toCallError(error ?? { code: status.INTERNAL, details: 'no answer' }, endpoint);
+          const isMute = failure.code === status.DEADLINE_EXCEEDED && !failure.wasSent && port.isOpen();
+          reject(isMute ? new EtcdCallError(failure.code, failure.message, endpoint, false, MUTE) : failure);
         },
       );
     });
@@ -159,8 +181,9 @@ export class EtcdClient {
   }
 
   private async token(endpoint: string, timeoutMs: number): Promise<string | null> {
-    const { user } = this.options;
-    if (user === null) return null;
+    const { user, requiresTls, anyHostName } = this.options;
+    if (user === null || anyHostName === true) return null;
+    if (requiresTls === true && !this.isSecure(parseEtcdEndpoint(endpoint))) return null;
     const known = this.tokens.get(endpoint);
     if (known !== undefined) return known;
     try {
@@ -196,9 +219,13 @@ export class EtcdClient {
     return made;
   }
 
+  private isSecure(endpoint: EtcdEndpoint): boolean {
+    return endpoint.isSecure ?? this.options.tls !== null;
+  }
+
   private credentialsOf(endpoint: EtcdEndpoint): ChannelCredentials {
     const { tls, anyHostName } = this.options;
-    if (!(endpoint.isSecure ?? tls !== null)) return credentials.createInsecure();
+    if (!this.isSecure(endpoint)) return credentials.createInsecure();
     const host = hostOf(endpoint);
     const checkServerIdentity: typeof checkIdentity =
       anyHostName === true ? () => undefined : (_name, certificate) => checkIdentity(host, certificate);
@@ -214,6 +241,23 @@ export class EtcdClient {
       );
     }
   }
+}
+
+/** Halfway through a call that still has no connection, checks whether the port accepts connections at all. */
+function watchPort(endpoint: string, channel: Client, timeoutMs: number): { isOpen(): boolean; stop(): void } {
+  const stopped = new AbortController();
+  let isOpen = false;
+  const timer = setTimeout(() => {
+    if (channel.getChannel().getConnectivityState(false) !== connectivityState.CONNECTING) return;
+    void knock(parseEtcdEndpoint(endpoint).authority, stopped.signal).then((found) => (isOpen = found));
+  }, timeoutMs / 2);
+  return {
+    isOpen: () => isOpen,
+    stop() {
+      clearTimeout(timer);
+      stopped.abort();
+    },
+  };
 }
 
 /** What a member says without a leader: it is how one is looked for. */

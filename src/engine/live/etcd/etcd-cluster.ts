@@ -363,12 +363,13 @@ export async function openEtcdCluster({
   endpoints,
   tls,
   user,
+  requiresTls = false,
   onlyEndpoints,
   peerUrl,
 }: Connection): Promise<LiveCluster> {
   for (const endpoint of endpoints) parseEtcdEndpoint(endpoint);
   return new EtcdCluster(
-    new EtcdClient({ tls, user: user ?? null }),
+    new EtcdClient({ tls, user: user ?? null, requiresTls }),
     endpoints,
     onlyEndpoints === true,
     peerUrl ?? null,

@@ -9,7 +9,8 @@ import { hintOf } from '../failures.ts';
 import { ConsulKv } from './consul-kv.ts';
 import { Contacts, isRunning } from './contacts.ts';
 import { isLeaderless, refusalOf, silenceOf } from './failures.ts';
-import { type HttpAnswer, HttpClient, type HttpRequest } from './http-client.ts';
+import type { HttpAnswer, HttpClient, HttpRequest } from './http-client.ts';
+import { openApi } from './open-api.ts';
 import {
   alike,
   CONFIGURATION,
@@ -344,18 +345,6 @@ function mostTelling(looks: readonly PromiseSettledResult<unknown>[]): unknown {
 
 /** @throws {UsageError} When an endpoint is none. */
 export function openHashicorpCluster(kind: HashicorpKind, connection: Connection): HashicorpCluster {
-  const { endpoints, tls, token, serverName } = connection;
-  const { tokenHeader } = PRODUCTS[kind];
-  const client = new HttpClient({
-    tls,
-    serverName: serverName ?? null,
-    headers: token == null ? {} : { [tokenHeader]: token },
-  });
-  const scheme = tls === null ? 'http' : 'https';
-  const urls = endpoints.map((endpoint) => (/^https?:\/\//i.test(endpoint) ? endpoint : `${scheme}://${endpoint}`));
-  return new HashicorpCluster(
-    kind,
-    client,
-    urls.map((url) => url.replace(/\/+$/, '')),
-  );
+  const { client, urls } = openApi(kind, connection);
+  return new HashicorpCluster(kind, client, urls);
 }

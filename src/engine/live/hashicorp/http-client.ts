@@ -1,6 +1,8 @@
 import http from 'node:http';
 import https from 'node:https';
+import type { LookupFunction } from 'node:net';
 import type { PemTexts } from '../connection.ts';
+import { speaksTls } from './speaks-tls.ts';
 
 /** Who is asked, and as whom. */
 export interface HttpIdentity {
@@ -9,6 +11,13 @@ export interface HttpIdentity {
   readonly serverName: string | null;
   /** Sent with every request, the token among them. */
   readonly headers: Readonly<Record<string, string>>;
+  /**
+   * URLs whose `http://` is only a guess, because the operator gave no scheme. Each is first asked whether it speaks
+   * TLS, so that a token does not cross the network in plain text on its way to a TLS port.
+   */
+  readonly guessed?: readonly string[];
+  /** Replaces the system's lookup of host names. */
+  readonly lookup?: LookupFunction;
 }
 
 export interface HttpRequest {
@@ -59,6 +68,8 @@ export async function answerOf(response: http.IncomingMessage): Promise<HttpAnsw
 
 /** Speaks to servers with an HTTP API. Every call is a connection of its own: these are few, and members come and go. */
 export class HttpClient {
+  private readonly isTlsAt = new Map<string, boolean>();
+
   constructor(private readonly identity: HttpIdentity) {}
 
   /** @throws {NoAnswerError} */
@@ -67,22 +78,35 @@ export class HttpClient {
   }
 
   /** An answer whose body is still to come, within the same time limit. @throws {NoAnswerError} */
-  open(url: string, { method = 'GET', body, timeoutMs }: HttpRequest): Promise<http.IncomingMessage> {
-    const { tls, serverName, headers } = this.identity;
-    const isSecure = url.startsWith('https:');
+  async open(url: string, request: HttpRequest): Promise<http.IncomingMessage> {
+    const signal = AbortSignal.timeout(Math.max(1, Math.ceil(request.timeoutMs)));
+    return this.send(await this.withRealScheme(url, signal), request, signal);
+  }
+
+  private async withRealScheme(url: string, signal: AbortSignal): Promise<string> {
+    const base = this.identity.guessed?.find((guess) => url.startsWith(`${guess}/`));
+    if (base === undefined) return url;
+    try {
+      if (!this.isTlsAt.has(base)) this.isTlsAt.set(base, await speaksTls(new URL(base), signal));
+    } catch (cause) {
+      throw new NoAnswerError(wordsOf(cause), false, cause);
+    }
+    return this.isTlsAt.get(base) === true ? url.replace('http:', 'https:') : url;
+  }
+
+  private send(url: string, { method = 'GET', body }: HttpRequest, signal: AbortSignal): Promise<http.IncomingMessage> {
+    const { tls, serverName, headers, lookup } = this.identity;
+    const isSecure = /^https:/i.test(url);
     return new Promise((resolve, reject) => {
       let wasSent = false;
       const failed = (cause: unknown): void => reject(new NoAnswerError(wordsOf(cause), wasSent, cause));
-      const options = {
-        method,
-        headers,
-        agent: false as const,
-        signal: AbortSignal.timeout(Math.max(1, Math.ceil(timeoutMs))),
-      };
+      const options = { method, headers, agent: false as const, signal, lookup };
       try {
         const request = isSecure
           ? https.request(url, {
               ...options,
+              // Stated here so that NODE_TLS_REJECT_UNAUTHORIZED cannot turn it off.
+              rejectUnauthorized: true,
               ...(tls?.ca == null ? {} : { ca: tls.ca }),
               ...(tls?.certificate == null || tls.key === null ? {} : { cert: tls.certificate, key: tls.key }),
               ...(serverName === null ? {} : { servername: serverName }),

@@ -1,0 +1,31 @@
+const HIDDEN = '<hidden>';
+
+/** A quoted or bare shell word. One that begins with `$` only names a variable, and stays. */
+const VALUE = String.raw`(?:"(?![$\x60])[^"]*"|'[^']*'|(?![$\x60"'<-])[^\s"';&|]+)`;
+
+/** Each pattern captures the text that stays, and ends with the secret. */
+const SECRETS: readonly RegExp[] = [
+  // The password of a URL. It may contain `@` and `/`, so it ends at the last `@` of the word.
+  /(:\/\/[^\s/:@]*:)(?!\$|\d{1,5}[/,])\S{1,1024}(?=@)/g,
+  // The same without a scheme: `root:password@host:2379`.
+  /((?:^|[\s"'=,])[\w.-]{1,64}:)(?![$/]|\d{1,5},)[^\s,]{1,1024}(?=@[\w.[\]:-]{1,255}:\d)/g,
+  // `etcdctl --user root:password` and `curl -u root:password`.
+  /((?:(?:^|\s)(?:--user[= ]|-u ?)|ETCDCTL_USER=)["']?[^\s:"']{1,64}:)(?!\$)[^\s"';&|]+/g,
+  new RegExp(String.raw`((?:^|\s)--?(?:password|token)[= ])${VALUE}`, 'g'),
+  new RegExp(String.raw`((?:TOKEN|PASSWORD|SECRET|UNSEAL_KEY)=)${VALUE}`, 'g'),
+  new RegExp(String.raw`(operator unseal (?:-\S{1,255} ){0,8})${VALUE}`, 'g'),
+  /((?:X-\w{1,16}-Token:|Authorization: ?(?:Bearer|Basic)) ?)(?![$ ])[^\s"']+/gi,
+];
+
+/**
+ * Hides the passwords and tokens in a command line or an address, for text that is kept in a file or passed on. It knows
+ * URLs and the usual flags, variables and headers of the products' own clients.
+ */
+export function hideSecrets(text: string): string {
+  return SECRETS.reduce((rest, pattern) => rest.replaceAll(pattern, `$1${HIDDEN}`), text);
+}
+
+/** Removes `user:password@` from an endpoint. */
+export function withoutCredentials(endpoint: string): string {
+  return endpoint.startsWith('unix:') ? endpoint : endpoint.replace(/^([a-z]+:\/\/)?.*@/is, '$1');
+}
