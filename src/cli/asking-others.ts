@@ -1,41 +1,63 @@
-import fs from 'node:fs';
 import path from 'node:path';
-import { UnreadableError } from '../engine/errors.ts';
+import { InspectorError } from '../engine/errors.ts';
 import { askOthersWith } from '../engine/live/others/ask-others.ts';
 import type { RecoveryPlan } from '../engine/model/plan.ts';
+import { withoutCredentials } from '../engine/model/secrets.ts';
 import { etcdClientAddresses } from '../engine/recovery/apply/others.ts';
 import { type ApplyWorld, REAL_WORLD } from '../engine/recovery/apply/world.ts';
-import { clientEnvironment } from './client-environment.ts';
-import { flagsIn } from './flags.ts';
+import { CLIENT_KINDS, clientEnvironment } from './client-environment.ts';
+import { readPem, readToken } from './credential-files.ts';
+import { checkEndpoint, withTls } from './endpoints.ts';
+import { flagsIn, listOf } from './flags.ts';
 import type { Values } from './respell.ts';
 
-/** What the other members are shown when they are asked whether they live. */
-export const certificateFlags = flagsIn('CONNECTION TO THE OTHER MEMBERS').certificates;
+const { certificates, text, texts } = flagsIn('CONNECTION TO THE OTHER MEMBERS');
+
+/** What identifies the other members when they are asked whether they are running. */
+export const othersFlags = {
+  endpoint: texts('<host:port>', 'Consul, Nomad, Vault: HTTP API of a server that may still be running'),
+  ...certificates,
+  'token-file': text('<file>', 'Consul, Nomad, Vault: file with the token for that API'),
+};
 
 interface Asking {
-  /** Where the data lies, if not where the plan says. */
+  /** Where the data is, if not where the plan says. */
   dataDir?: string | undefined;
-  given?: Values<typeof certificateFlags>;
+  given?: Values<typeof othersFlags>;
   env?: NodeJS.ProcessEnv;
 }
 
-/** The real world for an apply, in which the other members of the cluster are asked before anything is changed. */
+/**
+ * The real world for an apply, in which the other members of the cluster are asked before anything is changed. Flags
+ * count first, then the plan, then the variables of the product's own client.
+ */
 export async function askingWorld(
   plan: RecoveryPlan,
   { dataDir, given = {}, env = process.env }: Asking,
 ): Promise<ApplyWorld> {
-  const etcdctl = plan.store === 'etcd' ? clientEnvironment('etcd', env) : null;
-  const known = (await labFiles(dataDir ?? plan.dataDir)) ?? plan.connection ?? etcdctl;
-  const text = (name: 'cacert' | 'cert' | 'key'): string | null => textOf(given[name], known?.[name]);
-  const tls = { ca: text('cacert'), certificate: text('cert'), key: text('key') };
+  const kind = CLIENT_KINDS.find((name) => name === plan.product || name === plan.store);
+  const client = kind === undefined ? null : clientEnvironment(kind, env);
+  const known = (await labFiles(dataDir ?? plan.dataDir)) ?? plan.connection;
+  const pem = (name: 'cacert' | 'cert' | 'key'): string | null =>
+    given[name] === undefined
+      ? (optional(readPem, known?.[name]) ?? optional(readPem, client?.[name]))
+      : readPem(given[name]);
+  const tls = { ca: pem('cacert'), certificate: pem('cert'), key: pem('key') };
+  const typed = listOf(given.endpoint ?? []);
+  for (const endpoint of typed) checkEndpoint(endpoint, kind);
+  const others = [...(plan.connection?.endpoints ?? []), ...listOf([client?.endpoints ?? ''])].map(withoutCredentials);
+  const endpoints = [...new Set([...typed, ...others])];
+  const tokenFile = given['token-file'];
   return {
     ...REAL_WORLD,
     clientAddresses: etcdClientAddresses,
     askOthers: askOthersWith({
-      tls: Object.values(tls).every((pem) => pem === null) ? null : tls,
-      endpoints: plan.connection?.endpoints ?? [],
-      user: etcdctl?.user ?? null,
-      token: env['CONSUL_HTTP_TOKEN'] || null,
+      tls: Object.values(tls).every((found) => found === null) ? null : tls,
+      endpoints: client?.wantsTls === true ? endpoints.map(withTls) : endpoints,
+      user: client?.user ?? null,
+      token:
+        tokenFile === undefined ? optional(() => readToken(undefined, client), client) : readToken(tokenFile, null),
+      serverName: client?.serverName ?? null,
     }),
   };
 }
@@ -53,16 +75,16 @@ async function labFiles(dataDir: string | null): Promise<Record<'cacert' | 'cert
   };
 }
 
-/** The text of a file: the one that was typed, which has to be there, or the one that is known. */
-function textOf(given: string | undefined, known: string | null = null): string | null {
-  const file = given ?? known;
+/**
+ * Reads a credential that was not typed. It may be missing, because a plan can be made on another machine. A member
+ * that asks for it then stays unidentified, which refuses the change if a majority does.
+ */
+function optional<Source>(read: (source: Source) => string | null, source: Source | null | undefined): string | null {
   try {
-    return file === null ? null : fs.readFileSync(file, 'utf8');
-  } catch (cause) {
-    // A plan may have been made on another machine: without its certificates a member that asks for one stays
-    // unidentified, and that is reported.
-    if (given === undefined) return null;
-    const { code = 'unknown error' } = cause as NodeJS.ErrnoException;
-    throw new UnreadableError(given, `cannot be read (${code})`, 'Check the path and its permissions', { cause });
+    return source == null ? null : read(source);
+  } catch (error) {
+    if (error instanceof InspectorError) return null;
+    throw error;
   }
 }
+export const certificateFlags = certificates;

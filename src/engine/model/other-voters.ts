@@ -1,6 +1,6 @@
 import type { StoreName } from './member-report.ts';
 
-/** A voter of the newest configuration on a disk, other than the disk's own member. */
+/** A voter of the cluster that a disk belongs to. */
 export interface OtherVoter {
   readonly id: string;
   readonly name: string | null;
@@ -21,16 +21,18 @@ export interface OthersQuestion {
 }
 
 /**
- * What became of asking one voter. `lives`: an answer named this cluster and this member; `unidentified`: something
- * answers there, and did not say that; `silent`: nothing answers.
+ * What became of asking one voter. `lives`: an answer named this cluster and this member. `foreign`: an answer named
+ * another cluster. `unidentified`: something answers there, and it said neither. `silent`: nothing answers.
  */
 export interface VoterAnswer {
   readonly id: string;
-  readonly life: 'lives' | 'unidentified' | 'silent';
+  readonly life: 'lives' | 'foreign' | 'unidentified' | 'silent';
   /** The address that answered; null when silent. */
   readonly address: string | null;
   /** Completes "something answers at <address>, "; empty for the rest. */
   readonly detail: string;
+  /** The voters as the running cluster has them. They differ from the disk's if members changed after it stopped. */
+  readonly voters?: readonly OtherVoter[];
 }
 
 /** Asks all of them at once and settles in time, whatever they do. It only looks, and never rejects. */

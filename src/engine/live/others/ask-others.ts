@@ -1,20 +1,19 @@
 import type { AskOthers, OthersQuestion, VoterAnswer } from '../../model/other-voters.ts';
 import type { PemTexts } from '../connection.ts';
-import { askEtcdVoter } from './etcd-others.ts';
-import { aliveInConsul, knockAtVoter } from './hashicorp-others.ts';
 
 const FRESH_MS = 5000;
 
 /** How the operator speaks to the cluster. */
-interface OthersAccess {
+export interface OthersAccess {
   /** Shown where a certificate is asked for. */
   readonly tls: PemTexts | null;
   /** Where clients reach the cluster, as the plan or the operator has it. */
   readonly endpoints: readonly string[];
   /** For etcd where it knows users. */
   readonly user: { readonly name: string; readonly password: string } | null;
-  /** For Consul's HTTP API. */
+  /** For the HTTP API of Consul, Nomad and Vault. It is sent to `endpoints` only. */
   readonly token: string | null;
+  readonly serverName?: string | null;
 }
 
 /**
@@ -28,10 +27,13 @@ export function askOthersWith(access: OthersAccess): AskOthers {
     const key = JSON.stringify(question);
     const last = known.get(key);
     if (last !== undefined && performance.now() - last.at < FRESH_MS) return last.answers;
+    // A slow machine must not make living members look silent. So the code is loaded before the time starts, and
+    // connections that have already been made are noticed before it ends.
+    const ask = await loadAsk(question.store);
     const stopped = new AbortController();
-    const timer = setTimeout(() => stopped.abort(), question.timeoutMs);
+    const timer = setTimeout(() => setImmediate(() => stopped.abort()), question.timeoutMs);
     try {
-      const answers = await askAll(question, access, stopped.signal);
+      const answers = await ask(question, access, stopped.signal);
       known.set(key, { at: performance.now(), answers });
       return answers;
     } finally {
@@ -40,26 +42,10 @@ export function askOthersWith(access: OthersAccess): AskOthers {
   };
 }
 
-async function askAll(
-  question: OthersQuestion,
-  { tls, endpoints, user, token }: OthersAccess,
-  signal: AbortSignal,
-): Promise<VoterAnswer[]> {
-  const { voters } = question;
-  if (question.store === 'etcd')
-    return Promise.all(voters.map((voter) => askEtcdVoter(voter, question, { tls, user }, signal)));
-  if (question.store === 'native') {
-    const { askNativeVoter } = await import('./native-others.ts');
-    return Promise.all(voters.map((voter) => askNativeVoter(voter, question, tls, signal)));
-  }
-  const [alive, knocked] = await Promise.all([
-    question.product === 'consul'
-      ? aliveInConsul(endpoints, { tls, token }, signal)
-      : Promise.resolve(new Map<string, string>()),
-    Promise.all(voters.map((voter) => knockAtVoter(voter, signal))),
-  ]);
-  return knocked.map((voter) => {
-    const address = alive.get(voter.id);
-    return address === undefined ? voter : { id: voter.id, life: 'lives', address, detail: '' };
-  });
+type Ask = (question: OthersQuestion, access: OthersAccess, signal: AbortSignal) => Promise<VoterAnswer[]>;
+
+async function loadAsk(store: OthersQuestion['store']): Promise<Ask> {
+  if (store === 'etcd') return (await import('./etcd-others.ts')).askEtcdVoters;
+  if (store === 'native') return (await import('./native-others.ts')).askNativeVoters;
+  return (await import('./hashicorp-others.ts')).askHashicorpVoters;
 }

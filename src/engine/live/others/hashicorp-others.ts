@@ -1,53 +1,111 @@
-import type { OtherVoter, VoterAnswer } from '../../model/other-voters.ts';
-import { isRecord } from '../../model/is-record.ts';
-import type { PemTexts } from '../connection.ts';
-import { hear, knock } from './hear.ts';
+import { z } from 'zod';
+import type { OthersQuestion, OtherVoter, VoterAnswer } from '../../model/other-voters.ts';
+import { openApi } from '../hashicorp/open-api.ts';
+import { alike, type HashicorpKind, PRODUCTS } from '../hashicorp/products.ts';
+import type { OthersAccess } from './ask-others.ts';
+import { knock } from './hear.ts';
+import { stoppableLookup } from './lookup.ts';
 
-/**
- * The Raft port of these servers says nothing before it is spoken to as a peer, and nothing of its cluster then: all
- * that can be seen there is that a process listens.
- */
-export async function knockAtVoter(voter: OtherVoter, signal: AbortSignal): Promise<VoterAnswer> {
-  for (const address of voter.addresses)
-    if (await knock(address, signal))
-      return { id: voter.id, life: 'unidentified', address, detail: 'and its Raft port does not say of which cluster' };
-  return { id: voter.id, life: 'silent', address: null, detail: '' };
+/** A server in the leader's health report. Consul and Nomad send `voter` and `serfstatus`, Vault sends `status`. */
+const SERVER = z
+  .object({
+    id: z.string(),
+    name: z.string().optional(),
+    address: z.string().optional(),
+    healthy: z.boolean().optional(),
+    serfstatus: z.string().optional(),
+    voter: z.boolean().optional(),
+    status: z.string().optional(),
+  })
+  .transform(({ id, name = null, address = null, healthy, serfstatus, voter, status }) => ({
+    id,
+    name,
+    address,
+    isAlive: healthy === true || serfstatus === 'alive',
+    isVoter: voter ?? (status === 'leader' || status === 'voter'),
+  }));
+const SERVERS = z.object({
+  servers: z.union([z.array(SERVER), z.record(z.string(), SERVER).transform((byId) => Object.values(byId))]),
+});
+const HEALTH = z.union([SERVERS, z.object({ data: SERVERS }).transform(({ data }) => data)]);
+
+/** What a Consul server says about itself. It needs no leader for that. */
+const SELF = z.object({ config: z.object({ server: z.literal(true), nodeid: z.string() }) });
+
+/** The servers that one endpoint knows. */
+interface View {
+  readonly url: string;
+  readonly servers: readonly z.output<typeof SERVER>[];
 }
 
 /**
- * The servers that a running Consul sees alive, by the ids and addresses that its configuration has for them: from the
- * HTTP APIs that the operator named. A server's id is its own forever, so it names the cluster as well.
+ * The Raft port of these servers only shows that a process listens. Which server it is can be learned from the HTTP
+ * API, at the endpoints that the operator named.
  */
-export async function aliveInConsul(
-  endpoints: readonly string[],
-  { tls, token }: { tls: PemTexts | null; token: string | null },
+export async function askHashicorpVoters(
+  { voters, product, timeoutMs }: OthersQuestion,
+  access: OthersAccess,
   signal: AbortSignal,
-): Promise<Map<string, string>> {
-  const alive = new Map<string, string>();
-  await Promise.all(
-    endpoints.map(async (endpoint) => {
-      const url = /^https?:\/\//.test(endpoint) ? endpoint.replace(/\/$/, '') : `http://${endpoint}`;
-      const ask = async (path: string): Promise<unknown> => {
-        const headers = token === null ? {} : { 'X-Consul-Token': token };
-        const heard = await hear(`${url}${path}`, { tls, signal, headers });
-        return heard.kind === 'answer' ? parsed(heard.body) : null;
-      };
-      const [health, self] = await Promise.all([ask('/v1/operator/autopilot/health'), ask('/v1/agent/self')]);
-      for (const server of isRecord(health) && Array.isArray(health['Servers']) ? (health['Servers'] as unknown[]) : [])
-        if (isRecord(server) && server['SerfStatus'] === 'alive' && typeof server['ID'] === 'string')
-          alive.set(server['ID'], url);
-      const config = isRecord(self) ? self['Config'] : null;
-      if (isRecord(config) && config['Server'] === true && typeof config['NodeID'] === 'string')
-        alive.set(config['NodeID'], url);
-    }),
-  );
-  return alive;
+): Promise<VoterAnswer[]> {
+  const [views, ports] = await Promise.all([
+    isKind(product) ? readViews(product, access, timeoutMs, signal) : [],
+    Promise.all(voters.map((voter) => openPort(voter, signal))),
+  ]);
+  return voters.map(({ id, addresses }, at): VoterAnswer => {
+    const port = ports[at] ?? null;
+    // Two Vault clusters may use the same node ids, so an id alone proves nothing.
+    const view = views.find(({ servers }) =>
+      servers.some(
+        (server) =>
+          server.id === id &&
+          server.isAlive &&
+          (server.address === null ? port !== null : addresses.includes(server.address) || UUID.test(id)),
+      ),
+    );
+    if (view !== undefined) return { id, life: 'lives', address: view.url, detail: '', voters: votersIn(view) };
+    if (port === null) return { id, life: 'silent', address: null, detail: '' };
+    return { id, life: 'unidentified', address: port, detail: 'and its Raft port does not say of which cluster' };
+  });
 }
 
-function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
-  }
+const UUID = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
+
+function isKind(product: string | null): product is HashicorpKind {
+  return product !== null && Object.hasOwn(PRODUCTS, product);
+}
+
+async function openPort({ addresses }: OtherVoter, signal: AbortSignal): Promise<string | null> {
+  const open = await Promise.all(addresses.map((address) => knock(address, signal)));
+  return addresses.find((_, at) => open[at]) ?? null;
+}
+
+async function readViews(
+  kind: HashicorpKind,
+  access: OthersAccess,
+  timeoutMs: number,
+  signal: AbortSignal,
+): Promise<View[]> {
+  const { client, urls } = openApi(kind, access, stoppableLookup(signal));
+  const read = async <T>(url: string, schema: z.ZodType<T>): Promise<T | null> => {
+    try {
+      return schema.parse(alike(JSON.parse((await client.ask(url, { timeoutMs })).body)));
+    } catch {
+      return null; // The voters then stay unidentified.
+    }
+  };
+  const views = urls.map(async (url): Promise<View> => {
+    const [health, self] = await Promise.all([
+      read(`${url}${PRODUCTS[kind].health}`, HEALTH),
+      kind === 'consul' ? read(`${url}/v1/agent/self`, SELF) : null,
+    ]);
+    const own = self === null ? [] : [SERVER.parse({ id: self.config.nodeid, address: '', healthy: true })];
+    return { url, servers: [...(health?.servers ?? []), ...own] };
+  });
+  return Promise.all(views);
+}
+
+function votersIn({ servers }: View): OtherVoter[] {
+  return servers
+    .filter((server) => server.isVoter)
+    .map(({ id, name, address }) => ({ id, name, addresses: address === null ? [] : [address], clientAddresses: [] }));
 }

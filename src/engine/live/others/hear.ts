@@ -23,10 +23,7 @@ const MAX_ANSWER_BYTES = 1024 * 1024;
  * One GET, to find out who is there. Any certificate is taken: nothing secret is sent, and whoever pretends to be a
  * living member only keeps a recovery from starting.
  */
-export function hear(
-  url: string,
-  { tls, signal, headers = {} }: { tls: PemTexts | null; signal: AbortSignal; headers?: Record<string, string> },
-): Promise<Heard> {
+export function hear(url: string, { tls, signal }: { tls: PemTexts | null; signal: AbortSignal }): Promise<Heard> {
   return new Promise((resolve) => {
     let isConnected = false;
     const failed = (error: NodeJS.ErrnoException): void =>
@@ -35,7 +32,7 @@ export function hear(
           ? { kind: 'something', why: signal.aborted ? 'and did not answer in time' : wordsOf(error) }
           : SILENT,
       );
-    const options = { signal, headers, agent: false, timeout: 0, lookup: stoppableLookup(signal) };
+    const options = { signal, agent: false, timeout: 0, lookup: stoppableLookup(signal) };
     try {
       const request = url.startsWith('https:')
         ? https.get(url, {
@@ -65,7 +62,8 @@ export function hear(
         );
       });
     } catch {
-      resolve(SILENT); // an address that is none, or certificates that do not belong together
+      // Either the address is not valid, or the certificate and the key cannot be used. Then ask without them.
+      resolve(tls === null ? SILENT : hear(url, { tls: null, signal }));
     }
   });
 }

@@ -3,10 +3,19 @@ import { contextOf, type Security } from '../../raft/adapters/grpc/credentials.t
 import { Link } from '../../raft/client/link.ts';
 import { realTiming } from '../../raft/client/timing.ts';
 import type { PemTexts } from '../connection.ts';
+import type { OthersAccess } from './ask-others.ts';
 import { knock } from './hear.ts';
 
-/** Asks a voter of the embedded engine, and only it, for its status, which names cluster and member. */
-export async function askNativeVoter(
+/** Asks each voter of the embedded engine for its status, which names its cluster and its member id. */
+export function askNativeVoters(
+  question: OthersQuestion,
+  { tls }: OthersAccess,
+  signal: AbortSignal,
+): Promise<VoterAnswer[]> {
+  return Promise.all(question.voters.map((voter) => askVoter(voter, question, tls, signal)));
+}
+
+async function askVoter(
   voter: OtherVoter,
   { clusterId, timeoutMs }: Pick<OthersQuestion, 'clusterId' | 'timeoutMs'>,
   tls: PemTexts | null,
@@ -29,9 +38,13 @@ export async function askNativeVoter(
       clusterId: () => null,
     });
     const status = await link.status(Math.max(1, endsAt - performance.now()));
-    return status.clusterId === clusterId && status.memberId === voter.id
-      ? { id: voter.id, life: 'lives', address, detail: '' }
-      : unidentified(`and is member ${status.memberId} of cluster ${status.clusterId}`);
+    const other = unidentified(`and is member ${status.memberId} of cluster ${status.clusterId}`);
+    if (clusterId !== null && status.clusterId !== clusterId) return { ...other, life: 'foreign' };
+    if (clusterId === null || status.memberId !== voter.id) return other;
+    const voters = status.members
+      .filter((member) => member.role === 'voter')
+      .map((member) => ({ id: member.id, name: member.name, addresses: [member.address], clientAddresses: [] }));
+    return { id: voter.id, life: 'lives', address, detail: '', voters };
   } catch {
     return unidentified(
       security.kind === 'mtls'

@@ -2,68 +2,133 @@ import { followMembership } from '../../disks/readers/etcd/membership.ts';
 import { readParts } from '../../disks/readers/etcd/reader.ts';
 import { membershipSources } from '../../disks/readers/etcd/store-rules.ts';
 import { InspectorError, RefusedError } from '../../errors.ts';
-import type { VoterAnswer } from '../../model/other-voters.ts';
-import type { PlannedMember } from '../../model/plan.ts';
+import type { OtherVoter, VoterAnswer } from '../../model/other-voters.ts';
+import { keepsVoters, ownApi, type RecoveryPlan } from '../../model/plan.ts';
 import { listOf } from '../pick/present-quorum.ts';
 import type { Found } from './run-steps.ts';
 import type { ApplyWorld, Job } from './world.ts';
 
 /** All of them together: the addresses of dead hosts often answer nothing at all. */
 const ASK_MS = 2000;
+/** Longer member lists from the network are not believed. */
+const MAX_VOTERS = 64;
+
+/** A voter, and what answered at its addresses. */
+type Asked = VoterAnswer & { readonly name: string };
 
 /**
- * Asks the other voters whether they are running. A member recovered in place makes them believe that their cluster
- * removed them: they stop permanently, with all writes they acknowledged meanwhile.
+ * Asks the voters whether they are running. A member recovered in place makes them believe that their cluster removed
+ * them: they stop permanently, with all writes they acknowledged meanwhile.
  * @param stage Whether this plan has begun to change the directory.
- * @throws {RefusedError} `others-alive` while a majority of the voters runs without this one. Nothing lifts it.
+ * @throws {RefusedError} `others-alive` while a majority of the voters runs. Nothing lifts it.
+ * @throws {RefusedError} `others-unidentified` while something answers at the addresses of a majority.
  */
-export async function othersAreDown(
-  { plan, shortId, dataDir, world }: Job<ApplyWorld>,
-  stage: 'before' | 'begun' = 'before',
-): Promise<Found> {
-  const { store, product, source, cluster } = plan;
-  const voters = cluster.members.filter((member) => member.role === 'voter');
-  const left = voters.filter((voter) => plan.fences.some((fence) => fence.id === voter.id));
-  if (left.length === 0) return 'no other voter is known';
-  const known = store === 'etcd' ? world.clientAddresses(dataDir) : null;
-  const others = left.map((voter) => ({ ...voter, clientAddresses: clientAddressesOf(voter, known) }));
-  const { clusterId } = cluster;
-  const answers = await world.askOthers({ store, product, clusterId, voters: others, timeoutMs: ASK_MS });
-  const nameOf = ({ id }: VoterAnswer): string => others.find((voter) => voter.id === id)?.name ?? id;
-  const alive = answers.filter((answer) => answer.life === 'lives');
-  const names = listOf(alive.map(nameOf).sort());
-  if (alive.length > voters.length / 2) {
-    const undo = `First undo what was begun: raft-inspector recover undo ${shortId} --execute. `;
-    throw new RefusedError(
-      'others-alive',
-      `${names} are alive, a majority of the ${voters.length} voters: this cluster needs no recovery, ` +
-        `and one on ${source} would stop them permanently. Nothing changed.`,
-      `${stage === 'begun' ? undo : ''}Start ${source} as it is, or replace it: raft-inspector member replace. ` +
-        'To build a separate cluster from it: --into <new directory>. No --override lifts this while they answer',
-    );
-  }
+export async function othersAreDown(job: Job<ApplyWorld>, stage: 'before' | 'begun' = 'before'): Promise<Found> {
+  const { plan, dataDir, world } = job;
+  const voters = plan.cluster.members.filter((member) => member.role === 'voter');
+  const isOther = ({ id }: { id: string }): boolean =>
+    keepsVoters(plan) ? id !== plan.outcome.memberId : plan.fences.some((fence) => fence.id === id);
+  if (voters.length === 0) return { ok: null, detail: 'not checked, because the data does not list the voters' };
+  if (!voters.some(isOther)) return 'no other voter is known';
+  const known = plan.store === 'etcd' ? world.clientAddresses(dataDir) : null;
+  // The source's own address is asked too: this directory may be a copy of a member that is running.
+  const onDisk = await ask(
+    job,
+    voters.map((voter) => ({ ...voter, clientAddresses: known?.get(voter.id) ?? [] })),
+  );
+  const changed = changedVoters(onDisk);
+  const configurations = changed === undefined ? [onDisk] : [onDisk, await ask(job, changed)];
+  for (const asked of configurations) refuseLivingMajority(job, asked, stage);
+  const unidentified = configurations.find((asked) => isMajority(asked, 'lives', 'unidentified'));
+  if (unidentified !== undefined && !job.lifted.has('others-unidentified')) throw unidentifiedError(plan, unidentified);
+
+  const alive = onDisk.filter((voter) => voter.life === 'lives');
   const [are, them] = alive.length === 1 ? ['is', 'it'] : ['are', 'them'];
   const minority =
-    `${names} ${are} alive, ${alive.length} of ${voters.length} voters and no majority: ` +
-    `stop ${them} first, this recovery removes ${them}`;
-  const strangers = answers.filter((answer) => answer.life === 'unidentified');
+    `${namesOf(alive)} ${are} alive, ${alive.length} of ${voters.length} voters and no majority: ` +
+    `stop ${them} first${keepsVoters(plan) ? '' : `, this recovery removes ${them}`}`;
   const found = [
     ...(alive.length === 0 ? [] : [minority]),
-    ...strangers.map((voter) => `something answers at ${voter.address} (${nameOf(voter)}), ${voter.detail}`),
+    ...onDisk.filter(({ life }) => life === 'unidentified' || life === 'foreign').map(describeStranger),
+    ...(unidentified === undefined ? [] : ['accepted with --override others-unidentified']),
   ];
   if (found.length > 0) return { ok: null, detail: found.join('; ') };
-  return `no other voter answers (${listOf(others.map((other) => other.name ?? other.id).sort())})`;
+  return `no other voter answers (${namesOf(onDisk.filter(isOther))})`;
+}
+
+async function ask({ plan, world }: Job<ApplyWorld>, voters: readonly OtherVoter[]): Promise<Asked[]> {
+  const answers = await world.askOthers({
+    store: plan.store,
+    product: plan.product,
+    clusterId: plan.cluster.clusterId,
+    voters: voters.map(withoutLocalAddresses),
+    timeoutMs: ASK_MS,
+  });
+  return answers.map((answer) => ({ ...answer, name: voters.find(({ id }) => id === answer.id)?.name ?? answer.id }));
+}
+
+/** The voters that a running member has, if they are not those of the disk: a majority of them may be serving. */
+function changedVoters(onDisk: readonly Asked[]): readonly OtherVoter[] | undefined {
+  const isSame = (voters: readonly OtherVoter[]): boolean =>
+    voters.length === onDisk.length && voters.every(({ id }) => onDisk.some((voter) => voter.id === id));
+  return onDisk
+    .map(({ voters = [] }) => voters)
+    .find((voters) => voters.length > 0 && voters.length <= MAX_VOTERS && !isSame(voters));
+}
+
+function isMajority(asked: readonly Asked[], ...lives: VoterAnswer['life'][]): boolean {
+  return asked.filter(({ life }) => lives.includes(life)).length > asked.length / 2;
+}
+
+function refuseLivingMajority({ plan, shortId }: Job, asked: readonly Asked[], stage: 'before' | 'begun'): void {
+  if (!isMajority(asked, 'lives')) return;
+  const alive = asked.filter(({ life }) => life === 'lives');
+  const who =
+    asked.length === 1
+      ? `${namesOf(alive)} is alive and is now the only voter`
+      : `${namesOf(alive)} are alive, a majority of the ${asked.length} voters`;
+  const undo = `First undo what was begun: raft-inspector recover undo ${shortId} --execute. `;
+  throw new RefusedError(
+    'others-alive',
+    `${who}: this cluster needs no recovery, and one on ${plan.source} could stop it permanently. Nothing changed.`,
+    `${stage === 'begun' ? undo : ''}Start ${plan.source} as it is, or replace it: raft-inspector member replace. ` +
+      'To build a separate cluster from it: recover apply --into <new directory>. ' +
+      'No --override lifts this while they answer',
+  );
+}
+
+function unidentifiedError(plan: RecoveryPlan, asked: readonly Asked[]): RefusedError {
+  const answering = asked
+    .filter(({ life }) => life === 'lives' || life === 'unidentified')
+    .map((voter) => (voter.life === 'lives' ? `${voter.name} is alive` : describeStranger(voter)));
+  const identify =
+    ownApi(plan) === null
+      ? 'To identify them, add --cacert, --cert and --key. recover plan and recover bootstrap also read these ' +
+        "from the server's configuration with --from <file>"
+      : "To identify them, add --endpoint with a running server's HTTP API, and --cacert, --cert, --key and " +
+        '--token-file as far as it needs them';
+  return new RefusedError(
+    'others-unidentified',
+    `a majority of the ${asked.length} voters may be running: ${answering.join('; ')}. ` +
+      `If they are, a recovery on ${plan.source} could stop the cluster permanently. Nothing changed.`,
+    `${identify}. If you have checked that they do not belong to this cluster, add --override others-unidentified`,
+  );
+}
+
+function describeStranger({ address, name, detail }: Asked): string {
+  return `something answers at ${address} (${name}), ${detail}`;
+}
+
+function namesOf(voters: readonly Asked[]): string {
+  return listOf(voters.map(({ name }) => name).sort());
 }
 
 const LOCAL = /^https?:\/\/(?:localhost|127\.|\[::1\])/i;
 
-/** Where a member of another host takes clients; what it calls localhost is this host's own server. */
-function clientAddressesOf(
-  { id, addresses }: PlannedMember,
-  known: ReadonlyMap<string, readonly string[]> | null,
-): readonly string[] {
-  const isHere = addresses.some((address) => LOCAL.test(address));
-  return known?.get(id)?.filter((url) => isHere || !LOCAL.test(url)) ?? [];
+/** What a member of another host calls localhost is this host's own server. */
+function withoutLocalAddresses(voter: OtherVoter): OtherVoter {
+  if (voter.addresses.some((address) => LOCAL.test(address))) return voter;
+  return { ...voter, clientAddresses: voter.clientAddresses.filter((url) => !LOCAL.test(url)) };
 }
 
 /**

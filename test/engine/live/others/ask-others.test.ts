@@ -46,8 +46,8 @@ describe('asking the other voters', () => {
 
   const cases: readonly [string, http.RequestListener, VoterAnswer['life'], RegExp][] = [
     ['this cluster and this member', members(CLUSTER), 'lives', /^$/],
-    ['another cluster', members('cdf818194e3a8c32'), 'unidentified', /another cluster, cdf818194e3a8c32/],
-    ['another member of this cluster', members(CLUSTER, 'a1'), 'unidentified', /to this cluster, but member a1/],
+    ['another cluster', members('cdf818194e3a8c32'), 'foreign', /another cluster, cdf818194e3a8c32/],
+    ['another member of this cluster', members(CLUSTER, 'a1'), 'unidentified', /to this cluster, but is member a1/],
     ['no cluster', members(null), 'unidentified', /did not identify itself/],
     ['never', () => undefined, 'unidentified', /did not answer in time/],
     ['without end', (_, response) => response.end('x'.repeat(3_000_000)), 'unidentified', /too long/],
