@@ -51,13 +51,19 @@ export function* upgradeReportLines(
   const count = `${left > 0 ? `${done} of ` : done > 1 ? 'all ' : ''}${counted(members.length, 'member')}`;
   const [verdict, object] = isAborting
     ? ['PREVIEW', `end ${stepOf(plan)} at ${count}, nothing changed`]
-    : [findings.length > 0 ? 'STOPPED' : capitals(state), `${stepOf(plan)}: ${count}${gap}`];
+    : [
+        findings.some(({ rule }) => rule === 'upgrade-stopped') ? 'STOPPED' : capitals(state),
+        `${stepOf(plan)}: ${count}${gap}`,
+      ];
   yield* head(style, verdict, object, `${plan.kind}  cluster ${plan.clusterId}`);
   const isOver = isAborting || state === 'aborted';
   yield* table(style, members, [
     {
       header: '',
-      cell: (row) => (row.isDone ? style.good('done') : row.isNext && !isOver ? style.caution('next') : ''),
+      cell: (row) => {
+        if (row.isUnverified === true) return style.caution('unverified');
+        return row.isDone ? style.good('done') : row.isNext && !isOver ? style.caution('next') : '';
+      },
     },
     { header: 'MEMBER', cell: (row) => row.name },
     { header: 'RUNS', cell: (row) => row.version ?? (row.isMember ? 'no answer' : 'not a member') },
@@ -82,7 +88,7 @@ export function* upgradeReportLines(
 
 function snapshotOf({ snapshot }: UpgradePlan): string {
   if (snapshot === null) return 'none recorded: take one before you begin, and plan with --snapshot <file>';
-  const taken = snapshot.takenAt === null ? '' : `, taken ${snapshot.takenAt}`;
+  const taken = snapshot.takenAt === null ? ', age not known' : `, taken ${snapshot.takenAt}`;
   return `${snapshot.file}, ${showSize(snapshot.bytes)}${taken}`;
 }
 

@@ -21,6 +21,7 @@ import {
 } from '../../engine/recovery/case/case-directory.ts';
 import { CASE_EVIDENCE } from '../../engine/recovery/case/case-files.ts';
 import { surveyDisks } from '../../engine/recovery/pick/open-survey.ts';
+import { fileNameFor } from '../../engine/model/file-names.ts';
 
 export interface CollectReport {
   files: {
@@ -142,7 +143,7 @@ doubt. It is never written beside the data, unless -o says so.`;
 }
 
 function targetOf(output: string | undefined, home: string, label: string, many: number): string {
-  const name = `${label.replaceAll(/[^A-Za-z0-9._-]/g, '-')}.json`;
+  const name = `${fileNameFor(label)}.json`;
   if (output === undefined) return path.join(home, name);
   const isDirectory = many > 1 || output.endsWith('/') || (fs.existsSync(output) && fs.statSync(output).isDirectory());
   return isDirectory ? path.join(output, name) : output;

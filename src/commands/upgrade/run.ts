@@ -11,6 +11,7 @@ import { isTerminal, writeError } from '../../cli/output.ts';
 import { toolCommand } from '../../cli/quote.ts';
 import { showDuration } from '../../cli/measure.ts';
 import { upgradeReportLines } from '../../cli/render/upgrade.ts';
+import { upgradeAnswer } from '../../cli/upgrade-answer.ts';
 import { connectionOf, readUpgradePlan, refuseOther } from '../../cli/upgrade-file.ts';
 import { counted } from '../../cli/render/words.ts';
 import { EXIT, InspectorError, RefusedError } from '../../engine/errors.ts';
@@ -34,6 +35,9 @@ export default class UpgradeRun extends ChangeCommand<UpgradeReport> {
   static override description = `Shows where the upgrade stands; acts with --execute. A member is stopped only when
 all others have been well for some seconds, and the next one only when it is back in the new version, has caught up,
 and a new write arrived there. The leader moves once and is restarted last.
+
+A restart in the same version counts only if the uptime of the member or a refused connection shows it. Where neither can
+be observed from this host, the run goes on and ends as UNVERIFIED (exit 11).
 
 After an interruption or an error (exit 8), run the same command again: it reads from the cluster where to go on, and
 repeats nothing. With fewer than three voters every restart is an outage, and you confirm with the cluster id.`;
@@ -61,19 +65,13 @@ repeats nothing. With fewer than three voters every restart is an outage, and yo
     const plan = await readUpgradePlan(args.plan);
     const part = [flags.step && '--step', ...(flags.members === undefined ? [] : ['--members', flags.members])];
     const again = toolCommand('upgrade run', args.plan, '--execute', ...part);
-    return withCluster(connectionOf(plan, flags), async ({ cluster, isLab, through, words }) => {
+    return withCluster(connectionOf(plan, flags), async ({ cluster, endpoints, isLab, through, words }) => {
       const events = UpgradeJournal.read(args.plan, plan.planId);
       const list = await firstLook(cluster, events, REAL_TIME);
       refuseOther(plan, list, cluster);
       const shown = reportOf(plan, list, events);
       if (shown.state === 'aborted')
         throw new RefusedError('aborted', 'this upgrade was aborted', 'Plan again: raft-inspector upgrade plan');
-      const answer = (report: UpgradeReport, next: string[]): Answer<UpgradeReport> => ({
-        data: report,
-        findings: [],
-        next,
-        screen: (style) => upgradeReportLines(report, plan, style),
-      });
       // Servers of Consul that left, or have just joined, have no vote for a moment: that is waited for.
       const voters = Math.max(...[list.members, plan.members].map(votersIn));
       const consent = await consentTo({
@@ -82,14 +80,13 @@ repeats nothing. With fewer than three voters every restart is an outage, and yo
         clusterId: plan.clusterId,
         isLab,
         severe:
-          voters < 3 && shown.state !== 'done'
-            ? `with ${counted(voters, 'voter')} every restart stops the cluster`
-            : null,
+          voters < 3 && !isOver(shown) ? `with ${counted(voters, 'voter')} every restart stops the cluster` : null,
         preview: (style) => upgradeReportLines(shown, plan, style),
       });
-      if (consent === 'preview') return answer(shown, shown.state === 'done' ? [] : [again]);
+      if (consent === 'preview') return upgradeAnswer(shown, plan, list, isOver(shown) ? [] : [again]);
 
       const journal = UpgradeJournal.open(args.plan, plan.planId);
+      const unobserved: string[] = [];
       let failure: InspectorError | null = null;
       const answers: { open?: Interface | null } = {};
       this.changing(again);
@@ -109,13 +106,15 @@ repeats nothing. With fewer than three voters every restart is an outage, and yo
             answers.open?.close();
             answers.open = plan.from === plan.to ? onEnter(onDone) : null;
           },
-          onDone: (name, gapMs) => {
+          onDone: (name, gapMs, isObserved) => {
+            if (!isObserved) unobserved.push(name);
             this.clearProgress();
             const gap = gapMs === null ? '' : `, gap ${showDuration(gapMs)}`;
-            if (!this.globals.quiet) writeError(`  ${escapeControl(name)} is back in ${plan.to}${gap}\n`);
+            const outcome = isObserved ? `is back in ${plan.to}` : 'is healthy, but its restart was not observed';
+            if (!this.globals.quiet) writeError(`  ${escapeControl(name)} ${outcome}${gap}\n`);
           },
           passNoReturn: (name) => this.passNoReturn(name, plan),
-          watchPresence,
+          watchPresence: (member, now, earlier) => watchPresence({ cluster, list: now, endpoints }, member, earlier),
           through: async (members) => {
             const urls = members.flatMap(({ clientUrls }) => clientUrls?.[0] ?? []);
             return urls.length === 0 ? null : through(urls);
@@ -130,11 +129,14 @@ repeats nothing. With fewer than three voters every restart is an outage, and yo
         if (journal.restartUnderWay(plan.members) === null) await releaseCluster(cluster, plan.planId, journal.place);
         journal.close();
       }
-      const after = await cluster.memberList({ timeoutMs: ASK_MS }).catch(() => list);
-      const report = reportOf(plan, after, journal.events);
+      const after = await cluster.memberList({ timeoutMs: ASK_MS }).catch(() => null);
+      const report = reportOf(plan, after ?? list, journal.events);
       const onward = toolCommand('upgrade run', args.plan, '--execute', flags.step && '--step');
-      if (failure === null)
-        return answer(report, [report.state === 'done' ? toolCommand('member list', ...words) : onward]);
+      if (failure === null) {
+        const next = isOver(report) ? toolCommand('member list', ...words) : onward;
+        const answer = upgradeAnswer(report, plan, after, [next]);
+        return unobserved.length === 0 ? answer : { ...answer, exits: [EXIT.unverifiable] };
+      }
       // Nothing was stopped yet: it is a refusal like any other.
       if (!journal.events.some(({ event }) => event === 'restart')) throw failure;
       const isDeclined = failure.exitCode === EXIT.declined;
@@ -143,7 +145,8 @@ repeats nothing. With fewer than three voters every restart is an outage, and yo
       ];
       const stopped: UpgradeReport = { ...report, state: 'partial' };
       return {
-        ...answer(stopped, [again]),
+        data: stopped,
+        next: [again],
         findings,
         screen: (style) => upgradeReportLines(stopped, plan, style, { findings }),
         findingsDecide: false,
@@ -162,6 +165,10 @@ repeats nothing. With fewer than three voters every restart is an outage, and yo
     const { isYes } = await prompt<{ isYes: boolean }>([{ type: 'confirm', name: 'isYes', message, default: false }]);
     return isYes;
   }
+}
+
+function isOver({ state }: UpgradeReport): boolean {
+  return state === 'done' || state === 'unverified';
 }
 
 function votersIn(members: readonly { readonly role: string }[]): number {

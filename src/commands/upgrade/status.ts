@@ -4,7 +4,7 @@ import { BaseCommand } from '../../cli/base-command.ts';
 import { withCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { toolCommand } from '../../cli/quote.ts';
-import { upgradeReportLines } from '../../cli/render/upgrade.ts';
+import { upgradeAnswer } from '../../cli/upgrade-answer.ts';
 import { connectionOf, readUpgradePlan, refuseOther } from '../../cli/upgrade-file.ts';
 import { UpgradeJournal } from '../../engine/upgrade/upgrade-journal.ts';
 import { reportOf, type UpgradeReport } from '../../engine/upgrade/upgrade-report.ts';
@@ -14,7 +14,7 @@ const TIMEOUT_MS = 10_000;
 export default class UpgradeStatus extends BaseCommand<UpgradeReport> {
   static override summary = 'Show where an upgrade stands';
   static override description = `Reads the versions from the cluster. Says whether the upgrade can rest as it is, and
-whether the old version can still come back.`;
+whether the old version can still come back. Exit 11 when no member is left to do but the result could not be verified.`;
   static override examples = ['<%= config.bin %> <%= command.id %> upgrade-3.5.16.yaml'];
   static override args = { plan: Args.string({ required: true, description: 'File that upgrade plan wrote' }) };
   static override flags = { ...liveFlags };
@@ -26,13 +26,8 @@ whether the old version can still come back.`;
       const list = await cluster.memberList({ timeoutMs: this.globals.timeout ?? TIMEOUT_MS });
       refuseOther(plan, list, cluster);
       const report = reportOf(plan, list, UpgradeJournal.read(args.plan, plan.planId));
-      const isOver = report.state === 'done' || report.state === 'aborted';
-      return {
-        data: report,
-        findings: [],
-        next: isOver ? [] : [toolCommand('upgrade run', args.plan, '--execute')],
-        screen: (style) => upgradeReportLines(report, plan, style),
-      };
+      const isOver = ['done', 'unverified', 'aborted'].includes(report.state);
+      return upgradeAnswer(report, plan, list, isOver ? [] : [toolCommand('upgrade run', args.plan, '--execute')]);
     });
   }
 }

@@ -3,7 +3,7 @@ import type { MembershipChange } from '../raft/core/configuration.ts';
 import type { KvClient, KvWatchOptions } from '../raft/client/kv-client.ts';
 import type { LogIndex, MemberId, Term } from '../raft/core/types.ts';
 import type { KvEvent } from '../raft/native/kv-query.ts';
-import type { LeaderView, MemberList } from './member-list.ts';
+import type { LeaderView, LiveMember, MemberList } from './member-list.ts';
 
 /** The kinds of running clusters that can be operated. */
 export type ClusterKind = 'native' | 'etcd' | 'consul' | 'nomad' | 'vault';
@@ -152,6 +152,8 @@ export interface LiveCluster {
    * cannot be tried from here.
    */
   refusesMember?(id: MemberId, options: CallOptions): Promise<boolean | null>;
+  /** How long the process of a member has been running; null if it does not say. Left out where no member does. */
+  uptimeMs?(member: LiveMember, options: CallOptions): Promise<number | null>;
   /** Left out where members do not tell, or switch on features one by one. */
   features?(options: CallOptions): Promise<FeatureLevel[]>;
   /** Left out where members switch on by themselves what a new version brings. */

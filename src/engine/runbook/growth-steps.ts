@@ -17,7 +17,10 @@ export function grow(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
   return plan.joins.map((join, at) => {
     const called = calledIn(plan)(join.member);
     const name = mdText(called);
-    const id = idFor(called, at);
+    const id = idFor(
+      plan.joins.map(({ member }) => calledIn(plan)(member)),
+      at,
+    );
     const settings = mdBlock(join.settings, 'text').join('\n');
     const { announce, vote } = joinCommands(plan, at, words);
     const outcome = {
@@ -60,9 +63,12 @@ export function grow(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
   });
 }
 
-/** A member's name where it can be part of an id; its place elsewhere. */
-function idFor(name: string, at: number): string {
-  return /^[A-Za-z0-9][A-Za-z0-9._-]{0,31}$/.test(name) ? name : `member-${at + 1}`;
+/** A member's name where it can be part of an id; its place elsewhere, and where two ids would be equal. */
+function idFor(names: readonly string[], at: number): string {
+  const idOf = (name: string, place: number): string =>
+    /^[A-Za-z0-9][A-Za-z0-9._-]{0,31}$/.test(name) ? name : `member-${place + 1}`;
+  const ids = names.map(idOf);
+  return (new Set(ids).size === ids.length ? ids[at] : undefined) ?? `member-${at + 1}`;
 }
 
 /**

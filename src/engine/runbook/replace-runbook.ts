@@ -2,6 +2,7 @@ import { type ClusterKind, JOINS_BY_ITSELF } from '../live/cluster.ts';
 import { type HashicorpKind, PRODUCTS } from '../live/hashicorp/products.ts';
 import { type LiveMember, type MemberList, nameOf } from '../live/member-list.ts';
 import type { MembershipPlan } from '../live/membership-plan.ts';
+import { fileNameFor } from '../model/file-names.ts';
 import { mdBlock, mdCode, mdTable, mdText } from '../model/markdown-text.ts';
 import type { Blank, Runbook, RunbookStep } from './runbook.ts';
 import { CATCH_UP, liveCommand, type LiveWords, saveStep, startedBy, WITH_CATCH_UP } from './words.ts';
@@ -49,7 +50,7 @@ export function replaceRunbook(replacement: Replacement, words: Words): Runbook 
     ],
     steps: [
       ...(old.healthy ? [] : [gone(oldName)]),
-      saveStep(`before-replace-${list.clusterId.slice(0, 8)}-${old.id.replaceAll(/[^A-Za-z0-9]/g, '-')}`, words),
+      saveStep(`before-replace-${fileNameFor(list.clusterId)}-${fileNameFor(old.id)}`, words),
       {
         id: 'preview',
         title: 'Preview',

@@ -1,13 +1,14 @@
-import { CheckFailedError, DeclinedError, InspectorError, RefusedError, UnreachableError } from '../errors.ts';
+import { DeclinedError, InspectorError, RefusedError } from '../errors.ts';
 import type { LiveCluster } from '../live/cluster.ts';
 import { mayPass } from '../live/failures.ts';
 import { handOver as transfer, longestGap } from '../live/leader-gap.ts';
 import { type LiveMember, type MemberList, memberOf, nameOf } from '../live/member-list.ts';
 import { claimCluster } from './claim.ts';
-import { forgetCommand, standingOf } from '../steps/command-once.ts';
+import { standingOf } from '../steps/command-once.ts';
 import { restartByHook } from './restart-hook.ts';
-import type { UpgradeEvent } from './upgrade-journal.ts';
-import { settled } from './settled.ts';
+import { waitUntilBack } from './member-back.ts';
+import { restartRecord, type UpgradeEvent } from './upgrade-journal.ts';
+import { settled, STABLE_MS } from './settled.ts';
 import type { UpgradeRun, UpgradeTime } from './upgrade-run.ts';
 import { orderOf, preflight, type UpgradePlan } from './upgrade-plan.ts';
 import { isWanted, wayBackOf } from './version-rules.ts';
@@ -18,8 +19,6 @@ const POLL_MS = 300;
 const PROBE_MS = 1000;
 const PROBE_EVERY_MS = 10;
 const HAND_OVER_MS = 15_000;
-/** A member that is healthy as it was this long after its restart command has ended was not upgraded or restarted. */
-const AS_BEFORE_MS = 30_000;
 /** An answer that took longer was a person's. */
 const ANSWER_MS = 500;
 
@@ -30,8 +29,7 @@ function isRestartOnly({ from, to }: UpgradePlan): boolean {
 
 /** Whether a member is done: its version says so; for a mere restart, and of one that is down, the journal. */
 export function isUpgraded(plan: UpgradePlan, member: LiveMember, events: readonly UpgradeEvent[]): boolean {
-  if (isRestartOnly(plan) || member.version === null)
-    return events.some(({ event, member: id }) => event === 'upgraded' && id === member.id);
+  if (isRestartOnly(plan) || member.version === null) return restartRecord(plan, member.id, events) !== undefined;
   return isWanted(member.version, plan);
 }
 
@@ -115,8 +113,8 @@ async function finish(
     await restartByHook(plan.hookRestart, subject, { file, timeoutMs: run.restartMs });
   }
   await writeArrives(cluster, plan.planId, [member, name], run);
-  run.journal.add({ event: 'upgraded', member: member.id });
-  run.onDone(name, null);
+  run.journal.add({ event: 'upgraded', member: member.id, isObserved: true });
+  run.onDone(name, null, true);
 }
 
 /** The plan is a file that people may edit, and days may lie between it and the run. @throws {RefusedError} */
@@ -159,19 +157,21 @@ async function restart(
 ): Promise<void> {
   const { journal } = run;
   const name = nameOf(list, member.id);
-  const isBegun = journal.events.some(({ event, member: id }) => event === 'restart' && id === member.id);
-  if (!isBegun) journal.add({ event: 'restart', member: member.id });
+  const begun = journal.events.findLast(({ event, member: id }) => event === 'restart' && id === member.id);
+  // A command that an earlier run began, or the operator, may have restarted the member already.
+  const mayBeDone =
+    begun !== undefined &&
+    (plan.hookRestart === null || ['running', 'ended'].includes(standingOf(journal.restartFile(member.id)).state));
+  if (!mayBeDone) journal.add({ event: 'restart', member: member.id });
+  const earlier = mayBeDone ? { agoMs: Date.now() - Date.parse(begun.at), uptimeMs: STABLE_MS[plan.kind] } : null;
   const others = await throughOthers(member, list, run);
+  const presence = isRestartOnly(plan) ? await run.watchPresence(member, list, earlier) : null;
   const gap = measureGap(others ?? cluster, run);
   let gapMs: number;
-  // In the same version only its absence shows that a member was restarted, or whoever did it.
-  // A command that an earlier run began may have done it already: that one is believed.
-  const isBegunBefore = ['running', 'ended'].includes(standingOf(journal.restartFile(member.id)).state);
-  const isWatched = isRestartOnly(plan) && plan.hookRestart !== null && !isBegunBefore;
-  const presence = isWatched ? await run.watchPresence(member) : null;
-  let isSure = !isRestartOnly(plan) || (plan.hookRestart !== null && !isWatched);
+  let isObserved: boolean;
+  let isConfirmed = false;
   try {
-    if (plan.hookRestart === null) run.askPeople(member, name, () => (isSure = true));
+    if (plan.hookRestart === null) run.askPeople(member, name, () => (isConfirmed = presence !== null));
     else {
       run.progress(`restarting ${name}`);
       const subject = { member: name, id: member.id, from: member.version ?? plan.from, to: plan.to };
@@ -180,9 +180,8 @@ async function restart(
         timeoutMs: run.restartMs,
       });
     }
-    const wasRestarted = (): boolean => isSure || presence?.hasEnded() === true;
-    const isThere = async (): Promise<boolean> => (await presence?.isBack()) ?? true;
-    await isBack(cluster, plan, member, { name, mark: list.commitIndex, wasRestarted, isThere }, run);
+    const restarting = { name, mark: list.commitIndex, presence, isConfirmed: () => isConfirmed };
+    isObserved = await waitUntilBack(cluster, plan, member, restarting, run);
   } catch (error) {
     if (error instanceof InspectorError) journal.add({ event: 'failed', member: member.id, detail: error.message });
     throw error;
@@ -192,8 +191,8 @@ async function restart(
     await others?.close();
   }
   await writeArrives(cluster, plan.planId, [member, name], run);
-  journal.add({ event: 'upgraded', member: member.id, gapMs });
-  run.onDone(name, gapMs);
+  journal.add({ event: 'upgraded', member: member.id, gapMs, isObserved });
+  run.onDone(name, gapMs, isObserved);
 }
 
 /** Null as well where the addresses that they give to clients lead nowhere from here. */
@@ -206,63 +205,6 @@ async function throughOthers({ id: own }: LiveMember, list: MemberList, run: Upg
   if (isReached === true) return others;
   await others?.close();
   return null;
-}
-
-interface Restarted {
-  readonly name: string;
-  /** The last entry that was committed before. */
-  readonly mark: number;
-  readonly wasRestarted: () => boolean;
-  readonly isThere: () => Promise<boolean>;
-}
-
-/** Waits until a member answers in its new version and holds all that was committed before it stopped. */
-async function isBack(
-  cluster: LiveCluster,
-  plan: UpgradePlan,
-  { id }: LiveMember,
-  { name, mark, wasRestarted, isThere }: Restarted,
-  run: UpgradeRun,
-): Promise<void> {
-  const startedAt = run.nowMs();
-  const isSameVersion = isRestartOnly(plan);
-  let wasAway = false;
-  for (;;) {
-    const list = await ask(cluster, ASK_MS).catch(() => null);
-    const member = list === null ? undefined : memberOf(list, id);
-    const isWell = member?.healthy === true;
-    wasAway ||= !isWell || wasRestarted();
-    const isNew = isSameVersion || (member?.version != null && isWanted(member.version, plan));
-    const isSilent = isWell && isNew && wasAway && !(await isThere());
-    if (isWell && isNew && wasAway && !isSilent && (member.matchIndex ?? 0) >= mark) return;
-    const waitedMs = run.nowMs() - startedAt;
-    if (plan.hookRestart !== null && isWell && !(isNew && wasAway) && waitedMs > AS_BEFORE_MS) {
-      forgetCommand(run.journal.restartFile(id));
-      throw isNew
-        ? new CheckFailedError(
-            `the restart command has ended, and ${name} was not restarted`,
-            'The command has to restart the member that RAFT_INSPECTOR_MEMBER names',
-          )
-        : new CheckFailedError(
-            `${name} runs ${member.version ?? 'its old version'} after its restart command, not ${plan.to}`,
-            'The restart command has to install the new version first: RAFT_INSPECTOR_TO_VERSION',
-          );
-    }
-    if (waitedMs > run.restartMs)
-      throw new UnreachableError(
-        `${name} did not come back in ${plan.to} within ${Math.round(run.restartMs / 1000)} s: ` +
-          (member?.problem ?? (isSilent ? 'nothing listens at its address' : whyNot(wasAway, isNew, member?.version))),
-        'Read its log. When it is up, run the same command again',
-      );
-    const still = isSameVersion ? 'not restarted yet' : `still ${member?.version ?? 'the old version'}`;
-    run.progress(`waiting for ${name}: ${isWell ? still : 'it is restarting'}`);
-    await run.pause(POLL_MS);
-  }
-}
-
-function whyNot(wasAway: boolean, isNew: boolean, version?: string | null): string {
-  if (!wasAway) return 'it was not seen to stop';
-  return isNew ? 'it has not caught up' : `it runs ${version ?? 'an unknown version'}`;
 }
 
 /** Asks without pause until the returned function is called, which tells the longest time without an answer. */
@@ -285,8 +227,4 @@ function measureGap(cluster: LiveCluster, { nowMs, pause }: UpgradeTime): () => 
     const endedAt = nowMs(); // silence that lasts until now counts as well
     return Math.round(longestGap([startedAt, ...answers, endedAt], startedAt, endedAt));
   };
-}
-
-function ask(cluster: LiveCluster, timeoutMs: number): Promise<MemberList> {
-  return cluster.memberList({ timeoutMs });
 }

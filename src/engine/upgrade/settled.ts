@@ -13,7 +13,7 @@ const RESTART_MS = 60_000;
  * How long all has to be well before a member is stopped: autopilot of hashicorp/raft and etcd's own measure. Vault
  * calls a node that is gone, or sealed, healthy for 10 s and a little.
  */
-const STABLE_MS = { etcd: 5000, consul: 10_000, nomad: 10_000, vault: 15_000, native: 1500 };
+export const STABLE_MS = { etcd: 5000, consul: 10_000, nomad: 10_000, vault: 15_000, native: 1500 };
 
 /**
  * An old server that has handed over meets what the new leader writes, and older releases of Consul and Nomad end on

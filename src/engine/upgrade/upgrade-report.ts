@@ -1,6 +1,6 @@
 import { type MemberList, memberOf, nameOf, toleranceOf } from '../live/member-list.ts';
 import { isUpgraded } from './run-upgrade.ts';
-import type { UpgradeEvent } from './upgrade-journal.ts';
+import { restartRecord, type UpgradeEvent } from './upgrade-journal.ts';
 import { orderOf, type UpgradePlan } from './upgrade-plan.ts';
 import { wayBackOf } from './version-rules.ts';
 
@@ -14,6 +14,8 @@ export interface UpgradedMember {
   /** Longest time without an answer of the cluster around its restart; null where that was not measured. */
   readonly gapMs: number | null;
   readonly isDone: boolean;
+  /** Set where it is done and nothing showed that its process is a new one. */
+  readonly isUnverified?: true;
   /** Whether it is restarted next. */
   readonly isNext: boolean;
   /** False: it left the cluster, or was removed, after the plan was made. */
@@ -22,7 +24,8 @@ export interface UpgradedMember {
 
 /** Where an upgrade stands: read from the cluster; the journal only adds what cannot be seen there. */
 export interface UpgradeReport {
-  readonly state: 'preview' | 'done' | 'partial' | 'aborted' | 'running';
+  /** `unverified`: no member is left to do, but a restart was not observed, or something does not answer. */
+  readonly state: 'preview' | 'done' | 'unverified' | 'partial' | 'aborted' | 'running';
   readonly members: readonly UpgradedMember[];
   readonly longestGapMs: number | null;
   readonly wayBack: string;
@@ -39,7 +42,7 @@ export function reportOf(
   const next = orderOf(list).find((member) => !isUpgraded(plan, member, events));
   const members = plan.members.map((planned): UpgradedMember => {
     const member = list.members.find(({ id }) => id === planned.id);
-    const ended = events.findLast((event) => event.event === 'upgraded' && event.member === planned.id);
+    const ended = restartRecord(plan, planned.id, events);
     return {
       name: member === undefined ? planned.name : nameOf(list, member.id),
       from: planned.version,
@@ -47,6 +50,7 @@ export function reportOf(
       version: member?.version ?? null,
       gapMs: ended?.gapMs ?? null,
       isDone: member !== undefined && isUpgraded(plan, member, events),
+      ...(ended?.isObserved === false && { isUnverified: true }),
       isNext: planned.id === next?.id,
       isMember: member !== undefined,
     };
@@ -55,10 +59,12 @@ export function reportOf(
   const gaps = members.flatMap(({ gapMs }) => gapMs ?? []);
   const isBegun = events.some(({ event }) => event === 'restart');
   const isAborted = events.findLast(({ event }) => event === 'aborted' || event === 'run')?.event === 'aborted';
+  const isVerified =
+    members.every(({ isUnverified }) => isUnverified !== true) && list.members.every(({ healthy }) => healthy);
+  const end = isVerified ? 'done' : 'unverified';
   return {
     state:
-      state ??
-      (isAborted ? 'aborted' : done === members.length ? 'done' : done === 0 && !isBegun ? 'preview' : 'partial'),
+      state ?? (isAborted ? 'aborted' : done === members.length ? end : done === 0 && !isBegun ? 'preview' : 'partial'),
     members,
     longestGapMs: gaps.length === 0 ? null : Math.max(...gaps),
     wayBack: wayBackOf(plan.kind, plan.from, plan.to, done, members.length),

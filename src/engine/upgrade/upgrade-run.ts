@@ -1,19 +1,11 @@
 import type { LiveCluster } from '../live/cluster.ts';
-import type { LiveMember } from '../live/member-list.ts';
+import type { LiveMember, MemberList } from '../live/member-list.ts';
 import type { UpgradeJournal } from './upgrade-journal.ts';
+import type { EarlierMoment, Presence } from './watch-presence.ts';
 
 export interface UpgradeTime {
   readonly nowMs: () => number;
   readonly pause: (ms: number) => Promise<void>;
-}
-
-/** The process of a member that was there when the watching began. */
-export interface Presence {
-  /** True also where that cannot be told: then whoever restarts it is believed. */
-  readonly hasEnded: () => boolean;
-  /** Whether a process is there again: Nomad calls a server that is gone healthy for a while. */
-  readonly isBack: () => Promise<boolean>;
-  readonly close: () => void;
 }
 
 export interface UpgradeRun extends UpgradeTime {
@@ -32,11 +24,11 @@ export interface UpgradeRun extends UpgradeTime {
    */
   readonly askPeople: (member: LiveMember, name: string, onDone: () => void) => void;
   /** Told of each member that is done. */
-  readonly onDone: (name: string, gapMs: number | null) => void;
+  readonly onDone: (name: string, gapMs: number | null, isObserved: boolean) => void;
   /** Whether to restart the last member, after which the old version cannot come back. */
   readonly passNoReturn: (name: string) => Promise<boolean>;
-  /** Notices when the process of a member ends, however short its absence. */
-  readonly watchPresence: (member: LiveMember) => Promise<Presence>;
+  /** Notices when the process of a member is replaced, however short its absence. */
+  readonly watchPresence: (member: LiveMember, list: MemberList, earlier: EarlierMoment | null) => Promise<Presence>;
   /** The cluster as seen through these members alone; null where their client addresses are not known. */
   readonly through: (members: readonly LiveMember[]) => Promise<LiveCluster | null>;
 }

@@ -12,10 +12,16 @@ import { firstLook } from '../../../src/engine/upgrade/settled.ts';
 import type { UpgradeRun } from '../../../src/engine/upgrade/upgrade-run.ts';
 import { UpgradeJournal } from '../../../src/engine/upgrade/upgrade-journal.ts';
 import { compareData, planUpgrade, type UpgradePlan, wantedVersion } from '../../../src/engine/upgrade/upgrade-plan.ts';
+import { reportOf } from '../../../src/engine/upgrade/upgrade-report.ts';
+import type { ProcessSign } from '../../../src/engine/upgrade/watch-presence.ts';
 import { down, FakeCluster, listOf, member } from '../../helpers/fake-live-cluster.ts';
 
 const [OLD, NEW] = ['1.0.0', '1.1.0'];
 const IDS = ['n1', 'n2', 'n3'];
+
+function showing(sign: ProcessSign, isBack = true): UpgradeRun['watchPresence'] {
+  return async () => ({ sign: async () => sign, isBack: async () => isBack, close: () => undefined });
+}
 
 /** Whose members are restarted at once, by people that never err. */
 class Upgradable extends FakeCluster {
@@ -97,7 +103,7 @@ describe('a rolling upgrade', () => {
       },
       onDone: () => undefined,
       passNoReturn: async () => true,
-      watchPresence: async () => ({ hasEnded: () => true, isBack: async () => true, close: () => undefined }),
+      watchPresence: showing('restarted'),
       through: async () => null,
       ...rest,
     });
@@ -169,17 +175,86 @@ describe('a rolling upgrade', () => {
     }
   });
 
-  it('believes people who restarted a member too quickly to be seen', async () => {
+  const stateOf = (plan: UpgradePlan): string => reportOf(plan, cluster.list, journal?.events ?? []).state;
+
+  it('goes on when people say that they restarted a member, and reports that as unverified', async () => {
     const plan = planned({ from: OLD, to: OLD });
-    await assert.rejects(run(plan, { askPeople: () => undefined }), /n2 did not come back .* it was not seen to stop/);
-    await run(plan, { askPeople: ({ id }, _, onDone) => (cluster.restarts.push(id), onDone()) });
-    assert.deepEqual(cluster.restarts, ['n2', 'n3', 'n1']);
+    const watchPresence = showing('unknown');
+    await assert.rejects(
+      run(plan, { watchPresence, askPeople: () => undefined }),
+      /n2 did not come back .* it was not seen to stop/,
+    );
+    await run(plan, { watchPresence, askPeople: ({ id }, _, onDone) => (cluster.restarts.push(id), onDone()) });
+    assert.deepEqual([cluster.restarts, stateOf(plan)], [['n2', 'n3', 'n1'], 'unverified']);
+  });
+
+  it('is not done while the restarts could not be observed', async () => {
+    const plan = planned({ from: OLD, to: OLD, hookRestart: 'true' });
+    await run(plan, { watchPresence: showing('unknown') });
+    assert.equal(stateOf(plan), 'unverified');
+  });
+
+  it('does not take a lost answer or a moment of bad health for a restart', async () => {
+    const plan = planned({ from: OLD, to: OLD, hookRestart: 'true' });
+    const watchPresence: UpgradeRun['watchPresence'] = (...given) => {
+      let looks = 0;
+      cluster.onLook = (list) => {
+        if ((looks += 1) === 1) throw new UnreachableError('no answer', '');
+        cluster.change('n2', looks === 2 ? down('n2') : member('n2', { version: OLD }));
+        return { ...list, members: cluster.list.members };
+      };
+      return showing('same')(...given);
+    };
+    await assert.rejects(run(plan, { watchPresence }), /n2 was not restarted/);
+  });
+
+  describe('with ids that share their first 32 bytes', () => {
+    const ids = [1, 2, 3].map((n) => `orders-configuration-store-production-${n}`);
+    const restarted = (): string[] => fs.readFileSync(path.join(root, 'restarts'), 'utf8').trim().split('\n');
+    let plan: UpgradePlan;
+    beforeEach(() => {
+      cluster.list = listOf(ids.map((id, at) => member(id, { version: OLD, isLeader: at === 2 })));
+      plan = planned({ from: OLD, to: OLD, hookRestart: `echo "$RAFT_INSPECTOR_MEMBER" >>${root}/restarts` });
+    });
+
+    /** What the earlier releases left behind: events without `isObserved`, and one file for all of these ids. */
+    function leaveJournal(events: readonly (readonly ['restart' | 'upgraded', number])[]): void {
+      const old = UpgradeJournal.open(path.join(root, 'plan.yaml'), plan.planId);
+      for (const [event, at] of events) old.add({ event, member: ids[at] ?? '' });
+      const name = Buffer.from(ids[0] ?? '')
+        .toString('hex')
+        .slice(0, 64);
+      fs.writeFileSync(path.join(old.directory, `restart-${plan.planId.slice(0, 8)}-${name}`), '1 1\n0\n');
+      old.close();
+    }
+
+    it('runs the command for each of them', async () => {
+      await run(plan);
+      assert.deepEqual([restarted(), stateOf(plan)], [ids, 'done']);
+    });
+
+    it('resumes the journal of an earlier release without running a command twice', async () => {
+      leaveJournal([['restart', 0]]);
+      await run(plan);
+      assert.deepEqual(restarted(), ids.slice(1));
+    });
+
+    it('restarts a member that an earlier release skipped and recorded as done', async () => {
+      leaveJournal([
+        ['restart', 0],
+        ['upgraded', 0],
+        ['restart', 1],
+        ['upgraded', 1],
+      ]);
+      await run(plan);
+      assert.deepEqual(restarted(), ids.slice(1));
+    });
   });
 
   it('does not believe a restart command that restarted nobody, and runs it again the next time', async () => {
     const marks = path.join(root, 'marks');
     const plan = planned({ from: OLD, to: OLD, hookRestart: `echo x >>${marks}` });
-    const watchPresence = async () => ({ hasEnded: () => false, isBack: async () => true, close: () => undefined });
+    const watchPresence = showing('same');
     await assert.rejects(run(plan, { watchPresence }), /the restart command has ended, and n2 was not restarted/);
     await run(plan, { oneStep: true });
     assert.equal(fs.readFileSync(marks, 'utf8'), 'x\nx\n');
@@ -221,7 +296,7 @@ describe('a rolling upgrade', () => {
 
   it('does not take a server for restarted that is gone and still called healthy', async () => {
     const plan = planned({ from: OLD, to: OLD, hookRestart: 'true' });
-    const watchPresence = async () => ({ hasEnded: () => true, isBack: async () => false, close: () => undefined });
+    const watchPresence = showing('restarted', false);
     await assert.rejects(run(plan, { watchPresence }), /n2 did not come back .*: nothing listens at its address/);
     assert.ok(!journal?.events.some(({ event }) => event === 'upgraded'));
   });

@@ -11,7 +11,7 @@ import type {
   StateHash,
 } from '../cluster.ts';
 import { hintOf } from '../failures.ts';
-import { type MemberList, nameOf, withName, type LeaderView } from '../member-list.ts';
+import { type LiveMember, type MemberList, nameOf, withName, type LeaderView } from '../member-list.ts';
 import type { Connection } from '../connection.ts';
 import { callAny } from './any-endpoint.ts';
 import { parseEtcdEndpoint } from './endpoint.ts';
@@ -32,6 +32,7 @@ import { EtcdMaintenance } from './maintenance.ts';
 import { doneAlready, refuseBesideDead, refuseOldVersions } from './membership.ts';
 import { staleLearnerFlag } from './learner-flag.ts';
 import { type EtcdMethod, METHODS, toDecimalId, toHexId } from './methods.ts';
+import { readUptimeMs } from './uptime.ts';
 
 /** How long a member may take to say how it stands. */
 const STATUS_MS = 2000;
@@ -219,6 +220,10 @@ class EtcdCluster implements LiveCluster {
       this.peerUrl ??
       (this.onlyEndpoints ? null : (members.find((member) => member.id === leader)?.peerUrls[0] ?? null));
     return url === null ? null : isTurnedAway(url, id, leader, clusterId, Math.min(options.timeoutMs, STATUS_MS));
+  }
+
+  uptimeMs(member: LiveMember, { timeoutMs }: CallOptions): Promise<number | null> {
+    return readUptimeMs(member, this.endpoints, this.tls, Math.min(timeoutMs, STATUS_MS));
   }
 
   async features(options: CallOptions): Promise<FeatureLevel[]> {

@@ -16,7 +16,7 @@ import type {
   StateHash,
 } from '../cluster.ts';
 import { failureOf } from '../failures.ts';
-import type { MemberList, LeaderView } from '../member-list.ts';
+import type { LiveMember, MemberList, LeaderView } from '../member-list.ts';
 import type { Connection, PemTexts } from '../connection.ts';
 import { leadershipOf, leaderView, mergeStatuses } from './merge-statuses.ts';
 import { nativeKv } from './native-kv.ts';
@@ -104,6 +104,11 @@ class NativeCluster implements LiveCluster {
         revision: null,
         index: status.appliedIndex,
       }));
+  }
+
+  async uptimeMs({ id }: LiveMember, { timeoutMs }: CallOptions): Promise<number | null> {
+    const answered = await this.client.statuses({ timeoutMs: Math.min(timeoutMs, STATUS_MS) });
+    return answered.find(({ status }) => status?.memberId === id)?.status?.uptimeMs ?? null;
   }
 
   raising(): FeatureRaising {

@@ -35,6 +35,7 @@ export class GrpcService {
   );
   private readonly guard: CallGuard;
   private api: NodeApi | null = null;
+  private readonly startedAt = performance.now();
 
   constructor(
     private readonly options: CallGuardOptions,
@@ -70,6 +71,7 @@ export class GrpcService {
         Promise.resolve({
           ...encodeStatus(api.status(), this.options.founders),
           ...this.facts(),
+          uptimeMs: Math.round(performance.now() - this.startedAt),
         }),
       ),
       changeMembership: this.unary(METHODS.changeMembership, 'possible', (api, request, permit) => {

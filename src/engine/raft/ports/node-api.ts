@@ -116,6 +116,8 @@ export interface NodeStatus {
   readonly certificateEndsMs?: number;
   /** Set where it encrypts its data at rest. */
   readonly isEncrypted?: boolean;
+  /** How long it has been running; absent from older versions. */
+  readonly uptimeMs?: number;
 }
 
 /** What a running member offers its clients and operators. Every call takes a deadline and ends by it. */

@@ -2,6 +2,7 @@ import { CheckFailedError, InspectorError } from '../../../errors.ts';
 import type { ClusterKind, LiveCluster } from '../../../live/cluster.ts';
 import { STARTED_AGAIN } from '../../../model/drill-record.ts';
 import { type LiveMember, memberOf, type MemberList, nameOf } from '../../../live/member-list.ts';
+import { type Presence, watchPresence } from '../../../upgrade/watch-presence.ts';
 import { type HookedMember, hookLine, type Hooks, type StagingJournal } from '../staging/staging-journal.ts';
 import type { StagingPlan } from '../staging/staging-plan.ts';
 import { keepsKeys, probePort, StagingKeys } from '../staging/staging-keys.ts';
@@ -48,6 +49,8 @@ export class StagingStage extends ClusterStage {
   private ended: Promise<void> | null = null;
   /** Members that were seen to be down. */
   private readonly wereGone = new Set<string>();
+  /** The processes of members that were stopped and are not known to be back, by name. */
+  private readonly watched = new Map<string, Presence>();
 
   constructor(
     options: StageOptions,
@@ -99,6 +102,23 @@ export class StagingStage extends ClusterStage {
     });
   }
 
+  /**
+   * A member also counts as down while it is paused or cut off, so its process has to show that it is a new one.
+   * @throws {CouldNotRunError} When it is the same process as before.
+   */
+  override async whole(timeoutMs?: number): Promise<void> {
+    await super.whole(timeoutMs);
+    for (const [name, presence] of this.watched) {
+      const sign = await presence.sign();
+      presence.close();
+      this.watched.delete(name);
+      if (sign === 'same')
+        throw new CouldNotRunError(`the stop command for ${name} ended with 0, but its process was not stopped`);
+      if (sign === 'unknown')
+        this.recorder.check(`${name} runs in a new process`, null, 'not checked: it cannot be observed from this host');
+    }
+  }
+
   /** As the operator was told. */
   override voterBut(others: readonly string[]): string {
     const found = this.staging.plan.order.find((name) => !others.includes(name));
@@ -148,10 +168,12 @@ export class StagingStage extends ClusterStage {
 
   /** In good order, one after the other: how is the operator's business. */
   protected async end(ids: readonly string[], _signal: Signal): Promise<void> {
-    const { journal, hooks, onStop } = this.staging;
+    const { cluster, list, endpoints, journal, hooks, onStop } = this.staging;
     for (const id of ids) {
       this.checkSignal();
       const member = this.member(id);
+      const live = memberOf(list, member.id);
+      if (live !== undefined) this.watched.set(id, await watchPresence({ cluster, list, endpoints }, live));
       onStop(id, hookLine(member, hooks.start));
       try {
         await this.recorder.step(hookLine(member, hooks.stop), () => this.track(journal.stop(member, hooks)));
@@ -174,12 +196,13 @@ export class StagingStage extends ClusterStage {
   private async takeBack(): Promise<void> {
     const { cluster, journal } = this.staging;
     await Promise.allSettled(this.underWay);
+    for (const presence of this.watched.values()) presence.close();
     const down = journal.stopped();
     const failures = (await Promise.allSettled(down.map(({ member }) => journal.start(member)))).flatMap((result) =>
       result.status === 'rejected' ? [String((result.reason as Error).message)] : [],
     );
     if (failures.length > 0) await this.noteUnharmed();
-    else if (down.length > 0) await untilWell(cluster).catch(() => null); // not `whole`: the operator may have ended the run
+    else if (this.watched.size > 0) failures.push(...(await this.findStillDown(down.length > 0 ? undefined : ASK_MS)));
     const left = journal.stopped().map(({ member }) => member.name);
     this.recorder.check(
       STARTED_AGAIN,
@@ -193,6 +216,17 @@ export class StagingStage extends ClusterStage {
         removal === null,
         removal ?? `${this.keys.count} removed`,
       );
+  }
+
+  /** A start command that ends with 0 does not prove that the member runs. Not `whole`: the run may have been ended. */
+  private async findStillDown(timeoutMs: number | undefined): Promise<string[]> {
+    const { cluster, journal } = this.staging;
+    const list = await untilWell(cluster, timeoutMs).catch(() => null);
+    const down = [...this.watched.keys()]
+      .map((name) => this.member(name))
+      .filter(({ id }) => list === null || memberOf(list, id)?.healthy !== true);
+    for (const member of down) journal.noteStillDown(member);
+    return down.map(({ name }) => `the start command for ${name} ended with 0, but ${name} is not back`);
   }
 
   /** Where both commands fail, the member may have run all the time. */

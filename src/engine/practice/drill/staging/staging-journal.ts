@@ -2,6 +2,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { CheckFailedError, RefusedError } from '../../../errors.ts';
 import type { ClusterKind } from '../../../live/cluster.ts';
+import { cutHexNameFor, hexNameFor } from '../../../model/file-names.ts';
 import { shellQuote } from '../../../model/shell-quote.ts';
 import { forgetCommand, lastWordsOf, runOnce, standingOf } from '../../../steps/command-once.ts';
 import { type RunEvent, RunJournal } from '../../../steps/run-journal.ts';
@@ -37,6 +38,8 @@ interface StagingEvent extends RunEvent {
   readonly start?: string;
   readonly cwd?: string;
   readonly keys?: DrillKeys;
+  /** `stop`: how the files of its commands are named. Left out by earlier versions, which shortened the id. */
+  readonly fileName?: string;
 }
 
 /** Commands through `sh -c`; they are told of the member in their environment. */
@@ -96,10 +99,9 @@ export class StagingJournal extends RunJournal<StagingEvent> {
 
   /** @throws {CheckFailedError} When the command fails. The member counts as stopped from before it begins. */
   async stop(member: HookedMember, hooks: Hooks): Promise<void> {
-    forgetCommand(this.fileOf('stop', member));
-    forgetCommand(this.fileOf('start', member));
-    const cwd = process.cwd();
-    this.add({ event: 'stop', member, start: hooks.start, cwd });
+    const [cwd, fileName] = [process.cwd(), hexNameFor(member.id)];
+    for (const what of ['stop', 'start']) forgetCommand(path.join(this.directory, `${what}-${fileName}`));
+    this.add({ event: 'stop', member, start: hooks.start, cwd, fileName });
     await this.run('stop', member, hooks.stop, cwd);
   }
 
@@ -132,6 +134,15 @@ export class StagingJournal extends RunJournal<StagingEvent> {
       }
     }
     this.noteStarted(member);
+  }
+
+  /** The start command ended with 0 and the member is still down: the next run starts it again. */
+  noteStillDown(member: HookedMember): void {
+    const last = this.events.findLast(({ event, member: other }) => event === 'stop' && other?.id === member.id);
+    if (last === undefined) return;
+    const { at: _at, planId: _planId, ...stop } = last;
+    forgetCommand(this.fileOf('start', member));
+    this.add(stop);
   }
 
   noteStarted(member: HookedMember): void {
@@ -173,7 +184,14 @@ export class StagingJournal extends RunJournal<StagingEvent> {
   }
 
   private fileOf(what: 'stop' | 'start', { id }: HookedMember): string {
-    return path.join(this.directory, `${what}-${Buffer.from(id).toString('hex').slice(0, 64)}`);
+    const stops = this.events.filter(({ event }) => event === 'stop');
+    const own = stops.findLast(({ member }) => member?.id === id);
+    // Of the members that shared a shortened name, the one that was stopped last has the files.
+    const cut = cutHexNameFor(id);
+    const owner = stops.findLast(
+      ({ member, fileName }) => fileName === undefined && cutHexNameFor(member?.id ?? '') === cut,
+    );
+    return path.join(this.directory, `${what}-${own !== undefined && own === owner ? cut : hexNameFor(id)}`);
   }
 }
 

@@ -1,6 +1,6 @@
 import { InspectorError, RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
 import { type ClusterKind, JOINS_BY_ITSELF, type LiveCluster } from '../../../live/cluster.ts';
-import { memberOf, type MemberList } from '../../../live/member-list.ts';
+import { memberOf, type MemberList, nameOf } from '../../../live/member-list.ts';
 import { releaseCluster } from '../../../upgrade/claim.ts';
 import { hookLine, type StagingJournal } from './staging-journal.ts';
 import { keepsKeys, removeKeys } from './staging-keys.ts';
@@ -65,7 +65,10 @@ export async function undoEarlier(
     );
   const problem = await takeKeysBack(cluster, journal);
   const removed = keepsKeys(cluster.kind) ? ', and its keys are removed' : '';
-  tell(problem ?? `The earlier drill is undone: all members run${removed}.`);
+  const down = list.members.filter(({ healthy }) => !healthy).map(({ id }) => nameOf(list, id));
+  const outcome =
+    down.length === 0 ? 'is undone: all members run' : `is not fully undone: ${down.join(', ')} did not come back`;
+  tell(problem ?? `The earlier drill ${outcome}${removed}.`);
 }
 
 /**

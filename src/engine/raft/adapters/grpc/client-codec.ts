@@ -46,11 +46,12 @@ export function encodeStatus(status: NodeStatus, founders: string): wire.GetStat
 
 export function decodeStatus(status: wire.GetStatusResponse): NodeStatus & Lineage {
   const { role, votedFor, leader, leaderSinceMs, lastIndex, lastTerm, members, ...rest } = status;
-  const { certificateEndsMs, isEncrypted, ...same } = rest;
+  const { certificateEndsMs, isEncrypted, uptimeMs, ...same } = rest;
   return {
     ...same,
     ...(certificateEndsMs === undefined ? {} : { certificateEndsMs }),
     ...(isEncrypted === true && { isEncrypted }),
+    ...(uptimeMs === undefined ? {} : { uptimeMs }),
     machine: same.machine === '' ? 'kv' : same.machine,
     role: keyOf(ROLES, role, 'role'),
     votedFor: votedFor ?? null,

@@ -32,6 +32,29 @@ describe('drill: the journal of a running cluster', function () {
     assert.deepEqual(fs.readdirSync(root), ['said']);
   });
 
+  it('keeps the commands of members apart whose ids share their first 32 bytes', async () => {
+    const members = ['a', 'b'].map((name) => ({ name, id: `${'x'.repeat(40)}-${name}` }));
+    const hooks = { stop: say('stop'), start: say('start') };
+    const journal = new StagingJournal(root);
+    for (const member of members) await journal.stop(member, hooks);
+    for (const member of members) await journal.start(member);
+    journal.close();
+    assert.deepEqual(
+      said().map((line) => line.split(' ', 2).join(' ')),
+      ['stop a', 'stop b', 'start a', 'start b'],
+    );
+  });
+
+  it('starts a member again whose start command ended with 0 and left it down', async () => {
+    const journal = new StagingJournal(root);
+    await journal.stop(n2, { stop: 'true', start: say('start') });
+    await journal.start(n2);
+    journal.noteStillDown(n2);
+    await journal.start(n2);
+    journal.close();
+    assert.equal(said().length, 2);
+  });
+
   it('knows after a kill what is down and what starts it, also when the stop command is still at work', async () => {
     const killed = new StagingJournal(root);
     killed.noteKeys(keys);

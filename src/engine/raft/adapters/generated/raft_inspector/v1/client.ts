@@ -250,7 +250,11 @@ export interface GetStatusResponse {
     | number
     | undefined;
   /** Set where the member encrypts its data at rest. */
-  isEncrypted?: boolean | undefined;
+  isEncrypted?:
+    | boolean
+    | undefined;
+  /** How long the member has been running, by its monotonic clock. */
+  uptimeMs?: number | undefined;
 }
 
 export interface AddLearner {
@@ -2022,6 +2026,7 @@ function createBaseGetStatusResponse(): GetStatusResponse {
     machine: "",
     certificateEndsMs: undefined,
     isEncrypted: undefined,
+    uptimeMs: undefined,
   };
 }
 
@@ -2116,6 +2121,9 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
     }
     if (message.isEncrypted !== undefined) {
       writer.uint32(352).bool(message.isEncrypted);
+    }
+    if (message.uptimeMs !== undefined) {
+      writer.uint32(400).uint64(message.uptimeMs);
     }
     return writer;
   },
@@ -2371,6 +2379,14 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
             }
 
             message.isEncrypted = reader.bool();
+            continue;
+          }
+          case 50: {
+            if (tag !== 400) {
+              break;
+            }
+
+            message.uptimeMs = longToNumber(reader.uint64());
             continue;
           }
         }
