@@ -11,6 +11,7 @@ import { CorruptDataError, UsageError } from '../../engine/errors.ts';
 import { saveStream } from '../../engine/live/snapshot-save.ts';
 import { verifySnapshotPath } from '../../engine/disks/readers/snapshots/index.ts';
 import { isWholeCopy } from '../../engine/disks/readers/snapshots/check-list.ts';
+import { withStamp } from '../../engine/disks/readers/snapshots/etcd-stamp.ts';
 
 interface SnapshotSaveReport {
   path: string;
@@ -30,7 +31,8 @@ const TIMEOUT_MS = 5 * 60_000;
 export default class SnapshotSave extends BaseCommand<SnapshotSaveReport> {
   static override summary = 'Take a snapshot of a running cluster';
   static override description = `Writes a new file and never overwrites one. The file gets its name only after it was
-verified to the last byte, so a file of that name is always complete.`;
+verified to the last byte, so a file of that name is always complete. The time is recorded inside an
+etcd snapshot, in bytes that etcd does not use, so that its age is known after it was copied.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> -o backup.snap --lab ./lab',
     '<%= config.bin %> <%= command.id %> -o backup.snap --endpoint 10.0.0.11:7001 ' +
@@ -63,7 +65,7 @@ verified to the last byte, so a file of that name is always complete.`;
         const taken = async (aside: string): Promise<void> => {
           covered = await check(aside, file, offer);
         };
-        const saved = await saveStream(file, offer.chunks(), taken, (bytes) =>
+        const saved = await saveStream(file, withStamp(offer.chunks(), new Date()), taken, (bytes) =>
           this.progress(0, 0, `${showSize(bytes)} of snapshot ${id}`),
         );
         const { index, term } = covered;

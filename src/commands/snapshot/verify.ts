@@ -5,10 +5,10 @@ import { durationFlag } from '../../cli/flags.ts';
 import { toolCommand } from '../../cli/quote.ts';
 import { verifyScreen } from '../../cli/render/snapshots.ts';
 import { EXIT, type ExitCode, UsageError } from '../../engine/errors.ts';
-import type { MemberReport } from '../../engine/model/member-report.ts';
 import type { SnapshotFileReport } from '../../engine/model/snapshot-file.ts';
 import { openPlaces, type OpenedMember } from '../../engine/disks/places/open.ts';
 import { scratchRoom } from '../../engine/disks/places/unpack-room.ts';
+import type { ComparedMember } from '../../engine/disks/readers/snapshots/against.ts';
 import { MEMBER_NOT_WHOLE, verifyAll } from '../../engine/disks/readers/snapshots/verify-all.ts';
 import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
 import { respell } from '../../cli/respell.ts';
@@ -23,7 +23,11 @@ const NOTES = [MEMBER_NOT_WHOLE, 'snapshot-too-old'];
 export default class SnapshotVerify extends BaseCommand<SnapshotsData> {
   static override summary = 'Check that a snapshot is whole and can be restored';
   static override description = `Reads it to the last byte: checksums, structure, content. Writes nothing. Exit 3 when
-one is bad, 10 when it is older than --max-age, 11 when it has no checksum to check or its key is missing.`;
+one is bad, 10 when it is older than --max-age, 11 when it has no checksum to check, its key is missing, or
+--max-age is given and its age is not known.
+
+The age comes from the snapshot itself, because a copy is younger than its content. An etcd snapshot has a time only if
+snapshot save took it, or if its name holds one: 2026-12-26T055125Z.snap, or <name>-<unix seconds>.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> backup.snap.db --max-age 24h',
     '<%= config.bin %> <%= command.id %> /var/lib/consul --trial-restore',
@@ -38,7 +42,10 @@ one is bad, 10 when it is older than --max-age, 11 when it has no checksum to ch
   };
   static override flags = {
     'max-age': durationFlag({ summary: 'Exit 10 when the newest good snapshot is older than this' }),
-    against: Flags.string({ helpValue: '<place>', summary: "Also compare the index and term with this member's log" }),
+    against: Flags.string({
+      helpValue: '<place>',
+      summary: 'Also check that it is of the cluster and history of this member',
+    }),
     'trial-restore': Flags.boolean({ summary: 'Also decode the whole content, as a restore would' }),
     ...encryptionFlags,
   };
@@ -49,7 +56,7 @@ one is bad, 10 when it is older than --max-age, 11 when it has no checksum to ch
     const against =
       flags.against === undefined
         ? null
-        : reportOf((await openPlaces([flags.against], { depth: 'log', progress: this.progress }))[0]);
+        : comparedMember((await openPlaces([flags.against], { depth: 'log', progress: this.progress }))[0]);
     const { reports, findings, tooOld } = await verifyAll(argv as string[], {
       progress: this.progress,
       makeRoom: scratchRoom,
@@ -64,6 +71,7 @@ one is bad, 10 when it is older than --max-age, 11 when it has no checksum to ch
     if (reports.some((report) => report.verdict === 'bad')) exits.push(EXIT.findings);
     if (tooOld) exits.push(EXIT['objective-missed']);
     const notes = findings.filter(({ rule }) => NOTES.includes(rule)).map(({ message }) => message);
+    notes.push(...new Set(findings.flatMap(({ rule, fix }) => (rule === 'snapshot-age-unknown' ? [fix] : []))));
     const good = reports.find((report) => report.verdict === 'verified');
     return {
       data: { snapshots: reports },
@@ -76,8 +84,8 @@ one is bad, 10 when it is older than --max-age, 11 when it has no checksum to ch
 }
 
 /** @throws {InspectorError} When the member cannot be read: then nothing can be held against it. */
-function reportOf(member: OpenedMember | undefined): MemberReport {
-  if (member?.kind === 'reading') return member.reading.report;
+function comparedMember(member: OpenedMember | undefined): ComparedMember {
+  if (member?.kind === 'reading') return member;
   if (member?.kind === 'unreadable') throw member.error;
   throw new UsageError(
     '--against needs the data of a member, not an evidence file',

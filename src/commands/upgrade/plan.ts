@@ -40,8 +40,8 @@ was checked, and until when the old version can come back. Changes nothing in th
 with RAFT_INSPECTOR_MEMBER, RAFT_INSPECTOR_MEMBER_ID, RAFT_INSPECTOR_FROM_VERSION and RAFT_INSPECTOR_TO_VERSION set.
 Without it, upgrade run says which member to restart and waits for it.
 
---snapshot names one that snapshot save took just before: it is read to the last byte, and the plan records its size and
-hash. It is what brings the old version back when installing it again no longer does.
+--snapshot names one that snapshot save took just before: it is read to the last byte, it has to be of this cluster, and
+the plan records its size and hash. It is what brings the old version back when installing it again no longer does.
 
 Refused (exit 4): version-skipped, version-older, auth-on, root-needed, no-leader, member-down, alarm, snapshot-unfit; and
 patch-too-old, bad-release and state-differs, which --override lifts.`;
@@ -84,7 +84,10 @@ patch-too-old, bad-release and state-differs, which --override lifts.`;
           const lift = obstacle.canLift ? `. To do it anyway: --override ${obstacle.rule}` : '';
           throw new RefusedError(obstacle.rule, obstacle.message, `${obstacle.hint}${lift}`);
         }
-        const snapshot = flags.snapshot === undefined ? null : await snapshotOfPlan(flags.snapshot, cluster.kind);
+        const saved =
+          flags.snapshot === undefined ? null : await snapshotOfPlan(flags.snapshot, { cluster, list, timeoutMs });
+        const snapshot = saved?.snapshot ?? null;
+        if (saved !== null) looked.checks.push(saved.check);
         const lasting = flags.lab === undefined ? lastingFlags(flags, cluster.kind) : flags;
         const given = Object.fromEntries(
           CONNECTION.flatMap((name) => (lasting[name] === undefined ? [] : [[name, lasting[name]]])),

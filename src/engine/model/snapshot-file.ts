@@ -36,6 +36,8 @@ export interface SnapshotFileReport {
   } | null;
   /** Format version where the format carries one. */
   formatVersion: number | string | null;
-  /** When the snapshot was taken, RFC 3339, from its name or the file's time. */
+  /** When the snapshot was taken, RFC 3339, from its content or its name; null where neither says so. */
   takenAt: string | null;
+  /** Where `takenAt` is null: when the file was written. A copy is younger than the snapshot that it holds. */
+  fileTime?: string;
 }

@@ -4,8 +4,9 @@ import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import type { FileSource } from '../file-source.ts';
 import type { SnapshotMeta } from '../hashicorp/snapshot-meta.ts';
 import type { VerifyOptions } from './options.ts';
-import { blankReport, CheckList, concluded, type Verified } from './check-list.ts';
+import { blankReport, CheckList, concluded, SEALED_CHECK, type Verified } from './check-list.ts';
 import { readAsItIs, readGzip } from './gzip.ts';
+import { VaultMarkSink } from './origin.ts';
 import { checkContent, formatVersionOf, MAX_META_BYTES, metaFields, parseMeta } from './snapshot-meta.ts';
 import { type ContentDepth, StateCounter } from './state-content.ts';
 import type { StateContent } from './part-counter.ts';
@@ -31,6 +32,8 @@ interface Contents {
   counter: StateCounter | null;
   /** Where each file's content began, in packed bytes: the place a finding names. */
   offsets: Map<string, number>;
+  /** When the server wrote meta.json into the archive. */
+  writtenMs: number | null;
 }
 
 /**
@@ -46,7 +49,9 @@ export async function verifyArchive(source: FileSource, path: string, options: V
     state: null,
     counter: null,
     offsets: new Map(),
+    writtenMs: null,
   };
+  const markSink = options.readsOrigin === true ? new VaultMarkSink() : undefined;
   const isPacked = source.read(0, 1)[0] === 0x1f;
   const reading = isPacked ? readGzip(source) : readAsItIs(source);
   let trailingBytes = 0;
@@ -56,7 +61,7 @@ export async function verifyArchive(source: FileSource, path: string, options: V
         file: source.name,
         at: reading.position(),
         depth: options.depth ?? 'count',
-        records: options.records,
+        records: options.records ?? markSink,
       });
     const chunks = reported(reading.chunks, () => options.progress?.(reading.position(), source.size, source.name));
     ({ trailingBytes } = await readTar(chunks, source.name, reading.position, open));
@@ -77,7 +82,8 @@ export async function verifyArchive(source: FileSource, path: string, options: V
   checkSums(list, contents, format);
   if (contents.state !== null)
     checkContent(list, contents.state, meta, { file: source.name, byteOffset: contents.offsets.get('state.bin') ?? 0 });
-  return concluded(reportOf(path, format, source, contents, meta), list);
+  const origin = format === 'vault-archive' && markSink !== undefined ? { vaultMarks: markSink.marks } : {};
+  return { ...concluded(reportOf(path, format, source, contents, meta), list), origin };
 }
 
 async function* reported(chunks: AsyncIterable<Buffer>, report: () => void): AsyncGenerator<Buffer> {
@@ -95,13 +101,15 @@ function reportOf(
   meta: SnapshotMeta | null,
 ): SnapshotFileReport {
   const blank = blankReport(path, format, source.size);
-  const state = contents.state;
+  const { state, writtenMs } = contents;
+  // Vault has no time in the id of a snapshot.
+  const written = writtenMs === null ? null : new Date(writtenMs).toISOString();
   return {
     ...blank,
     ...(meta === null ? {} : metaFields(meta)),
     parts: state?.parts ?? [],
     formatVersion: state === null ? (meta?.Version ?? null) : formatVersionOf(state, meta),
-    takenAt: (meta && metaFields(meta).takenAt) ?? new Date(source.mtimeMs).toISOString(),
+    takenAt: (meta && metaFields(meta).takenAt) ?? written,
   };
 }
 
@@ -125,6 +133,7 @@ function openEntry(
   if (contents.offsets.has(entry.name)) throw new CorruptDataError(file, at, `holds ${shown} twice`);
   if (entry.size > limit) throw new CorruptDataError(file, at, `${shown} has ${entry.size} bytes, limit ${limit}`);
   contents.offsets.set(entry.name, at);
+  if (entry.name === 'meta.json') contents.writtenMs = entry.modifiedMs;
   return isState ? stateSink(contents, content) : smallSink(entry.name, contents);
 }
 
@@ -226,7 +235,25 @@ function checkSums(list: CheckList, contents: Contents, format: string): void {
       list.fail('sha256', `the SHA-256 of ${name} is not the one in SHA256SUMS`, at);
     else list.pass('sha256', `${name} matches SHA256SUMS`);
   }
-  if (format !== 'vault-archive') return;
-  if (contents.small.has(SEALED)) list.pass('sealed', "SHA256SUMS.sealed is present; only Vault's seal can open it");
-  else list.fail('sealed', 'SHA256SUMS.sealed is missing: an interrupted download', null);
+  if (format === 'vault-archive') checkSeal(list, contents);
+}
+
+function checkSeal(list: CheckList, { small, offsets }: Contents): void {
+  const [sealed, at] = [small.get(SEALED), offsets.get(SEALED) ?? null];
+  if (sealed === undefined) list.fail(SEALED_CHECK, `${SEALED} is missing: an interrupted download`, null);
+  else if (sealed.every((byte) => byte === 0))
+    list.fail(
+      SEALED_CHECK,
+      `${SEALED} ${sealed.length === 0 ? 'is empty' : 'holds only zeros'}, so Vault cannot restore it`,
+      at,
+    );
+  else if (isCutShort(sealed)) list.fail(SEALED_CHECK, `${SEALED} is cut short, so Vault cannot restore it`, at);
+  else list.skip(SEALED_CHECK, `only the seal of the Vault can open ${SEALED}`);
+}
+
+/** The file is a protobuf message. Its usual first field is the ciphertext: tag 0x0a, a varint length, the bytes. */
+function isCutShort(sealed: Buffer): boolean {
+  if (sealed[0] !== 0x0a) return false;
+  const [, low = 0x80, high = 1] = sealed;
+  return sealed.length < (low < 0x80 ? 2 + low : 3 + (low & 0x7f) + 128 * (high & 0x7f));
 }

@@ -4,6 +4,7 @@ import type { Finding } from '../../../model/finding.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import { FileSource, isFile } from '../file-source.ts';
+import { ageOf } from './age.ts';
 import { boltOwner } from './bolt-owner.ts';
 import type { SnapshotRow } from './cadence.ts';
 import { verifySnapshotPath, type Verification } from './index.ts';
@@ -43,7 +44,12 @@ export async function listBackups(
     if (error instanceof UnknownStoreError) return null;
     throw error;
   }
-  const reports = verification.reports.toSorted((a, b) => (b.takenAt ?? '').localeCompare(a.takenAt ?? ''));
+  const timeOf = ({ takenAt, fileTime }: SnapshotFileReport): string => takenAt ?? fileTime ?? '';
+  // Copies have the order in which they were copied: where a time is missing, the index decides first.
+  const isTimed = verification.reports.every(({ takenAt, verdict }) => takenAt !== null || verdict === 'bad');
+  const reports = verification.reports.toSorted(
+    (a, b) => (isTimed ? 0 : (b.index ?? -1) - (a.index ?? -1)) || timeOf(b).localeCompare(timeOf(a)),
+  );
   const rows = reports.map((report, at) => rowOf(report, reports[at + 1], target, nowMs));
   return { rows, findings: verification.findings };
 }
@@ -54,7 +60,7 @@ function rowOf(
   target: string,
   nowMs: number,
 ): SnapshotRow {
-  const { path: file, verdict, term, index, bytes, takenAt, entriesPast } = report;
+  const { path: file, verdict, term, index, bytes, takenAt, fileTime, entriesPast } = report;
   const ms = takenAt === null ? null : Date.parse(takenAt);
   const beforeMs = before?.takenAt == null ? null : Date.parse(before.takenAt);
   return {
@@ -66,7 +72,8 @@ function rowOf(
     index,
     bytes,
     takenAt,
-    ageMs: ms === null ? null : Math.max(0, nowMs - ms),
+    ...(fileTime === undefined ? {} : { fileTime }),
+    ageMs: ageOf(report, nowMs),
     entriesPast,
     intervalEntries: index === null || before?.index == null ? null : index - before.index,
     intervalMs: ms === null || beforeMs === null ? null : ms - beforeMs,

@@ -3,6 +3,7 @@ import path from 'node:path';
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { MemberReport, SnapshotReport } from '../../../model/member-report.ts';
 import { entriesPast } from './against.ts';
+import { ageOf } from './age.ts';
 import { takenAtOf } from './snapshot-meta.ts';
 
 /** One snapshot of a member as `snapshot list` shows it. */
@@ -16,6 +17,8 @@ export interface SnapshotRow {
   index: number | null;
   bytes: number;
   takenAt: string | null;
+  /** Where `takenAt` is null: when the file was written. */
+  fileTime?: string;
   ageMs: number | null;
   /** Entries of the member's log that it does not cover. */
   entriesPast: number | null;
@@ -41,8 +44,8 @@ const LATE_FACTOR = 3;
  * machine.
  */
 export function snapshotRows(member: MemberReport, root: string | null, nowMs: number): SnapshotRow[] {
-  const timed = member.snapshots.map((snapshot) => ({ snapshot, takenAt: takenAt(snapshot, root) }));
-  return timed.map(({ snapshot, takenAt: taken }, at): SnapshotRow => {
+  const timed = member.snapshots.map((snapshot) => ({ snapshot, ...timesOf(snapshot, root, member.running !== null) }));
+  return timed.map(({ snapshot, takenAt: taken, fileTime }, at): SnapshotRow => {
     const before = timed[at + 1];
     const ms = taken === null ? null : Date.parse(taken);
     const beforeMs = before?.takenAt ? Date.parse(before.takenAt) : null;
@@ -55,7 +58,8 @@ export function snapshotRows(member: MemberReport, root: string | null, nowMs: n
       index: snapshot.index,
       bytes: snapshot.bytes,
       takenAt: taken,
-      ageMs: ms === null ? null : Math.max(0, nowMs - ms),
+      ...(fileTime === undefined ? {} : { fileTime }),
+      ageMs: ageOf({ takenAt: taken }, nowMs),
       entriesPast: entriesPast(snapshot.index, member),
       intervalEntries: before === undefined ? null : snapshot.index - before.snapshot.index,
       intervalMs: ms === null || beforeMs === null ? null : ms - beforeMs,
@@ -63,13 +67,19 @@ export function snapshotRows(member: MemberReport, root: string | null, nowMs: n
   });
 }
 
-function takenAt(snapshot: SnapshotReport, root: string | null): string | null {
-  const named = snapshot.takenAt ?? takenAtOf(path.basename(snapshot.file));
-  if (named !== null || root === null) return named;
+/** The time of a file says when its snapshot was taken only while the server that wrote it runs there. */
+function timesOf(
+  snapshot: SnapshotReport,
+  root: string | null,
+  isRunning: boolean,
+): Pick<SnapshotRow, 'takenAt' | 'fileTime'> {
+  const takenAt = snapshot.takenAt ?? takenAtOf(path.basename(snapshot.file));
+  if (takenAt !== null || root === null) return { takenAt };
   try {
-    return fs.statSync(path.join(root, snapshot.file)).mtime.toISOString();
+    const fileTime = fs.statSync(path.join(root, snapshot.file)).mtime.toISOString();
+    return isRunning ? { takenAt: fileTime } : { takenAt, fileTime };
   } catch {
-    return null; // named by the log, held by no file
+    return { takenAt }; // named by the log, held by no file
   }
 }
 

@@ -1,6 +1,10 @@
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
+import type { SnapshotOrigin } from './origin.ts';
+
+/** The check that only the seal of a running Vault can make. It is listed, and does not change the verdict. */
+export const SEALED_CHECK = 'sealed';
 
 const TAKE_ANOTHER = 'Do not restore from it: use another snapshot, or take a new one from a healthy member';
 
@@ -33,6 +37,11 @@ export class CheckList {
     this.findings.push(finding('snapshot-unverifiable', 'warn', `${this.file}: ${detail}`, { file: this.file, fix }));
   }
 
+  /** A check that this tool can never make. */
+  skip(name: typeof SEALED_CHECK, why: string): void {
+    this.checks.push({ name, ok: null, detail: `not checked: ${why}` });
+  }
+
   note(rule: string, severity: 'info' | 'warn', message: string, fix: string): void {
     this.findings.push(finding(rule, severity, `${this.file}: ${message}`, { file: this.file, fix }));
   }
@@ -45,13 +54,16 @@ export class CheckList {
 /** One failed check makes it bad; one that could not be made leaves it unverifiable. */
 export function verdictOf(checks: readonly CheckLine[]): SnapshotFileReport['verdict'] {
   if (checks.some((check) => check.ok === false)) return 'bad';
-  return checks.length === 0 || checks.some((check) => check.ok === null) ? 'unverifiable' : 'verified';
+  return checks.length === 0 || checks.some(({ name, ok }) => ok === null && name !== SEALED_CHECK)
+    ? 'unverifiable'
+    : 'verified';
 }
 
 /** What was verified, before any member's log is looked at. */
 export interface Verified {
   report: SnapshotFileReport;
   findings: Finding[];
+  origin?: SnapshotOrigin;
 }
 
 /** A report of which only path, format and size are known. */

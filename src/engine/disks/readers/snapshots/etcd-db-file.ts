@@ -6,6 +6,8 @@ import { BoltFile } from '../bbolt/file.ts';
 import { readEtcdDb, readSnapshotStatus, type EtcdDb } from '../etcd/db/index.ts';
 import { decodeRevision, userKeyOf } from '../etcd/db/key-value.ts';
 import type { FileSource } from '../file-source.ts';
+import { readStamp } from './etcd-stamp.ts';
+import { readEtcdMarks, type SnapshotOrigin } from './origin.ts';
 import type { RecordSink } from './record-sink.ts';
 import type { VerifyOptions } from './options.ts';
 import { blankReport, CheckList, concluded, type Verified } from './check-list.ts';
@@ -16,6 +18,8 @@ const HASH_BYTES = 32;
  * snapshot).
  */
 const SECTOR_BYTES = 512;
+/** A script may give a file its name after it has verified it. */
+const NAMED_LATER_MS = 3_600_000;
 const TAKE_WITH_HASH =
   'Take the snapshot with `etcdctl snapshot save`, which appends a hash; a restore of this one needs --skip-hash-check';
 
@@ -26,20 +30,26 @@ const TAKE_WITH_HASH =
  */
 export function verifyEtcdDbFile(source: FileSource, path: string, options: VerifyOptions = {}): Verified {
   const list = new CheckList(source.name);
-  const blank = { ...blankReport(path, 'etcd-db', source.size), takenAt: takenAtOf(source) };
+  const blank = { ...blankReport(path, 'etcd-db', source.size), takenAt: readStamp(source) ?? timeInName(source) };
   if (source.size === 0) {
     list.fail('image', 'is empty', 0);
     return concluded(blank, list);
   }
   checkHash(list, source, options.progress);
-  const image = readImage(list, source, options);
-  return concluded({ ...blank, ...image }, list);
+  const { origin = {}, ...image } = readImage(list, source, options);
+  return { ...concluded({ ...blank, ...image }, list), origin };
 }
 
-/** k3s and RKE2 name a snapshot `<name>-<node>-<unix seconds>`; a copy's own time says only when it was copied. */
-function takenAtOf({ name, mtimeMs }: FileSource): string {
-  const named = Number(/-(\d{10})(?:\.(?:db|gz|zip))*$/.exec(name)?.[1] ?? Number.NaN) * 1000;
-  return new Date(named <= mtimeMs ? named : mtimeMs).toISOString();
+/**
+ * k3s and RKE2 name a snapshot `<name>-<node>-<unix seconds>`, and scripts use a time in UTC such as
+ * `2026-12-26T055125Z`. A time without a zone is not used, and neither is one that is later than the file itself.
+ */
+function timeInName({ name, mtimeMs }: FileSource): string | null {
+  const base = name.slice(name.lastIndexOf('/') + 1);
+  const seconds = /-(\d{10})(?:\.(?:db|gz|zip))*$/.exec(base)?.[1];
+  const [, year, month, day, ...time] = /(\d{4})-?(\d\d)-?(\d\d)T(\d\d)[-:]?(\d\d)[-:]?(\d\d)Z/.exec(base) ?? [];
+  const ms = seconds === undefined ? Date.parse(`${year}-${month}-${day}T${time.join(':')}Z`) : Number(seconds) * 1000;
+  return ms <= mtimeMs + NAMED_LATER_MS ? new Date(Math.min(ms, mtimeMs)).toISOString() : null;
 }
 
 function checkHash(list: CheckList, source: FileSource, progress: Progress | undefined): void {
@@ -71,7 +81,11 @@ function checkHash(list: CheckList, source: FileSource, progress: Progress | und
 
 type Image = Pick<SnapshotFileReport, 'term' | 'index' | 'confState' | 'parts' | 'state' | 'formatVersion'>;
 
-function readImage(list: CheckList, source: FileSource, { progress, depth, records }: VerifyOptions): Partial<Image> {
+function readImage(
+  list: CheckList,
+  source: FileSource,
+  { progress, depth, records, readsOrigin }: VerifyOptions,
+): Partial<Image> & { origin?: SnapshotOrigin } {
   try {
     const db = readEtcdDb(source, { depth: 'full', ...(progress ? { progress } : {}) });
     const problem = problemOf(db);
@@ -79,7 +93,9 @@ function readImage(list: CheckList, source: FileSource, { progress, depth, recor
     else list.fail('pages', problem.message, problem.byteOffset);
     if (depth === 'restore' && problem === null) tryRestore(db, list);
     if (records !== undefined && problem === null) tellKeys(BoltFile.open(source), records);
-    return imageOf(db, list);
+    if (readsOrigin !== true || problem !== null) return imageOf(db, list);
+    const origin = { compactRevision: db.compactRevision, etcdMarks: readEtcdMarks(db.bolt, db.revision ?? 0) };
+    return { ...imageOf(db, list), origin };
   } catch (error) {
     if (!(error instanceof CorruptDataError)) throw error;
     list.fail('pages', error.problem, error.byteOffset);

@@ -39,7 +39,6 @@ export function verifyEtcdSnap(source: FileSource, file: string, options: Verify
         ? []
         : [counted('members', snap.store.members), counted('removed_members', snap.store.removed)],
     formatVersion: snap.store?.version ?? null,
-    takenAt: new Date(snap.mtimeMs).toISOString(),
   };
   return concluded(report, list);
 }

@@ -15,6 +15,7 @@ import { verifyFileSnapshot } from './file-snapshot.ts';
 import { verifyNativeSnapshot } from './native.ts';
 import { findSnapshots, type Place } from './places.ts';
 import { boltOwner } from './bolt-owner.ts';
+import type { SnapshotOrigin } from './origin.ts';
 import { verifyPacked } from './packed.ts';
 import { packingOf } from './packing.ts';
 import { verifyRqliteSnapshot } from './rqlite.ts';
@@ -27,6 +28,8 @@ export type { VerifyOptions } from './options.ts';
 export interface Verification {
   reports: SnapshotFileReport[];
   findings: Finding[];
+  /** By the path of the report; complete only with `readsOrigin`. */
+  origins?: ReadonlyMap<string, SnapshotOrigin>;
 }
 
 /**
@@ -48,14 +51,22 @@ export async function verifySnapshotPath(target: string, options: VerifyOptions 
     );
   }
   const reports: SnapshotFileReport[] = [];
+  const origins = new Map<string, SnapshotOrigin>();
   for (const place of places) {
     const verified = await verifyPlace(place, places.length > 1, options);
     for (const snapshot of verified) {
-      reports.push(snapshot.report);
+      reports.push(withFileTime(snapshot.report, place));
+      origins.set(snapshot.report.path, snapshot.origin ?? {});
       findings.push(...snapshot.findings);
     }
   }
-  return { reports, findings };
+  return { reports, findings, origins };
+}
+
+function withFileTime(report: SnapshotFileReport, place: Place): SnapshotFileReport {
+  if (report.takenAt !== null || report.verdict === 'bad') return report;
+  const fileTime = fs.statSync(place.path, { throwIfNoEntry: false })?.mtime.toISOString();
+  return fileTime === undefined ? report : { ...report, fileTime };
 }
 
 /** An unreadable directory must not pass for an empty one. */

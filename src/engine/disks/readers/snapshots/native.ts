@@ -84,7 +84,9 @@ export async function verifyNativeSnapshot(
     formatVersion: manifest.version,
     takenAt: new Date(Math.min(manifest.takenAtMs, 253_402_300_799_999)).toISOString(),
   };
-  return concluded(report, list);
+  const { clusterId, chainHash } = manifest;
+  const addresses = configuration.members.map(({ address }) => address);
+  return { ...concluded(report, list), origin: { clusterId, chainHash, addresses } };
 }
 
 /** A member finds a snapshot by its id, which is the file's name. A copy may have any other name. */

@@ -12,6 +12,8 @@ export interface VerifyOptions {
   depth?: ContentDepth;
   /** Given every record as well; only at depth `restore`. */
   records?: RecordSink | undefined;
+  /** Also collect what identifies the cluster of the snapshot, which takes longer. */
+  readsOrigin?: boolean;
   /** Where packed snapshots may be unpacked to; without it they are named as packed, and left at that. */
   makeRoom?: MakeRoom;
 }

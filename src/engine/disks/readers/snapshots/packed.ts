@@ -76,8 +76,14 @@ export function placesIn({ directory, files }: UnpackRoom, findings: Finding[]):
   return own.length > 0 ? own : looseFiles(directory, files, findings);
 }
 
-function asPacked({ report, findings }: Verified, shown: string, detail: string, bytes: number | null): Verified {
+function asPacked(
+  { report, findings, ...rest }: Verified,
+  shown: string,
+  detail: string,
+  bytes: number | null,
+): Verified {
   return {
+    ...rest,
     report: {
       ...report,
       path: shown,

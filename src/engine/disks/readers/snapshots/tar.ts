@@ -6,6 +6,8 @@ const MAX_EXTENSION_BYTES = 64 * 1024;
 export interface TarEntry {
   name: string;
   size: number;
+  /** Its modification time in milliseconds since 1970; null where the header has none. */
+  modifiedMs: number | null;
 }
 
 /** Takes the bytes of one entry as they come. */
@@ -125,7 +127,8 @@ class TarWalk {
       if (this.others === 'skip' && type !== 'S') return NOWHERE;
       this.refuse(`holds ${JSON.stringify(name)}, which is not a plain file (type ${JSON.stringify(type)})`);
     }
-    return this.open({ name, size });
+    const seconds = Number.parseInt(text(this.header.subarray(136, 148)), 8);
+    return this.open({ name, size, modifiedMs: seconds > 0 ? seconds * 1000 : null });
   }
 
   /** pax headers, and GNU tar's way to write a name of more than 100 bytes (type L). */

@@ -1,14 +1,15 @@
 import path from 'node:path';
 import { InspectorError } from '../../../errors.ts';
 import { assess } from '../../../model/assessment.ts';
-import type { MemberReport } from '../../../model/member-report.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { MemberReading } from '../../../model/reading.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
-import { checkAgainst, entriesPast } from './against.ts';
+import { checkAgainst, type ComparedMember, entriesPast } from './against.ts';
+import { judgeAge } from './age.ts';
 import { memberBeside } from './beside.ts';
 import { verdictOf } from './check-list.ts';
 import { verifySnapshotPath, type Verification, type VerifyOptions } from './index.ts';
+import type { SnapshotOrigin } from './origin.ts';
 
 export const MEMBER_NOT_WHOLE = 'snapshot-member-not-whole';
 const BESIDE_A_LOG: readonly SnapshotFileReport['format'][] = [
@@ -21,7 +22,7 @@ const BESIDE_A_LOG: readonly SnapshotFileReport['format'][] = [
 
 export interface VerifyAllOptions extends VerifyOptions {
   /** A member whose log the snapshots are held against. */
-  against?: MemberReport;
+  against?: ComparedMember;
   /** The newest usable snapshot of each path may be this old. */
   maxAgeMs?: number;
   nowMs?: number;
@@ -36,13 +37,19 @@ export interface VerificationOfAll extends Verification {
 export async function verifyAll(paths: readonly string[], options: VerifyAllOptions = {}): Promise<VerificationOfAll> {
   const all: VerificationOfAll = { reports: [], findings: [], tooOld: false };
   for (const target of paths) {
-    const { reports, findings } = await verifyOne(target, paths.length, options);
-    const placed = place(reports, target, options.against, findings);
-    const old =
-      options.maxAgeMs === undefined ? null : ageFinding(placed, target, options.maxAgeMs, options.nowMs ?? Date.now());
-    all.reports.push(...placed);
-    all.findings.push(...findings, ...(old === null ? [] : [old]));
-    all.tooOld ||= old !== null;
+    const { against, maxAgeMs, nowMs = Date.now() } = options;
+    const { reports, findings, origins } = await verifyOne(target, paths.length, {
+      ...options,
+      readsOrigin: against !== undefined,
+    });
+    const placed =
+      against === undefined
+        ? place(reports, target, findings)
+        : reports.map((report) => heldAgainst(report, origins?.get(report.path) ?? {}, against, findings));
+    const aged = maxAgeMs === undefined ? null : judgeAge(placed, target, maxAgeMs, nowMs);
+    all.reports.push(...(aged?.reports ?? placed));
+    all.findings.push(...findings, ...(aged?.findings ?? []));
+    all.tooOld ||= aged?.isTooOld === true;
   }
   return all;
 }
@@ -60,19 +67,15 @@ async function verifyOne(target: string, paths: number, options: VerifyAllOption
   }
 }
 
-function place(
-  reports: SnapshotFileReport[],
-  target: string,
-  against: MemberReport | undefined,
-  findings: Finding[],
-): SnapshotFileReport[] {
-  if (against !== undefined) return reports.map((report) => heldAgainst(report, against, findings));
+function place(reports: SnapshotFileReport[], target: string, findings: Finding[]): SnapshotFileReport[] {
   const member = reports.some((report) => BESIDE_A_LOG.includes(report.format)) ? memberBeside(target) : null;
   if (member === null) return reports;
   if (path.resolve(member.report.path) === path.resolve(target)) findings.push(...notWhole(member));
   return reports.map((report) => {
     const judged = asMemberSays(report, member, findings);
-    return { ...judged, entriesPast: entriesPast(report.index, member.report) };
+    // The files of a running server are not copies.
+    const takenAt = judged.takenAt ?? (member.report.running === null ? null : (judged.fileTime ?? null));
+    return { ...judged, takenAt, entriesPast: entriesPast(report.index, member.report) };
   });
 }
 
@@ -102,8 +105,14 @@ function asMemberSays(
   return { ...report, checks, verdict: verdictOf(checks) };
 }
 
-function heldAgainst(report: SnapshotFileReport, member: MemberReport, findings: Finding[]): SnapshotFileReport {
-  const check = checkAgainst(report, member);
+function heldAgainst(
+  report: SnapshotFileReport,
+  origin: SnapshotOrigin,
+  against: ComparedMember,
+  findings: Finding[],
+): SnapshotFileReport {
+  const member = against.reading.report;
+  const check = checkAgainst(report, origin, against);
   const checks = [...report.checks, check];
   if (check.ok === false) {
     findings.push(
@@ -114,25 +123,4 @@ function heldAgainst(report: SnapshotFileReport, member: MemberReport, findings:
     );
   }
   return { ...report, checks, verdict: verdictOf(checks), entriesPast: entriesPast(report.index, member) };
-}
-
-function ageFinding(
-  reports: readonly SnapshotFileReport[],
-  target: string,
-  maxAgeMs: number,
-  nowMs: number,
-): Finding | null {
-  const times = reports
-    .filter((report) => report.verdict !== 'bad' && report.takenAt !== null)
-    .map((report) => Date.parse(report.takenAt ?? ''));
-  const newest = times.length === 0 ? null : Math.max(...times);
-  if (newest !== null && nowMs - newest <= maxAgeMs) return null;
-  const seconds = (ms: number) => `${Math.round(ms / 1000)} s`;
-  const message =
-    newest === null
-      ? `${target}: no usable snapshot to measure`
-      : `${target}: the newest usable snapshot is ${seconds(nowMs - newest)} old, limit ${seconds(maxAgeMs)}`;
-  return finding('snapshot-too-old', 'warn', message, {
-    fix: 'Take a new snapshot, and find out why the scheduled one did not run',
-  });
 }
