@@ -3,7 +3,7 @@ import type { OthersQuestion, OtherVoter, VoterAnswer } from '../../model/other-
 import { EtcdClient } from '../etcd/etcd-client.ts';
 import { type EtcdMember, toEtcdMember } from '../etcd/merge-members.ts';
 import { METHODS, toHexId } from '../etcd/methods.ts';
-import type { OthersAccess } from './ask-others.ts';
+import type { OthersAccess } from './access.ts';
 import { type Heard, hear, knock } from './hear.ts';
 
 /** The members as the peer port lists them. */

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import type { OthersQuestion, OtherVoter, VoterAnswer } from '../../model/other-voters.ts';
 import { openApi } from '../hashicorp/open-api.ts';
 import { alike, type HashicorpKind, PRODUCTS } from '../hashicorp/products.ts';
-import type { OthersAccess } from './ask-others.ts';
+import type { OthersAccess } from './access.ts';
 import { knock } from './hear.ts';
 import { stoppableLookup } from './lookup.ts';
 

@@ -3,7 +3,7 @@ import { contextOf, type Security } from '../../raft/adapters/grpc/credentials.t
 import { Link } from '../../raft/client/link.ts';
 import { realTiming } from '../../raft/client/timing.ts';
 import type { PemTexts } from '../connection.ts';
-import type { OthersAccess } from './ask-others.ts';
+import type { OthersAccess } from './access.ts';
 import { knock } from './hear.ts';
 
 /** Asks each voter of the embedded engine for its status, which names its cluster and its member id. */
