@@ -1,10 +1,19 @@
+import { isMainThread } from 'node:worker_threads';
 import { Command, type Interfaces } from '@oclif/core';
-import { DeclinedError, EXIT, type ExitCode, exitName, UsageError } from '../engine/errors.ts';
+import {
+  DeclinedError,
+  type ExitCode,
+  exitName,
+  type InspectorError,
+  UnreachableError,
+  UsageError,
+} from '../engine/errors.ts';
 import type { Answer } from './answer.ts';
 import type { Run } from './envelope.ts';
 import { toFailure } from './failure.ts';
 import { type Format, globalFlags } from './flags.ts';
 import { manner } from './manner.ts';
+import { showDuration } from './measure.ts';
 import { present, presentFailure } from './present.ts';
 import { createProgressDisplay, type ProgressDisplay } from './progress.ts';
 import type { Redaction } from './redact.ts';
@@ -22,6 +31,9 @@ export interface Globals {
   timeout: number | undefined;
   redact: Redaction;
 }
+
+/** Why a run is ended before it has an answer. */
+export type EarlyEnd = 'interrupt' | 'timeout';
 
 /**
  * The frame around every command: it alone turns answers and errors into screens, envelopes and exit codes. A subclass
@@ -44,25 +56,29 @@ export abstract class BaseCommand<T> extends Command {
   };
   private display: ProgressDisplay | undefined;
   private runLog = RunLog.none();
+  private readonly startedAt = new Date();
+  private liftTimeout: (() => void) | undefined;
+  /** False for a command that keeps to `--timeout` by itself, because it must not be ended from outside. */
+  protected readonly isEndedByTimeout: boolean = true;
 
   protected abstract execute(): Promise<Answer<T>>;
 
   override async run(): Promise<void> {
-    const run: Run = {
-      command: (this.id ?? '').replaceAll(':', ' '),
-      version: this.config.version,
-      startedAt: new Date(),
-    };
-    const stop = this.answerInterrupts(run);
+    const stop = this.answerInterrupts();
     try {
       const answer = await this.execute();
       this.display?.clear();
-      this.end(await present(answer, run, manner()), answer);
+      this.end(await present(answer, this.thisRun, manner()), answer);
     } catch (error) {
-      await this.fail(error, run);
+      await this.fail(error);
     } finally {
+      this.liftTimeout?.();
       stop();
     }
+  }
+
+  private get thisRun(): Run {
+    return { command: (this.id ?? '').replaceAll(':', ' '), version: this.config.version, startedAt: this.startedAt };
   }
 
   /** Progress for slow reads; also where `--timeout` is noticed. */
@@ -97,22 +113,25 @@ export abstract class BaseCommand<T> extends Command {
     }
     if (flags['log-file'] !== undefined) {
       this.runLog = RunLog.open(flags['log-file']);
-      const { withoutKeys } = await import('./encryption-flags.ts');
-      this.runLog.add('info', 'started', { command: this.id, argv: withoutKeys(this.argv) });
+      const { withoutSecrets } = await import('./recorded-words.ts');
+      const values = flags.redact === 'none' ? [] : [parsed.args['value'], parsed.flags['value-is']];
+      this.runLog.add('info', 'started', { command: this.id, argv: withoutSecrets(this.argv, values) });
+    }
+    // The thread of a command that only reads is timed by its supervisor.
+    if (flags.timeout !== undefined && this.isEndedByTimeout && isMainThread) {
+      const { enforceTimeout } = await import('./time-limit.ts');
+      this.liftTimeout ??= enforceTimeout(flags.timeout, () => this.answerTimeout());
     }
     return parsed;
   }
 
   /** Reached only by errors outside `run`, such as a hook's. */
   protected override async catch(error: Error): Promise<void> {
-    await this.fail(error, {
-      command: (this.id ?? '').replaceAll(':', ' '),
-      version: this.config.version,
-      startedAt: new Date(),
-    });
+    await this.fail(error);
   }
 
-  private async fail(error: unknown, run: Run): Promise<void> {
+  private async fail(error: unknown): Promise<void> {
+    const run = this.thisRun;
     this.display?.clear();
     const failure = toFailure(error, run.command);
     this.runLog.add('error', 'failed', { ...failure.body, stack: failure.stack });
@@ -125,14 +144,29 @@ export abstract class BaseCommand<T> extends Command {
     process.exitCode = exit;
   }
 
-  /** Ctrl-C before anything was changed ends in exit 5. Commands that write put their own answer in place. */
-  protected answerInterrupts(run: Run): () => void {
-    const onInterrupt = (): void => {
-      this.display?.clear();
-      const failure = toFailure(new DeclinedError('interrupted; nothing was changed', ''), run.command);
-      void presentFailure(failure, run, manner()).finally(() => process.exit(EXIT.declined));
-    };
+  /** Installs the answer to Ctrl-C, and returns the function that removes it. */
+  protected answerInterrupts(): () => void {
+    const onInterrupt = (): void => this.endEarly('interrupt');
     process.on('SIGINT', onInterrupt);
     return () => process.off('SIGINT', onInterrupt);
+  }
+
+  /** Called when the command is still running shortly after `--timeout`. */
+  protected answerTimeout(): void {
+    this.endEarly('timeout');
+  }
+
+  /** The error for a run that is ended from outside. Commands that change something say how far they came. */
+  protected earlyError(reason: EarlyEnd): InspectorError {
+    return reason === 'interrupt'
+      ? new DeclinedError('interrupted; nothing was changed', '')
+      : new UnreachableError(
+          `not done within ${showDuration(this.globals.timeout ?? 0)} (--timeout)`,
+          'Run it again with a longer --timeout',
+        );
+  }
+
+  private endEarly(reason: EarlyEnd): void {
+    void this.fail(this.earlyError(reason)).finally(() => process.exit());
   }
 }

@@ -23,7 +23,7 @@ import { ChangeCommand } from './change-command.ts';
 import { escapeControl } from './escape.ts';
 import { writeError } from './output.ts';
 import { quote } from './quote.ts';
-import { withoutKeys } from './encryption-flags.ts';
+import { withoutSecrets } from './recorded-words.ts';
 
 /** An opened plan and its case. */
 export interface OpenedPlan {
@@ -107,7 +107,7 @@ export abstract class CaseCommand<T> extends ChangeCommand<T> {
         this.caseDir,
         {
           at: startedAt.toISOString(),
-          command: ['raft-inspector', ...(this.id ?? '').split(':'), ...withoutKeys(this.argv)].map(quote).join(' '),
+          command: ['raft-inspector', ...(this.id ?? '').split(':'), ...withoutSecrets(this.argv)].map(quote).join(' '),
           exit,
           durationMs: Date.now() - startedAt.getTime(),
           by: operatorName(),

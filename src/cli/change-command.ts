@@ -1,9 +1,6 @@
-import { DeclinedError, EXIT, InspectorError } from '../engine/errors.ts';
-import { BaseCommand } from './base-command.ts';
-import type { Run } from './envelope.ts';
-import { telling, toFailure } from './failure.ts';
-import { manner } from './manner.ts';
-import { presentFailure } from './present.ts';
+import { EXIT, InspectorError } from '../engine/errors.ts';
+import { BaseCommand, type EarlyEnd } from './base-command.ts';
+import { telling } from './failure.ts';
 
 /** A run that was cut off after its first change. */
 export class PartlyDoneError extends InspectorError {
@@ -11,7 +8,7 @@ export class PartlyDoneError extends InspectorError {
   readonly exitCode = EXIT.partial;
 }
 
-/** A command that changes a cluster: an interrupt exits with 5 before the first change, then with 8 and a command. */
+/** A command that changes a cluster. After its first change, Ctrl-C and `--timeout` end it with exit 8 and a command. */
 export abstract class ChangeCommand<T> extends BaseCommand<T> {
   private underWay: string | null = null;
   private soFar: () => unknown = () => null;
@@ -22,23 +19,15 @@ export abstract class ChangeCommand<T> extends BaseCommand<T> {
     if (soFar !== undefined) this.soFar = soFar;
   }
 
-  protected override answerInterrupts(run: Run): () => void {
-    const onInterrupt = (): void => {
-      this.clearProgress();
-      const error =
-        this.underWay === null
-          ? new DeclinedError('interrupted; nothing was changed', '')
-          : telling(
-              new PartlyDoneError(
-                'interrupted: the last change may still take effect',
-                'You can run it again: nothing is done twice',
-              ),
-              { data: this.soFar(), next: [this.underWay] },
-            );
-      const failure = toFailure(error, run.command);
-      void presentFailure(failure, run, manner()).finally(() => process.exit(failure.exit));
-    };
-    process.on('SIGINT', onInterrupt);
-    return () => process.off('SIGINT', onInterrupt);
+  protected override earlyError(reason: EarlyEnd): InspectorError {
+    const error = super.earlyError(reason);
+    if (this.underWay === null) return error;
+    return telling(
+      new PartlyDoneError(
+        `${reason === 'interrupt' ? 'interrupted' : error.message}: the last change may still take effect`,
+        'You can run it again: nothing is done twice',
+      ),
+      { data: this.soFar(), next: [this.underWay] },
+    );
   }
 }

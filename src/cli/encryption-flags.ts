@@ -1,7 +1,7 @@
 import type { Interfaces } from '@oclif/core';
 import { UsageError } from '../engine/errors.ts';
 import type { Keyring } from '../engine/raft/native/keyring.ts';
-import { endsLikeKey, type KeySource, readKeyring } from '../engine/raft/node/key-source.ts';
+import { type KeySource, readKeyring } from '../engine/raft/node/key-source.ts';
 import { flagsIn } from './flags.ts';
 
 const { text } = flagsIn('ENCRYPTION');
@@ -19,16 +19,6 @@ export function keySourceOf(flags: EncryptionFlagValues): KeySource | undefined 
   if (keyFile !== undefined && keyCommand !== undefined)
     throw new UsageError('--encryption-key-file and --encryption-key-command exclude each other', 'Use one of them');
   return keyFile !== undefined ? { keyFile } : keyCommand !== undefined ? { keyCommand } : undefined;
-}
-
-/** A command line as it may be recorded: a key command can hold a key or a token. */
-export function withoutKeys(words: readonly string[]): string[] {
-  const flag = '--encryption-key-command';
-  return words.map((word, at) => {
-    if (word.startsWith(`${flag}=`)) return `${flag}=<hidden>`;
-    const isKeyFile = `${words[at - 1]} ${word}`.includes('--encryption-key-file');
-    return words[at - 1] === flag || (isKeyFile && endsLikeKey(word)) ? '<hidden>' : word;
-  });
 }
 
 /** To be spread into the options of a reader. */

@@ -1,6 +1,7 @@
 import { Args } from '@oclif/core';
 import { UsageError } from '../engine/errors.ts';
 import { ASSIGNS_IDS, type ClusterKind } from '../engine/live/cluster.ts';
+import { refuseCredentials } from './endpoints.ts';
 
 export const memberIdArg = Args.string({ required: true, description: 'Member id; for etcd its name or id' });
 export const addressArg = Args.string({
@@ -51,6 +52,7 @@ export async function addressOf(id: string, given: string | undefined, lab: stri
 
 /** @throws {UsageError} When it is neither host:port nor a URL of one. */
 export function checkAddress(address: string): string {
+  refuseCredentials(address);
   const port = /^(?:https?:\/\/)?(?:\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]+):(\d{1,5})$/.exec(address)?.[1];
   if (port !== undefined && Number(port) >= 1 && Number(port) <= 65_535) return address;
   throw new UsageError(

@@ -1,5 +1,6 @@
 import fs from 'node:fs';
 import { UsageError } from '../engine/errors.ts';
+import { hideSecretsIn } from '../engine/model/secrets.ts';
 import { toJson } from './json-stream.ts';
 
 /** Appends what a run did to a file, a JSON document a line, for `--log-file`. */
@@ -31,6 +32,6 @@ export class RunLog {
 
   add(level: 'info' | 'warn' | 'error', event: string, fields: Record<string, unknown> = {}): void {
     if (this.fd === undefined) return;
-    fs.writeSync(this.fd, `${toJson({ time: new Date().toISOString(), level, event, ...fields })}\n`);
+    fs.writeSync(this.fd, `${toJson({ time: new Date().toISOString(), level, event, ...hideSecretsIn(fields) })}\n`);
   }
 }

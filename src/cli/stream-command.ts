@@ -13,6 +13,18 @@ export abstract class StreamCommand<T> extends BaseCommand<T> {
     this.stopping.abort();
   }
 
+  /** Lets the stream run until `--timeout`, if that was given. */
+  protected stopAtTimeout(): void {
+    const { timeout } = this.globals;
+    if (timeout !== undefined) setTimeout(() => this.stop(), timeout).unref();
+  }
+
+  /** A stream that was told to stop may still wait for a call that hangs. */
+  protected override answerTimeout(): void {
+    if (this.stopped.aborted) process.exit(0);
+    super.answerTimeout();
+  }
+
   protected override answerInterrupts(): () => void {
     let times = 0;
     const onInterrupt = (): void => {

@@ -26,6 +26,7 @@ const READING: Catalogue = {
 };
 
 const TERMINATE_MS = 2000;
+const LINGER_MS = 100;
 
 /** What the thread needs to run one command line; `stage[0]` becomes 1 once it has written to stdout. */
 export interface ThreadData {
@@ -41,7 +42,16 @@ export interface ThreadData {
 export async function run(words: string[], root: URL): Promise<void> {
   if (looksOnly(words)) return supervise(words, root);
   const { main } = await import('./main.ts');
-  return main(words, root);
+  await main(words, root);
+  exitSoon();
+}
+
+/**
+ * Ends the process after the answer, even if a library still holds a connection. gRPC never closes one whose TLS
+ * handshake is not answered. All output has been written by then, because it is written synchronously.
+ */
+export function exitSoon(): void {
+  setTimeout(() => process.exit(), LINGER_MS).unref();
 }
 
 /** Whether these words name a command that only reads members. */

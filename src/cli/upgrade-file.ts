@@ -3,6 +3,7 @@ import type { LiveCluster } from '../engine/live/cluster.ts';
 import type { MemberList } from '../engine/live/member-list.ts';
 import { writeNewFile } from '../engine/recovery/case/case-directory.ts';
 import { readTextFile } from '../engine/files/text-file.ts';
+import { withBoundedAliases } from '../engine/files/yaml-aliases.ts';
 import { UPGRADE_PLAN, type UpgradePlan } from '../engine/upgrade/upgrade-plan.ts';
 import type { LiveFlagValues } from './live-flags.ts';
 import { toYaml } from './yaml-output.ts';
@@ -24,7 +25,7 @@ export async function readUpgradePlan(file: string): Promise<UpgradePlan> {
   const { load } = await import('js-yaml');
   let value: unknown;
   try {
-    value = load(text);
+    value = withBoundedAliases(load(text));
   } catch (cause) {
     const [reason = ''] = (cause as Error).message.split('\n');
     throw new UsageError(`${file} is not YAML: ${reason}`, 'Make it again: raft-inspector upgrade plan', { cause });

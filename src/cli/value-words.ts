@@ -10,7 +10,7 @@ export const MAX_VALUE_BYTES = 1536 * 1024;
  * @throws {UsageError} When it is too long, or stdin is a terminal. @throws {UnreadableError} When the file cannot be
  * read.
  */
-export function valueFrom(word: string, mode: 'styled' | 'literal'): Uint8Array {
+export async function valueFrom(word: string, mode: 'styled' | 'literal'): Promise<Uint8Array> {
   if (mode === 'styled' && word === '-') return readStdin();
   if (mode === 'styled' && word.startsWith('@')) return readValueFile(word.slice(1));
   return bounded(Buffer.from(word, 'utf8'), 'the value');
@@ -32,7 +32,7 @@ export function jsonValue(bytes: Uint8Array | null): ShownValue {
     : { value: buffer.toString('base64'), encoding: 'base64' };
 }
 
-function readStdin(): Uint8Array {
+async function readStdin(): Promise<Uint8Array> {
   if (isTerminal(0))
     throw new UsageError(
       'the value should come from stdin, but stdin is a terminal',
@@ -40,34 +40,24 @@ function readStdin(): Uint8Array {
     );
   const held: Buffer[] = [];
   let bytes = 0;
-  const chunk = Buffer.alloc(64 * 1024);
-  for (;;) {
-    const read = readSome(chunk);
-    if (read === 0) return Buffer.concat(held);
-    bytes += read;
-    if (bytes > MAX_VALUE_BYTES) throw tooLong('stdin');
-    held.push(Buffer.from(chunk.subarray(0, read)));
-  }
-}
-
-const pause = new Int32Array(new SharedArrayBuffer(4));
-
-function readSome(chunk: Buffer): number {
-  for (;;) {
-    try {
-      return fs.readSync(0, chunk);
-    } catch (error) {
-      const code = (error as NodeJS.ErrnoException).code;
-      if (code === 'EOF') return 0;
-      if (code !== 'EAGAIN')
-        throw new UsageError(
-          `stdin cannot be read: ${code ?? String(error)}`,
-          'Pipe the value in, or name a file: @file',
-          { cause: error },
-        );
-      Atomics.wait(pause, 0, 0, 5);
+  try {
+    // Asynchronously, so that Ctrl-C and --timeout work while a pipe is silent. `process.stdin` would present a
+    // directory as an empty value, so that is read directly, and fails.
+    const stdin = fs.fstatSync(0).isDirectory() ? fs.createReadStream('', { fd: 0 }) : process.stdin;
+    for await (const chunk of stdin as AsyncIterable<Buffer>) {
+      bytes += chunk.length;
+      if (bytes > MAX_VALUE_BYTES) break;
+      held.push(chunk);
     }
+  } catch (cause) {
+    throw new UsageError(
+      `stdin cannot be read: ${(cause as NodeJS.ErrnoException).code ?? String(cause)}`,
+      'Pipe the value in, or name a file: @file',
+      { cause },
+    );
   }
+  if (bytes > MAX_VALUE_BYTES) throw tooLong('stdin');
+  return Buffer.concat(held);
 }
 
 function readValueFile(file: string): Uint8Array {

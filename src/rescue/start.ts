@@ -4,7 +4,7 @@ import { getAsset } from 'node:sea';
 import { isMainThread, workerData } from 'node:worker_threads';
 import { main } from '../cli/main.ts';
 import { shareStage, writeAll } from '../cli/output.ts';
-import { looksOnly, supervise, type ThreadData } from '../cli/supervise.ts';
+import { exitSoon, looksOnly, supervise, type ThreadData } from '../cli/supervise.ts';
 import { carriedParts, PACKAGE, packageJson } from './carried-parts.ts';
 
 /** Starts one command line, or a process of a practice cluster: those are started as scripts of a package. */
@@ -23,6 +23,7 @@ async function start(words: string[]): Promise<void> {
     await supervise(words, new URL(`file://${PACKAGE}`), loader);
   } else {
     await main(words, new URL(`file://${PACKAGE}`), await carriedParts());
+    exitSoon();
   }
 }
 

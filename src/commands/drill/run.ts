@@ -4,7 +4,6 @@ import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { PartlyDoneError } from '../../cli/change-command.ts';
 import { changeFlags } from '../../cli/consent.ts';
-import type { Run } from '../../cli/envelope.ts';
 import { phaseLines, programOf, supervisorOf } from '../../cli/lab-frame.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { showDuration } from '../../cli/measure.ts';
@@ -92,6 +91,8 @@ Other clusters are not touched. Ctrl-C undoes whatever was done: processes end, 
   /** Of a drill on the operator's own cluster: what it has stopped. */
   private journal: StagingJournal | null = null;
 
+  private hasBegun = false;
+
   protected async execute(): Promise<Answer<DrillRecord>> {
     const { args, flags } = await this.parse(DrillRun);
     const { openDrill } = await import('../../engine/practice/drill/source.ts');
@@ -175,6 +176,7 @@ Other clusters are not touched. Ctrl-C undoes whatever was done: processes end, 
     const { writeResults } = await import('../../engine/practice/drill/results.ts');
     const { InterruptedError } = await import('../../engine/practice/drill/stage/stage.ts');
     const { timeout } = this.globals;
+    this.hasBegun = true;
     let isLate = false;
     const giveUp = (): void => {
       isLate = true;
@@ -216,8 +218,13 @@ Other clusters are not touched. Ctrl-C undoes whatever was done: processes end, 
     }
   }
 
+  /** A drill that has begun ends itself at `--timeout`, and must first start again the members that it stopped. */
+  protected override answerTimeout(): void {
+    if (!this.hasBegun && leftDown(this.journal).length === 0) super.answerTimeout();
+  }
+
   /** The first Ctrl-C undoes what was done and ends the run; the second leaves members of the operator to him. */
-  protected override answerInterrupts(_run: Run): () => void {
+  protected override answerInterrupts(): () => void {
     const onInterrupt = (): void => {
       const down = this.stop.signal.aborted ? leftDown(this.journal) : [];
       if (down.length > 0) {

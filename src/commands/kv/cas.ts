@@ -50,8 +50,8 @@ export default class KvCas extends BaseCommand<KvCasReport> {
         'stdin cannot be both the expected and the new value',
         'Read one of them from a file: @file',
       );
-    const expected = expectationFrom(flags, mode);
-    const value = valueFrom(args.value, mode);
+    const expected = await expectationFrom(flags, mode);
+    const value = await valueFrom(args.value, mode);
     return withCluster(flags, async ({ cluster, words }) => {
       const outcome = await cluster
         .kv()
@@ -82,10 +82,10 @@ export default class KvCas extends BaseCommand<KvCasReport> {
   }
 }
 
-function expectationFrom(
+async function expectationFrom(
   flags: { 'value-is'?: string | undefined; 'revision-is'?: number | undefined; absent: boolean },
   mode: 'styled' | 'literal',
-): KvExpectation {
+): Promise<KvExpectation> {
   const given = [flags['value-is'] !== undefined, flags['revision-is'] !== undefined, flags.absent].filter(
     Boolean,
   ).length;
@@ -94,6 +94,6 @@ function expectationFrom(
       given === 0 ? 'you did not say what to expect' : 'only one expectation is possible',
       'Add one of --value-is <value>, --revision-is <n>, --absent',
     );
-  if (flags['value-is'] !== undefined) return { kind: 'value', value: valueFrom(flags['value-is'], mode) };
+  if (flags['value-is'] !== undefined) return { kind: 'value', value: await valueFrom(flags['value-is'], mode) };
   return flags['revision-is'] === undefined ? { kind: 'absent' } : { kind: 'revision', revision: flags['revision-is'] };
 }

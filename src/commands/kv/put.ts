@@ -32,7 +32,7 @@ it took effect.`;
   protected async execute(): Promise<Answer<KvPutReport>> {
     const { args, flags } = await this.parse(KvPut);
     const key = keyBytes(args.key);
-    const value = valueFrom(args.value, flags.literal ? 'literal' : 'styled');
+    const value = await valueFrom(args.value, flags.literal ? 'literal' : 'styled');
     return withCluster(flags, async ({ cluster, words }) => {
       const { revision, existed } = await cluster
         .kv()

@@ -40,8 +40,8 @@ Into a pipe or with --json, a line of JSON for each: {type: put|delete, key, val
     const { args, flags } = await this.parse(KvWatch);
     const prefix = Buffer.from(args.key ?? '', 'utf8');
     const isExact = args.key !== undefined && !flags.prefix;
-    const { quiet, timeout } = this.globals;
-    const timer = timeout === undefined ? undefined : setTimeout(() => this.stop(), timeout);
+    const { quiet } = this.globals;
+    this.stopAtTimeout();
     return withStream(flags, async ({ cluster }) => {
       const options = {
         prefix,
@@ -51,15 +51,11 @@ Into a pipe or with --json, a line of JSON for each: {type: put|delete, key, val
       };
       const changes = async function* (): AsyncGenerator<Change> {
         let left = flags.count ?? Number.POSITIVE_INFINITY;
-        try {
-          for await (const event of cluster.kv().watch(options)) {
-            if (isExact && Buffer.compare(event.key, prefix) !== 0) continue;
-            yield event;
-            left -= 1;
-            if (left <= 0) return;
-          }
-        } finally {
-          clearTimeout(timer);
+        for await (const event of cluster.kv().watch(options)) {
+          if (isExact && Buffer.compare(event.key, prefix) !== 0) continue;
+          yield event;
+          left -= 1;
+          if (left <= 0) return;
         }
       };
       return {

@@ -25,8 +25,8 @@ export default class MemberList extends StreamCommand<List> {
 leader has not heard from it for 1.5 s or, without a leader, when it does not answer. A cluster that cannot lose another
 member gets a warning.
 
---watch refreshes every 2 s, or as often as --watch=500ms says; q or Ctrl-C ends it. Into a pipe it prints a line of
-JSON each time.`;
+--watch refreshes every 2 s, or as often as --watch=500ms says; q, Ctrl-C or --timeout ends it. Into a pipe it prints
+a line of JSON each time.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> --lab ./lab',
     '<%= config.bin %> <%= command.id %> --watch --endpoint 127.0.0.1:7001',
@@ -52,6 +52,7 @@ JSON each time.`;
           '--watch and --format prom cannot be combined',
           'Leave out --watch: Prometheus polls by itself',
         );
+      this.stopAtTimeout();
       return withStream(flags, async (opened) => this.watching(opened, everyMs, timeoutMs));
     }
     return withCluster(

@@ -30,11 +30,8 @@ member-mismatch, not-initialised, fenced, address-in-use.`;
     }),
   };
 
-  override async run(): Promise<void> {
-    await super.run();
-    // What a library may still hold open must not keep a stopped member alive.
-    process.exit();
-  }
+  /** A member runs until it is stopped. */
+  protected override readonly isEndedByTimeout = false;
 
   protected async execute(): Promise<Answer<NodeStartReport>> {
     const { flags } = await this.parse(NodeStart);

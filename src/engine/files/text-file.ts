@@ -1,7 +1,8 @@
 import fs from 'node:fs';
 import { isUtf8 } from 'node:buffer';
-import { UnreadableError } from '../errors.ts';
+import { UnreachableError, UnreadableError } from '../errors.ts';
 import { permissionError } from './permission.ts';
+import { isTimeUp } from './time-limit.ts';
 
 /** How long a pipe may be silent before it is given up, in milliseconds. */
 const SILENCE_MS = 10_000;
@@ -117,6 +118,8 @@ function readSome(fd: number, chunk: Buffer, shown: string): number {
       const { code } = cause as NodeJS.ErrnoException;
       if (code === 'EOF') return 0;
       if (code !== 'EAGAIN') throw new UnreadableError(shown, openProblem(cause), undefined, { cause });
+      if (isTimeUp())
+        throw new UnreachableError(`${shown} is a pipe that did not end within --timeout`, 'Name a file', { cause });
       if (waited >= SILENCE_MS)
         throw new UnreadableError(shown, `is a pipe that was silent for ${SILENCE_MS / 1000} s`, 'Name a file', {
           cause,

@@ -4,6 +4,7 @@ import path from 'node:path';
 import { z } from 'zod';
 import { UsageError } from '../errors.ts';
 import { readTextFile } from '../files/text-file.ts';
+import { withBoundedAliases } from '../files/yaml-aliases.ts';
 
 const MAX_CONFIG_BYTES = 1024 * 1024;
 
@@ -40,7 +41,7 @@ export async function readProfile(name: string, env: NodeJS.ProcessEnv): Promise
     );
   let value: unknown;
   try {
-    value = load(readTextFile(file, MAX_CONFIG_BYTES));
+    value = withBoundedAliases(load(readTextFile(file, MAX_CONFIG_BYTES)));
   } catch (cause) {
     const [reason = ''] = (cause as Error).message.split('\n');
     throw new UsageError(`${file} cannot be read: ${reason}`, 'It is YAML: see docs/stores.md', { cause });

@@ -25,6 +25,14 @@ export function hideSecrets(text: string): string {
   return SECRETS.reduce((rest, pattern) => rest.replaceAll(pattern, `$1${HIDDEN}`), text);
 }
 
+/** Hides them in every text of a JSON value. */
+export function hideSecretsIn<T>(value: T): T {
+  if (typeof value === 'string') return hideSecrets(value) as T;
+  if (Array.isArray(value)) return value.map(hideSecretsIn) as T;
+  if (value === null || typeof value !== 'object') return value;
+  return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, hideSecretsIn(field)])) as T;
+}
+
 /** Removes `user:password@` from an endpoint. */
 export function withoutCredentials(endpoint: string): string {
   return endpoint.startsWith('unix:') ? endpoint : endpoint.replace(/^([a-z]+:\/\/)?.*@/is, '$1');

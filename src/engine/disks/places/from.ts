@@ -1,6 +1,7 @@
 import path from 'node:path';
 import { UsageError } from '../../errors.ts';
 import { isRecord } from '../../model/is-record.ts';
+import { withoutCredentials } from '../../model/secrets.ts';
 import { isDirectory, isFile } from '../readers/file-source.ts';
 import { readPermitted } from '../readers/permission.ts';
 import { parseDocument, readConfiguration, settingsAt, settingsOf } from './from/documents.ts';
@@ -108,7 +109,7 @@ export async function serverFrom(file: string): Promise<ServerFacts> {
  */
 export function connectionTo(server: ServerFacts): ServerConnection | null {
   const endpoints = server.clientAddresses
-    .map((clientAddress) => clientAddress.replace(/\/+$/, ''))
+    .map((clientAddress) => withoutCredentials(clientAddress).replace(/\/+$/, ''))
     .filter(
       (text) => /^(?:https?:\/\/)?[^/]+:\d+$/.test(text) && !/^(?:https?:\/\/)?(?:0\.0\.0\.0|\[::\]):/.test(text),
     );

@@ -137,7 +137,9 @@ function certificatesIn(file: string): X509Certificate[] {
 }
 
 function read(file: string): string {
-  if (fs.statSync(file).size > MAX_BYTES) throw new Error('too large');
+  const stats = fs.statSync(file);
+  // A device or a pipe has no size, and may never end.
+  if (!stats.isFile() || stats.size > MAX_BYTES) throw new Error('not a certificate file');
   return fs.readFileSync(file, 'utf8');
 }
 

@@ -1,6 +1,10 @@
 import { execFile } from 'node:child_process';
 import dns from 'node:dns';
+import { setMaxListeners } from 'node:events';
 import net from 'node:net';
+
+/** Taken now, because `--timeout` puts `stoppableLookup` in its place. */
+const systemLookup = dns.lookup;
 
 /**
  * Finds the addresses of a host as the system does, in a process that ends with `signal`. The library's own lookup
@@ -8,10 +12,12 @@ import net from 'node:net';
  * another 20 s.
  */
 export function stoppableLookup(signal: AbortSignal): net.LookupFunction {
+  // Any number of lookups may wait for this one signal.
+  setMaxListeners(0, signal);
   return (host, options, done) => {
     execFile('getent', ['ahosts', '--', host], { signal, killSignal: 'SIGKILL', encoding: 'utf8' }, (error, stdout) => {
       // A system without that program.
-      if ((error as NodeJS.ErrnoException | null)?.code === 'ENOENT') return dns.lookup(host, options, done);
+      if ((error as NodeJS.ErrnoException | null)?.code === 'ENOENT') return systemLookup(host, options, done);
       const found = [...new Set(stdout.split('\n').map((line) => line.split(' ')[0] ?? ''))]
         .map((address) => ({ address, family: net.isIP(address) }))
         .filter((address) => address.family !== 0);

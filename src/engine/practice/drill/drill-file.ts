@@ -1,6 +1,7 @@
 import { load } from 'js-yaml';
 import { z } from 'zod';
 import { UsageError } from '../../errors.ts';
+import { withBoundedAliases } from '../../files/yaml-aliases.ts';
 import { isRecord } from '../../model/is-record.ts';
 import { MACHINE_NAMES } from '../../raft/native/machine-names.ts';
 import { ENGINES } from './engines.ts';
@@ -119,7 +120,7 @@ export function parseDrill(
     throw new UsageError(`${name} is larger than ${MAX_DRILL_FILE_BYTES} bytes`, hint);
   let document: unknown;
   try {
-    document = load(source, { filename: name });
+    document = withBoundedAliases(load(source, { filename: name }));
   } catch (cause) {
     const { reason, mark } = cause as { reason?: string; mark?: { line: number } };
     const place = mark === undefined ? name : `${name}, line ${mark.line + 1}`;

@@ -1,6 +1,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import type { DrillRecord, FollowUp } from '../../model/drill-record.ts';
+import { hideSecretsIn } from '../../model/secrets.ts';
 import type { DrillLimits } from './drill-file.ts';
 import type { Finish } from './finish.ts';
 import { HISTORY_FILE } from './history-file.ts';
@@ -65,7 +66,7 @@ export function recordOf({ text, scenario, stage, outcome, endMs, lastFollowUps,
   const objectives = isVoid ? [] : objectivesOf(limits, measured, points, recorder.brackets.length > 0);
   const judged = kind !== undefined ? { verdict: kind, problem } : verdictOf(recorder.checks, objectives);
   const acknowledged = traffic.writes.filter((write) => write.outcome === 'ok').length;
-  return {
+  const record: DrillRecord = {
     drillId: `${recorder.startedAt.toISOString().slice(0, 10)}-${randomBytes(2).toString('hex')}`,
     scenario: scenario.name,
     engine: stage.kind,
@@ -112,6 +113,8 @@ export function recordOf({ text, scenario, stage, outcome, endMs, lastFollowUps,
     ],
     controls: file.controls,
   };
+  // The operator's hooks appear in steps and errors, and may hold a token. The drill file has to match its hash.
+  return { ...hideSecretsIn(record), drillFile: text };
 }
 
 function pointsOf(measure: Measure | null | undefined): [from: string, to: string] {

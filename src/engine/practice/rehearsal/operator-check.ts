@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process';
 import type { CheckLine } from '../../model/check-line.ts';
+import { hideSecrets } from '../../model/secrets.ts';
 
 /** What is kept of its output, from the end. */
 const OUTPUT_BYTES = 4096;
@@ -57,8 +58,12 @@ export async function operatorCheck(
   child.stdout.destroy();
   child.stderr.destroy();
   const name = 'check';
-  if (ended === null) return { name, ok: true, detail: `--check ${command}: exit 0` };
+  if (ended === null) return { name, ok: true, detail: `--check ${hideSecrets(command)}: exit 0` };
   const words = said.toString('utf8').trim().slice(-SHOWN_CHARS);
   const how = isLate ? `not done after ${Math.round(timeoutMs / 1000)} s, ended` : ended;
-  return { name, ok: false, detail: `--check ${command}: ${words === '' ? how : `${how}: ${words}`}` };
+  return {
+    name,
+    ok: false,
+    detail: `--check ${hideSecrets(command)}: ${words === '' ? how : `${how}: ${hideSecrets(words)}`}`,
+  };
 }

@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { UnreachableError, UnreadableError, UsageError } from '../../errors.ts';
 import { NotTextError, readTextFile } from '../../files/text-file.ts';
+import { withinTimeLimit } from '../../files/time-limit.ts';
 import { KEY_BYTES, Keyring } from '../native/keyring.ts';
 
 /** Where the keys for encryption at rest come from. */
@@ -42,17 +43,18 @@ function readKeyFile(file: string): string {
 }
 
 function outputOf(command: string, cwd: string): string {
+  const timeout = withinTimeLimit(COMMAND_MS);
   const { stdout, status, signal, error } = spawnSync('/bin/sh', ['-c', command], {
     cwd,
     encoding: 'utf8',
     stdio: ['ignore', 'pipe', 'ignore'],
-    timeout: COMMAND_MS,
+    timeout,
     killSignal: 'SIGKILL',
     maxBuffer: MAX_TEXT_BYTES,
   });
   if (status === 0 && error === undefined) return stdout;
   const reasons: Readonly<Record<string, string>> = {
-    ETIMEDOUT: `did not end within ${COMMAND_MS / 1000} s`,
+    ETIMEDOUT: `did not end within ${Math.ceil(timeout / 1000)} s`,
     ENOBUFS: `printed more than ${MAX_TEXT_BYTES} bytes`,
   };
   const code = (error as NodeJS.ErrnoException | undefined)?.code;

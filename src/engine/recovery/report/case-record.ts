@@ -4,6 +4,7 @@ import { REAL_FILES } from '../../files/file-ops.ts';
 import { hashFile, listFiles, type TreeName } from '../../files/tree.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import type { RecoveryPlan } from '../../model/plan.ts';
+import { hideSecrets, hideSecretsIn } from '../../model/secrets.ts';
 import type { RehearsalReport, VerifyReport } from '../../model/verify-report.ts';
 import { REHEARSAL_FILE } from '../case/case-results.ts';
 import { workplaceAt } from '../apply/workplace.ts';
@@ -63,14 +64,15 @@ export async function readCase(
     caseDir,
     plan,
     planFile,
-    planText,
+    // Files of earlier versions may hold a password, and a report is made to be passed on.
+    planText: hideSecrets(planText),
     // Telling what was done is no part of it.
     transcript: lines(CASE_TRANSCRIPT)
       .flatMap(transcriptLine)
       .filter((line) => !isVerb(line, 'report')),
     events: eventsOf(lines(CASE_JOURNAL), plan, problems),
-    rehearsal: rehearsalOf(result(REHEARSAL_FILE)),
-    verification: verificationOf(result(verificationFile)),
+    rehearsal: hideSecretsIn(rehearsalOf(result(REHEARSAL_FILE))),
+    verification: hideSecretsIn(verificationOf(result(verificationFile))),
     artefacts: await artefactsOf(caseDir, planFile, problems),
     problems,
   };
@@ -131,7 +133,7 @@ function transcriptLine(raw: unknown): TranscriptLine[] {
   if (!isObject(raw)) return [];
   const { at, command, exit, durationMs, by } = raw;
   if (!isTime(at) || typeof command !== 'string' || typeof exit !== 'number' || !isCount(durationMs)) return [];
-  return [{ at, command, exit, durationMs, by: typeof by === 'string' ? by : '' }];
+  return [{ at, command: hideSecrets(command), exit, durationMs, by: typeof by === 'string' ? by : '' }];
 }
 
 function caseEvent(raw: unknown, planId: string): CaseEvent[] {

@@ -1,6 +1,7 @@
 import path from 'node:path';
 import { UsageError } from '../../../errors.ts';
 import { readTextFile } from '../../../files/text-file.ts';
+import { withBoundedAliases } from '../../../files/yaml-aliases.ts';
 import { isRecord } from '../../../model/is-record.ts';
 import { isDirectory, listDirectory } from '../../readers/file-source.ts';
 import { readPermitted } from '../../readers/permission.ts';
@@ -36,7 +37,7 @@ export async function parseDocument(text: string, file: string): Promise<unknown
   if (/\.hcl$/i.test(file)) return parseHcl(text);
   const { loadAll } = await import('js-yaml');
   try {
-    const documents = loadAll(text).filter(isRecord);
+    const documents = withBoundedAliases(loadAll(text)).filter(isRecord);
     return documents.find((document) => document['kind'] === 'Pod') ?? documents[0] ?? parseHcl(text);
   } catch (cause) {
     if (/\.(?:ya?ml|json)$/i.test(file))

@@ -84,7 +84,9 @@ function tokensOf(text: string): Token[] {
     const start = TOKEN.lastIndex;
     const match = TOKEN.exec(text);
     if (match === null) {
-      TOKEN.lastIndex = start + 1; // a quote that nothing closes
+      // A quote that nothing closes. The rest of its line is skipped, or each later quote in it would scan it again.
+      const lineEnd = text.indexOf('\n', start);
+      TOKEN.lastIndex = lineEnd < 0 ? text.length : lineEnd + 1;
       continue;
     }
     const [, document, quoted, mark, word] = match;
