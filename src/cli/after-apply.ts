@@ -1,4 +1,8 @@
 import path from 'node:path';
+import type { Finding } from '../engine/model/finding.ts';
+import { keptAlarmFindings } from '../engine/model/kept-alarms.ts';
+import { kubernetesFindings, kubernetesSteps } from '../engine/model/kubernetes.ts';
+import { oldMembersOf } from '../engine/model/old-members.ts';
 import {
   canBeAsked,
   keepsVoters,
@@ -15,6 +19,10 @@ import { isArchive } from '../engine/recovery/apply/workplace.ts';
 import { isLabMember } from './apply-consent.ts';
 import { isNamedIn } from './client-environment.ts';
 import { quote, toolCommand } from './quote.ts';
+import { manualLines, warningLines } from './render/manual-steps.ts';
+import { paragraphs } from './render/screen.ts';
+import type { Lines, Style } from './render/style.ts';
+import { listOf } from './render/words.ts';
 
 /** Where etcd serves its clients by default. */
 const ETCD_CLIENT_PORT = 2379;
@@ -73,6 +81,31 @@ export function startWords(plan: RecoveryPlan, into: string | null = null): stri
     ...(isArchive(into) ? [`unpack ${quote(into)} into a new directory`] : []),
     how === undefined ? `start it ${where}` : `${how}; this time ${where}`,
   ];
+}
+
+/** What the operator must not miss about the result of a plan. */
+export function resultFindings({ kubernetes, alarms }: RecoveryPlan): Finding[] {
+  return [...kubernetesFindings(kubernetes), ...keptAlarmFindings(alarms)];
+}
+
+/** What is left to do by hand when a plan was applied, and on which hosts. */
+export function* afterApplyLines(plan: RecoveryPlan, style: Style): Lines {
+  yield* warningLines(resultFindings(plan), style);
+  const { names, steps } = oldMembersOf(plan);
+  // A practice cluster has no other hosts, and starts nothing by itself.
+  if (labOf(plan) === null) {
+    const hosts =
+      names.length === 1
+        ? `the host of ${names[0]} (or as soon as it is`
+        : `the hosts of ${listOf(names)} (or as soon as they are`;
+    yield* manualLines(`First, on ${hosts} back):`, steps, style);
+  }
+  yield* kubernetesLines(plan, style);
+}
+
+/** The restart of the control plane, for Kubernetes data. */
+export function kubernetesLines({ kubernetes }: RecoveryPlan, style: Style): string[] {
+  return paragraphs(style, [['Kubernetes', kubernetes === undefined ? null : kubernetesSteps(kubernetes)]]);
 }
 
 /** The flag or setting that names the data. */

@@ -8,12 +8,16 @@ import { respell, type Values } from './respell.ts';
 const helpGroup = 'PLAN';
 const { choice, count, text, texts } = flagsIn(helpGroup);
 
+/** The help of `--bump-revision`, here and in `snapshot restore`. */
+export const BUMP_SUMMARY =
+  'etcd: raise the revision by this much, so that watchers start over (default: 1000000000 for Kubernetes data; 0: never)';
+
 /** What the operator decides about a plan: the same for `recover plan` and `recover bootstrap`. */
 export const planFlags = {
   source: text('<label>', 'Recover from this member instead of the best one (needs --override other-source)'),
   'in-doubt': choice(['keep', 'drop'], 'What to do with entries that may or may not be committed'),
   'new-cluster-id': choice(['auto', 'keep', 'new'], 'Cluster id of the result; auto keeps it where that is safe'),
-  'bump-revision': count(1, 'etcd: raise the revision by this much, so that watchers start over'),
+  'bump-revision': count(0, BUMP_SUMMARY),
   'self-address': text('<address>', "The source's new address for other members, if it changes"),
   'new-address': texts(
     '<member>=<host:port>',

@@ -138,12 +138,22 @@ describe('recover apply, status, undo', function () {
   3 check  done  0.4 s  6 of 6 as planned
   4 swap  done  0.4 s  1 file exchanged
 APPLIED  plan 5c2e91 in 1.9 s: n1 is a cluster of one  back: recover undo 5c2e91
+  First, on the hosts of n2 and n3 (or as soon as they are back):
+    - Keep the server from starting: move its static pod manifest out of
+      /etc/kubernetes/manifests, or stop and disable its unit.
+    - When it has stopped, set its data aside as root, and keep it until the
+      cluster is healthy again. The directory is a guess, so check it:
+      DIR=/var/lib/etcd; mkdir -m 700 "$DIR.before-5c2e91" && mv "$DIR/member" "$DIR.before-5c2e91"
+    - Before it starts again, add it with "member add", and give it the
+      --initial-cluster and --initial-cluster-state=existing that this prints.
+      With its old settings, a member without data founds a new, empty cluster.
+  The next steps are for this host.
 `,
     );
     // The plan does not say how to reach the result: the member's own data does, so that the line can be typed as it is.
     const verify = 'raft-inspector recover verify --endpoint http://127.0.0.1:23544';
     assert.match(stderr, /^Next: 1 Start etcd as usual, .*WITHOUT --force-new-cluster\n/);
-    assert.ok(stderr.endsWith(`\n      2 ${verify}\n      3 keep n2 and n3 off until their data is wiped\n`), stderr);
+    assert.ok(stderr.endsWith(`\n      2 ${verify}\n      3 keep n2 and n3 off until you add them again\n`), stderr);
     const again = json<ApplyReport>('recover', 'apply', '--execute', '--confirm', '8c6d8b45');
     assert.deepEqual([again.exit.code, again.data.state, again.next], [0, 'already-applied', [verify]]);
     assert.match(run('recover', 'apply').stdout, /^ALREADY APPLIED {2}plan 5c2e91/);

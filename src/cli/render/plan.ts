@@ -1,5 +1,12 @@
 import { LONGEST_ID } from '../../engine/model/member-report.ts';
-import { type FileChange, keepsVoters, type RecoveryPlan, shortPlanId } from '../../engine/model/plan.ts';
+import { RESTART_KUBERNETES } from '../../engine/model/kubernetes.ts';
+import {
+  bumpedRevision,
+  type FileChange,
+  keepsVoters,
+  type RecoveryPlan,
+  shortPlanId,
+} from '../../engine/model/plan.ts';
 import { contentWords } from '../../engine/recovery/pick/loss.ts';
 import type { PlanDifference } from '../../engine/recovery/plan/diff.ts';
 import { marginWords } from '../../engine/recovery/plan/plan-notes.ts';
@@ -42,6 +49,7 @@ export function* planScreen(plan: RecoveryPlan, style: Style, now = new Date(), 
   yield* paragraphs(style, [
     ['Also', copyWords(plan)],
     ['Fences', fenceWords(plan)],
+    ['Kubernetes', plan.kubernetes === undefined ? null : RESTART_KUBERNETES],
     ['Lifted', [...lifted.values()]],
     ['Note', shortList(style, notes, SHOWN_NOTES)],
   ]);
@@ -73,13 +81,11 @@ function acceptedWords({ why: { loss }, createdAt, madeBy }: RecoveryPlan, style
 
 /** What is before, and what after. */
 function facts(plan: RecoveryPlan): string[] {
-  const { outcome, why, cluster, newClusterId, keepTo, parameters } = plan;
+  const { outcome, why, cluster, newClusterId, keepTo } = plan;
   const { commitIndex, generation, revision, lastEntry } = outcome;
   const ranked = why.ranking.find(({ label }) => label === plan.source);
   const doubt = why.loss.inDoubt;
   const kept = doubt === null || keepTo >= doubt.to ? 'kept' : keepTo < doubt.from ? 'dropped' : `kept up to ${keepTo}`;
-  const isBumped = parameters['bump'] != null;
-  const revisions = isBumped ? 'bumped: watchers start anew' : 'kept; restart watchers, or add --bump-revision';
   const same = cluster.clusterId === null ? 'the store has none' : 'stays the same';
   const clusterId = newClusterId ? `${cluster.clusterId ?? 'none'} -> ${newClusterId}` : same;
   const list: [label: string, value: string | null][] = [
@@ -88,10 +94,20 @@ function facts(plan: RecoveryPlan): string[] {
     ['commit', commitIndex === null ? null : `${ranked?.commitFloor ?? '?'} -> ${commitIndex}`],
     ['in doubt', doubt === null ? 'nothing' : `${rangeOf(doubt)} -> ${kept}`],
     ['lineage', generation === null ? null : `generation ${generation - 1} -> ${generation}`],
-    ['revision', isBumped || revision !== null ? [revision ?? [], revisions].flat().join(', ') : null],
+    ['revision', revisionWords(plan)],
     ['cluster id', newClusterId || (revision ?? generation) === null ? clusterId : null],
   ];
   return list.flatMap(([label, value]) => (value === null ? [] : `${label.padEnd(10)}  ${value}`));
+}
+
+function revisionWords(plan: RecoveryPlan): string | null {
+  const bumped = bumpedRevision(plan);
+  if (bumped !== null) return `bumped to ${bumped}, so that watchers start over`;
+  const { kubernetes, outcome, store } = plan;
+  if (store !== 'etcd' && outcome.revision === null) return null;
+  const advice =
+    kubernetes?.revision === 'unchanged' ? ': no write is lost' : '; restart watchers, or add --bump-revision';
+  return `${outcome.revision === null ? '' : `${outcome.revision}, `}kept${advice}`;
 }
 
 /** Each by its name, else by the disk it was read from; two never share a name. */
@@ -149,7 +165,7 @@ function copyWords({ copies = [], source }: RecoveryPlan): string[] {
   });
 }
 
-function fenceWords({ fences, newClusterId, outcome, product, cluster }: RecoveryPlan): string[] {
+function fenceWords({ fences, outcome, cluster }: RecoveryPlan): string[] {
   const fenced = fences
     .map(({ member, addresses: [address = ''], action }) => {
       const name = nameOf(member, cluster.members);
@@ -159,12 +175,10 @@ function fenceWords({ fences, newClusterId, outcome, product, cluster }: Recover
     .sort((a, b) => (a.name < b.name ? -1 : 1));
   if (fenced.length === 0) return [];
   const all = listOf(fenced.map(({ shown }) => shown));
-  if (product === 'etcd' && newClusterId === null)
-    return [`wipe the data of ${all} BEFORE they start: cluster id stays the same`];
   if (outcome.generation !== null)
-    return [`keep ${all} off: their disks are of an older generation; wipe them before they join under new ids`];
+    return [`keep ${all} off: their data is of an older generation; set it aside before they join under new ids`];
   // One action for all is said once.
-  const [each, ...others] = new Set(fenced.map(({ name, action }) => action.replaceAll(name, 'each')));
+  const [each, ...others] = new Set(fenced.map(({ name, action }) => action.replace(` ${name} `, ' each ')));
   if (fenced.length > 1 && others.length === 0) return [`${all}: ${each}`];
   return fenced.map(({ shown, action }) => `${shown}: ${action}`);
 }

@@ -1,9 +1,8 @@
 import path from 'node:path';
 import type { SnapshotRow } from '../../engine/disks/readers/snapshots/cadence.ts';
 import type { SnapshotFileReport } from '../../engine/model/snapshot-file.ts';
-import type { RestoreReport } from '../../engine/recovery/restore/restore.ts';
 import { showDuration, showSize } from '../measure.ts';
-import { capitals, checks, hang, head, paragraphs, rest, shortList, table } from './screen.ts';
+import { capitals, hang, head, paragraphs, rest, shortList, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import type { Column } from './table.ts';
 import { counted, positionOf } from './words.ts';
@@ -105,31 +104,4 @@ export function* listScreen(
 function intervalOf({ intervalEntries, intervalMs }: SnapshotRow): string | null {
   const time = intervalMs === null || intervalMs <= 0 ? '' : ` in ${showDuration(intervalMs)}`;
   return intervalEntries === null ? null : `${intervalEntries}${time}`;
-}
-
-/** The screen of `snapshot restore`. */
-export function* restoreLines(report: RestoreReport, style: Style): Lines {
-  const { snapshot, member, into } = report;
-  const { format, index, term, state } = snapshot;
-  const isPreview = report.state === 'preview';
-  const last = term === null ? (index ?? '?') : positionOf(snapshot);
-  const context = `${format}  last entry ${last}  ${showSize(snapshot.bytes)}`;
-  const object = `${into}${isPreview ? ', nothing made' : ''}`;
-  yield* head(style, capitals(report.state), object, context);
-  const held = `${state?.keys ?? '?'} keys at revision ${state?.revision}, hash ${state?.hash ?? '?'}`;
-  // etcd's ids are drawn when it is made: those of a preview are not those of the result.
-  const isDrawn = isPreview && format === 'etcd-db';
-  const id = isDrawn ? 'a new id' : (member.id ?? 'a new id, in a new generation');
-  const name = member.name === null || member.name === member.id ? id : `${member.name} (${id})`;
-  const cluster = isDrawn ? ', in a new cluster' : member.clusterId === null ? '' : `, cluster ${member.clusterId}`;
-  const at = member.addresses.length === 0 ? '' : `, at ${member.addresses.join(' ')}`;
-  yield* paragraphs(style, [
-    ['from', `${snapshot.path}, ${snapshot.verdict}`],
-    ['holds', state?.revision == null ? null : `${held}; what was written after it is not here`],
-    ['member', `${name}, alone${cluster}${at}`],
-  ]);
-  yield* checks(style, report.checks);
-  yield* paragraphs(style, [['note', report.notes]]);
-  // A line of its own, never wrapped: it is copied.
-  if (!isPreview) yield* ['  start it:', report.start];
 }

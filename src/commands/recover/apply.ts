@@ -1,6 +1,13 @@
 import path from 'node:path';
 import { Flags } from '@oclif/core';
-import { startWords, undoCommand, verifyByHand, verifyCommand } from '../../cli/after-apply.ts';
+import {
+  afterApplyLines,
+  resultFindings,
+  startWords,
+  undoCommand,
+  verifyByHand,
+  verifyCommand,
+} from '../../cli/after-apply.ts';
 import type { Answer } from '../../cli/answer.ts';
 import { severeReason } from '../../cli/apply-consent.ts';
 import { askingWorld, certificateFlags } from '../../cli/asking-others.ts';
@@ -102,7 +109,16 @@ the original.`;
           ...fenceWords(plan),
         ].map((step, at) => `${at + 1} ${step}`)
       : [verify ?? []].flat();
-    return { data: answer, findings: [], next, screen: (style) => changes.lines(style) };
+    return {
+      data: answer,
+      findings: resultFindings(plan),
+      next,
+      *screen(style) {
+        yield* changes.lines(style);
+        yield* afterApplyLines(plan, style);
+        if (plan.fences.length > 0) yield '  The next steps are for this host.';
+      },
+    };
   }
 
   /** Scripts get commands only; people also get the steps to do by hand. */
@@ -134,5 +150,5 @@ function wayOn(
 
 function fenceWords(plan: RecoveryPlan): string[] {
   const names = plan.fences.map((fence) => fence.member).sort();
-  return names.length === 0 ? [] : [`keep ${listOf(names)} off until their data is wiped`];
+  return names.length === 0 ? [] : [`keep ${listOf(names)} off until you add them again`];
 }

@@ -1,4 +1,4 @@
-import { verifyCommand } from '../../cli/after-apply.ts';
+import { afterApplyLines, resultFindings, verifyCommand } from '../../cli/after-apply.ts';
 import type { Answer } from '../../cli/answer.ts';
 import { isLabMember, refusalFindings, severeReason } from '../../cli/apply-consent.ts';
 import { CaseCommand, namingWords, planInCase } from '../../cli/case-command.ts';
@@ -12,6 +12,7 @@ import { originals, placeFlags } from '../../cli/places.ts';
 import { connectionFlags, decisionsOf, planFlags } from '../../cli/plan-flags.ts';
 import { toolCommand } from '../../cli/quote.ts';
 import { applyLines } from '../../cli/render/apply.ts';
+import { warningLines } from '../../cli/render/manual-steps.ts';
 import { planScreen } from '../../cli/render/plan.ts';
 import { paragraphs } from '../../cli/render/screen.ts';
 import type { Style } from '../../cli/render/style.ts';
@@ -131,7 +132,7 @@ After an interruption, recover apply continues with the plan that was written. r
     if (consent === 'preview') {
       return {
         data: { plan, planFile: null, apply: preview },
-        findings: [...outcome.findings, ...refusalFindings(preview.refusals, plan.source)],
+        findings: [...outcome.findings, ...resultFindings(plan), ...refusalFindings(preview.refusals, plan.source)],
         findingsDecide: false,
         exits: preview.refusals.map((refusal) => refusal.exit as ExitCode),
         next: preview.refusals.length > 0 ? [] : [again],
@@ -150,12 +151,13 @@ After an interruption, recover apply continues with the plan that was written. r
     const verify = verifyCommand(plan, namingWords(planFile, caseDir, flags.case));
     return {
       data: { plan, planFile, apply },
-      findings: outcome.findings,
+      findings: [...outcome.findings, ...resultFindings(plan)],
       findingsDecide: false,
       next: verify === null ? [] : [verify],
       *screen(style) {
         yield* bothScreens(plan, apply, style);
-        yield* paragraphs(style, [['Start', startHints(plan)]]);
+        yield* afterApplyLines(plan, style);
+        yield* paragraphs(style, [['Start here', startHints(plan)]]);
       },
     };
   }
@@ -163,5 +165,6 @@ After an interruption, recover apply continues with the plan that was written. r
 
 function* bothScreens(plan: RecoveryPlan, report: ApplyReport, style: Style): Generator<string> {
   yield* planScreen(plan, style);
+  if (report.state === 'preview') yield* warningLines(resultFindings(plan), style);
   yield* applyLines(report, plan, style);
 }

@@ -1,6 +1,6 @@
 import fs from 'node:fs';
 import { Flags } from '@oclif/core';
-import { undoCommand } from '../../cli/after-apply.ts';
+import { resultFindings, undoCommand } from '../../cli/after-apply.ts';
 import type { Answer } from '../../cli/answer.ts';
 import { CaseCommand, namingWords } from '../../cli/case-command.ts';
 import { caseFlags } from '../../cli/case-flags.ts';
@@ -11,7 +11,7 @@ import { overridesOf } from '../../cli/live-command.ts';
 import { originals, placeFlags } from '../../cli/places.ts';
 import { addressFindings, connectionFlags, decisionsOf, planFlags } from '../../cli/plan-flags.ts';
 import { commandLine } from '../../cli/quote.ts';
-import { findingLines } from '../../cli/render/screen.ts';
+import { warningLines } from '../../cli/render/manual-steps.ts';
 import { planScreen } from '../../cli/render/plan.ts';
 import { respell } from '../../cli/respell.ts';
 import { refuseWithoutSource } from '../../cli/restore-command.ts';
@@ -37,6 +37,8 @@ export default class RecoverPlan extends CaseCommand<RecoveryPlan> {
 edit the plan: apply rejects a changed file. Create a new one instead.
 
 Entries in doubt are kept, unless you say --in-doubt drop. Entries known to be committed are never cut.
+
+Kubernetes data gets a revision bump unless it is proven that no write is lost. --bump-revision 0 turns that off.
 
 A refusal names its rule (exit 4). certain-loss, other-source and quorum-present can be lifted with --override, one at
 a time.`;
@@ -96,7 +98,7 @@ a time.`;
       progress: this.progress,
     });
     if (flags.output === '-') return this.toStdout(plan);
-    const moved = await addressFindings(plan, flags);
+    const warnings = [...resultFindings(plan), ...(await addressFindings(plan, flags))];
     if (flags.output === undefined)
       keepEvidence(
         caseDir,
@@ -108,14 +110,14 @@ a time.`;
     const named = this.isForPeople() ? namingWords(file, caseDir, flags.case) : [file];
     return {
       data: plan,
-      findings: [...outcome.findings, ...moved],
+      findings: [...outcome.findings, ...warnings],
       // The loss is part of the plan, and was accepted with it.
       findingsDecide: false,
       // A plan of a copy does not know where the data is, and rehearse and apply have to be told.
       next: nextAfter(plan, named, respell(encryptionFlags, flags)),
       *screen(style) {
         yield* planScreen(plan, style, new Date(), undoCommand(plan, named));
-        yield* findingLines(moved, style);
+        yield* warningLines(warnings, style);
         yield `  ${'Written'.padEnd(12)}${file}`;
       },
     };

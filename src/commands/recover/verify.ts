@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core';
-import { undoCommand } from '../../cli/after-apply.ts';
+import { kubernetesLines, undoCommand } from '../../cli/after-apply.ts';
 import type { Answer } from '../../cli/answer.ts';
 import { CaseCommand } from '../../cli/case-command.ts';
 import { caseFlags, planArg } from '../../cli/case-flags.ts';
@@ -13,6 +13,7 @@ import { respell } from '../../cli/respell.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { type MemberList, nameOf } from '../../engine/live/member-list.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
+import { kubernetesFindings } from '../../engine/model/kubernetes.ts';
 import { canBeAsked, liveKind, ownApi, type RecoveryPlan } from '../../engine/model/plan.ts';
 import type { VerifyReport } from '../../engine/model/verify-report.ts';
 import { keepResult, passedRehearsal, VERIFICATION_FILE } from '../../engine/recovery/case/case-results.ts';
@@ -85,12 +86,12 @@ Whatever could not be checked is shown with a dash and does not count as a failu
       const list = await cluster.memberList({ timeoutMs: this.globals.timeout ?? TIMEOUT_MS });
       return {
         data: report,
-        findings: failures(report, plan, words),
+        findings: [...failures(report, plan, words), ...kubernetesFindings(plan.kubernetes)],
         next:
           report.verdict === 'verified'
             ? growth(plan, list, flags.lab, again, words)
             : [commandLine('raft-inspector', 'member', 'list', ...again)],
-        screen: (style) => verifyLines(report, plan, style),
+        screen: (style) => [...verifyLines(report, plan, style), ...kubernetesLines(plan, style)],
       };
     });
   }

@@ -4,11 +4,17 @@ import type { Answer } from '../../cli/answer.ts';
 import { ChangeCommand } from '../../cli/change-command.ts';
 import { telling } from '../../cli/failure.ts';
 import { overridesOf } from '../../cli/live-command.ts';
+import { BUMP_SUMMARY } from '../../cli/plan-flags.ts';
 import { toolCommand } from '../../cli/quote.ts';
-import { restoreLines } from '../../cli/render/snapshots.ts';
+import { restoreLines } from '../../cli/render/restore.ts';
 import { respell } from '../../cli/respell.ts';
 import { RefusedError } from '../../engine/errors.ts';
-import { type RestoreReport, restoreSnapshot, UNVERIFIED } from '../../engine/recovery/restore/restore.ts';
+import {
+  type RestoreReport,
+  restoreFindings,
+  restoreSnapshot,
+  UNVERIFIED,
+} from '../../engine/recovery/restore/restore.ts';
 import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
 
 export default class SnapshotRestore extends ChangeCommand<RestoreReport> {
@@ -19,7 +25,9 @@ engine, of etcdctl snapshot save and of consul snapshot save, also packed with g
 Previews by default; acts with --execute. The file is verified first. The directory is built next to its target,
 read back and then moved into place: you get all of it, or nothing.
 
-Writes made after the snapshot are not in it. If a member's own data directory survived, recover plan keeps more.`;
+Writes made after the snapshot are not in it. If a member's own data directory survived, recover plan keeps more.
+
+Kubernetes data gets a revision bump, and a NOSPACE alarm is cleared. The output says what to do on the other hosts.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> backup.db --into /var/lib/etcd-new --name n1 --address https://10.0.0.11:2380',
     '<%= config.bin %> <%= command.id %> backup.snap --into ./n1-g2 --execute',
@@ -40,12 +48,7 @@ Writes made after the snapshot are not in it. If a member's own data directory s
       helpValue: '<address>',
       summary: 'Where other members reach it: host:port, or a peer URL for etcd; may be repeated',
     }),
-    'bump-revision': Flags.integer({
-      min: 1,
-      helpValue: '<n>',
-      summary:
-        'etcd: raise the revision by this much and mark what came before as compacted, so that watchers start over',
-    }),
+    'bump-revision': Flags.integer({ min: 0, helpValue: '<n>', summary: BUMP_SUMMARY }),
     ...encryptionFlags,
     execute: Flags.boolean({ helpGroup: 'CHANGE', summary: 'Make the change; without this flag, only preview it' }),
   };
@@ -84,12 +87,19 @@ Writes made after the snapshot are not in it. If a member's own data directory s
     });
     return {
       data: report,
-      findings: [],
+      findings: restoreFindings(report),
       next:
         report.state === 'preview'
           ? [again]
-          : [toolCommand('inspect member', flags.into, ...respell(encryptionFlags, flags))],
+          : [toolCommand('inspect member', flags.into, ...respell(encryptionFlags, flags)), addCommand(report)],
       screen: (style) => restoreLines(report, style),
     };
   }
+}
+
+/** Previews the addition of the first of the other members. */
+function addCommand({ regrowth: { others, endpoint } }: RestoreReport): string {
+  const [first] = others;
+  const member = [first?.name ?? '<name>', first?.address ?? '<address>'];
+  return toolCommand('member add', ...member, '--endpoint', endpoint ?? '<host:port>');
 }

@@ -139,6 +139,8 @@ const onePlan = z.strictObject({
   rollback: z.strictObject({ command: text, until: text }),
   overrides: z.array(z.strictObject({ rule: name, at: z.iso.datetime(), by: text })).max(100),
   notes: texts,
+  kubernetes: z.strictObject({ revision: z.enum(['bumped', 'unchanged', 'may-go-back']) }).optional(),
+  alarms: texts.optional(),
   connection: z.strictObject({ endpoints: texts, cacert: maybeText, cert: maybeText, key: maybeText }).nullable(),
   quotaBytes: counter.optional(),
   digest: sha256,

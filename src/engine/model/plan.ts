@@ -1,5 +1,7 @@
 import type { LogIndex, LogPosition, MemberId, Term } from '../raft/core/types.ts';
 import { canonicalDigest, type DoubtSummary } from './evidence.ts';
+import { isRecord } from './is-record.ts';
+import type { KubernetesFacts } from './kubernetes.ts';
 import { nameOf, type StoreName } from './member-report.ts';
 import type { LossReport, RankedMember } from './pick-report.ts';
 
@@ -197,6 +199,10 @@ export interface RecoveryPlan {
   overrides: OverrideRecord[];
   /** What else a reviewer should know, one sentence each. */
   notes: string[];
+  /** Present if the store holds Kubernetes data. */
+  kubernetes?: KubernetesFacts;
+  /** The alarms that stay raised in the result (etcd); absent if there are none. */
+  alarms?: string[];
   /** How to reach the running result; paths only, never a secret. */
   connection: { endpoints: string[]; cacert: string | null; cert: string | null; key: string | null } | null;
   /** How large the server's database may become, where its own configuration was named and says so (etcd). */
@@ -214,6 +220,12 @@ export function shortPlanId(plan: { readonly planId: string }): string {
 export function startHints({ steps }: Pick<RecoveryPlan, 'steps'>): string[] {
   const start = steps.find((step) => step.kind === 'swap')?.after?.['start'];
   return Array.isArray(start) ? start.filter((hint) => typeof hint === 'string') : [];
+}
+
+/** The revision that the plan raises the store to; null if it does not raise it. */
+export function bumpedRevision({ parameters }: Pick<RecoveryPlan, 'parameters'>): number | null {
+  const bump = parameters['bump'];
+  return isRecord(bump) && typeof bump['revision'] === 'number' ? bump['revision'] : null;
 }
 
 /** What operators call a member that a plan names by its name or id. */

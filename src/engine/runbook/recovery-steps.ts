@@ -1,4 +1,7 @@
-import { mdText } from '../model/markdown-text.ts';
+import { keptAlarmFindings } from '../model/kept-alarms.ts';
+import { kubernetesSteps } from '../model/kubernetes.ts';
+import { oldMembersOf } from '../model/old-members.ts';
+import { mdBlock, mdText } from '../model/markdown-text.ts';
 import { calledIn, ownTools, type RecoveryPlan, shortPlanId, startHints, whyRehearsedOffline } from '../model/plan.ts';
 import type { LossVerdict } from '../model/pick-report.ts';
 import { addressBlank, grow } from './growth-steps.ts';
@@ -26,6 +29,7 @@ export function stepsOf(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] 
     ...agree(plan, words),
     ...change(plan, words),
     ...startAndVerify(plan, words),
+    ...restartKubernetes(plan),
     ...grow(plan, words),
     ...finish(plan, words),
   ];
@@ -85,6 +89,11 @@ function fence(plan: RecoveryPlan): RunbookStep {
     text: [
       'A member that comes back with old data forms a second cluster. Before anything is started:',
       lines.join('\n'),
+      'On each of their hosts:',
+      ...oldMembersOf(plan).steps.flatMap(({ text, command }) => [
+        mdText(text),
+        ...(command === undefined ? [] : [mdBlock([command], 'text').join('\n')]),
+      ]),
     ],
     expect: 'each of them is off and cannot start by itself (unit disabled, manifest moved, volume detached)',
     otherwise: 'do not continue: two clusters with one name are worse than none',
@@ -178,7 +187,10 @@ function change(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
 }
 
 function startAndVerify(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
-  const hints = startHints(plan);
+  const hints = [
+    ...startHints(plan),
+    ...keptAlarmFindings(plan.alarms).map(({ message, fix }) => `Note that ${message}. ${fix}`),
+  ];
   const { connection } = words;
   const source = mdText(plan.source);
   const start: RunbookStep = {
@@ -205,6 +217,20 @@ function startAndVerify(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] 
       expect: connection === null ? `one leader, ${source} alone, a write accepted and read back` : 'VERIFIED, exit 0',
       otherwise: 'keep traffic away, stop the server, and go to the way back',
       gate: 'Is it verified, with a check of your own data? Who looked?',
+    },
+  ];
+}
+
+function restartKubernetes({ kubernetes }: RecoveryPlan): RunbookStep[] {
+  if (kubernetes === undefined) return [];
+  return [
+    {
+      id: 'restart-kubernetes',
+      title: 'Restart the Kubernetes control plane',
+      text: kubernetesSteps(kubernetes).map((step) => `${mdText(step)}.`),
+      expect: 'a new Deployment gets its ReplicaSet',
+      otherwise: 'look for an API server or a controller manager that was not restarted',
+      isDone: 'Are they restarted on every control plane host?',
     },
   ];
 }

@@ -5,7 +5,7 @@ import { InspectorError, RefusedError, UnreachableError, UsageError } from '../.
 import type { CallOptions, KvAccess, LiveCluster } from '../../live/cluster.ts';
 import { type MemberList, toleranceOf } from '../../live/member-list.ts';
 import type { CheckLine } from '../../model/check-line.ts';
-import { type RecoveryPlan, shortPlanId } from '../../model/plan.ts';
+import { bumpedRevision, type RecoveryPlan, shortPlanId } from '../../model/plan.ts';
 import type { VerifyReport } from '../../model/verify-report.ts';
 import { operatorCheck } from './operator-check.ts';
 import { lookAtState, type RehearsedState } from './state-check.ts';
@@ -62,6 +62,7 @@ export async function verifyRecovery(
     votersCheck(plan, list),
     entriesCheck(plan, list),
     state.check,
+    ...revisionChecks(plan, state.revision),
     await guarded('write', () =>
       leader.ok === false && list.leader !== null
         ? Promise.resolve({ name: 'write', ok: null, detail: 'nothing was written: this is not the planned cluster' })
@@ -172,6 +173,17 @@ function entriesCheck({ outcome }: RecoveryPlan, { commitIndex }: MemberList): C
       ? `no entry missing, 1-${commitIndex}`
       : `only entries up to ${commitIndex} are committed; the plan goes up to ${planned}`,
   };
+}
+
+/** A server that was started on other data, such as the backup, has the old revision. */
+function revisionChecks(plan: RecoveryPlan, revision: number | null): CheckLine[] {
+  const [name, planned] = ['revision', bumpedRevision(plan)];
+  if (planned === null) return [];
+  if (revision === null) return [{ name, ok: null, detail: `revision: not compared with the planned ${planned}` }];
+  const ok = revision >= planned;
+  return [
+    { name, ok, detail: ok ? `revision ${revision}, bumped` : `revision ${revision} is below the planned ${planned}` },
+  ];
 }
 
 function votersCheck({ outcome }: RecoveryPlan, { members }: MemberList): CheckLine {

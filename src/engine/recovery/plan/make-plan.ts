@@ -150,7 +150,15 @@ function decide(
     keepTo: inDoubt === 'keep' ? last : floor,
     floor,
     newClusterId: request.newClusterId,
-    bumpRevision: request.bumpRevision,
+    bumpRevision: request.bumpRevision === 0 ? null : request.bumpRevision,
+    revisions: {
+      isBumpOff: request.bumpRevision === 0,
+      mayLoseWrites: loss.verdict !== 'none' || loss.proof !== 'proven' || (inDoubt === 'drop' && floor < last),
+      highestSeen: Math.max(
+        request.facts.seenRevision ?? 0,
+        ...kin.map(({ evidence }) => evidence.report.state?.revision ?? 0),
+      ),
+    },
     selfAddress: request.selfAddress,
     newAddresses,
     raftProtocol: request.raftProtocol ?? null,

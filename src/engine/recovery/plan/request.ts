@@ -16,6 +16,7 @@ export interface PlanRequest {
   source?: string;
   inDoubt: 'keep' | 'drop';
   newClusterId: 'auto' | 'keep' | 'new';
+  /** 0: never raise the revision. Null: raise it if this is Kubernetes data and it may go back. */
   bumpRevision: number | null;
   selfAddress: string | null;
   /** Address of each voter by id, name or label of its disk; null: the source becomes a cluster of one. */

@@ -99,6 +99,8 @@ export function seal(request: PlanRequest, parts: Parts): RecoveryPlan {
     },
     overrides: [...parts.used].map((rule) => ({ rule, at: decision.now.toISOString(), by })),
     notes,
+    ...(draft.kubernetes === undefined ? {} : { kubernetes: draft.kubernetes }),
+    ...(draft.alarms === undefined || draft.alarms.length === 0 ? {} : { alarms: draft.alarms }),
     connection: request.connection,
     ...(request.quotaBytes == null ? {} : { quotaBytes: request.quotaBytes }),
   });

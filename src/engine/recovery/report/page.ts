@@ -1,6 +1,7 @@
 import type { CheckLine } from '../../model/check-line.ts';
 import type { DrillStep } from '../../model/drill-record.ts';
 import { showDuration } from '../../model/measure-words.ts';
+import { kubernetesSteps } from '../../model/kubernetes.ts';
 import { calledIn, canBeAsked, keepsVoters, type RecoveryPlan, shortPlanId } from '../../model/plan.ts';
 import { APPLIED, type ReportPage, type ReportTile } from '../../model/report-page.ts';
 import type { CaseRecord } from './case-record.ts';
@@ -220,6 +221,9 @@ function followUpsOf(plan: RecoveryPlan, now: Date): ReportPage['followUps'] {
   });
   return [
     ...plan.fences.map((fence, at) => row(`fence-${at + 1}`, `${called(fence.member)}: ${fence.action}`)),
+    ...(plan.kubernetes === undefined ? [] : kubernetesSteps(plan.kubernetes)).map((step, at) =>
+      row(`kubernetes-${at + 1}`, step),
+    ),
     ...plan.joins.map((join, at) =>
       row(`join-${at + 1}`, `${called(join.member)} joins with an empty directory, one member at a time`),
     ),

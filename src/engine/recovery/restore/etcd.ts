@@ -6,11 +6,13 @@ import { CheckFailedError, RefusedError } from '../../errors.ts';
 import { copyFile } from '../../files/copy.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
+import type { DbAlarm } from '../../disks/readers/etcd/db/index.ts';
 import { etcdReader } from '../../disks/readers/etcd/reader.ts';
 import { snapName } from '../../disks/readers/etcd/snap-file.ts';
 import { segmentName } from '../../disks/readers/etcd/wal-segments.ts';
 import { editBolt } from '../../disks/writers/bbolt/edit.ts';
 import { confStateJson, memberJson, type MemberToWrite } from '../../disks/writers/etcd/member-json.ts';
+import { idNumber, varintField } from '../../disks/writers/etcd/protobuf.ts';
 import { writeSnapFile } from '../../disks/writers/etcd/snap-file.ts';
 import { v2StoreJson } from '../../disks/writers/etcd/v2-store.ts';
 import { writeSegment } from '../../disks/writers/etcd/wal-segment.ts';
@@ -22,8 +24,10 @@ export interface EtcdIdentity {
   readonly peerUrls: readonly string[];
   /** Goes into the ids, so that two restores of one file do not take each other for the same cluster. */
   readonly token: string;
-  /** Adds to the revision and marks all before it compacted, so that watchers start over; null: not. */
-  readonly bumpRevision: number | null;
+  /** The revision to continue from, with all before it marked compacted; null: it stays. */
+  readonly revision: number | null;
+  /** The alarms of the image that stay raised. */
+  readonly alarms: readonly DbAlarm[];
 }
 
 /** A bolt image is a multiple of this; the appended SHA-256 leaves a remainder of 32. */
@@ -51,7 +55,7 @@ export function etcdIds(peerUrls: readonly string[], token: string): { memberId:
 
 /**
  * A member's directory of a file of `etcdctl snapshot save`: a cluster of one with new ids, log and `.snap` begun at
- * the entry that the image has applied. Users, leases and alarms stay as they are in the image.
+ * the entry that the image has applied. Users and leases stay as they are in the image.
  * @see etcd v3.6.14, etcdutl/snapshot/v3_snapshot.go (Restore), which begins the log at entry 1 instead
  */
 export async function buildEtcd(
@@ -76,17 +80,14 @@ export async function buildEtcd(
   for (const directory of [snapDirectory, walDirectory]) fs.mkdirSync(directory, { recursive: true, mode: 0o700 });
   const db = path.join(snapDirectory, 'db');
   await copyImage(file, db);
-  const bump =
-    identity.bumpRevision === null || report.state?.revision == null
-      ? []
-      : bumpEdits(report.state.revision + identity.bumpRevision);
   editBolt(db, [
     { bucket: 'members', kind: 'replace', items: [[memberId, memberJson(member)]] },
     { bucket: 'members_removed', kind: 'replace', items: [] },
+    { bucket: 'alarm', kind: 'replace', items: identity.alarms.map((alarm) => [alarmKey(alarm), '']) },
     ...(hasConfState
       ? [{ bucket: 'meta', kind: 'set' as const, items: [['confState', confStateJson(memberId)] as const] }]
       : []),
-    ...bump,
+    ...(identity.revision === null ? [] : bumpEdits(identity.revision)),
   ]);
   writeSnapFile(path.join(snapDirectory, snapName(position)), position, confState, v2StoreJson(member, [], version));
   writeSegment(path.join(walDirectory, segmentName(0, position.index)), {
@@ -104,7 +105,7 @@ export function checkEtcd(
   directory: string,
   report: SnapshotFileReport,
   restored: RestoredEtcd,
-  isBumped: boolean,
+  bumpedTo: number | null,
 ): CheckLine[] {
   const { report: member, findings } = etcdReader.read(directory, { depth: 'full' });
   // An alarm is part of the state, and stays raised until it is disarmed.
@@ -132,8 +133,14 @@ export function checkEtcd(
       ok: member.lastEntry.index === restored.position.index && member.lastEntry.term === restored.position.term,
       detail: `at entry ${member.lastEntry.term}/${member.lastEntry.index}`,
     },
-    ...(isBumped
-      ? []
+    ...(bumpedTo !== null
+      ? [
+          {
+            name: 'revision',
+            ok: member.state?.revision === bumpedTo,
+            detail: `revision ${member.state?.revision ?? 'unknown'}, raised from ${report.state?.revision}`,
+          },
+        ]
       : [
           {
             name: 'state',
@@ -151,6 +158,14 @@ export function checkEtcd(
       'Nothing was left behind. This is a bug: report it with the snapshot',
     );
   return lines;
+}
+
+const ALARM_TYPES: Readonly<Record<string, number>> = { NONE: 0, NOSPACE: 1, CORRUPT: 2 };
+
+/** etcdserverpb.AlarmMember {1 V memberID, 2 V alarm}, without zero values: etcd deletes an alarm by these bytes. */
+function alarmKey({ memberId, alarm }: DbAlarm): Buffer {
+  const values = [idNumber(memberId), BigInt(ALARM_TYPES[alarm] ?? alarm)];
+  return Buffer.concat(values.flatMap((value, at) => (value === 0n ? [] : [varintField(at + 1, value)])));
 }
 
 /** The image without the hash behind it. */

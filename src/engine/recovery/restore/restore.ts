@@ -4,8 +4,11 @@ import { RefusedError, UsageError } from '../../errors.ts';
 import { type FileOps, REAL_FILES } from '../../files/file-ops.ts';
 import type { MemberId } from '../../raft/core/types.ts';
 import type { CheckLine } from '../../model/check-line.ts';
+import type { Finding } from '../../model/finding.ts';
+import { keptAlarmFindings } from '../../model/kept-alarms.ts';
+import { kubernetesFindings } from '../../model/kubernetes.ts';
+import { type ManualStep, retireSteps } from '../../model/old-members.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
-import type { Progress } from '../../model/reading.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { openPlainSnapshot, type PlainSnapshot } from '../../disks/places/plain-snapshot.ts';
 import { scratchRoom } from '../../disks/places/unpack-room.ts';
@@ -14,41 +17,31 @@ import { verifySnapshotPath } from '../../disks/readers/snapshots/index.ts';
 import { restoreNativeSnapshot } from '../targets/native/restore.ts';
 import { buildWhole, refuseTaken, removeAside } from './aside.ts';
 import { buildConsul, checkConsul, consulIdentity, isConsulSnapshot } from './consul.ts';
-import { buildEtcd, checkEtcd, etcdIds } from './etcd.ts';
-import type { Keyring } from '../../raft/native/keyring.ts';
+import { etcdRecipe } from './etcd-recipe.ts';
+import type { EtcdRestoreFacts, Recipe, Regrowth, RestoredMember, RestoreRequest } from './recipe.ts';
 import { isWholeCopy } from '../../disks/readers/snapshots/check-list.ts';
 
-export interface RestoreRequest {
-  /** To verify an encrypted snapshot with; the new directory stays encrypted. */
-  readonly keys?: Keyring;
-  readonly file: string;
-  /** A directory that does not exist, or is empty. */
-  readonly into: string;
-  /** etcd: the member's name; default `default`, as etcd's own. */
-  readonly name: string | undefined;
-  /** Consul: the server's id; native: the member's id. */
-  readonly id: string | undefined;
-  /** etcd: its peer URLs; else `host:port`. */
-  readonly addresses: readonly string[];
-  readonly bumpRevision: number | null;
-  readonly overrides: readonly string[];
-  readonly now: Date;
-  readonly act: boolean;
-  readonly progress?: Progress | undefined;
-}
+export type { RestoreRequest };
 
 /** The answer of `snapshot restore`. */
-export interface RestoreReport {
+export interface RestoreReport extends EtcdRestoreFacts {
   state: 'preview' | 'restored';
   snapshot: SnapshotFileReport;
   into: string;
-  /** What the new cluster of one is. Ids that were not given are known once it is made. */
-  member: { id: string | null; name: string | null; addresses: string[]; clusterId: string | null };
+  member: RestoredMember;
   checks: CheckLine[];
   /** How it is started: one line, quoted for a shell where it is a command. */
   start: string;
   /** What has to be known before it is started. */
   notes: string[];
+  /** What to do on every other host of the old cluster before it is started. */
+  otherHosts: ManualStep[];
+  regrowth: Regrowth;
+}
+
+/** What the operator must not miss about a restore. */
+export function restoreFindings({ kubernetes, alarms }: RestoreReport): Finding[] {
+  return [...kubernetesFindings(kubernetes), ...keptAlarmFindings(alarms)];
 }
 
 /** A file without a checksum is restored only when the operator overrides this rule. */
@@ -72,6 +65,9 @@ export async function restoreSnapshot(request: RestoreRequest, ops: FileOps = RE
     member: recipe.member,
     start: recipe.start,
     notes: recipe.notes ?? [],
+    otherHosts: retireSteps(recipe.product, 'before-restore'),
+    regrowth: recipe.regrowth ?? { others: [], endpoint: null },
+    ...recipe.facts,
   };
   if (!request.act) return { ...report, state: 'preview', checks: [] };
   let checks: CheckLine[] = [];
@@ -123,14 +119,6 @@ async function verified({ file, overrides, progress, keys }: RestoreRequest): Pr
   return report;
 }
 
-interface Recipe {
-  member: RestoreReport['member'];
-  readonly start: string;
-  readonly notes?: string[];
-  build(directory: string): Promise<unknown>;
-  check(directory: string): CheckLine[] | Promise<CheckLine[]>;
-}
-
 /** @param from Where it can be read: messages name the file that the operator named, which may be packed. */
 function recipeFor(snapshot: SnapshotFileReport, request: RestoreRequest, from: string): Recipe {
   if (snapshot.format === 'file-snapshot' && isConsulSnapshot(from)) return consulRecipe(snapshot, request, from);
@@ -155,6 +143,7 @@ function nativeRecipe({ file, id, addresses, now }: RestoreRequest, from: string
   const [address] = addresses;
   const recipe: Recipe = {
     member: { id: id ?? null, name: id ?? null, addresses: [...addresses], clusterId: null },
+    product: 'native',
     start: 'raft-inspector node start, with a configuration that names this member and generation',
     async build(directory) {
       const made = await restoreNativeSnapshot(from, directory, {
@@ -181,52 +170,12 @@ function nativeRecipe({ file, id, addresses, now }: RestoreRequest, from: string
   return recipe;
 }
 
-function etcdRecipe(
-  snapshot: SnapshotFileReport,
-  { into, name = 'default', addresses, bumpRevision, now, act }: RestoreRequest,
-  from: string,
-): Recipe {
-  const peerUrls = addresses.length === 0 ? ['http://localhost:2380'] : addresses;
-  for (const peerUrl of peerUrls)
-    if (!/^https?:\/\/[^/\s]+:\d+$/.test(peerUrl) || !URL.canParse(peerUrl))
-      throw new UsageError(
-        `${peerUrl} is not a peer URL`,
-        'Give scheme, host and port: --address https://10.0.0.11:2380',
-      );
-  const identity = { name, peerUrls, token: `restored-${now.toISOString()}`, bumpRevision };
-  const { memberId, clusterId } = etcdIds(peerUrls, identity.token);
-  let restored: Awaited<ReturnType<typeof buildEtcd>> | undefined;
-  return {
-    // Ids are drawn anew each time: those of a preview would belong to no member.
-    member: { id: act ? memberId : null, name, addresses: [...peerUrls], clusterId: act ? clusterId : null },
-    start: etcdStart(name, peerUrls, into),
-    notes: [
-      'Start it WITHOUT --force-new-cluster; its client URLs and certificates as before',
-      ...(addresses.length === 0
-        ? [`Members on other hosts cannot reach it at ${peerUrls.join(', ')}: name its own address with --address`]
-        : []),
-    ],
-    async build(directory) {
-      restored = await buildEtcd(from, snapshot, identity, directory);
-    },
-    check: (directory) =>
-      checkEtcd(directory, snapshot, restored as NonNullable<typeof restored>, bumpRevision !== null),
-  };
-}
-
-/** The command to copy. Where a URL has an IP address, etcd can listen there; a name it only advertises. */
-function etcdStart(name: string, peerUrls: readonly string[], into: string): string {
-  const urls = shellQuote(peerUrls.join(','));
-  const canListen = peerUrls.every((url) => isIP(hostOf(url)) !== 0);
-  return [
-    `etcd --name ${shellQuote(name)} --initial-advertise-peer-urls ${urls}`,
-    ...(canListen ? [`--listen-peer-urls ${urls}`] : []),
-    `--data-dir ${shellQuote(into)}`,
-  ].join(' ');
-}
-
-function hostOf(url: string): string {
-  return new URL(url).hostname.replace(/^\[|\]$/g, '');
+/** Consul has to listen at the address in its data, and does not start without `-bind` on a host with several. */
+function consulStart(address: string, into: string): string {
+  const colon = address.lastIndexOf(':');
+  const [host, port] = [address.slice(0, colon), address.slice(colon + 1)];
+  const bind = isIP(host.replace(/^\[|\]$/g, '')) === 0 ? '' : ` -bind ${shellQuote(host)}`;
+  return `consul agent -server -data-dir ${shellQuote(into)}${bind}${port === '8300' ? '' : ` -server-port ${port}`}`;
 }
 
 function consulRecipe(
@@ -238,7 +187,8 @@ function consulRecipe(
   let restored: ReturnType<typeof buildConsul> | undefined;
   return {
     member: { id: server.id, name: null, addresses: [server.address], clusterId: null },
-    start: `consul agent -server -data-dir ${shellQuote(into)}`,
+    product: 'consul',
+    start: consulStart(server.address, into),
     notes: ['Start it without -bootstrap-expect above 1; its other settings as before'],
     build(directory) {
       restored = buildConsul(from, snapshot, server, directory, now);

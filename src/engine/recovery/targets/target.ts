@@ -1,5 +1,6 @@
 import type { LogIndex } from '../../raft/core/types.ts';
 import type { CheckLine } from '../../model/check-line.ts';
+import type { KubernetesFacts } from '../../model/kubernetes.ts';
 import type { MemberReading, Progress } from '../../model/reading.ts';
 import type { FileChange, Join, PlannedMember, PlannedOutcome, Swap, TargetKind, Fence } from '../../model/plan.ts';
 
@@ -12,6 +13,15 @@ export interface Decision {
   readonly newClusterId: 'auto' | 'keep' | 'new';
   /** Adds this to the store's revision, so that watchers see a compaction; null: not asked for. */
   readonly bumpRevision: number | null;
+  /** What decides the default bump of Kubernetes data. Absent: writes may be lost, and the default is on. */
+  readonly revisions?: {
+    /** The operator gave `--bump-revision 0`. */
+    readonly isBumpOff: boolean;
+    /** False only if it is proven that the entries up to `keepTo` hold every committed write. */
+    readonly mayLoseWrites: boolean;
+    /** The highest revision on any surveyed disk, or seen by a client. */
+    readonly highestSeen: number;
+  };
   /** The address of the new single member, where it changes. */
   readonly selfAddress: string | null;
   /**
@@ -67,6 +77,9 @@ export interface TargetDraft {
   readonly notes: string[];
   /** What starts the server afterwards, and what must not be given; one line each. */
   readonly startHints: string[];
+  /** As in the plan. */
+  readonly kubernetes?: KubernetesFacts | undefined;
+  readonly alarms?: string[];
 }
 
 export interface BuildRequest {

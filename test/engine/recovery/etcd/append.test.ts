@@ -144,7 +144,7 @@ describe('etcd append target', () => {
   it('builds the same bytes from the same plan', async () => {
     const root = make({ log: puts('x'), commit: 4 });
     const [first, second] = [await staged(root, { bumpRevision: 1000 }), await staged(root, { bumpRevision: 1000 })];
-    for (const file of [SEGMENT, 'member/snap/db']) {
+    for (const { path: file } of first.draft.changes.filter(({ kind }) => kind !== 'remove')) {
       assert.deepEqual(
         fs.readFileSync(path.join(first.directory, file)),
         fs.readFileSync(path.join(second.directory, file)),
@@ -154,30 +154,22 @@ describe('etcd append target', () => {
     assert.deepEqual(first.draft, second.draft);
   });
 
-  it('raises the revision together with the log, as one directory', async () => {
-    const root = make({ log: puts('x', 'y'), commit: 4 });
-    fs.writeFileSync(path.join(root, 'member/wal/0.tmp'), '');
-    const { draft, reading } = await staged(root, { bumpRevision: 1000 });
-    assert.deepEqual(draft.swap, { kind: 'directory', path: 'member' });
-    assert.deepEqual(
-      draft.changes.map(({ path: file, kind }) => [file, kind]),
-      [
-        [SEGMENT, 'replace'],
-        ['member/snap/db', 'replace'],
-        ['member/wal/0.tmp', 'remove'],
-      ],
-    );
+  it('rebuilds the log when it raises the revision, so that no member replays it from the start', async () => {
+    const { draft, reading } = await staged(make({ log: puts('x', 'y'), commit: 4 }), { bumpRevision: 1000 });
+    assert.deepEqual([draft.kind, draft.swap], ['etcd-rebuild', { kind: 'directory', path: 'member' }]);
+    assert.ok(reading.report.log.firstIndex > 1);
     assert.equal(reading.report.state?.revision, 1002);
     assert.equal(draft.outcome.revision, 1004);
   });
 
-  it('does not raise the revision under transactions that are still to be applied', async () => {
-    const root = make({ log: [...puts('x'), { raw: Buffer.from([0x32, 0x00]) }], commit: 5 });
-    await assert.rejects(
-      stage(root, { bumpRevision: 1000 }),
-      (error: RefusedError) => error.rule === 'bump-with-transactions',
-    );
-    assert.equal((await staged(root)).draft.kind, 'etcd-append');
+  it('still builds the plan of an earlier version that appends and raises the revision', async () => {
+    const root = make({ log: puts('x'), commit: 4 });
+    const { draft, directory } = await staged(root);
+    const parameters = { ...draft.parameters, bump: { db: 'member/snap/db', revision: 1002 } };
+    for (const file of [SEGMENT, 'member/snap/db']) fs.rmSync(path.join(directory, file));
+    await etcdAppendTarget.build({ dataDir: root, into: directory, parameters });
+    assert.deepEqual(failures(await etcdAppendTarget.check(directory, draft.outcome, parameters)), []);
+    assert.equal(etcdReader.read(directory, {}).report.state?.revision, 1002);
   });
 
   it('tells what the db goes on listing before 3.6, and removes it from 3.6 on', async () => {

@@ -21,7 +21,7 @@ describe('etcd plans, applied and undone', () => {
 
   for (const [what, request, target] of [
     ['append', {}, 'etcd-append'],
-    ['append with a raised revision', { bumpRevision: 1000 }, 'etcd-append'],
+    ['rebuild with a raised revision', { bumpRevision: 1000 }, 'etcd-rebuild'],
     ['rebuild with a new cluster id', { newClusterId: 'new' }, 'etcd-rebuild'],
   ] as [string, Partial<PlanRequest>, string][]) {
     it(`${what}: applied it is a cluster of one, undone it has its old bytes`, async () => {

@@ -19,7 +19,7 @@ describe('snapshot restore of a packed backup', () => {
     const into = path.join(root, 'new');
     return restoreSnapshot({
       ...{ file, into, name: 'n1', id: more.id, addresses: more.addresses ?? ['http://127.0.0.1:12380'] },
-      ...{ bumpRevision: null, overrides: [], now: new Date('2026-03-14T02:24:00Z'), act: true },
+      ...{ bumpRevision: 0, overrides: [], now: new Date('2026-03-14T02:24:00Z'), act: true },
     });
   }
 

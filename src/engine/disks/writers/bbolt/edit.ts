@@ -13,7 +13,7 @@ import { pageImage, type PageRow } from './fresh-pages.ts';
  * written anew), with `replace` after emptying it; `append` puts one key behind the last one of a bucket of any size.
  */
 export type BucketEdit =
-  | { bucket: string; kind: 'set' | 'replace'; items: readonly (readonly [string, string | Buffer])[] }
+  | { bucket: string; kind: 'set' | 'replace'; items: readonly (readonly [string | Buffer, string | Buffer])[] }
   | { bucket: string; kind: 'append'; key: Buffer; value: Buffer };
 
 const META_AT = 16;

@@ -1,5 +1,6 @@
 import path from 'node:path';
 import { CorruptDataError, RefusedError } from '../../../errors.ts';
+import type { KubernetesFacts } from '../../../model/kubernetes.ts';
 import type { PlannedOutcome } from '../../../model/plan.ts';
 import { readParts } from '../../../disks/readers/etcd/reader.ts';
 import type { MemberParts } from '../../../disks/readers/etcd/member-parts.ts';
@@ -8,13 +9,13 @@ import { appendToSegment } from '../../../disks/writers/etcd/wal-append.ts';
 import type { BuildRequest, Decision, RecoveryTarget, SourceDirectory, TargetDraft } from '../target.ts';
 import { isObstacle, planAppend, endOfTail, type AppendObstacle, type AppendPlan } from './append-plan.ts';
 import { appendRecords } from './append-records.ts';
-import { buildDb, bumpChange, bumpEdits, bumpFor, bumpedRevision } from './bump.ts';
+import { buildDb, bumpEdits, kubernetesFacts } from './bump.ts';
 import { checkEtcd } from './check.ts';
 import { dbFault } from './db-fault.ts';
 import { fencesFor, isHousekeeping, joinsFor, refuseBadAddress, START_HINTS } from './growth.ts';
-import { layoutOf, spareFiles, type EtcdLayout } from './layout.ts';
+import { layoutOf } from './layout.ts';
 import { minorAt } from './membership.ts';
-import { dbNotes } from './notes.ts';
+import { dbNotes, keptAlarms } from './notes.ts';
 import { lastOversized } from './oversized.ts';
 import { tailEffect } from './prediction.ts';
 import { draftRebuild } from './rebuild.ts';
@@ -24,7 +25,7 @@ import { unclearChange } from './unclear-changes.ts';
 /**
  * The default way for etcd 3.3 to 3.6: changes of the configuration and a hard state are appended to the member's log,
  * so that everything in the log stays, and a plain start applies it. Where the log cannot be continued, or a new
- * cluster id is wanted, log and snapshot are made anew around the db instead.
+ * cluster id or a higher revision is wanted, log and snapshot are made anew around the db instead.
  */
 export const etcdAppendTarget: RecoveryTarget = {
   kinds: ['etcd-append'],
@@ -38,6 +39,12 @@ export const etcdAppendTarget: RecoveryTarget = {
   },
 };
 
+/**
+ * A bump is in the db and in no entry. A member that joins and replays the old log would arrive at other revisions, and
+ * would then judge transactions differently; behind a new snapshot it receives the db itself.
+ */
+const REVISION_IS_RAISED = 'the revision is raised, and members that join must get it with a snapshot';
+
 async function draftAppend(source: SourceDirectory, decision: Decision): Promise<TargetDraft> {
   const parts = readParts(source.dataDir, { depth: 'log' });
   const layout = layoutOf(parts.directory, source.reading.report.log.entries > 0);
@@ -48,9 +55,14 @@ async function draftAppend(source: SourceDirectory, decision: Decision): Promise
   const plan = planAppend(parts, decision);
   const why = isObstacle(plan) && plan.rule !== 'already-alone' ? plan.why : whyNotContinued(source, parts, plan);
   if (why !== null) return draftRebuild(source, parts, layout, decision, why);
-  if (!isObstacle(plan)) return draftOf(source, parts, layout, plan, decision);
-  if (decision.bumpRevision !== null)
-    return draftRebuild(source, parts, layout, decision, 'only its revision is to change');
+  if (decision.bumpRevision !== null) return draftRebuild(source, parts, layout, decision, REVISION_IS_RAISED);
+  if (!isObstacle(plan)) {
+    const kept = { db: parts.backend.name, applied: parts.backend.db?.consistentIndex ?? 0, keepTo: plan.keepTo };
+    const kubernetes = kubernetesFacts(source, kept, decision);
+    return kubernetes?.revision === 'bumped'
+      ? draftRebuild(source, parts, layout, decision, REVISION_IS_RAISED)
+      : draftOf(source, parts, plan, decision, kubernetes);
+  }
   throw new RefusedError(
     plan.rule,
     plan.why,
@@ -83,15 +95,14 @@ function whyNotContinued(
 function draftOf(
   source: SourceDirectory,
   parts: MemberParts,
-  layout: EtcdLayout,
   plan: AppendPlan,
   decision: Decision,
+  kubernetes: KubernetesFacts | undefined,
 ): TargetDraft {
   const { membership, keepTo } = plan;
   const { report } = source.reading;
   const effect = tailEffect(source.reading, parts.backend.db, (report.appliedIndex ?? 0) + 1, keepTo);
-  const bump = bumpFor(source, parts.backend.name ?? layout.db, effect, decision.bumpRevision);
-  const parameters = { ...plan.parameters, bump };
+  const { parameters } = plan;
   const { term, commit } = parameters;
   const outcome: PlannedOutcome = {
     clusterId: report.clusterId,
@@ -101,18 +112,16 @@ function draftOf(
     lastEntry: { term, index: commit },
     commitIndex: commit,
     termAbove: term,
-    revision: bump ? bumpedRevision(bump, effect, report) : effect.revision,
-    stateHash: bump ? null : effect.stateHash,
+    revision: effect.revision,
+    stateHash: effect.stateHash,
   };
   const self =
     decision.selfAddress === null ? membership.self : { ...membership.self, peerUrls: [decision.selfAddress] };
   return {
     kind: 'etcd-append',
     keepTo,
-    changes: bump ? [plan.change, bumpChange(bump, report), ...spareFiles(source.dataDir, layout)] : [plan.change],
-    // One file is one rename. With the db there are two files, and a start between the renames would see one without
-    // the other.
-    swap: bump ? { kind: 'directory', path: layout.common } : { kind: 'files' },
+    changes: [plan.change],
+    swap: { kind: 'files' },
     parameters,
     outcome,
     newClusterId: null,
@@ -124,6 +133,8 @@ function draftOf(
     ),
     notes: [...plan.notes, ...dbNotes(parts.backend.db, membership)],
     startHints: [...START_HINTS],
+    kubernetes,
+    alarms: keptAlarms(parts.backend.db),
   };
 }
 

@@ -1,4 +1,5 @@
 import { RefusedError } from '../../../errors.ts';
+import { retireWords } from '../../../model/old-members.ts';
 import { shellQuote } from '../../../model/shell-quote.ts';
 import type { Fence, Join, PlannedMember } from '../../../model/plan.ts';
 import { readMemberWrite } from '../../../disks/readers/etcd/member-writes.ts';
@@ -10,9 +11,11 @@ export function fencesFor(others: readonly StoreMember[], hasNewId: boolean): Fe
     member: name ?? id,
     id,
     addresses: [...peerUrls],
-    action: hasNewId
-      ? `Wipe the data of ${name ?? id} before it starts: the new cluster refuses it, but with others of the old one it could form a quorum`
-      : `Wipe the data of ${name ?? id} BEFORE it starts: the cluster id stays the same`,
+    action: `${retireWords('etcd', name ?? id)}: ${
+      hasNewId
+        ? 'the new cluster refuses it, but it could form a quorum with other old members'
+        : 'the cluster id stays the same'
+    }`,
   }));
 }
 

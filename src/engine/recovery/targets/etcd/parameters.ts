@@ -10,7 +10,12 @@ const below = z
   .refine((text) => !text.startsWith('/') && !text.split('/').includes('..'), 'leads out of the data directory');
 
 /** Adds to the db's revision: one empty revision behind the last one, and a mark that all before it is compacted. */
-const bumpSchema = z.strictObject({ db: below, revision: counter.min(2) });
+const bumpSchema = z.strictObject({
+  db: below,
+  revision: counter.min(2),
+  /** The db before the bump. The entries after `applied` are rewritten to fit the new revisions. */
+  before: z.strictObject({ revision: counter, compacted: z.int().min(-1), applied: counter }).optional(),
+});
 
 const changeSchema = z.strictObject({
   index: counter,
@@ -30,6 +35,7 @@ export const appendSchema = z.strictObject({
   vote: id.nullable(),
   commit: counter,
   changes: z.array(changeSchema).min(1).max(10_000),
+  /** Only in plans of earlier versions: a bump rebuilds the log. */
   bump: bumpSchema.nullable(),
 });
 

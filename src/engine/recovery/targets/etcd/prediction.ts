@@ -9,8 +9,6 @@ export interface TailEffect {
   revision: number | null;
   /** HashKV there; null unless they leave the keys as they are. */
   stateHash: number | string | null;
-  /** Transactions among them: their comparisons may name revisions. */
-  transactions: number;
 }
 
 /** Operations that change keys or what is kept of them, other than a put. */
@@ -23,12 +21,11 @@ const UNCLEAR = new Set(['delete-range', 'txn', 'lease-revoke', 'compaction', 'u
  */
 export function tailEffect(reading: MemberReading, db: EtcdDb | null, from: LogIndex, to: LogIndex): TailEffect {
   const { state } = reading.report;
-  let [puts, unclear, transactions] = [0, 0, 0];
+  let [puts, unclear] = [0, 0];
   if (from <= to) {
     for (const record of reading.records({ from, to })) {
       if (record.type !== 'entry' || record.kind !== 'command') continue;
       const { op, detail } = decodeEtcdEntry(record);
-      if (op === 'txn') transactions++;
       if (op === 'put' && !detail.includes('lease')) puts++;
       else if (op === 'put' || UNCLEAR.has(op)) unclear++;
     }
@@ -38,6 +35,5 @@ export function tailEffect(reading: MemberReading, db: EtcdDb | null, from: LogI
   return {
     revision: revision === null || unclear > 0 || (mayFail && puts > 0) ? null : revision + puts,
     stateHash: puts + unclear === 0 ? (state?.hash ?? null) : null,
-    transactions,
   };
 }

@@ -14,9 +14,9 @@ import { writeSnapFile } from '../../../disks/writers/etcd/snap-file.ts';
 import { v2ClusterJson, v2StoreJson } from '../../../disks/writers/etcd/v2-store.ts';
 import { writeSegment } from '../../../disks/writers/etcd/wal-segment.ts';
 import type { BuildRequest } from '../target.ts';
-import { buildDb, bumpEdits } from './bump.ts';
+import { buildDb, bumpEdits, entryRewriter } from './bump.ts';
 import type { RebuildParameters } from './parameters.ts';
-import { rebuiltFiles } from './rebuild-changes.ts';
+import { firstKeptEntry, rebuiltFiles } from './rebuild-changes.ts';
 
 /** `meta/confState` and the configuration in the log's snapshot record exist since 3.5. */
 const FIRST_MINOR_WITH_CONF_STATE = 5;
@@ -34,8 +34,7 @@ export async function buildRebuild({ dataDir, into, parameters: given, progress 
     memberId: member.id,
     clusterId,
     snapshots: [{ position: snapshot, confState: minor >= FIRST_MINOR_WITH_CONF_STATE ? confState : null }],
-    // A log that holds everything keeps its first entry: it can replace a db once more.
-    entries: entriesOf(reading, parameters.dbFrom === null ? 1 : snapshot.index + 1, keepTo),
+    entries: entriesOf(reading, parameters),
     hardState: { term, vote: member.id, commit: keepTo },
   });
   const edits = [...memberEdits(parameters), ...(bump ? bumpEdits(bump.revision) : [])];
@@ -80,8 +79,10 @@ function buildEmptyDb(file: string, { snapshot, minor }: RebuildParameters, edit
   editBolt(file, edits);
 }
 
-/** The entries as they are; membership changes become empty ones of the same term and index. */
-function* entriesOf(reading: MemberReading, from: number, to: number): Generator<Buffer> {
+/** The entries that are kept, fitted to a bump; membership changes become empty ones of the same term and index. */
+function* entriesOf(reading: MemberReading, parameters: RebuildParameters): Generator<Buffer> {
+  const [from, to] = [firstKeptEntry(parameters), parameters.keepTo];
+  const rewrite = entryRewriter(parameters.bump);
   let next = from;
   if (from > to) return;
   for (const record of reading.records({ from, to })) {
@@ -94,7 +95,7 @@ function* entriesOf(reading: MemberReading, from: number, to: number): Generator
         'Make a new plan: the directory has changed since',
       );
     next++;
-    yield encodeNormalEntry(record, record.kind === 'confChange' ? Buffer.alloc(0) : record.data);
+    yield encodeNormalEntry(record, record.kind === 'confChange' ? Buffer.alloc(0) : (rewrite(record) ?? record.data));
   }
   if (next <= to)
     throw new CorruptDataError(

@@ -4,15 +4,23 @@ import { segmentName } from '../../../disks/readers/etcd/wal-segments.ts';
 import { filesIn, isSpare, join } from './layout.ts';
 import type { RebuildParameters } from './parameters.ts';
 
+/**
+ * A log that replaces a db keeps its first entry, so that it can do so again. After a bump it must not: replayed into an
+ * empty db, its transactions would meet other revisions than they name.
+ */
+export function firstKeptEntry({ dbFrom, bump, snapshot }: RebuildParameters): number {
+  return dbFrom === null && bump === null ? 1 : snapshot.index + 1;
+}
+
 /** Places of the files that a rebuild writes, below the data directory. */
-export function rebuiltFiles({ walDir, snapDir, db, dbFrom, snapshot }: RebuildParameters): {
+export function rebuiltFiles(parameters: RebuildParameters): {
   wal: string;
   snap: string;
   db: string;
 } {
-  // Without an old db the log begins with its first entry.
+  const { walDir, snapDir, db, snapshot } = parameters;
   return {
-    wal: join(walDir, segmentName(0, dbFrom === null ? 0 : snapshot.index)),
+    wal: join(walDir, segmentName(0, firstKeptEntry(parameters) - 1)),
     snap: join(snapDir, snapName(snapshot)),
     db,
   };

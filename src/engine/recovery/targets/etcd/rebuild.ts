@@ -1,14 +1,13 @@
-import { RefusedError } from '../../../errors.ts';
-import type { FileChange, PlannedOutcome } from '../../../model/plan.ts';
+import type { PlannedOutcome } from '../../../model/plan.ts';
 import { readParts } from '../../../disks/readers/etcd/reader.ts';
 import type { MemberParts } from '../../../disks/readers/etcd/member-parts.ts';
 import type { Decision, RecoveryTarget, SourceDirectory, TargetDraft } from '../target.ts';
-import { bumpChange, bumpFor, bumpedRevision } from './bump.ts';
+import { bumpLines, kubernetesFacts, planBump } from './bump.ts';
 import { checkEtcd } from './check.ts';
 import { fencesFor, isHousekeeping, joinsFor, refuseBadAddress, START_HINTS } from './growth.ts';
 import { layoutOf, type EtcdLayout } from './layout.ts';
 import { memberWords } from './membership.ts';
-import { dbNotes } from './notes.ts';
+import { keptAlarms } from './notes.ts';
 import { tailEffect, type TailEffect } from './prediction.ts';
 import { buildRebuild } from './rebuild-build.ts';
 import { rebuildChanges } from './rebuild-changes.ts';
@@ -53,8 +52,9 @@ export function draftRebuild(
   const { base, membership, keepTo, snapshot, clusterId, term, self } = plan;
   const effect =
     base.content === null ? UNKNOWN_EFFECT : tailEffect(source.reading, base.content, base.applied + 1, keepTo);
-  if (base.content === null && decision.bumpRevision !== null) refuseBump();
-  const bump = bumpFor(source, layout.db, effect, decision.bumpRevision);
+  const kubernetes = kubernetesFacts(source, { ...base, keepTo }, decision);
+  const bump = planBump(layout.db, base, decision, kubernetes);
+  const raisedBy = bump === null ? 0 : bump.revision - (bump.before?.revision ?? 0);
   const parameters = {
     walDir: layout.walDir,
     snapDir: layout.snapDir,
@@ -79,17 +79,14 @@ export function draftRebuild(
     lastEntry: plan.last,
     commitIndex: keepTo,
     termAbove: term,
-    revision: bump ? bumpedRevision(bump, effect, report) : effect.revision,
+    revision: effect.revision === null ? null : effect.revision + raisedBy,
     stateHash: bump ? null : effect.stateHash,
   };
   const isNewId = report.clusterId !== clusterId;
   return {
     kind: 'etcd-rebuild',
     keepTo,
-    changes: [
-      ...rebuildChanges(source.dataDir, parameters, linesOf(plan)),
-      ...(bump ? [bumpChange(bump, report)] : []),
-    ].reduce(mergeByPath, []),
+    changes: rebuildChanges(source.dataDir, parameters, linesOf(plan, bumpLines(source, bump, keepTo))),
     swap: { kind: 'directory', path: layout.common },
     parameters,
     outcome,
@@ -100,28 +97,20 @@ export function draftRebuild(
       decision.members.filter(({ id }) => id !== self.id),
       decision.targetMembers,
     ),
-    notes: [
-      ...(reason === null ? [] : [`Log and snapshot are rebuilt: ${reason}.`]),
-      ...plan.notes,
-      ...dbNotes(base.content, null),
-    ],
+    notes: [...(reason === null ? [] : [`Log and snapshot are rebuilt: ${reason}.`]), ...plan.notes],
     startHints: [...START_HINTS],
+    kubernetes,
+    alarms: keptAlarms(base.content),
   };
 }
 
 /** What the server makes of the whole log is known once it has. */
-const UNKNOWN_EFFECT: TailEffect = { revision: null, stateHash: null, transactions: 0 };
+const UNKNOWN_EFFECT: TailEffect = { revision: null, stateHash: null };
 
-/** @throws {RefusedError} `bump-without-revision`. */
-function refuseBump(): never {
-  throw new RefusedError(
-    'bump-without-revision',
-    'etcd rebuilds the db from the log: the revision is known after its first start',
-    'Recover without --bump-revision, start etcd once and stop it; then plan again with --bump-revision',
-  );
-}
-
-function linesOf(plan: RebuildPlan): { wal: string[]; snap: string[]; db: string[] } {
+function linesOf(
+  plan: RebuildPlan,
+  bump: { wal: string[]; db: string[] },
+): { wal: string[]; snap: string[]; db: string[] } {
   const { base, self, membership, snapshot, keepTo, term, clusterId, dropped } = plan;
   const entries =
     keepTo === snapshot.index
@@ -134,6 +123,7 @@ function linesOf(plan: RebuildPlan): { wal: string[]; snap: string[]; db: string
       `+ member ${memberWords(self)}, cluster ${clusterId}`,
       `+ snapshot ${snapshot.term}/${snapshot.index}`,
       `+ ${entries}`,
+      ...bump.wal,
       ...dropped.map((index) => `~ entry ${index}: a membership change, emptied`),
       `+ hard state term ${term}, commit ${keepTo}`,
     ],
@@ -145,14 +135,7 @@ function linesOf(plan: RebuildPlan): { wal: string[]; snap: string[]; db: string
       ...(base.db === null ? ['+ empty: the server fills it from the log at its next start'] : []),
       ...membership.others.map((member) => `- member ${memberWords(member)}`),
       `  member ${memberWords(self)}`,
+      ...bump.db,
     ],
   };
-}
-
-/** The db is changed once, by two of the makers of lines. */
-function mergeByPath(changes: FileChange[], next: FileChange): FileChange[] {
-  const known = changes.find((change) => change.path === next.path);
-  if (known) known.lines.push(...next.lines);
-  else changes.push(next);
-  return changes;
 }

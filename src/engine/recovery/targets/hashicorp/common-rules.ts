@@ -31,7 +31,7 @@ export function refuseImpossible(layout: RaftLayout, decision: Decision): void {
     throw new RefusedError(
       'no-cluster-id',
       'stores of hashicorp/raft keep no cluster id, so there is none to change',
-      'Leave out --new-cluster-id; keep the old members from coming back by wiping their data',
+      'Leave out --new-cluster-id; keep the old members from starting, and set their data aside',
     );
   }
   if (decision.bumpRevision !== null) {

@@ -1,5 +1,6 @@
 import type { LogIndex, LogPosition, Term } from '../../../raft/core/types.ts';
 import { nameOf } from '../../../model/member-report.ts';
+import { retireWords } from '../../../model/old-members.ts';
 import type { Fence, Join, PlannedMember } from '../../../model/plan.ts';
 import type { RaftServer } from '../../../disks/readers/hashicorp/configuration.ts';
 import type { Program, RaftLayout } from '../../../disks/readers/hashicorp/layout.ts';
@@ -19,15 +20,13 @@ export function productOf(layout: Pick<RaftLayout, 'program' | 'log' | 'stable'>
     : layout.program;
 }
 
-/** Every other member of the newest configuration: nothing in the store keeps them out, so their data has to go. */
-function fencesFor(own: RaftServer, members: readonly PlannedMember[]): Fence[] {
+/** Every other member of the newest configuration: nothing in the store keeps them out, so their data has to be set aside. */
+function fencesFor(product: Product, own: RaftServer, members: readonly PlannedMember[]): Fence[] {
   return others(own, members).map(({ id, name, addresses }) => ({
     member: name ?? id,
     id,
     addresses: [...addresses],
-    action:
-      `Wipe the data of ${nameOf(id, members)} before it starts again: the store has no ` +
-      `cluster id that would keep it out.`,
+    action: `${retireWords(product, nameOf(id, members))}: the store has no cluster id that would keep it out.`,
   }));
 }
 
@@ -175,7 +174,7 @@ export function clusterOfOne(of: {
       stateHash: null,
     },
     newClusterId: null,
-    fences: fencesFor(own, decision.members),
+    fences: fencesFor(product, own, decision.members),
     joins: joinsFor(product, own, decision),
     startHints: startHintsFor(product, server),
   };

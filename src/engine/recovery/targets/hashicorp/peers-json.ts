@@ -224,7 +224,7 @@ function notesOf(
   if (highestTerm > currentTerm) {
     notes.push(
       `Another disk has seen term ${highestTerm}, this one ${currentTerm}: new entries may ` +
-        'share index and term with old ones there. Wipe it before it starts.',
+        'share index and term with old ones there. Keep that server from starting, and set its data aside.',
     );
   }
   if (layout.other !== null) notes.push(`${layout.other.file} is not touched: ${layout.program} uses ${layout.log}.`);

@@ -77,7 +77,7 @@ export function draftAddresses(source: SourceDirectory, decision: Decision): Tar
     throw new RefusedError(
       'not-startable',
       `no server can start from this data: ${report.startable.reason}`,
-      'Recover from the other members: this one joins them again, with an empty data directory',
+      'Recover from the other members: then set the data of this one aside and let it join them again',
     );
   const moves = movesOf(layout, report, decision);
   const part = keptPart(source.reading, report.lastEntry.index);

@@ -1,0 +1,59 @@
+import { kubernetesSteps } from '../../engine/model/kubernetes.ts';
+import { type RestoreReport, restoreFindings } from '../../engine/recovery/restore/restore.ts';
+import { showSize } from '../measure.ts';
+import { manualLines, warningLines } from './manual-steps.ts';
+import { capitals, checks, head, paragraphs } from './screen.ts';
+import type { Lines, Style } from './style.ts';
+import { listOf, positionOf } from './words.ts';
+
+/** The screen of `snapshot restore`. */
+export function* restoreLines(report: RestoreReport, style: Style): Lines {
+  const { snapshot, member, into } = report;
+  const { format, index, term, state } = snapshot;
+  const isPreview = report.state === 'preview';
+  const last = term === null ? (index ?? '?') : positionOf(snapshot);
+  const context = `${format}  last entry ${last}  ${showSize(snapshot.bytes)}`;
+  const object = `${into}${isPreview ? ', nothing made' : ''}`;
+  yield* head(style, capitals(report.state), object, context);
+  const held = `${state?.keys ?? '?'} keys at revision ${state?.revision}, hash ${state?.hash ?? '?'}`;
+  // etcd's ids are drawn when it is made: those of a preview are not those of the result.
+  const isDrawn = isPreview && format === 'etcd-db';
+  const id = isDrawn ? 'a new id' : (member.id ?? 'a new id, in a new generation');
+  const name = member.name === null || member.name === member.id ? id : `${member.name} (${id})`;
+  const cluster = isDrawn ? ', in a new cluster' : member.clusterId === null ? '' : `, cluster ${member.clusterId}`;
+  const at = member.addresses.length === 0 ? '' : `, at ${member.addresses.join(' ')}`;
+  yield* paragraphs(style, [
+    ['from', `${snapshot.path}, ${snapshot.verdict}`],
+    ['holds', state?.revision == null ? null : `${held}; what was written after it is not here`],
+    [
+      'revision',
+      report.bumpedRevision === undefined ? null : `bumped to ${report.bumpedRevision}, so that watchers start over`,
+    ],
+    ['member', `${name}, alone${cluster}${at}`],
+  ]);
+  yield* checks(style, report.checks);
+  yield* paragraphs(style, [['note', report.notes]]);
+  yield* warningLines(restoreFindings(report), style);
+  const { others, endpoint } = report.regrowth;
+  const hosts =
+    others.length === 0
+      ? 'each other host of the old cluster'
+      : `the ${others.length === 1 ? 'host' : 'hosts'} of ${listOf(others.map(({ name }) => name))}`;
+  yield* manualLines(`Before you start it, on ${hosts}:`, report.otherHosts, style);
+  const guesses =
+    endpoint === null
+      ? 'Fill in its name, its address and an endpoint'
+      : 'Its name and the addresses are guesses from the snapshot';
+  const afterwards = [
+    ...(report.kubernetes === undefined ? [] : kubernetesSteps(report.kubernetes)),
+    `Add the other members one at a time, with "member add" on this host. ${guesses}; with TLS, add --cacert, --cert and --key`,
+  ];
+  yield* manualLines(
+    'After you have started it:',
+    afterwards.map((text) => ({ text: `${text}.` })),
+    style,
+  );
+  // A line of its own, never wrapped: it is copied.
+  if (!isPreview)
+    yield* ['  On this host, point its usual unit or manifest at this directory, or start it:', report.start];
+}
