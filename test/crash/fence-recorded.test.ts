@@ -14,7 +14,7 @@ function bytesOf(ops: SimulatedFiles, root: string): string {
     .join('\n');
 }
 
-for (const store of ['etcd', 'native']) {
+for (const store of ['etcd', 'native'] as const) {
   describe(`crash consistency, recorded: recover fence of a member of ${store}`, function () {
     this.timeout(60_000);
     const fenceOf = store === 'native' ? `${OLD}/FENCED` : `${OLD}.fenced`;
@@ -30,7 +30,7 @@ for (const store of ['etcd', 'native']) {
       const disk = new SimulatedFiles();
       plantFake(disk, OLD);
       const original = bytesOf(disk, OLD);
-      const where_ = (ops: SimulatedFiles): string => (ops.facts(OLD) === null ? fenceOf : OLD);
+      const where_ = (ops: SimulatedFiles): string => (ops.facts(`${OLD}.fenced`) === null ? OLD : fenceOf);
       const fenced = await crashEverywhere(
         {
           start: () => disk.afterPowerLoss({ kind: 'all' }),
@@ -39,6 +39,7 @@ for (const store of ['etcd', 'native']) {
           async afterRerun(ops, where) {
             assert.equal(bytesOf(ops, where_(ops)), original, where);
             assert.notEqual(ops.facts(fenceOf), null, where);
+            if (store === 'etcd') assert.deepEqual([ops.list(OLD), ops.facts(OLD)?.mode], [[], 0o750], where);
             assert.deepEqual(ops.list(`${OLD}.ri`), ['journal.ndjson'], where);
             assert.equal(
               (await fence({ dataDir: OLD, plan: null, lift: false, act: true }, world(ops))).state,

@@ -2,11 +2,10 @@ import path from 'node:path';
 import { RefusedError } from '../errors.ts';
 import { removeTree, renameDurably, syncPath } from './durable.ts';
 import type { FileOps } from './file-ops.ts';
+import { isNotData } from './not-data.ts';
 
 /** Whole and checked, and on its way into the place. */
 const READY = 'ready';
-/** What mkfs leaves at the root of a filesystem: a mount point with nothing else is empty. */
-const OF_FILESYSTEM = 'lost+found';
 /**
  * A server takes a directory for its own by these names: they come last, in this order. Until then it finds what it
  * finds in an empty one. etcd with a log beside its data begins anew on data without a log, so the log comes first.
@@ -31,7 +30,7 @@ export function standingOf(ops: FileOps, target: string, suffix: string): Standi
 /** Names in a directory, without those that do not make it used. */
 export function namesIn(ops: FileOps, target: string, suffix: string): string[] {
   const own = path.basename(homeInside(target, suffix));
-  return ops.list(target).filter((name) => name !== OF_FILESYSTEM && name !== own);
+  return ops.list(target).filter((name) => !isNotData(name) && name !== own);
 }
 
 /**

@@ -4,6 +4,7 @@ import { RefusedError } from '../errors.ts';
 import { type FileOps, REAL_FILES } from './file-ops.ts';
 import type { FileFacts } from './file-facts.ts';
 import { waitBeforeMs } from './known-digests.ts';
+import { isNotData } from './not-data.ts';
 
 const CHUNK_BYTES = 1 << 20;
 /** A data directory has dozens of files; one with more than this is not one. */
@@ -27,15 +28,15 @@ export type FileProgress = (done: number, total: number, what: string) => void;
 
 /**
  * Every file and directory below `root`, directories before what is in them, names in order; the root itself is left
- * out. Sockets, pipes and devices are left out: a server makes them anew. So is the `lost+found` that the file system
- * itself keeps at its root.
+ * out. Sockets, pipes and devices are left out: a server makes them anew. So are `lost+found` and the work
+ * directory of a recovery.
  * @throws {RefusedError} `symlink`: what lies behind a link cannot be exchanged.
  */
 export function listTree(root: string, ops: FileOps = REAL_FILES): TreeName[] {
   const found: TreeName[] = [];
   const walk = (below: string): void => {
     for (const name of ops.list(path.join(root, below))) {
-      if (below === '' && name === 'lost+found') continue;
+      if (isNotData(name)) continue;
       const at = below === '' ? name : `${below}/${name}`;
       const facts = ops.facts(path.join(root, at));
       if (facts === null) continue; // gone meanwhile

@@ -1,5 +1,6 @@
 import fs from 'node:fs';
 import path from 'node:path';
+import { isNotData } from '../../files/not-data.ts';
 import { inodeOf } from '../readers/file-source.ts';
 import { heldLock } from '../readers/process-locks.ts';
 
@@ -62,7 +63,8 @@ function openBelow(directory: string, root: string, files: KnownFiles): string |
   for (const name of names) {
     try {
       const target = fs.readlinkSync(path.join(directory, name)).replace(/ \(deleted\)$/, '');
-      if (target === root || target.startsWith(`${root}/`)) return target;
+      const isBelow = target === root || target.startsWith(`${root}/`);
+      if (isBelow && !target.slice(root.length).split('/').some(isNotData)) return target;
       // Only files with a known name are examined: one on a network that is down would never answer.
       const known = files.get(path.basename(target));
       if (known === undefined) continue;
@@ -100,15 +102,15 @@ function howToStop(process: string, root: string, manifests: string): string[] {
 
 function filesBelow(root: string): KnownFiles {
   const found = new Map<string, { file: string; stats: fs.Stats }[]>();
-  try {
-    for (const entry of fs.readdirSync(root, { recursive: true, withFileTypes: true })) {
-      if (!entry.isFile()) continue;
-      const file = path.join(entry.parentPath, entry.name);
-      found.set(entry.name, [...(found.get(entry.name) ?? []), { file, stats: fs.lstatSync(file) }]);
+  const directories = [root];
+  // A directory that is gone meanwhile, or that this user may not read, does not hide the others.
+  for (const directory of directories)
+    for (const name of namesIn(directory).filter((name) => !isNotData(name))) {
+      const file = path.join(directory, name);
+      const stats = orElse(() => fs.lstatSync(file), null);
+      if (stats?.isDirectory()) directories.push(file);
+      else if (stats?.isFile()) found.set(name, [...(found.get(name) ?? []), { file, stats }]);
     }
-  } catch {
-    // Gone meanwhile, or not readable by this user: use what is known so far.
-  }
   return found;
 }
 

@@ -1,6 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { UnknownStoreError, UsageError } from '../../errors.ts';
+import { isNotData } from '../../files/not-data.ts';
 import type { ReadOptions } from '../../model/reading.ts';
 import { detectReader } from '../readers/index.ts';
 
@@ -28,6 +29,7 @@ export function findMember(root: string, shown: string, options: ReadOptions): s
     const entries = level.flatMap((directory) =>
       fs
         .readdirSync(directory, { withFileTypes: true })
+        .filter((entry) => !isNotData(entry.name))
         .map((entry) => ({ entry, file: path.join(directory, entry.name) })),
     );
     const files = entries

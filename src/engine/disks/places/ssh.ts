@@ -2,6 +2,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { Transform } from 'node:stream';
 import { PermissionError, UnreachableError, UnreadableError } from '../../errors.ts';
+import { LOST_AND_FOUND, WORK_DIRECTORY } from '../../files/not-data.ts';
 import { shellQuote as quoteLocal } from '../../model/shell-quote.ts';
 import { ARCHIVE_LIMITS } from './archive.ts';
 import { runChild } from './child.ts';
@@ -72,7 +73,7 @@ export async function fetchRemote(
 
 /** Only what a reader looks at: no preallocated or half-made files, no gossip state, no space held in reserve. */
 function tarCommand(directory: string): string {
-  const left = ['*.tmp', 'db.tmp*', '*.part', '*.snap.broken', 'serf', 'ballast', 'lost+found']
+  const left = ['*.tmp', 'db.tmp*', '*.part', '*.snap.broken', 'serf', 'ballast', LOST_AND_FOUND, `${WORK_DIRECTORY}*`]
     .map((name) => `--exclude=${shellQuote(name)}`)
     .join(' ');
   const where = shellQuote(directory);

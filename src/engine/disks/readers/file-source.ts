@@ -1,6 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { UnreadableError } from '../../errors.ts';
+import { isNotData } from '../../files/not-data.ts';
 import { openProblem } from '../../files/text-file.ts';
 import { noteDenied } from './denied-files.ts';
 
@@ -102,7 +103,8 @@ export function inodeOf({ dev, ino }: Pick<fs.Stats, 'dev' | 'ino'>): FileSource
 const MAX_NAMES = 1_000_000;
 
 /**
- * Names in a directory, sorted; an empty list when it is missing or not a directory.
+ * Names in a directory, sorted, without `lost+found` and the work directory of a recovery; an empty list when it is
+ * missing or not a directory.
  * @throws {UnreadableError} When there are more than a million.
  */
 export function listDirectory(directory: string, maxNames = MAX_NAMES): string[] {
@@ -121,7 +123,7 @@ export function listDirectory(directory: string, maxNames = MAX_NAMES): string[]
   }
   if (names.length > maxNames)
     throw new UnreadableError(directory, `holds more than ${maxNames} files`, 'Name the data directory itself');
-  return names.sort();
+  return names.filter((name) => !isNotData(name)).sort();
 }
 
 /** Whether `file` is a regular file (links followed). Never throws. */

@@ -11,6 +11,7 @@ import { type Looked, lookBeforeApply } from './look.ts';
 import { othersAreDown } from './others.ts';
 import { backupFor, notInUse } from './place-checks.ts';
 import { asOnlyRun, type Prepared, refuse, Run, stepOf } from './run-steps.ts';
+import { removeOtherStaging, removeStaging } from './staged.ts';
 import { isSwapped, refuseMovedOn, swapDirectory, swapFiles, swapState } from './swap.ts';
 import { type ApplyOptions, filesOf, movedOn } from './workplace.ts';
 import { type ApplyWorld, type Job, jobOf } from './world.ts';
@@ -19,7 +20,7 @@ const STEPS: readonly ApplyStepId[] = ['backup', 'build', 'check', 'swap'];
 
 /**
  * Checks everything an apply depends on, and returns what it would do, what blocks it, and the apply itself: backup,
- * build beside, check, swap by rename, each step between two durable lines of the journal. The next run finishes one
+ * build aside, check, swap by rename, each step between two durable lines of the journal. The next run finishes one
  * that was cut off. Nothing is created before every check has passed. The run throws:
  * @throws {RefusedError} A rule blocks it. @throws {DriftError} The data is not what the plan was made for.
  * @throws {CheckFailedError} The build is not as planned; nothing was swapped. @throws {PartialError} Run it again.
@@ -82,7 +83,8 @@ function previewOf({ plan, dataDir, options: { into } }: Job, looked: Looked): A
 class ApplyRun extends Run<ApplyWorld> {
   async go(preview: ApplyReport): Promise<ApplyReport> {
     const { job, state: before } = this;
-    const { plan, dataDir, lifted } = job;
+    const { plan, dataDir, work, lifted } = job;
+    const { digest, tool } = plan;
     if (before.state === 'applied') {
       await this.cleanUp();
       return preview;
@@ -90,11 +92,12 @@ class ApplyRun extends Run<ApplyWorld> {
     // A backup that is not whole may go elsewhere in the next run: its disk may have been full.
     const backup = backupFor(job, before);
     if (before.state !== 'applying' || before.backup?.path !== backup)
-      this.note({ event: 'begin', digest: plan.digest, dataDir, backup, overrides: [...lifted], tool: plan.tool });
+      this.note({ event: 'begin', digest, dataDir, work, backup, overrides: [...lifted], tool });
     if (this.state.swapStarted)
       this.taken.push(...this.state.done.map((id) => stepOf(id, 'already', 'by the run before')));
     else {
       await this.backUp();
+      removeOtherStaging(job);
       await this.build(job.staging, 'links');
     }
     await this.swap();
@@ -120,7 +123,7 @@ class ApplyRun extends Run<ApplyWorld> {
 
   private async swap(): Promise<void> {
     const { job } = this;
-    const { plan, dataDir, ops, world } = job;
+    const { plan, swap, dataDir, ops, world } = job;
     const { result, swapStarted } = this.state;
     const after = result ?? [];
     const isDone = swapStarted && (await isSwapped(job, after));
@@ -133,26 +136,27 @@ class ApplyRun extends Run<ApplyWorld> {
       // Last, as reading a large backup takes a while.
       await refuseMovedOn(job);
     }
-    await this.step('swap', async () => {
+    const exchange = async (): Promise<{ detail: string; status?: 'already' }> => {
       if (isDone && !(await holds(dataDir, after, ops)))
         return { detail: 'by the run before; a server has written to it since', status: 'already' };
-      if (plan.swap.kind === 'directory') swapDirectory(job, plan.swap);
-      else await swapFiles(job, { changes: plan.changes, before: plan.files, after });
+      if (swap.kind === 'directory') swapDirectory(job, swap);
+      else await swapFiles(job, { changes: plan.changes, before: plan.files, after, mainFile: job.blocked });
       if (!(await holds(dataDir, after, ops)))
         throw movedOn(
           job,
           `${dataDir} is not what was swapped in: something writes to it`,
           'Find out what, then bring the original back',
         );
-      const what = plan.swap.kind === 'directory' ? path.join(dataDir, plan.swap.path) : filesOf(plan.changes.length);
+      const what = swap.kind === 'directory' ? path.join(dataDir, swap.path) : filesOf(plan.changes.length);
       return { detail: `${what} exchanged` };
-    });
+    };
+    await this.step('swap', exchange, swap.kind === plan.swap.kind ? {} : { byFile: true });
   }
 
   /** What was swapped away goes only while the backup holds it. */
   private async cleanUp(): Promise<void> {
-    const { ops, staging, away, work } = this.job;
-    removeTree(ops, staging);
+    const { ops, away, work } = this.job;
+    removeStaging(this.job);
     if (ops.facts(away) !== null) {
       await this.wholeBackup().catch((cause: unknown) => {
         if (!(cause instanceof CorruptDataError)) throw cause;

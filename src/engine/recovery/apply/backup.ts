@@ -7,8 +7,9 @@ import { makeDirectories, readSmallFile, removeTree, replaceDurably, syncPath } 
 import type { FileOps } from '../../files/file-ops.ts';
 import { hashFile, listTree, type TreeFile } from '../../files/tree.ts';
 import type { RecoveryPlan } from '../../model/plan.ts';
-import { copyVerified, syncTree } from './build.ts';
+import { syncTree } from './build.ts';
 import { jsonOf } from './journal.ts';
+import { copyVerified, removeStaging } from './staged.ts';
 import { isInside } from './workplace.ts';
 import type { Job } from './world.ts';
 
@@ -46,8 +47,8 @@ export type Backup = Readonly<Awaited<ReturnType<typeof verifyBackup>>>;
 
 /**
  * Whether the backup may hold a hard link to a file instead of a copy: only if no server can write to it after the swap
- * has begun. One file or one directory is swapped in a single step. With several files, a run that is cut off leaves
- * some old ones in use, and a server started then would write into the backup.
+ * has begun. One file or one directory is swapped in a single step, or behind the start blocker. With several files, a
+ * run that is cut off leaves some old ones in use, and a server started then would write into the backup.
  */
 export function mayLink(plan: Pick<RecoveryPlan, 'changes' | 'swap'>, file: string): boolean {
   return (
@@ -137,7 +138,7 @@ export async function restoreFrom(job: Job, backup: Backup, scope: readonly stri
   // With the directories that they lie in.
   const isMeant = (file: string): boolean =>
     scope.some((named) => isInside(`/${file}`, `/${named}`) || isInside(`/${named}`, `/${file}`));
-  removeTree(ops, staging);
+  removeStaging(job);
   ops.makeDirectory(staging, 0o700);
   for (const { path: below, kind, sha256 } of entries) {
     if (below === '' || !isMeant(below)) continue;
@@ -177,8 +178,8 @@ async function keepFile(file: string, kept: string, how: 'copy' | 'link', ops: F
   ops.rename(aside, kept);
 }
 
-/** False where the backup lies on another filesystem, or this user may not link the file. */
-function linked(file: string, to: string, ops: FileOps): boolean {
+/** Makes a hard link. False where `to` is on another filesystem, or this user may not link the file. */
+export function linked(file: string, to: string, ops: FileOps): boolean {
   try {
     ops.link(file, to);
     return true;

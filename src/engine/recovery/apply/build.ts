@@ -1,25 +1,26 @@
 import path from 'node:path';
 import { CheckFailedError, PartialError, RefusedError } from '../../errors.ts';
-import { copyFile, keepOwner } from '../../files/copy.ts';
+import { keepOwner } from '../../files/copy.ts';
 import { makeDirectories, removeTree, syncPath } from '../../files/durable.ts';
 import type { FileFacts } from '../../files/file-facts.ts';
 import type { FileOps } from '../../files/file-ops.ts';
-import { differences, fingerprintTree, hashFile, listTree, type TreeFile } from '../../files/tree.ts';
+import { differences, fingerprintTree, listTree, type TreeFile } from '../../files/tree.ts';
 import type { FileChange, RecoveryPlan } from '../../model/plan.ts';
+import { copyVerified } from './staged.ts';
+import { isNearWork } from './workplace.ts';
 import type { Job } from './world.ts';
 
 /**
- * Builds the result of a plan as a complete directory beside the original, which is only read. New files get the owner
+ * Builds the result of a plan as a complete directory apart from the original, which is only read. New files get the owner
  * and mode of those they replace, or of their neighbours. All of it is durable when this returns.
  * @param into Created anew; what exists is removed.
- * @param unchanged `links`: unchanged files get a second name; `copies`: the result shares nothing with the original.
+ * @param unchanged `links`: unchanged files on the same filesystem get a second name; `copies`: the result shares
+ * nothing with the original.
  * @throws {PartialError} When the target made other files than the plan says, or wrote into one that it must not.
  */
-export async function buildResult(
-  { plan, dataDir, ops, world, options: { progress } }: Job,
-  into: string,
-  unchanged: 'links' | 'copies',
-): Promise<TreeFile[]> {
+export async function buildResult(job: Job, into: string, unchanged: 'links' | 'copies'): Promise<TreeFile[]> {
+  const { plan, dataDir, ops, world } = job;
+  const { progress } = job.options;
   removeTree(ops, into);
   ops.makeDirectory(into, 0o700);
   const changed = new Set(plan.changes.map((change) => change.path));
@@ -31,7 +32,7 @@ export async function buildResult(
     if (facts.kind === 'directory') {
       if (!emptied.includes(below)) makeDirectories(ops, to, 0o700);
     } else if (changed.has(below)) continue;
-    else if (unchanged === 'links') ops.link(from, to);
+    else if (unchanged === 'links' && isNearWork(job, below)) ops.link(from, to);
     else await copyVerified(from, to, known.get(below) ?? null, ops);
   }
   for (const change of plan.changes)
@@ -71,12 +72,13 @@ export async function buildResult(
   return result;
 }
 
-/** The same words whether a preview sees it or a build meets it. */
+/** For a file that is mounted by itself, and for a mount point that the system does not list. */
 export function otherFilesystem(place: string): RefusedError {
   return new RefusedError(
     'other-filesystem',
-    `${place} is a mount point: what is built beside it could not be exchanged by a rename`,
-    'Build the result elsewhere with --into <new directory>, then move it in while the server is stopped',
+    `${place} is mounted in a way that does not allow its replacement by a rename`,
+    'Run the command where the whole data directory is mounted, for example on the host of the container. ' +
+      'Or build the result elsewhere: raft-inspector recover apply --into <new directory>',
   );
 }
 
@@ -138,16 +140,6 @@ export function syncTree(root: string, ops: FileOps): void {
   for (const { path: below } of listTree(root, ops)) syncPath(ops, path.join(root, below));
   syncPath(ops, root);
   syncPath(ops, path.dirname(root));
-}
-
-/** @throws {PartialError} When the copy has other content than it should. */
-export async function copyVerified(from: string, to: string, sha256: string | null, ops: FileOps): Promise<void> {
-  await copyFile(from, to, ops);
-  if (sha256 !== null && (await hashFile(to, ops)).sha256 !== sha256)
-    throw new PartialError(
-      `the copy of ${from} has other content than was planned with`,
-      'Something still writes to it, or the disk is failing: nothing was exchanged',
-    );
 }
 
 /** Every file of the data directory as it is now; none where it is not a directory. */

@@ -6,6 +6,7 @@ import type { FileOps } from '../../files/file-ops.ts';
 import type { RecoveryStatus } from '../../model/apply-report.ts';
 import { isRecord } from '../../model/is-record.ts';
 import { shortPlanId } from '../../model/plan.ts';
+import { unlessDenied } from './volumes.ts';
 
 const MAX_JOURNAL_BYTES = 256 * 1024 ** 2;
 
@@ -27,8 +28,18 @@ const undoManner = z.object({
 
 /** The fields of each kind of line, as later steps rely on them. */
 const journalEvent = z.discriminatedUnion('event', [
-  z.object({ event: z.literal('begin'), digest: text, dataDir: text, backup: text, overrides: texts, tool: maybeText }),
-  z.object({ event: z.literal('started'), step: applyStep }),
+  z.object({
+    event: z.literal('begin'),
+    digest: text,
+    dataDir: text,
+    /** The work directory at that time. Earlier versions leave it out: theirs was `<dataDir>.ri`. */
+    work: maybeText,
+    backup: text,
+    overrides: texts,
+    tool: maybeText,
+  }),
+  /** `byFile`: a swap that renames no directory, whatever the plan says. */
+  z.object({ event: z.literal('started'), step: applyStep, byFile: z.boolean().optional() }),
   z.object({ event: z.literal('done'), step: applyStep, detail: text, manifest: maybeText, result: files.optional() }),
   z.object({ event: z.literal('failed'), step: applyStep, detail: text }),
   z.object({ event: z.literal('applied') }),
@@ -37,7 +48,8 @@ const journalEvent = z.discriminatedUnion('event', [
   z.object({ event: z.literal('undo-done'), step: undoStep, detail: text }),
   /** `overrides` where the plan was only abandoned: there was no undo to begin. */
   z.object({ event: z.literal('undone'), overrides: texts.optional() }),
-  z.object({ event: z.literal('fenced'), to: text }),
+  /** `mainFile` where the data is moved out of a directory that cannot be renamed. */
+  z.object({ event: z.literal('fenced'), to: text, mainFile: text.nullable().optional() }),
   z.object({ event: z.literal('unfenced') }),
 ]);
 
@@ -61,7 +73,7 @@ export type JournalState = Readonly<ReturnType<Journal['stateOf']>>;
 
 /**
  * What was done to one data directory, in order, and by which plan: one JSON document a line, durable before the next
- * step. This one, beside the data, is the authority; the copy in the case directory is for people. An unfinished last
+ * step. This one, kept with the data, is the authority; the copy in the case directory is for people. An unfinished last
  * line was never acted on.
  */
 export class Journal {
@@ -75,7 +87,8 @@ export class Journal {
   /** Reads; nothing is created. @throws {CorruptDataError} When a line in it is not one of ours. */
   static read(file: string, ops: FileOps): Journal {
     const { lines, wholeBytes } = parse(file, ops);
-    return new Journal(ops, file, lines, wholeBytes);
+    const moved = lines.map((line) => relocate(line, path.dirname(file), ops));
+    return new Journal(ops, file, moved, wholeBytes);
   }
 
   /** A plan may have been applied and undone several times: only what follows the last `begin` counts. */
@@ -92,6 +105,8 @@ export class Journal {
       /** Steps of the apply that are known finished. */
       done: [...new Set(valid.map((line) => line.step))],
       swapStarted: lines.some((line) => line.event === 'started' && line.step === 'swap'),
+      /** Whether that swap goes file by file, where the plan would swap a directory. */
+      byFile: lines.some((line) => line.event === 'started' && line.byFile === true),
       /** The backup's directory, and the digest of its manifest once it is whole. */
       backup: begin === undefined ? null : { path: begin.backup, manifest: lastOf(finished, 'manifest') },
       /** All files of the directory as the apply leaves it; null before its check. */
@@ -128,6 +143,22 @@ export class Journal {
     this.lines.push(line);
     return line;
   }
+}
+
+/**
+ * A line with its paths as they are now. The disk may have been moved or mounted elsewhere since the line was written,
+ * and what is in the work directory has moved with the journal. A `--backup-dir` may have moved with it or not.
+ */
+function relocate(line: JournalLine, work: string, ops: FileOps): JournalLine {
+  if (line.event === 'undo' && line.manner.setAside !== null)
+    return { ...line, manner: { ...line.manner, setAside: path.join(work, path.basename(line.manner.setAside)) } };
+  if (line.event !== 'begin') return line;
+  const below = path.relative(line.work ?? `${line.dataDir}.ri`, line.backup);
+  const moved = path.join(work, below);
+  if (moved === line.backup) return line;
+  const isThere = (place: string): boolean => unlessDenied(() => ops.facts(place) !== null, false);
+  const hasMoved = below.split(path.sep)[0] !== '..' || (!isThere(line.backup) && isThere(moved));
+  return hasMoved ? { ...line, backup: moved } : line;
 }
 
 /** The backup of a plan, once it is whole. */

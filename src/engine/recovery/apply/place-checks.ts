@@ -8,7 +8,8 @@ import { otherFilesystem } from './build.ts';
 import { freePlace, placeFor } from './into.ts';
 import type { JournalState } from './journal.ts';
 import type { Found } from './run-steps.ts';
-import { realPlace, refuseInside } from './workplace.ts';
+import { mountOf } from './volumes.ts';
+import { isInside, isNearWork, realPlace, refuseInside, workFor } from './workplace.ts';
 import type { Job, LocalWorld } from './world.ts';
 
 /** @throws {RefusedError} `process-running`, naming it and how to stop it. */
@@ -51,14 +52,20 @@ export function rightPlace(job: Job, begun: JournalState): Found {
   const { dataDir, work, ops, world } = job;
   const facts = ops.facts(dataDir);
   if (facts?.kind === 'link')
-    throw new RefusedError('symlink', `${dataDir} is a symbolic link`, 'Name the directory it leads to with --data');
+    throw new RefusedError(
+      'symlink',
+      `${dataDir} is a symbolic link that leads nowhere`,
+      'Name the data directory with --data',
+    );
   if (job.options.into !== undefined) {
     refuseInside(path.resolve(job.options.into), job, '--into');
     return freePlace(job, path.resolve(job.options.into));
   }
   const place = backupFor(job, begun);
   const owner = ownerOf(place, ops);
-  if (owner !== null && owner !== dataDir)
+  // The manifest names the directory as it was called then, and the disk may have moved since.
+  const isOwn = isInside(place, work) || (begun.state === 'applying' && begun.done.includes('backup'));
+  if (owner !== null && owner !== dataDir && !isOwn)
     throw new RefusedError(
       'backup-taken',
       `${place} holds the backup of ${owner}, on which the same plan was applied`,
@@ -72,13 +79,11 @@ export function rightPlace(job: Job, begun: JournalState): Found {
       'A backup must not lie behind a link: replace it with a directory, or name another one with --backup-dir',
     );
   if (facts !== null) {
-    const parent = path.dirname(dataDir);
-    const device = ops.facts(parent)?.device;
     const names = [{ path: '', facts }, ...(facts.kind === 'directory' ? listTree(dataDir, ops) : [])];
-    const other = device === undefined ? undefined : names.find((name) => name.facts.device !== device);
-    const mount = other === undefined ? world.mountsIn(dataDir)[0] : path.join(dataDir, other.path);
-    if (mount !== undefined) throw otherFilesystem(mount);
-    world.checkWritable(ops.facts(work)?.kind === 'directory' ? work : parent);
+    const mounted = job.plan.changes.find((change) => job.mounts.includes(change.path));
+    if (mounted !== undefined) throw otherFilesystem(path.join(dataDir, mounted.path));
+    for (const used of new Set([work, ...job.plan.changes.map((change) => workFor(job, change.path))]))
+      world.checkWritable(ops.facts(used)?.kind === 'directory' ? used : path.dirname(used));
     refuseOwners(names, job);
   }
   return `the backup goes to ${place}`;
@@ -105,8 +110,8 @@ export interface Room extends Readonly<Pick<ApplyReport, 'neededBytes' | 'freeBy
 }
 
 /**
- * What an apply writes, by filesystem: that of the result, then that of the backup if it is another one. What a run
- * that was cut off has left takes no more room: it is kept, or removed first.
+ * What an apply writes, by filesystem: that of the result, then those of the backup and of other mount points in the
+ * data directory. What a run that was cut off has left takes no more room: it is kept, or removed first.
  * @param begun Null if there is no place to look for that.
  */
 export function roomsFor(job: Job, begun: JournalState | null): readonly Room[] {
@@ -114,29 +119,37 @@ export function roomsFor(job: Job, begun: JournalState | null): readonly Room[] 
   const { into, backupDir } = options;
   const allocated = (file: string): number => ops.facts(path.join(dataDir, file))?.allocatedBytes ?? 0;
   const mayShare = into === undefined && backupDir === undefined;
+  const isApart = (file: string): boolean => into === undefined && !isNearWork(job, file);
   let [copies, built] = [0, 0];
-  for (const file of plan.files) if (!mayShare || !mayLink(plan, file.path)) copies += allocated(file.path);
-  for (const { path: file, kind, bytesBefore, bytesAfter } of plan.changes)
-    if (kind !== 'remove') built += allocated(file) + Math.max(0, (bytesAfter ?? 0) - (bytesBefore ?? 0));
+  const needs: [directory: string, bytes: number][] = [];
+  for (const { path: file } of plan.files) {
+    if (!mayShare || !mayLink(plan, file) || isApart(file)) copies += allocated(file);
+    // The result is checked as a whole directory, and a file on another filesystem cannot be linked into it.
+    if (isApart(file) && !plan.changes.some((change) => change.path === file)) built += allocated(file);
+  }
+  for (const { path: file, kind, bytesBefore, bytesAfter } of plan.changes) {
+    const bytes = kind === 'remove' ? 0 : allocated(file) + Math.max(0, (bytesAfter ?? 0) - (bytesBefore ?? 0));
+    built += bytes;
+    if (isApart(file)) needs.push([path.join(dataDir, mountOf(job.mounts, file) ?? ''), bytes]);
+  }
   if (begun !== null) {
     const kept = into === undefined ? keptBackup(job, begun) : placeFor(path.resolve(into), job).home;
     copies = Math.max(0, copies - leftIn(kept, job));
     if (into === undefined) built = Math.max(0, built - leftIn(job.staging, job));
   }
-  const room = (directory: string, bytes: number): Room => ({
-    directory,
-    neededBytes: bytes + SPARE_BYTES,
-    freeBytes: ops.freeBytes(directory),
-  });
   const target = path.resolve(into ?? dataDir);
   // An empty directory that takes the result may be a filesystem of its own.
   const places = into === undefined ? [] : [path.dirname(target), target];
   const isOwn = places.length > 0 && places.every((place) => ops.facts(place)?.kind === 'directory');
-  const home = isOwn ? target : path.dirname(target);
+  const home = isOwn ? target : path.dirname(into === undefined ? job.work : target);
   const there = into === undefined && backupDir !== undefined ? existing(realPlace(backupDir), ops) : home;
-  return ops.facts(there)?.device === ops.facts(home)?.device
-    ? [room(home, copies + built)]
-    : [room(home, built), room(there, copies)];
+  const rooms = new Map<number | undefined, Room>();
+  for (const [place, bytes] of [[home, built], [there, copies], ...needs] as const) {
+    const device = ops.facts(place)?.device;
+    const room = rooms.get(device) ?? { directory: place, neededBytes: SPARE_BYTES, freeBytes: ops.freeBytes(place) };
+    rooms.set(device, { ...room, neededBytes: room.neededBytes + bytes });
+  }
+  return [...rooms.values()];
 }
 
 /** Bytes of the files in a directory. Those that are links to the data take none. */

@@ -132,7 +132,8 @@ export class Run<World extends LocalWorld = LocalWorld> {
     world.tell(options.caseDir, `${JSON.stringify({ at, plan: planId, dataDir, ...words })}\n`);
   }
 
-  async step(id: string, work: () => Promise<Done>): Promise<void> {
+  /** @param noted What the line that starts the step holds besides. */
+  async step(id: string, work: () => Promise<Done>, noted: object = {}): Promise<void> {
     const elapsedMs = stopwatch(this.job.world);
     const note = (event: string, more: object = {}): void => {
       const name = this.kind === 'undo' ? `undo-${event}` : event;
@@ -145,7 +146,7 @@ export class Run<World extends LocalWorld = LocalWorld> {
     this.onStep?.(id, 'started');
     let done: Done;
     try {
-      note('started');
+      note('started', noted);
       done = await work();
       note('done', { detail: done.detail, ...done.noted });
     } catch (error) {

@@ -9,16 +9,19 @@ import { MAX_PLAN_BYTES, parsePlan } from '../../model/plan-schema.ts';
 import { plansOfEach } from '../plan/copies.ts';
 import { CASE_JOURNAL, planFiles, planIn } from '../case/case-files.ts';
 import { backupOf, Journal, jsonOf, type JournalLine, type JournalState } from './journal.ts';
-import { type Placed, swapState } from './swap.ts';
-import { type ApplyOptions, workplaceAt, workplaceOf } from './workplace.ts';
+import { isBlocked } from './start-blocker.ts';
+import { swapState } from './swap.ts';
+import { THIS_MACHINE } from './volumes.ts';
+import { type ApplyOptions, workplaceAt } from './workplace.ts';
+import { type Placed, placePlan } from './world.ts';
 
-/** Where a plan stands on its data directory, from the journal beside it. Only reads. */
+/** Where a plan stands on its data directory, from its journal. Only reads. */
 export function recoveryStatus(
   plan: RecoveryPlan,
   options: Pick<ApplyOptions, 'dataDir'>,
   ops: FileOps = REAL_FILES,
 ): RecoveryStatus {
-  const job = { ...workplaceOf(plan, options), plan, ops };
+  const job = placePlan(plan, options, { ...THIS_MACHINE, ops });
   const journaled = Journal.read(job.journal, ops).stateOf(plan.planId);
   return {
     planId: plan.planId,
@@ -31,7 +34,11 @@ export function recoveryStatus(
 }
 
 function lastStep(job: Placed, { state, swapStarted, lines }: JournalState): string | null {
-  const { swap } = job.plan;
+  const { swap } = job;
+  if ((state === 'applying' || state === 'undoing') && isBlocked(job, job.mainFile)) {
+    const [step, verb] = state === 'applying' ? ['swap', 'apply'] : ['restore', 'undo'];
+    return `${step}, cut off half-way: the server cannot start until you finish it with recover ${verb} --execute`;
+  }
   if (state === 'applying' && swapStarted && swap.kind === 'directory') {
     const live = path.join(job.dataDir, swap.path);
     const found = swapState(job);
@@ -110,7 +117,7 @@ export function lastDirectory(plan: RecoveryPlan, caseDir: string): string | nul
 }
 
 /**
- * The plan that was last begun on a data directory, from its backup beside it: an undo needs nothing else.
+ * The plan that was last begun on a data directory, from its backup: an undo needs nothing else.
  * @throws {RefusedError} `nothing-to-undo` when none was, or its backup is not there.
  */
 export async function planBeside(dataDir: string): Promise<RecoveryPlan> {

@@ -8,11 +8,10 @@ import type { FileChange } from '../../model/plan.ts';
 import { emptiedBy, filesNow, holds } from './build.ts';
 import type { UndoManner } from './journal.ts';
 import { notInUse } from './place-checks.ts';
-import { movedOn, someOf, undoCommand, type Workplace } from './workplace.ts';
-import type { Job } from './world.ts';
-
-/** What shows how far a swap got. */
-export type Placed = Workplace & Pick<Job, 'plan' | 'ops'>;
+import { bringNear, findStaged, type Site } from './staged.ts';
+import { BLOCKER_SHA256, blockStart, isBlocked } from './start-blocker.ts';
+import { movedOn, someOf, undoCommand } from './workplace.ts';
+import type { Job, Placed } from './world.ts';
 
 /** What is swapped file by file. `before` and `after` list the whole data directory. */
 export interface FileSwap {
@@ -21,6 +20,11 @@ export interface FileSwap {
   readonly after: readonly TreeFile[];
   /** Directories that stay though nothing is left in them. */
   readonly directories?: ReadonlySet<string>;
+  /**
+   * Where the files only work together: the start blocker replaces this one first, and its new version comes last.
+   * Null if a server may start after each rename.
+   */
+  readonly mainFile: string | null;
 }
 
 /**
@@ -29,9 +33,12 @@ export interface FileSwap {
  * @throws {DriftError} `data-moved-on`, before anything is touched, when a file is neither the old nor the new one.
  */
 export async function swapFiles(job: Job, swap: FileSwap): Promise<void> {
-  const { dataDir, staging, ops } = job;
+  const { dataDir, ops } = job;
+  const isMain = (change: { readonly path: string }): boolean => change.path === swap.mainFile;
+  const ordered = swap.changes.filter((change) => !isMain(change));
+  if (swap.mainFile !== null) ordered.push(swap.changes.find(isMain) ?? { path: swap.mainFile, kind: 'replace' });
   const changes = await Promise.all(
-    swap.changes.map(async (change) => ({ ...change, state: await fileState(job, change.path, swap) })),
+    ordered.map(async (change) => ({ ...change, state: await fileState(job, change.path, swap) })),
   );
   const odd = changes.filter((change) => change.state === 'other').map((change) => change.path);
   if (odd.length > 0)
@@ -41,36 +48,58 @@ export async function swapFiles(job: Job, swap: FileSwap): Promise<void> {
       'Something wrote to the directory in between: nothing more was changed. Find out what',
       odd,
     );
-  if (changes.some((change) => change.state === 'before')) notInUse(dataDir, job.world);
-  for (const { path: below, kind, state } of changes) {
-    const live = path.join(dataDir, below);
-    if (state === 'before' && kind === 'remove') ops.unlink(live);
-    else if (state === 'before') {
+  const main = changes.find(isMain);
+  const isDue = changes.some((change) => change.state === 'before');
+  // The main file is blocked and put back even if its content stays the same.
+  if (isDue && main?.state === 'after') {
+    if (main.kind !== 'remove') await checkStaged(job, main.path, swap);
+    main.state = 'before';
+  }
+  // Copying to another filesystem takes time and space, so all of it is done before the first rename.
+  const staged = new Map<string, string>();
+  for (const { path: below, kind, state } of changes)
+    if (state === 'before' && kind !== 'remove') staged.set(below, await bringNear(job, below));
+  if (isDue) notInUse(dataDir, job.world);
+  if (isDue && main !== undefined) {
+    makeRoom(job, path.dirname(main.path));
+    blockStart(job, main.path);
+  }
+  for (const { path: below, state } of changes) {
+    const [live, built] = [path.join(dataDir, below), staged.get(below)];
+    if (built !== undefined) {
       makeRoom(job, path.dirname(below));
-      renameDurably(ops, path.join(staging, below), live);
-    }
+      renameDurably(ops, built, live);
+    } else if (state === 'before') ops.unlink(live);
     // A run that was cut off may have renamed or removed it without making that durable.
     if (ops.facts(path.dirname(live)) !== null) syncPath(ops, path.dirname(live));
   }
   const left = swap.after.map((file) => file.path);
   for (const below of emptiedBy(changes, left)) {
     const directory = path.join(dataDir, below);
-    if (swap.directories?.has(below) || ops.facts(directory) === null || ops.list(directory).length > 0) continue;
+    if (swap.directories?.has(below) || job.mounts.includes(below)) continue;
+    if (ops.facts(directory) === null || ops.list(directory).length > 0) continue;
     ops.removeDirectory(directory);
     syncPath(ops, path.dirname(directory));
   }
 }
 
 async function fileState(job: Job, file: string, swap: FileSwap): Promise<'before' | 'after' | 'other'> {
-  const { dataDir, staging, ops } = job;
-  const now = await digestOf(path.join(dataDir, file), ops);
-  const digestIn = (files: readonly TreeFile[]): string | null =>
-    files.find((known) => known.path === file)?.sha256 ?? null;
-  const after = digestIn(swap.after);
-  if (now === after) return 'after';
-  if (now !== digestIn(swap.before)) return 'other';
-  const staged = path.join(staging, file);
-  if (after === null || (await digestOf(staged, ops)) === after) return 'before';
+  const now = await digestOf(path.join(job.dataDir, file), job.ops);
+  if (now === digestIn(swap.after, file)) return 'after';
+  if (now !== digestIn(swap.before, file) && !(file === swap.mainFile && now === BLOCKER_SHA256)) return 'other';
+  await checkStaged(job, file, swap);
+  return 'before';
+}
+
+function digestIn(files: readonly TreeFile[], file: string): string | null {
+  return files.find((known) => known.path === file)?.sha256 ?? null;
+}
+
+/** @throws {PartialError} When the new version of a file is missing, or is not what was built. */
+async function checkStaged(job: Job, file: string, swap: FileSwap): Promise<void> {
+  const after = digestIn(swap.after, file);
+  const staged = findStaged(job, file) ?? path.join(job.staging, file);
+  if (after === null || (await digestOf(staged, job.ops)) === after) return;
   throw new PartialError(
     `${staged}, which was to be swapped in, is not as it was built`,
     'Bring the original back first',
@@ -79,7 +108,7 @@ async function fileState(job: Job, file: string, swap: FileSwap): Promise<'befor
 }
 
 /** Directories that the new file needs, as they were built. */
-function makeRoom(job: Job, below: string): void {
+export function makeRoom(job: Site, below: string): void {
   const { dataDir, staging, ops } = job;
   const directory = path.join(dataDir, below);
   if (ops.facts(directory) !== null) return;
@@ -142,10 +171,14 @@ export function swapDirectory(job: Job, swap: DirectorySwap): void {
 
 /** How far the swap of an apply got: `before` while all that was built still waits, `partly` while some of it does. */
 export function swapState(job: Placed): ReturnType<typeof directoryState> | 'partly' {
-  const { changes, swap } = job.plan;
+  const { plan, swap, dataDir, ops } = job;
+  const { changes } = plan;
   if (swap.kind === 'directory') return directoryState(job, swap);
-  const placeOf = (change: FileChange): string => (change.kind === 'remove' ? job.dataDir : job.staging);
-  const waits = changes.filter((change) => job.ops.facts(path.join(placeOf(change), change.path)) !== null);
+  if (isBlocked(job, job.blocked)) return 'partly';
+  const waits = changes.filter(
+    ({ path: file, kind }) =>
+      (kind === 'remove' ? ops.facts(path.join(dataDir, file)) : findStaged(job, file)) !== null,
+  );
   return waits.length === 0 ? 'after' : waits.length === changes.length ? 'before' : 'partly';
 }
 
@@ -154,10 +187,10 @@ export function swapState(job: Placed): ReturnType<typeof directoryState> | 'par
  * @throws {PartialError} When what was built is gone and was not swapped in: removed to free space, for example.
  */
 export async function isSwapped(job: Job, after: readonly TreeFile[]): Promise<boolean> {
-  const { plan, shortId, dataDir, staging, away, ops } = job;
+  const { swap, shortId, dataDir, staging, away, ops } = job;
   if (swapState(job) !== 'after') return false;
   // A swap leaves the old directory, or the one where the files were built, until the run has finished.
-  const traces = plan.swap.kind === 'directory' ? [away, path.join(dataDir, plan.swap.path)] : [staging];
+  const traces = swap.kind === 'directory' ? [away, path.join(dataDir, swap.path)] : [staging];
   if (traces.every((trace) => ops.facts(trace) !== null) || (await holds(dataDir, after, ops))) return true;
   throw new PartialError(
     `what plan ${shortId} had built in ${staging} is gone before it was swapped in`,
@@ -172,13 +205,13 @@ export async function isSwapped(job: Job, after: readonly TreeFile[]): Promise<b
  * @throws {DriftError} `data-moved-on`.
  */
 export async function refuseMovedOn(job: Job): Promise<void> {
-  const { plan, shortId, dataDir } = job;
+  const { plan, swap, shortId, dataDir } = job;
   // With the old directory away there is nothing left that a server could have written to.
-  if (plan.swap.kind === 'directory' && directoryState(job, plan.swap) !== 'before') return;
-  const changing = new Set(plan.swap.kind === 'files' ? plan.changes.map((change) => change.path) : []);
+  if (swap.kind === 'directory' && directoryState(job, swap) !== 'before') return;
+  const changing = new Set(swap.kind === 'files' ? plan.changes.map((change) => change.path) : []);
   const odd = differences(plan.files, await filesNow(job))
     .map((row) => row.path)
-    .filter((file) => !changing.has(file));
+    .filter((file) => !changing.has(file) && !(file === job.blocked && isBlocked(job, file)));
   if (odd.length === 0) return;
   throw movedOn(
     job,

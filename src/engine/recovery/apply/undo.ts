@@ -11,6 +11,9 @@ import { Journal, type JournalState, type UndoManner, type UndoStepId } from './
 import { refuseOther } from './look.ts';
 import { notInUse } from './place-checks.ts';
 import { asOnlyRun, Checks, type Found, type Prepared, refuse, Run, stepOf } from './run-steps.ts';
+import { restoreAndSetAside } from './set-aside.ts';
+import { removeOtherStaging, removeStaging } from './staged.ts';
+import { isBlocked } from './start-blocker.ts';
 import { swapDirectory, swapFiles, swapState } from './swap.ts';
 import { type ApplyOptions, filesOf, freeName, MOVED_ON, movedOn, someOf, undoCommand } from './workplace.ts';
 import { type Job, jobOf, type LocalWorld, REAL_WORLD } from './world.ts';
@@ -19,7 +22,7 @@ const STEPS: readonly UndoStepId[] = ['check', 'restore'];
 
 /**
  * Checks everything an undo depends on, and returns what it would do, what blocks it, and the undo itself: the original
- * content, names, modes, owners and times, from the verified backup, built beside and swapped by rename. The next run
+ * content, names, modes, owners and times, from the verified backup, built aside and swapped by rename. The next run
  * finishes one that was cut off. The run throws:
  * @throws {RefusedError} Nothing to undo, or a server runs. @throws {DriftError} `data-moved-on`.
  * @throws {CorruptDataError} The backup is damaged.
@@ -69,7 +72,7 @@ class UndoRun extends Run<LocalWorld> {
   /** While the data directory is absent there is nothing to restore: the swap of the apply is finished first. */
   endGap(): void {
     const { job, state } = this;
-    const { swap } = job.plan;
+    const { swap } = job;
     if (state.state === 'applying' && state.swapStarted && swap.kind === 'directory' && swapState(job) === 'gap')
       swapDirectory(job, swap);
   }
@@ -100,14 +103,17 @@ class UndoRun extends Run<LocalWorld> {
     const { plan, dataDir, ops, world } = this.job;
     notInUse(dataDir, world);
     await this.step('restore', async () => {
-      if (manner.kind === 'files') await this.restoreFiles(backup, found);
-      else await this.restoreDirectory(backup, manner, found);
+      if (manner.kind === 'directory') await this.restoreDirectory(backup, manner, found);
+      else if (manner.setAside === null) await this.restoreFiles(backup, found);
+      else await restoreAndSetAside(this.job, backup, manner.setAside);
       if (!(await holds(dataDir, plan.files, ops)))
         throw new DriftError(
           MOVED_ON,
           `${dataDir} is not what was restored: something writes to it`,
           `Find out what, stop it, and run this again with --override ${MOVED_ON}`,
         );
+      // This changes the times of directories, so it comes before they are restored.
+      removeOtherStaging(this.job);
       dressTree(dataDir, backup.manifest.entries, ops);
       return { detail: `${filesOf(plan.files.length)} as they were, sha256 equal` };
     });
@@ -115,13 +121,13 @@ class UndoRun extends Run<LocalWorld> {
 
   /** The apply in reverse order: cut off anywhere, it leaves what an apply cut off at that file leaves. */
   private async restoreFiles(backup: Backup, before: readonly TreeFile[]): Promise<void> {
-    const { plan } = this.job;
+    const { plan, blocked } = this.job;
     const reverse = { create: 'remove', remove: 'create', replace: 'replace' } as const;
     const changes = plan.changes.toReversed().map(({ path: file, kind }) => ({ path: file, kind: reverse[kind] }));
     const wanted = changes.filter((change) => change.kind !== 'remove').map((change) => change.path);
-    await restoreFrom(this.job, backup, wanted);
+    await restoreFrom(this.job, backup, blocked === null ? wanted : [...wanted, blocked]);
     const directories = new Set(backup.manifest.entries.map((entry) => entry.path));
-    await swapFiles(this.job, { changes, before, after: plan.files, directories });
+    await swapFiles(this.job, { changes, before, after: plan.files, directories, mainFile: blocked });
   }
 
   private async restoreDirectory(backup: Backup, manner: UndoManner, found: readonly TreeFile[]): Promise<void> {
@@ -151,7 +157,7 @@ class UndoRun extends Run<LocalWorld> {
   }
 
   private removeLeft(): void {
-    removeTree(this.job.ops, this.job.staging);
+    removeStaging(this.job);
     removeTree(this.job.ops, this.job.away);
   }
 }
@@ -200,7 +206,8 @@ function lastBegun(job: Job, begun: JournalState, journal: Journal): Found {
     throw new RefusedError(
       'nothing-to-undo',
       `plan ${shortId} was never applied to ${job.dataDir}`,
-      'raft-inspector recover undo alone lists what can be undone',
+      'raft-inspector recover undo alone lists what can be undone. ' +
+        'If the disk was moved or mounted elsewhere, name the data directory with --data',
     );
   const later = state === 'undone' ? null : journal.otherThan(job.plan.planId);
   if (later !== null)
@@ -225,7 +232,10 @@ async function wayBack(job: Job, begun: JournalState): Promise<Way> {
   const { plan, shortId, dataDir, work, options, world, ops } = job;
   const isLifted = options.overrides.includes(MOVED_ON);
   const setAside = freeName(path.join(work, `set-aside-${shortId}`), ops);
-  const aside: UndoManner = { kind: 'directory', path: memberPart(plan), setAside };
+  const byFile: UndoManner = { kind: 'files', path: '', setAside: null };
+  const aside: UndoManner = job.canRenameDirectories
+    ? { kind: 'directory', path: memberPart(plan), setAside }
+    : { ...byFile, setAside };
   const kept = `what is there now is kept in ${setAside}`;
   if (begun.undo !== null) {
     const { manner, from: found } = begun.undo;
@@ -236,11 +246,12 @@ async function wayBack(job: Job, begun: JournalState): Promise<Way> {
   const swapped = begun.state === 'applying' ? swapState(job) : 'after';
   if (!begun.swapStarted || (swapped === 'before' && ops.facts(dataDir)?.kind === 'directory'))
     return lookUntouched(job);
-  const manner: UndoManner = { path: '', ...plan.swap, setAside: null };
+  const manner: UndoManner = job.canRenameDirectories ? { path: '', ...job.swap, setAside: null } : byFile;
   if (swapped === 'gap')
     return { detail: 'the exchange of the apply was cut off half-way: it is finished first, then undone', manner };
   const found = await filesNow(job);
-  const moved = movedFiles(plan, begun, found);
+  const blocker = isBlocked(job, job.blocked) ? job.blocked : null;
+  const moved = movedFiles(plan, begun, found).filter((file) => file !== blocker);
   if (moved.length === 0) {
     const all = `${found.length} of ${found.length} files as the apply left them`;
     const some = 'every file is from before the apply or from it';

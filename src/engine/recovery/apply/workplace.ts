@@ -5,6 +5,21 @@ import type { FileOps } from '../../files/file-ops.ts';
 import { type RecoveryPlan, shortPlanId } from '../../model/plan.ts';
 import type { Progress } from '../../model/reading.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
+import { findMainFile } from '../targets/main-file.ts';
+import { Journal } from './journal.ts';
+import {
+  findMounts,
+  isBelow,
+  listDirectories,
+  type Machine,
+  mountOf,
+  realPlace,
+  THIS_MACHINE,
+  unlessDenied,
+  workDirectoryIn,
+} from './volumes.ts';
+
+export { realPlace };
 
 /** Rules that an apply can lift. */
 export const APPLY_OVERRIDES = ['certain-loss', 'other-plan'] as const;
@@ -18,7 +33,7 @@ export interface ApplyOptions {
   readonly dataDir?: string | undefined;
   /** Builds the result in this new or empty directory, or new `.tgz`, and leaves the source untouched. */
   readonly into?: string | undefined;
-  /** Default: `<data directory>.ri`, on the same filesystem. */
+  /** Default: the work directory, on the filesystem of the data. */
   readonly backupDir?: string | undefined;
   /** The case directory: events go there too; null: none. */
   readonly caseDir: string | null;
@@ -29,24 +44,52 @@ export interface ApplyOptions {
   readonly progress?: Progress | undefined;
 }
 
-/** The journal of a data directory, in the directory beside it. */
+/** The journal of a data directory, in its work directory. */
 export const JOURNAL = 'journal.ndjson';
 
-/** Where a recovery works: all of it beside the data directory, on its filesystem, so that a rename is one step. */
+/** The directory, in a work directory, where new files wait to be swapped in. */
+export const STAGING = 'new';
+
+/**
+ * Where a recovery works: on the filesystem of the data, so that a rename is one step and the journal and the backup
+ * stay with the disk. That is `<data directory>.ri`, or a directory inside the mount point that holds the data.
+ */
 export type Workplace = Readonly<ReturnType<typeof workplaceAt>>;
 
-export function workplaceAt(dataDir: string, named: readonly string[] = ['--data', dataDir]) {
-  const root = path.resolve(dataDir);
+/** What is known of the member in a data directory. */
+interface Known {
+  readonly named?: readonly string[] | undefined;
+  /** The file that its server opens first, below the data directory. */
+  readonly mainFile?: string | null;
+  /** See `RecoveryPlan.scope`. */
+  readonly scope?: readonly string[] | undefined;
+}
+
+export function workplaceAt(dataDir: string, known: Known = {}, machine: Machine = THIS_MACHINE) {
+  const { named = ['--data', dataDir], mainFile = null, scope = [''] } = known;
+  const root = followLink(path.resolve(dataDir));
   if (root === path.parse(root).root)
     throw new UsageError(`${dataDir} is the root of the file system`, 'Name the data directory of one member');
-  const work = `${root}.ri`;
+  const directories = listDirectories(root, machine.ops);
+  const mounts = findMounts(root, directories, machine).filter((mount) =>
+    scope.some((part) => isBelow(mount, part) || isBelow(part, mount)),
+  );
+  const home = findHome(root, directories, mountOf(mounts, path.dirname(mainFile ?? '')), machine);
+  const work = home === null ? `${root}.ri` : workDirectoryIn(root, home);
   return {
     /** Absolute. */
     dataDir: root,
+    /** The mount points among the data directory (`''`) and the member's directories in it. */
+    mounts,
+    /** The directory that holds the work directory, below the data directory; null if it is beside the data. */
+    home,
+    /** Whether whole directories can be swapped by renames to and from the work directory. */
+    canRenameDirectories: home === null && mounts.length === 0,
+    mainFile,
     work,
     journal: path.join(work, JOURNAL),
     /** The result while it is being built. */
-    staging: path.join(work, 'new'),
+    staging: path.join(work, STAGING),
     /** Where a directory that was swapped out waits to be removed. */
     away: path.join(work, 'old'),
     /** What names the plan in a command to type; by default the directory, which finds what was last done to it. */
@@ -54,15 +97,58 @@ export function workplaceAt(dataDir: string, named: readonly string[] = ['--data
   };
 }
 
+/** A data directory that is a symbolic link stands for the directory that it leads to, as it does in a plan. */
+function followLink(dataDir: string): string {
+  return unlessDenied(() => (fs.lstatSync(dataDir).isSymbolicLink() ? fs.realpathSync(dataDir) : dataDir), dataDir);
+}
+
+/**
+ * A journal that exists decides, however the disk is mounted now. Otherwise the work directory goes into the mount
+ * point that holds the data, or into a data directory beside which nothing can be created.
+ */
+function findHome(root: string, directories: readonly string[], mount: string | null, machine: Machine): string | null {
+  const { ops } = machine;
+  // A work directory that this user may not enter counts: the journal's reader then says so.
+  const hasJournal = (work: string): boolean =>
+    unlessDenied(() => ops.facts(work)?.kind === 'directory', false) &&
+    unlessDenied(() => ops.facts(path.join(work, JOURNAL)) !== null, true);
+  const inside = directories.find((below) => hasJournal(workDirectoryIn(root, below)));
+  if (inside !== undefined) return inside;
+  const beside = `${root}.ri`;
+  if (mount !== null) {
+    // Earlier versions left a journal beside a mount point that they could not fence.
+    const hasPlan = (): boolean =>
+      Journal.read(path.join(beside, JOURNAL), ops).lines.some((line) => line.event === 'begin');
+    return hasJournal(beside) && unlessDenied(hasPlan, true) ? null : mount;
+  }
+  if (directories.length === 0 || unlessDenied(() => ops.facts(beside) !== null, true)) return null;
+  return unlessDenied(() => (machine.checkWritable(path.dirname(root)), null), '');
+}
+
+/** Whether a file below the data directory is on the filesystem of the work directory. */
+export function isNearWork({ mounts, home }: Workplace, file: string): boolean {
+  return mountOf(mounts, file) === (home === null ? null : mountOf(mounts, home));
+}
+
+/** A work directory from which a rename reaches a file below the data directory. */
+export function workFor(at: Workplace, file: string): string {
+  return isNearWork(at, file) ? at.work : workDirectoryIn(at.dataDir, mountOf(at.mounts, file) ?? '');
+}
+
 /** @throws {UsageError} When neither the plan nor the options say where the data is. */
-export function workplaceOf(plan: RecoveryPlan, options: Pick<ApplyOptions, 'dataDir' | 'named'>): Workplace {
+export function workplaceOf(
+  plan: RecoveryPlan,
+  options: Pick<ApplyOptions, 'dataDir' | 'named'>,
+  machine: Machine = THIS_MACHINE,
+): Workplace {
   const dataDir = options.dataDir ?? plan.dataDir;
   if (dataDir === null)
     throw new UsageError(
       `plan ${shortPlanId(plan)} was made from an archive or evidence and names no directory`,
       'Say where the data of this member is: --data <directory>',
     );
-  return workplaceAt(dataDir, options.named);
+  const mainFile = findMainFile(plan.store, [...plan.files, ...plan.changes]);
+  return workplaceAt(dataDir, { named: options.named, mainFile, scope: plan.scope }, machine);
 }
 
 /**
@@ -71,20 +157,15 @@ export function workplaceOf(plan: RecoveryPlan, options: Pick<ApplyOptions, 'dat
  */
 export function refuseInside(place: string, at: Workplace, flag: '--backup-dir' | '--into'): void {
   const real = realPlace(place);
-  const own = [at.dataDir, at.staging, at.away].find((directory) => isInside(real, realPlace(directory)));
+  const data = flag === '--backup-dir' && isInside(real, realPlace(at.work)) ? [] : [at.dataDir];
+  const own = [...data, at.staging, at.away].find((directory) => isInside(real, realPlace(directory)));
   if (own === undefined) return;
   const [what, orNone] =
-    flag === '--into' ? ['the result', ''] : ['the backup', ', or leave it out: the default lies beside the data'];
+    flag === '--into'
+      ? ['the result', '']
+      : ['the backup', ', or leave it out: the default is on the same disk as the data'];
   const where = own === at.dataDir ? 'inside the data directory' : `in ${own}, which every run removes`;
   throw new RefusedError('backup-inside', `${what} ${place} would lie ${where}`, `Choose another ${flag}${orNone}`);
-}
-
-/** The real path of the part that exists, followed by the part that does not yet. */
-export function realPlace(file: string): string {
-  const whole = path.resolve(file);
-  return fs.existsSync(whole)
-    ? fs.realpathSync(whole)
-    : path.join(realPlace(path.dirname(whole)), path.basename(whole));
 }
 
 /** Whether the result of an apply is to be packed. */

@@ -3,16 +3,18 @@ import path from 'node:path';
 import { DataLock } from '../../raft/adapters/data-lock.ts';
 import { thisHost } from '../../raft/adapters/host-facts.ts';
 import { InspectorError, RefusedError } from '../../errors.ts';
-import { REAL_FILES } from '../../files/file-ops.ts';
+import type { StoreName } from '../../model/member-report.ts';
 import type { AskOthers } from '../../model/other-voters.ts';
-import { type RecoveryPlan, shortPlanId } from '../../model/plan.ts';
+import { type RecoveryPlan, shortPlanId, type Swap } from '../../model/plan.ts';
 import type { MemberReading } from '../../model/reading.ts';
 import { LOCK_FILE } from '../../raft/native/layout.ts';
 import { openPlaces } from '../../disks/places/open.ts';
 import { CASE_JOURNAL } from '../case/case-files.ts';
 import { memberOps } from '../plan/scope.ts';
 import { targetOfKind } from '../targets/index.ts';
-import { mountsIn, useOf } from '../../disks/places/directory-use.ts';
+import { useOf } from '../../disks/places/directory-use.ts';
+import { Journal } from './journal.ts';
+import { type Machine, THIS_MACHINE } from './volumes.ts';
 import { type ApplyOptions, workplaceOf } from './workplace.ts';
 
 /** This machine, which is all that an undo needs. Tests put their own in its place. */
@@ -29,18 +31,14 @@ export interface ApplyWorld extends LocalWorld {
 }
 
 export const REAL_WORLD = {
-  ops: REAL_FILES,
+  ...THIS_MACHINE,
   now: (): Date => new Date(),
   /** Monotonic milliseconds. */
   nowMs: (): number => performance.now(),
   useOf,
-  /** Mount points at a directory or below it. */
-  mountsIn,
-  /** @throws The system's error when nothing can be created in a directory. */
-  checkWritable: (directory: string): void => fs.accessSync(directory, fs.constants.W_OK | fs.constants.X_OK),
   /** The user whose files these will be; null for root, which can give them to anyone. */
   user: thisUser(),
-  /** One run at a time works beside one data directory. @throws {RefusedError} `apply-running`. */
+  /** One run at a time works on one data directory. @throws {RefusedError} `apply-running`. */
   lock(work: string): { release(): void } {
     try {
       const lock = DataLock.take(work);
@@ -60,7 +58,7 @@ export const REAL_WORLD = {
   /** Which member the data belongs to; null when it cannot be read. */
   async identify(
     dataDir: string,
-  ): Promise<{ store: string; clusterId: string | null; memberId: string | null } | null> {
+  ): Promise<{ store: StoreName; clusterId: string | null; memberId: string | null } | null> {
     return (await readingOf(dataDir, 'report'))?.report ?? null;
   },
   /** Whether clients have written since a plan was applied; null if the log does not show it. */
@@ -86,17 +84,34 @@ function thisUser(): { uid: number; groups: readonly number[] } | null {
 /** One plan at work on one data directory: what every step of an apply or undo goes by. */
 export type Job<World extends LocalWorld = LocalWorld> = Readonly<ReturnType<typeof jobOf<World>>>;
 
-export function jobOf<World extends LocalWorld>(plan: RecoveryPlan, options: ApplyOptions, world: World) {
-  const at = workplaceOf(plan, options);
+/** A plan, where its data is, and how its result is swapped in there. */
+export type Placed = Readonly<ReturnType<typeof placePlan>>;
+
+export function placePlan(plan: RecoveryPlan, options: Pick<ApplyOptions, 'dataDir' | 'named'>, machine: Machine) {
+  const at = workplaceOf(plan, options, machine);
+  const begun = Journal.read(at.journal, machine.ops).stateOf(plan.planId);
+  // A swap that has begun goes on in the same way, however the disk is mounted now.
+  const byFile = begun.swapStarted && begun.state !== 'undone' ? begun.byFile : !at.canRenameDirectories;
+  const swap: Swap = byFile ? { kind: 'files' } : plan.swap;
   return {
     ...at,
     plan,
+    /** That of the plan, or file by file where its directory cannot be renamed. */
+    swap,
+    /** The file that the start blocker replaces during a swap of files that only work together; otherwise null. */
+    blocked: plan.swap.kind === 'directory' ? at.mainFile : null,
+    /** The machine's, in which the data directory holds the member of the plan and nothing else. */
+    ops: memberOps(plan, at.dataDir, machine.ops),
+  };
+}
+
+export function jobOf<World extends LocalWorld>(plan: RecoveryPlan, options: ApplyOptions, world: World) {
+  return {
+    ...placePlan(plan, options, world),
     /** Of the plan, as messages and directories name it. */
     shortId: shortPlanId(plan),
     options,
     world,
-    /** The world's, in which the data directory holds the member of the plan and nothing else. */
-    ops: memberOps(plan, at.dataDir, world.ops),
     /** Rules that were lifted, now or for the plan. */
     lifted: new Set([...options.overrides, ...plan.overrides.map((override) => override.rule)]),
   };

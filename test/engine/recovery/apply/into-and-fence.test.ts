@@ -170,7 +170,7 @@ describe('recover apply on real files', () => {
   it('fences by a new name, tells so again, and lifts it', async () => {
     const world = {
       ...WORLD,
-      identify: () => Promise.resolve({ store: 'etcd', clusterId: '8c6d8b45601ffaf2', memberId: 'b2' }),
+      identify: () => Promise.resolve({ store: 'etcd', clusterId: '8c6d8b45601ffaf2', memberId: 'b2' } as const),
     };
     const old = path.join(root, 'old');
     plantFake(REAL_FILES, old);
@@ -192,7 +192,7 @@ describe('recover apply on real files', () => {
   it('fences our own member by a file, and nothing else', async () => {
     const world = {
       ...WORLD,
-      identify: () => Promise.resolve({ store: 'native', clusterId: '8c6d8b45601ffaf2', memberId: 'b2' }),
+      identify: () => Promise.resolve({ store: 'native', clusterId: '8c6d8b45601ffaf2', memberId: 'b2' } as const),
     };
     const old = path.join(root, 'old');
     plantFake(REAL_FILES, old);

@@ -119,19 +119,22 @@ describe('where recover apply writes', () => {
     assert.deepEqual(fs.readdirSync(into), ['member']);
   });
 
-  it('not in place where the data is a bind mount, though its device has the same number', async function () {
+  it('inside a bind mount, though its device has the same number', async function () {
     const bound = path.join(root, 'bound here');
     fs.mkdirSync(bound);
     plan = await fakePlan(REAL_FILES, { kind: 'files' }, {}, bound);
     await mounted(this, ['--bind', dataDir, bound], bound, async () => {
       plan = await fakePlan(REAL_FILES, { kind: 'files' }, {}, bound);
-      await refused({}, 4, /^other-filesystem: .*bound here is a mount point/);
       const isBlind = { ...WORLD, mountsIn: () => [] };
       await assert.rejects(applyPlan(plan, FAKE_OPTIONS, isBlind), /^RefusedError: other-filesystem: .*bound here/);
+      fs.rmSync(`${bound}.ri`, { recursive: true });
+      const { state, backup } = await applyPlan(plan, FAKE_OPTIONS, WORLD);
+      assert.deepEqual([state, backup?.path], ['applied', path.join(bound, '.raft-inspector/5c2e91')]);
+      assert.equal(fs.readFileSync(path.join(dataDir, 'member/wal/1.wal'), 'utf8'), 'new wal');
     });
   });
 
-  it('not in place where nothing can be written beside the data', async function () {
+  it('not in place where nothing can be written, beside the data or in it', async function () {
     await mounted(this, ['--bind', root, root], root, async () => {
       assert.equal(spawnSync('mount', ['-o', 'remount,ro,bind', root]).status, 0);
       const preview = await previewApply(plan, FAKE_OPTIONS, WORLD);

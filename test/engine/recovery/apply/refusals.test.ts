@@ -130,13 +130,10 @@ describe('recover apply refuses', () => {
     await refused('backup-inside', 4, { options: { backupDir: `${FAKE_DATA}/../data` } });
   });
 
-  it('a mount point: a rename cannot leave its filesystem', async () => {
-    const facts = ops.facts.bind(ops);
-    ops.facts = (file) => {
-      const found = facts(file);
-      return found !== null && file.startsWith(FAKE_DATA) ? { ...found, device: 2 } : found;
-    };
-    const error = await refused('other-filesystem', 4);
+  it('a file that is mounted by itself: no rename can replace it', async () => {
+    const error = await refused('other-filesystem', 4, {
+      world: { mountsIn: () => [`${FAKE_DATA}/member/wal/1.wal`] },
+    });
     assert.match(error.hint, /--into/);
   });
 
