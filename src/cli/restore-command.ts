@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import type { MemberReport } from '../engine/model/member-report.ts';
-import { hasWholeDb, snapshotLeftOf } from '../engine/recovery/pick/advice.ts';
+import { hasWholeDb, snapshotLeftOf, waysOutOfFindings } from '../engine/recovery/pick/advice.ts';
 import { whichCluster } from '../engine/recovery/pick/lineage.ts';
 import type { PickOutcome } from '../engine/recovery/pick/pick-outcome.ts';
 import { NoSourceError } from '../engine/recovery/plan/refusals.ts';
@@ -56,9 +56,12 @@ export function refuseWithoutSource(outcome: PickOutcome, words: readonly string
   const message = `there is no source to recover from: ${why ?? 'no data qualifies'}`;
   if (isMixed) throw new NoSourceError(message, whichCluster(clusters));
   const restore = restoreCommands(outcome);
+  const ways = outcome.surveys.flatMap(waysOutOfFindings);
   throw new NoSourceError(
     message,
-    restore.length === 0 ? 'See the reason for each' : 'See the reason for each, or restore from what is left',
+    restore.length === 0
+      ? ways.join('. ') || 'See the reason for each'
+      : 'See the reason for each, or restore from what is left',
     { next: [toolCommand('recover pick', ...words, '--explain'), ...restore] },
   );
 }

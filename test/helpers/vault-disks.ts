@@ -6,6 +6,11 @@ import { LOG_TYPE } from '../../src/engine/disks/readers/hashicorp/raft-log.ts';
 import { bytesField, varintField } from '../../src/engine/disks/writers/etcd/protobuf.ts';
 import { boltCounter } from '../../src/engine/disks/writers/hashicorp/bolt-store.ts';
 import { encodeConfiguration, encodeMsgpackLog } from '../../src/engine/disks/writers/hashicorp/msgpack-bytes.ts';
+import {
+  encodeVaultConfiguration,
+  encodeVaultPosition,
+} from '../../src/engine/disks/writers/hashicorp/vault-config.ts';
+import type { LogPosition } from '../../src/engine/raft/core/types.ts';
 import { writeBolt } from './bbolt-writer.ts';
 
 // Made data directories in Vault's layout. They are stand-ins: test/live has the same situations with the real server.
@@ -28,6 +33,10 @@ export interface MadeVault {
   /** How far vault.db is. Default: `last`. */
   applied?: number;
   valueBytes?: number;
+  /** The entry that writes new unseal keys. */
+  rekeyAt?: number;
+  /** From this entry on the term is 3. */
+  nextTermAt?: number;
   /** Changes the pairs before they are written to vault.db. */
   edit?: (pairs: Map<string, Buffer>) => void;
 }
@@ -39,16 +48,25 @@ export function sealedValue(seed: string, bytes: number): Buffer {
 }
 
 /** Entry 3 writes the keyring, entry 4 names the voters, and every tenth entry deletes the key of the one before. */
-function operationAt(index: number, { cluster = 'a', valueBytes = 200 }: MadeVault): [string, Buffer | null] | null {
+function operationAt(
+  index: number,
+  { cluster = 'a', valueBytes = 200, rekeyAt }: MadeVault,
+): [string, Buffer | null] | null {
   if (index < 3 || index === 4) return null;
+  if (index === rekeyAt) return ['core/shamir-kek', sealedValue('new keys', 60)];
   if (index % 10 === 0) return [`logical/key-${index - 1}`, null];
   return [index === 3 ? 'core/keyring' : `logical/key-${index}`, sealedValue(`${cluster} ${index}`, valueBytes)];
+}
+
+function termAt(index: number, { nextTermAt = Infinity }: MadeVault): number {
+  if (index === 1) return 1;
+  return index < nextTermAt ? 2 : 3;
 }
 
 function entryAt(index: number, made: MadeVault): Buffer {
   const { node = 0, voters = 3 } = made;
   const entry = (type: number, data: Buffer): Buffer =>
-    encodeMsgpackLog({ index, term: index === 1 ? 1 : 2, type, data }, 'absent', 0);
+    encodeMsgpackLog({ index, term: termAt(index, made), type, data }, 'absent', 0);
   const joined = VAULT_NODES.slice(0, node + 1).map((server, at): RaftServer => ({ ...server, suffrage: at ? 1 : 0 }));
   if (index === 1) return entry(LOG_TYPE.configuration, encodeConfiguration(joined));
   if (index === 4) return entry(LOG_TYPE.configuration, encodeConfiguration(VAULT_NODES.slice(0, voters)));
@@ -78,7 +96,7 @@ export function layVaultDisk(directory: string, made: MadeVault = {}): string {
   fs.writeFileSync(path.join(directory, 'node-id'), VAULT_NODES[node]?.id ?? '');
   const indexes = Array.from({ length: last - first + 1 }, (_, at) => first + at);
   const logs = indexes.map((index) => [boltCounter(index), entryAt(index, made)] as const);
-  const conf = [[Buffer.from('CurrentTerm'), boltCounter(2)] as const];
+  const conf = [[Buffer.from('CurrentTerm'), boltCounter(termAt(last, made))] as const];
   const buckets = [
     { name: 'conf', items: conf, inline: true },
     { name: 'logs', items: logs },
@@ -88,13 +106,7 @@ export function layVaultDisk(directory: string, made: MadeVault = {}): string {
   const pairs = vaultPairs(made, applied);
   made.edit?.(pairs);
   const data = [...pairs].map(([key, value]) => [Buffer.from(key), value] as const);
-  const servers = VAULT_NODES.slice(0, voters).map(({ id, address }) =>
-    bytesField(2, Buffer.concat([bytesField(2, id), bytesField(3, address)])),
-  );
-  const config = [
-    [Buffer.from('latest_config'), Buffer.concat([varintField(1, 4), ...servers])] as const,
-    [Buffer.from('latest_indexes'), Buffer.concat([varintField(1, 2), varintField(2, applied)])] as const,
-  ];
+  const config = configItems({ term: termAt(applied, made), index: applied }, 4, VAULT_NODES.slice(0, voters));
   const state = [
     { name: 'config', items: config, inline: true },
     { name: 'data', items: data.sort(([a], [b]) => Buffer.compare(a, b)) },
@@ -111,4 +123,18 @@ export function zeroPage(file: string, byteOffset: number): void {
   } finally {
     fs.closeSync(fd);
   }
+}
+
+/** Adds a vault.db that has applied entry 1 and holds no data to a made log, and returns the directory. */
+export function withVaultState(directory: string, servers: readonly RaftServer[] = []): string {
+  const items = configItems({ term: 1, index: 1 }, 1, servers);
+  writeBolt(path.join(directory, 'vault.db'), [{ name: 'config', items }]);
+  return directory;
+}
+
+function configItems(applied: LogPosition, index: number, servers: readonly RaftServer[]): [Buffer, Buffer][] {
+  return [
+    [Buffer.from('latest_config'), encodeVaultConfiguration(index, servers)],
+    [Buffer.from('latest_indexes'), encodeVaultPosition(applied)],
+  ];
 }

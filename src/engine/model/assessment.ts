@@ -20,6 +20,8 @@ export interface Assessment {
   whyNotWhole: string | null;
   /** What helps against that, in one sentence; empty when that is unknown. */
   whatHelps: string;
+  /** What is left to do if it cannot be started and is the last disk; null when its reader does not say. */
+  wayOut: string | null;
   /** How it counts for the proof that nothing committed is missing. */
   standing: Standing;
   /** Completes "it does not count: "; null when it counts in full. */
@@ -39,7 +41,9 @@ export function assess(report: MemberReport, findings: readonly Finding[]): Asse
   const missing = uncounted(report, findings, end);
   const judged = missing === null ? standingOf(report, end) : { standing: 'missing' as const, whyNotCounted: missing };
   const isStateLost = findings.some((finding) => meaningOf(finding).isStateLost === true);
-  return { isWhole: whyNotWhole === null, whyNotWhole, whatHelps, isStateLost, end, ...judged };
+  const last = findings.find((finding) => finding.severity === 'error' && meaningOf(finding).namesWayOut === true);
+  const wayOut = report.startable.ok ? null : (last?.fix ?? null);
+  return { isWhole: whyNotWhole === null, whyNotWhole, whatHelps, wayOut, isStateLost, end, ...judged };
 }
 
 function meaningOf({ rule, severity }: Finding): Meaning {

@@ -7,23 +7,27 @@ export interface ComparisonRules {
   firstSharedIndex: LogIndex;
   /** Whether `state.revision` is a counter that never falls and that one entry raises by one at most. */
   countsRevisions: boolean;
-  /** Whether the server keeps its state in a file that it cannot start without, and that a full reading checks. */
-  needsStateFile: boolean;
+  /** Whether a report shows that the file with the state is there, and that its content was not read. */
+  isStateUnread(report: MemberReport): boolean;
 }
 
-const USUAL: ComparisonRules = { firstSharedIndex: 1, countsRevisions: false, needsStateFile: false };
+const USUAL: ComparisonRules = { firstSharedIndex: 1, countsRevisions: false, isStateUnread: () => false };
 
 /**
- * By `software.name`, which the evidence files of every version contain. The embedded engine is not listed: its
- * revision is that of its newest live key, so it falls when that key is deleted.
+ * By `software.name`, which the evidence files of every version contain.
  */
 const BY_SOFTWARE: ReadonlyMap<string, Partial<ComparisonRules>> = new Map([
   // A node that joins bootstraps its own log with the members of that moment, and the leader never replaces the entry.
-  ['vault', { firstSharedIndex: 2, needsStateFile: true }],
+  [
+    'vault',
+    { firstSharedIndex: 2, isStateUnread: ({ state, appliedIndex }) => state === null && appliedIndex !== null },
+  ],
 ]);
 
 const BY_STORE: Readonly<Partial<Record<MemberReport['store'], Partial<ComparisonRules>>>> = {
-  etcd: { countsRevisions: true, needsStateFile: true },
+  etcd: { countsRevisions: true, isStateUnread: ({ state }) => state !== null && state.hash === null },
+  // Its revision is that of its newest live key, so it falls when that key is deleted.
+  native: { isStateUnread: ({ state }) => state !== null && state.keys === null },
 };
 
 export function comparisonRules({ store, software }: Pick<MemberReport, 'store' | 'software'>): ComparisonRules {

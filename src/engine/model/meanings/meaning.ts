@@ -6,6 +6,8 @@ export interface Meaning {
   uncounted?: string;
   /** What its state machine held cannot be read in full: only the log can give it back. */
   isStateLost?: true;
+  /** Its `fix` says what is left to do when this is the last disk and it cannot be the source. */
+  namesWayOut?: true;
 }
 
 /** By rule; a finding of severity `info` means nothing. Errors make a disk not whole, whatever their rule is. */

@@ -220,6 +220,11 @@ export function snapshotLeftOf({ store, startable, salvage, snapshots }: MemberR
   return snapshots.find(({ status, bytes }) => status !== 'bad' && bytes > 0);
 }
 
+/** Where the reader that found the fault knows what is left, such as a product's own way to restore a backup. */
+export function waysOutOfFindings({ member, assessment }: Survey): string[] {
+  return assessment.wayOut === null ? [] : [`${member.label}: ${assessment.wayOut}`];
+}
+
 /** What is left when no disk qualifies: another disk, a flag, the state alone, or nothing. */
 function waysOut({ surveys, resort }: Omit<PickOutcome, 'report'>): string[] {
   const others = surveys.some(isOnlyVoter)
@@ -249,6 +254,7 @@ function waysOut({ surveys, resort }: Omit<PickOutcome, 'report'>): string[] {
           `What was written after entry ${snapshot.index} is lost then`,
       );
   }
+  ways.push(...surveys.flatMap(waysOutOfFindings));
   if (ways.length === 0 && surveys.length > 0 && resort === null && !surveys.some(isSalvageable))
     ways.push('Without another disk or a backup, no member can be rebuilt from these files');
   return [...others, ...ways];

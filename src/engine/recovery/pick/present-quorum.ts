@@ -1,4 +1,5 @@
 import { quorumOf } from '../../raft/core/types.ts';
+import { comparisonRules } from '../../model/comparison-rules.ts';
 import type { NothingToRecover } from '../../model/pick-report.ts';
 import type { Survey } from './survey.ts';
 
@@ -54,8 +55,8 @@ function isOfProtocol2({ evidence: { report, findings } }: Survey): boolean {
 
 /** Evidence may have been collected without it: then damage in the state would not show. */
 export function isStateUnread({ evidence }: Survey): boolean {
-  const { store, state, health } = evidence.report;
-  return store === 'etcd' && state !== null && state.hash === null && health !== 'damaged' && health !== 'unreadable';
+  const { report } = evidence;
+  return comparisonRules(report).isStateUnread(report) && report.health !== 'damaged' && report.health !== 'unreadable';
 }
 
 function labelsOf(surveys: readonly Survey[]): string[] {

@@ -6,6 +6,7 @@ import { rewriteBoltStore } from '../../../../src/engine/disks/writers/hashicorp
 import { encodeMsgpackLog } from '../../../../src/engine/disks/writers/hashicorp/msgpack-bytes.ts';
 import { peersJsonTarget } from '../../../../src/engine/recovery/targets/hashicorp/peers-json.ts';
 import { targetFor } from '../../../../src/engine/recovery/targets/index.ts';
+import { withVaultState } from '../../../helpers/vault-disks.ts';
 import { confItems, ID1, ID2, madeMember, type MadeLog, SERVERS, UUID_SERVERS, withSnapshot } from './made-members.ts';
 import { decisionFor, failed, recover, removeAll, sourceAt } from './recover-directory.ts';
 
@@ -161,7 +162,7 @@ describe('peers.json by the rules of each program', () => {
 describe('peers.json for Vault', () => {
   afterEach(removeAll);
 
-  const vault = (): string => madeMember('raft/raft.db', { to: 60 }, CONF(), { 'vault.db': '', 'node-id': 'n1' });
+  const vault = (): string => withVaultState(madeMember('raft/raft.db', { to: 60 }, CONF(), { 'node-id': 'n1' }));
 
   it('lies beside raft.db without a sentinel, and is read at the unseal', async () => {
     const draft = await draftOf(vault());

@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import fs from 'node:fs';
 import path from 'node:path';
 import { BoltFile } from '../../../../src/engine/disks/readers/bbolt/file.ts';
 import { FileSource } from '../../../../src/engine/disks/readers/file-source.ts';
@@ -7,6 +6,7 @@ import { writeFreshBolt } from '../../../../src/engine/disks/writers/bbolt/fresh
 import { bytesField, varintField } from '../../../../src/engine/disks/writers/etcd/protobuf.ts';
 import type { Decision } from '../../../../src/engine/recovery/targets/target.ts';
 import { writeRaftWal } from '../../../helpers/raft-wal-writer.ts';
+import { withVaultState } from '../../../helpers/vault-disks.ts';
 import { confItems, logEntries, madeMember, SERVERS, UUID_SERVERS, withSnapshot } from './made-members.ts';
 import { decisionFor, failed, recover, removeAll, scratch, sourceAt, type Recovered } from './recover-directory.ts';
 
@@ -76,7 +76,7 @@ describe('all addresses changed: every voter stays', () => {
         segments: [{ baseIndex: 1, id: 0, batches: [logEntries(1, 20), logEntries(21, 25)] }],
         currentTerm: 4,
       });
-      if (below !== 'wal') fs.writeFileSync(path.join(directory, 'vault.db'), '');
+      if (below !== 'wal') withVaultState(directory, SERVERS);
       const result = await move(directory);
       assert.deepEqual(failed(result.checks), []);
       assert.deepEqual(addresses(result), Object.values(NEW));

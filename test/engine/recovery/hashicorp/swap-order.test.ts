@@ -7,6 +7,7 @@ import { readResult } from '../../../../src/engine/recovery/targets/hashicorp/re
 import { targetFor } from '../../../../src/engine/recovery/targets/index.ts';
 import type { Decision, RecoveryTarget } from '../../../../src/engine/recovery/targets/target.ts';
 import { writeRaftWal } from '../../../helpers/raft-wal-writer.ts';
+import { withVaultState } from '../../../helpers/vault-disks.ts';
 import { confItems, ID1, logEntries, madeMember, splitMember, UUID_SERVERS, withSnapshot } from './made-members.ts';
 import { decisionFor, failed, recover, removeAll, scratch, sourceAt } from './recover-directory.ts';
 
@@ -79,7 +80,7 @@ const CASES: Case[] = [
     id: ID1,
     files: 3,
   },
-  { name: 'Vault on raft-wal', make: () => walMember('raft/wal', { 'vault.db': '' }), files: 1 },
+  { name: 'Vault on raft-wal', make: () => withVaultState(walMember('raft/wal', {})), files: 1 },
 ];
 
 describe('files take their places one by one: after each, a server may be started', () => {

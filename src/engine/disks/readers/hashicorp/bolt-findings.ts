@@ -30,21 +30,7 @@ export function boltFindings(
 ): { torn: boolean; damaged: boolean; opening: ServerStart | null; freeBytes: number | null } {
   const file = source.name;
   const lost = bolt.metas.filter((meta) => meta.problem !== null);
-  for (const meta of lost) {
-    findings.push(
-      finding(
-        'bolt-meta-lost',
-        'warn',
-        `meta page ${meta.page} cannot be used (${meta.problem}); transaction ` +
-          `${bolt.txid} of the other one was read, the newest may be lost`,
-        {
-          file,
-          byteOffset: meta.page * bolt.pageSize,
-          fix: 'Compare last entry and vote with the other members before trusting the newest transaction',
-        },
-      ),
-    );
-  }
+  findings.push(...lostMetaFindings(file, bolt));
   const freelist = freelistStart(source, bolt);
   const isFreelistTold = freelist !== null && bolt.truncated === null;
   if (isFreelistTold) findings.push(freelistBroken(file, bolt, freelist));
@@ -68,6 +54,24 @@ export function boltFindings(
   // Pages in disorder may lie where the server never looks.
   const opening = freelist ?? (damaged ? { starts: null, says: null } : null);
   return { torn: lost.length > 0, damaged, opening, freeBytes };
+}
+
+export function lostMetaFindings(file: string, bolt: BoltFile): Finding[] {
+  return bolt.metas
+    .filter((meta) => meta.problem !== null)
+    .map((meta) =>
+      finding(
+        'bolt-meta-lost',
+        'warn',
+        `meta page ${meta.page} cannot be used (${meta.problem}); transaction ` +
+          `${bolt.txid} of the other one was read, the newest may be lost`,
+        {
+          file,
+          byteOffset: meta.page * bolt.pageSize,
+          fix: 'Compare last entry and vote with the other members before trusting the newest transaction',
+        },
+      ),
+    );
 }
 
 function freelistBroken(file: string, bolt: BoltFile, { starts, says }: ServerStart): Finding {

@@ -4,6 +4,7 @@ import { FileSource, isDirectory, isFile, listDirectory } from '../file-source.t
 import { META_FILE, parseSegmentFileName } from '../raft-wal/meta.ts';
 import type { SnapshotStyle } from './file-snapshots.ts';
 import { isRqlite, isVault, markedProgram, rqliteSnapshots, SNAPSHOT_NAME, type Program } from './program.ts';
+import { holdsVaultLog } from './vault-log-probe.ts';
 
 export type { Program } from './program.ts';
 
@@ -109,7 +110,7 @@ export function layoutAt(root: string): RaftLayout | null {
   return (
     raftBelow(root, 'server', 'nomad') ??
     raftBelow(root, '', has('node-id') || isDirectory(path.join(root, 'serf')) ? 'consul' : 'hashicorp/raft') ??
-    withStore(root, '', markedProgram(root, root) ?? 'hashicorp/raft', {}) ??
+    bareStore(root) ??
     unnamedBolt(root)
   );
 }
@@ -129,6 +130,14 @@ function raftBelow(root: string, above: '' | 'server', byPlace: Program): RaftLa
   return withStore(root, above === '' ? 'raft' : 'server/raft', program, {
     nodeId: above === '' ? 'node-id' : 'server/node-id',
   });
+}
+
+/** A raft directory by itself, or a copy of one under another name. */
+function bareStore(root: string): RaftLayout | null {
+  const program = markedProgram(root, root);
+  if (program === null && holdsVaultLog(root))
+    return withStore(root, '', 'vault', { vault: 'vault.db', snapshots: { directory: 'snapshots', style: 'passing' } });
+  return withStore(root, '', program ?? 'hashicorp/raft', {});
 }
 
 /** rqlite keeps raft.db in its data directory, and peers.json alone below raft/. */

@@ -27,8 +27,8 @@ import { startFindings } from './start-findings.ts';
 import { whyNotStartable, type StartFacts } from './startable.ts';
 import { easeFindings, fitTogether, type Fit } from './snapshot-fit.ts';
 import { digestOfStore } from './store-digest.ts';
-import { fromRecovery, logMissing, otherStore } from './store-findings.ts';
-import { readVaultState } from './vault-state.ts';
+import { adviseWithoutLog, fromRecovery, logMissing, otherStore } from './store-findings.ts';
+import { readVaultFile } from './vault-file.ts';
 import { waitingPeers } from './waiting-peers.ts';
 
 /** What the parts of a store say together; the same for raft-boltdb and raft-wal. */
@@ -38,7 +38,9 @@ export function readMember(
   findings: Finding[],
   options: ReadOptions,
 ): MemberReading {
-  const snapshots = snapshotsOf(layout, parts, findings, options);
+  const vault = layout.vault === null ? null : readVaultFile(layout, layout.vault, parts, options);
+  findings.push(...(vault?.findings ?? []));
+  const snapshots = [...(vault?.snapshot ? [vault.snapshot] : []), ...snapshotsOf(layout, findings, options)];
   const scan = scanLog(parts.log?.records({}, false) ?? [], {
     snapshotIndex: snapshots.find(isUsable)?.index ?? 0,
     newestFile: parts.log?.newestFile ?? '',
@@ -46,13 +48,14 @@ export function readMember(
   const fit = fitTogether(layout, snapshots, scan);
   const { usable, configuration, lastEntry } = fit;
   easeFindings(findings, fit.spare);
+  adviseWithoutLog(findings, layout, usable);
   if (parts.isLogGone) findings.push(logMissing(layout, usable, parts.opening?.starts === false));
   else if (parts.log !== null) findings.push(...logFindings(scan, parts.log, fit.base, findings));
   if (parts.logFile !== null) findings.push(...grownFinding(parts.logFile, scan));
   findings.push(...fit.findings, ...configurationFindings(configuration), ...otherStore(layout));
   const hardState = toHardState(parts.stable, layout.stable, findings);
   findings.push(...termBehindLog(parts.stable, hardState, lastEntry, layout.stable));
-  const facts = { ...fit, layout, parts, scan, snapshots, hardState };
+  const facts = { ...fit, layout, parts, scan, snapshots, hardState, vault };
   const owner = ownerOf(facts, findings);
   const report = assemble(facts, owner.memberId);
   const start = serverStart({ ...facts, ...owner });
@@ -71,11 +74,9 @@ export function readMember(
   };
 }
 
-function snapshotsOf(layout: RaftLayout, parts: StoreParts, findings: Finding[], options: ReadOptions): FileSnapshot[] {
+function snapshotsOf(layout: RaftLayout, findings: Finding[], options: ReadOptions): FileSnapshot[] {
   const { directory, style } = layout.snapshots;
-  const found = readFileSnapshots(path.join(layout.root, directory), directory, style, findings, options.progress);
-  const vault = layout.vault === null ? null : readVaultState(layout.root, layout.vault, parts, findings);
-  return vault === null ? found : [vault, ...found];
+  return readFileSnapshots(path.join(layout.root, directory), directory, style, findings, options.progress);
 }
 
 type Facts = Fit & StartFacts;
@@ -101,7 +102,7 @@ function ownerOf(
 
 function assemble(facts: Facts, memberId: string | null): MemberReport {
   const { layout, parts, scan, snapshots, usable, configuration, hardState, lastEntry, isBornAlone } = facts;
-  const vaultIndex = layout.vault !== null ? (snapshots.find((s) => s.file === layout.vault)?.index ?? null) : null;
+  const vaultIndex = facts.vault?.appliedIndex ?? null;
   const commitFloor = Math.max(
     0,
     vaultIndex ?? 0,
@@ -122,6 +123,7 @@ function assemble(facts: Facts, memberId: string | null): MemberReport {
     appliedIndex: vaultIndex,
     commitFloor,
     confState: configuration && toConfState(toStored(configuration), commitFloor),
+    state: facts.vault?.state ?? null,
     damage: scan.damage.map(damageReport),
     health: healthOf(facts),
     checked: layout.store === 'raft-wal' ? 'checksums' : 'structure',
@@ -131,7 +133,7 @@ function assemble(facts: Facts, memberId: string | null): MemberReport {
   });
 }
 
-function healthOf({ parts, scan, snapshots, spare, hardState, lastEntry }: Facts): Health {
+function healthOf({ parts, scan, snapshots, spare, hardState, lastEntry, vault }: Facts): Health {
   if (parts.log === null) return 'unreadable';
   const { first, last, holes } = scan;
   const needed = snapshots.filter((snapshot) => !spare.includes(snapshot));
@@ -140,6 +142,7 @@ function healthOf({ parts, scan, snapshots, spare, hardState, lastEntry }: Facts
   const hasGap = isBehind && ((first?.index ?? 0) > base + 1 || holes.some((hole) => hole.to > base));
   const isDamaged =
     parts.damaged ||
+    vault?.findings.some(({ severity }) => severity === 'error') === true ||
     scan.damagedPlaces + scan.termDrops.length + scan.badConfigurations.length > 0 ||
     parts.stable.problem !== null ||
     hardState.currentTerm < lastEntry.term ||

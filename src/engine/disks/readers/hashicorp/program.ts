@@ -1,5 +1,6 @@
 import path from 'node:path';
 import { FileSource, isDirectory, isFile, listDirectory } from '../file-source.ts';
+import { holdsVaultLog } from './vault-log-probe.ts';
 
 export type Program = 'consul' | 'nomad' | 'vault' | 'rqlite' | 'hashicorp/raft';
 
@@ -16,9 +17,11 @@ const MAX_INFO_BYTES = 4096;
 /** `<term>-<index>-<unix ms>`: what raft calls its snapshots (hashicorp/raft file_snapshot.go `snapshotName`). */
 export const SNAPSHOT_NAME = /^(\d{1,15})-(\d{1,15})-(\d{1,15})$/;
 
-/** Vault keeps its state in a Bolt file beside the raft directory, whatever the path is called. */
+/** Vault keeps its state in a Bolt file beside the raft directory, whatever the path is called. If that file is lost, the log tells. */
 export function isVault(root: string): boolean {
-  return isFile(path.join(root, 'vault.db')) && isDirectory(path.join(root, 'raft'));
+  const raft = path.join(root, 'raft');
+  if (!isDirectory(raft)) return false;
+  return isFile(path.join(root, 'vault.db')) || (markedProgram(raft, root) === null && holdsVaultLog(raft));
 }
 
 /**

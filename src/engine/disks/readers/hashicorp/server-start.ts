@@ -5,6 +5,7 @@ import type { RaftLayout } from './layout.ts';
 import type { StoreParts } from './log-store.ts';
 import type { ScannedLog } from './log-scan.ts';
 import type { Program, ServerStart } from './program.ts';
+import type { VaultFile } from './vault-file.ts';
 
 export interface ServerStartFacts {
   layout: RaftLayout;
@@ -19,6 +20,7 @@ export interface ServerStartFacts {
   servers: readonly RaftServer[];
   /** The id that the server finds in its file, null for none: it then has one by an option, or a new one. */
   nodeIdText: string | null;
+  vault: VaultFile | null;
 }
 
 /** How many snapshots a program looks at: the newest that it keeps. An embedder chooses for itself. */
@@ -52,11 +54,14 @@ export function serverStart({
   peers,
   servers,
   nodeIdText,
+  vault,
 }: ServerStartFacts): ServerStart {
   const { program } = layout;
   if (beforeRaft !== null) return beforeRaft;
   if (layout.other?.kind === 'refuses') return { starts: false, says: null };
   if (parts.opening?.starts === false) return parts.opening;
+  // Vault needs the keyring in its state before it starts raft.
+  if (vault?.start) return vault.start;
   if (peers !== null) return peers;
   const tried = triedSnapshots(program, snapshots);
   const base = tried.find(isUsable);

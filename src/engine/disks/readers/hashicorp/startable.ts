@@ -6,6 +6,7 @@ import type { RaftLayout } from './layout.ts';
 import type { StoreParts } from './log-store.ts';
 import type { ScannedLog } from './log-scan.ts';
 import { triedSnapshots } from './server-start.ts';
+import type { VaultFile } from './vault-file.ts';
 
 /** What decides whether a server could start from these files. */
 export interface StartFacts {
@@ -18,6 +19,8 @@ export interface StartFacts {
   layout: RaftLayout;
   hardState: MemberReport['hardState'];
   lastEntry: LogPosition;
+  /** Null for the programs that keep no such file. */
+  vault: VaultFile | null;
 }
 
 /**
@@ -28,6 +31,7 @@ export interface StartFacts {
 export function whyNotStartable(facts: StartFacts): string | null {
   const rules = [
     storeRefused,
+    stateLost,
     neverBootstrapped,
     snapshotsUseless,
     stableLost,
@@ -47,6 +51,10 @@ export function whyNotStartable(facts: StartFacts): string | null {
 function storeRefused({ parts, layout }: StartFacts): string | null {
   if (layout.other?.kind === 'refuses') return 'it was being moved from raft.db to wal, and both are there';
   return parts.refusal;
+}
+
+function stateLost({ vault }: StartFacts): string | null {
+  return vault?.whyNotStartable ?? null;
 }
 
 function neverBootstrapped({ scan, snapshots, base }: StartFacts): string | null {

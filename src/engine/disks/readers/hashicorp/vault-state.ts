@@ -1,57 +1,44 @@
 import path from 'node:path';
-import { InspectorError, UnreadableError } from '../../../errors.ts';
-import { finding, type Finding } from '../../../model/finding.ts';
+import { InspectorError } from '../../../errors.ts';
 import { BoltFile } from '../bbolt/file.ts';
 import { FileSource } from '../file-source.ts';
 import { ProtobufError, ProtobufReader, WIRE } from '../protobuf.ts';
 import type { RaftServer, Suffrage } from './configuration.ts';
 import type { FileSnapshot } from './file-snapshots.ts';
-import { fileState, noteOpening, type StoreParts } from './log-store.ts';
 
 /**
  * Vault's state machine file as the snapshot it stands in for: bucket `config` holds the last applied position and the
  * configuration as protobuf (vault physical/raft/types.proto: `latest_indexes` {1 term, 2 index}, `latest_config` {1
- * index, 2 repeated {1 suffrage, 2 id, 3 address}}). Null when it cannot be read, with a finding.
+ * index, 2 repeated {1 suffrage, 2 id, 3 address}}). Null when it has applied nothing. The data is not read.
+ * @throws {CorruptDataError | ProtobufError} When that bucket is damaged.
  */
-export function readVaultState(
-  root: string,
-  file: string,
-  parts: StoreParts,
-  findings: Finding[],
-): FileSnapshot | null {
+export function decodeVaultState(source: FileSource, bolt: BoltFile): FileSnapshot | null {
+  const bucket = bolt.bucket('config');
+  const position = numbers(bucket?.get('latest_indexes') ?? Buffer.alloc(0));
+  const config = configuration(bucket?.get('latest_config') ?? Buffer.alloc(0));
+  const [term, index] = [position.get(1) ?? 0, position.get(2) ?? 0];
+  if (index === 0) return null;
+  return {
+    id: source.name,
+    file: source.name,
+    term,
+    index,
+    bytes: source.size,
+    status: 'unverifiable',
+    ...config,
+    mtimeMs: source.mtimeMs,
+    isListed: true,
+  };
+}
+
+/** As `decodeVaultState`, and null when the file cannot be read. */
+export function readVaultState(root: string, file: string): FileSnapshot | null {
   try {
     using source = FileSource.open(path.join(root, file), file);
-    parts.files.push(source); // a process that holds it alone is at work too
-    const bucket = BoltFile.open(source).bucket('config');
-    const position = numbers(bucket?.get('latest_indexes') ?? Buffer.alloc(0));
-    const config = configuration(bucket?.get('latest_config') ?? Buffer.alloc(0));
-    const [term, index] = [position.get(1) ?? 0, position.get(2) ?? 0];
-    if (index === 0) return null;
-    return {
-      id: file,
-      file,
-      term,
-      index,
-      bytes: source.size,
-      status: 'unverifiable',
-      ...config,
-      mtimeMs: source.mtimeMs,
-      isListed: true,
-    };
+    return decodeVaultState(source, BoltFile.open(source));
   } catch (error) {
-    if (!(error instanceof InspectorError || error instanceof ProtobufError)) throw error;
-    // Of an empty file bbolt makes a new database, and Vault then waits to be initialized.
-    const isKnown = !(error instanceof UnreadableError) && fileState(path.join(root, file)) !== 'empty';
-    noteOpening(parts, { starts: isKnown ? false : null, says: null });
-    const fix = 'Take vault.db from another member together with its log';
-    findings.push(
-      finding('vault-state-unreadable', 'error', `the state machine file cannot be read: ${error.message}`, {
-        file,
-        byteOffset: 0,
-        fix,
-      }),
-    );
-    return null;
+    if (error instanceof InspectorError || error instanceof ProtobufError) return null;
+    throw error;
   }
 }
 

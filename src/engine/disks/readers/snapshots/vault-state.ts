@@ -2,7 +2,7 @@ import { CorruptDataError } from '../../../errors.ts';
 import { BoltFile } from '../bbolt/file.ts';
 import type { FileSource } from '../file-source.ts';
 import { learnersOf, votersOf } from '../hashicorp/configuration.ts';
-import { unreadParts } from '../hashicorp/log-store.ts';
+import { checkVaultPages } from '../hashicorp/vault-pages.ts';
 import { readVaultState } from '../hashicorp/vault-state.ts';
 import { blankReport, CheckList, concluded, type Verified } from './check-list.ts';
 import path from 'node:path';
@@ -13,7 +13,7 @@ import path from 'node:path';
  */
 export function verifyVaultState(source: FileSource, target: string): Verified {
   const list = new CheckList(source.name);
-  const state = readVaultState(path.dirname(target), path.basename(target), unreadParts(), []);
+  const state = readVaultState(path.dirname(target), path.basename(target));
   for (const { byteOffset, problem } of problemsOf(source)) list.fail('pages', problem, byteOffset);
   if (list.checks.length === 0) list.pass('pages', 'all pages reachable, none twice');
   if (state === null)
@@ -42,7 +42,9 @@ export function verifyVaultState(source: FileSource, target: string): Verified {
 
 function problemsOf(source: FileSource): { byteOffset: number; problem: string }[] {
   try {
-    return BoltFile.open(source).check().slice(0, 5);
+    const bolt = BoltFile.open(source);
+    const { problems } = checkVaultPages(bolt, source.name);
+    return (problems.length > 0 ? problems : bolt.fileProblems()).slice(0, 5);
   } catch (error) {
     if (!(error instanceof CorruptDataError)) throw error;
     return [{ byteOffset: error.byteOffset, problem: error.problem }];

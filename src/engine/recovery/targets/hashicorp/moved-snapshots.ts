@@ -4,12 +4,11 @@ import { FileSource, isFile, listDirectory } from '../../../disks/readers/file-s
 import { decodeServers, type RaftServer, type Suffrage } from '../../../disks/readers/hashicorp/configuration.ts';
 import { snapshotMetaSchema } from '../../../disks/readers/hashicorp/snapshot-meta.ts';
 import type { RaftLayout } from '../../../disks/readers/hashicorp/layout.ts';
-import { unreadParts } from '../../../disks/readers/hashicorp/log-store.ts';
 import { readVaultState } from '../../../disks/readers/hashicorp/vault-state.ts';
 import { rewriteBolt, withKey } from '../../../disks/writers/bbolt/fresh-file-from.ts';
-import { bytesField, varintField } from '../../../disks/writers/etcd/protobuf.ts';
 import { encodePeers } from '../../../disks/writers/hashicorp/msgpack-bytes.ts';
 import { writeSynced } from '../../../disks/writers/hashicorp/snapshot-files.ts';
+import { encodeVaultConfiguration } from '../../../disks/writers/hashicorp/vault-config.ts';
 import { moved, type Moves } from './moved-servers.ts';
 
 const MAX_META_BYTES = 4 << 20;
@@ -74,14 +73,9 @@ function movedMeta(text: string, moves: Moves): string | null {
  * vault.db stands in for Vault's snapshots, configuration included (physical/raft/types.proto `ConfigurationValue`).
  */
 export function buildVault(dataDir: string, into: string, name: string, moves: Moves): void {
-  const state = readVaultState(dataDir, name, unreadParts(), []);
+  const state = readVaultState(dataDir, name);
   const servers = (state?.servers ?? []).map((server) => moved(server, moves));
-  const value = Buffer.concat([
-    varintField(1, state?.configurationIndex ?? 0),
-    ...servers.map(({ id, address, suffrage }) =>
-      bytesField(2, Buffer.concat([varintField(1, suffrage), bytesField(2, id), bytesField(3, address)])),
-    ),
-  ]);
+  const value = encodeVaultConfiguration(state?.configurationIndex ?? 0, servers);
   rewriteBolt(path.join(dataDir, name), path.join(into, name), name, {
     config: { edit: (items) => withKey(items, 'latest_config', value) },
   });
@@ -89,6 +83,6 @@ export function buildVault(dataDir: string, into: string, name: string, moves: M
 
 /** Whether vault.db names a server that moves. */
 export function vaultMoves({ root, vault }: RaftLayout, moves: Moves): boolean {
-  const servers = vault === null ? null : (readVaultState(root, vault, unreadParts(), [])?.servers ?? null);
+  const servers = vault === null ? null : (readVaultState(root, vault)?.servers ?? null);
   return (servers ?? []).some((server) => moved(server, moves).address !== server.address);
 }

@@ -8,6 +8,7 @@ import { chunkOf } from '../../../disks/readers/hashicorp/chunk.ts';
 import type { RaftLayout } from '../../../disks/readers/hashicorp/layout.ts';
 import type { SourceDirectory } from '../target.ts';
 import { baseSnapshot } from './kept-log.ts';
+import { isStateLost } from './vault-rebuild.ts';
 
 /** How one program takes a `peers.json`. Paths are below the data directory. */
 export interface PeersRule {
@@ -47,11 +48,11 @@ export function peersRule(layout: RaftLayout): PeersRule | null {
 /**
  * Whether the program's own recovery gets through these files. It opens the log for writing before it reads peers.json,
  * which ends in a panic where the file's pages are damaged; it goes on in the term that is stored, however old; and
- * like Consul's, Vault's cannot read commands in chunks.
+ * like Consul's, Vault's cannot read commands in chunks. Vault never gets that far without a sound vault.db.
  */
 export function recoversItself({ dataDir, reading }: SourceDirectory, layout: RaftLayout): boolean {
   const { hardState, lastEntry } = reading.report;
-  if (peersRule(layout) === null || hardState.currentTerm < lastEntry.term) return false;
+  if (peersRule(layout) === null || hardState.currentTerm < lastEntry.term || isStateLost(reading)) return false;
   if (layout.store === 'raft-boltdb' && !isSound(path.join(dataDir, layout.log), layout.log)) return false;
   return layout.program !== 'vault' || !hasChunksBehind(reading, baseSnapshot(reading.report)?.index ?? 0);
 }

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { counter, keptLogSchema, logEditSchema, positionSchema, serverSchema } from './log-edit-parameters.ts';
 import { nodeIdSchema } from './side-files.ts';
+import { vaultRebuildSchema } from './vault-rebuild.ts';
 
 export const raftAppendSchema = z.strictObject({
   server: serverSchema,
@@ -14,5 +15,6 @@ export const raftAppendSchema = z.strictObject({
   unixMs: counter,
   edit: logEditSchema,
   nodeId: nodeIdSchema,
+  vault: vaultRebuildSchema.optional(),
 });
 export type RaftAppendParameters = z.output<typeof raftAppendSchema>;

@@ -13,7 +13,22 @@ import { draftAddresses } from './raft-addresses.ts';
 import type { LogEdit } from './log-edit-parameters.ts';
 import { raftAppendSchema, type RaftAppendParameters } from './raft-append-schema.ts';
 import { buildNodeId, nodeIdFile, refuseObstacles, sideChanges } from './side-files.ts';
-import { configurationLine, keptLogLine, lastEntryLine, pageLines, termLine, tryReadResult } from './result-checks.ts';
+import {
+  configurationLine,
+  keptLogLine,
+  lastEntryLine,
+  pageLines,
+  readResult,
+  termLine,
+  tryReadResult,
+} from './result-checks.ts';
+import {
+  buildVaultState,
+  planVaultRebuild,
+  refuseLostState,
+  vaultRebuildChange,
+  vaultRebuildLine,
+} from './vault-rebuild.ts';
 
 /**
  * A cluster of one by one more log entry: a configuration with the single voter behind the last entry kept, in a term
@@ -28,13 +43,15 @@ export const raftAppendTarget: RecoveryTarget = {
     return layoutOf(source) !== null;
   },
   async draft(source, decision) {
-    return decision.newAddresses === null ? draftAppend(source, decision) : draftAddresses(source, decision);
+    if (decision.newAddresses === null) return draftAppend(source, decision);
+    refuseLostState(source.reading);
+    return draftAddresses(source, decision);
   },
   async build(request) {
     buildAppend(request);
   },
   async check(directory, outcome, parameters) {
-    const { server, kept, keptLog, term, edit } = raftAppendSchema.parse(parameters);
+    const { server, kept, keptLog, term, edit, vault } = raftAppendSchema.parse(parameters);
     const { reading, line } = tryReadResult(directory);
     if (reading === null) return [line];
     return [
@@ -44,6 +61,7 @@ export const raftAppendTarget: RecoveryTarget = {
       keptLogLine(reading, keptLog, kept.index),
       termLine(reading, term),
       ...pageLines(directory, edit),
+      ...(vault ? [vaultRebuildLine(reading, vault, kept)] : []),
     ];
   },
 };
@@ -64,6 +82,7 @@ function draftAppend(source: SourceDirectory, decision: Decision): TargetDraft {
     lastStored: part.lastStored,
     now: decision.now,
   });
+  const vault = planVaultRebuild(layout, source.reading, part.last);
   const parameters: RaftAppendParameters = {
     server,
     kept: part.last,
@@ -74,6 +93,7 @@ function draftAppend(source: SourceDirectory, decision: Decision): TargetDraft {
     unixMs: decision.now.getTime(),
     edit,
     nodeId: nodeIdFile(layout, nodeId),
+    ...(vault && { vault }),
   };
   const product = productOf(layout);
   return {
@@ -81,6 +101,8 @@ function draftAppend(source: SourceDirectory, decision: Decision): TargetDraft {
     changes: [
       ...sideChanges(source.dataDir, layout, report, parameters.nodeId),
       ...changesOf(source, parameters, part),
+      // Last, so that Vault cannot start with the old configuration and a state that includes the entries in doubt.
+      ...(vault ? [vaultRebuildChange(source.dataDir, vault, part.last)] : []),
     ],
     swap: { kind: 'files' },
     keepTo: part.last.index,
@@ -161,7 +183,8 @@ function notesOf(edit: LogEdit): string[] {
 }
 
 function buildAppend({ dataDir, into, parameters }: BuildRequest): void {
-  const { server, kept, coveredTo, term, appendedAt, unixMs, edit, nodeId } = raftAppendSchema.parse(parameters);
+  const { server, kept, coveredTo, term, appendedAt, unixMs, edit, nodeId, vault } = raftAppendSchema.parse(parameters);
+  if (vault) buildVaultState(readResult(dataDir), into, vault, kept);
   buildNodeId(into, nodeId);
   const entry = {
     index: kept.index + 1,

@@ -1,6 +1,7 @@
 import path from 'node:path';
 import type { LogPosition, Term } from '../../../raft/core/types.ts';
 import { InspectorError } from '../../../errors.ts';
+import { assess } from '../../../model/assessment.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import type { MemberReading } from '../../../model/reading.ts';
 import { BoltFile } from '../../../disks/readers/bbolt/file.ts';
@@ -27,6 +28,9 @@ export function tryReadResult(
   try {
     const reading = readResult(directory);
     const { startable } = reading.report;
+    // A plan of an older version does not know that the state has to be rebuilt.
+    const { isStateLost, whyNotWhole } = assess(reading.report, reading.findings);
+    if (isStateLost) return { reading, line: { name: 'read back', ok: false, detail: `${whyNotWhole}. Plan again` } };
     const line = startable.ok
       ? { name: 'read back', ok: true, detail: 'every part can be read, and a server can start from it' }
       : { name: 'read back', ok: false, detail: `cannot be started: ${startable.reason}` };

@@ -1,0 +1,124 @@
+import zlib from 'node:zlib';
+import type { LogIndex, LogPosition } from '../../../raft/core/types.ts';
+import type { LogEntry, LogRecord } from '../../../model/reading.ts';
+import { chunkOf } from './chunk.ts';
+import { decodeVaultWrites, isEncryptedValue, type VaultWrite } from './vault-operations.ts';
+
+/** Vault keeps some ten thousand entries in its log, so these limits are only reached by unusual settings. */
+const MAX_KEYS = 500_000;
+const MAX_KEY_BYTES = 128 << 20;
+const MAX_PENDING_BYTES = 256 << 20;
+const ZEROED_SECTOR = Buffer.alloc(512);
+const KEYRING = 'core/keyring';
+
+/** Puts the commands together that were logged in parts, as Vault's state machine does (go-raftchunking fsm.go). */
+export class VaultCommands {
+  private readonly pending = new Map<number, Map<number, Buffer>>();
+  private pendingBytes = 0;
+  private term = 0;
+
+  /** What the entry changes; nothing for a part that does not complete its command. Null when that is not known. */
+  writesOf(entry: LogEntry): VaultWrite[] | null {
+    if (entry.kind !== 'command') return [];
+    const chunk = chunkOf(entry);
+    if (chunk === null) return decodeVaultWrites(entry.data);
+    // A new leader never completes the commands of the one before.
+    if (entry.term !== this.term) this.forget();
+    this.term = entry.term;
+    this.pendingBytes += entry.data.length;
+    if (this.pendingBytes > MAX_PENDING_BYTES) {
+      this.forget();
+      return null;
+    }
+    const parts = this.pending.get(chunk.operation) ?? new Map<number, Buffer>();
+    this.pending.set(chunk.operation, parts.set(chunk.part, Buffer.from(entry.data)));
+    if (parts.size < chunk.parts) return [];
+    this.pending.delete(chunk.operation);
+    const command = Buffer.concat([...parts].sort(([a], [b]) => a - b).map(([, data]) => data));
+    this.pendingBytes -= command.length;
+    return decodeVaultWrites(command);
+  }
+
+  private forget(): void {
+    this.pending.clear();
+    this.pendingBytes = 0;
+  }
+}
+
+/** The newest write of a key. `crc` is that of the value, and null for a delete. */
+export interface LastWrite {
+  index: LogIndex;
+  crc: number | null;
+  bytes: number;
+}
+
+/** What Vault's log says about the content of vault.db. */
+export interface VaultReplay {
+  /** By key, over the unbroken run of entries that ends the log. */
+  writes: Map<string, LastWrite>;
+  /** The last entry that was read; null for none. */
+  last: LogPosition | null;
+  /** The commands after the applied index: how many, the term of the last one, and how many are of that term. */
+  behind: { commands: number; lastTerm: number; inLastTerm: number; hasConfiguration: boolean };
+  /** The term of the entry at the applied index, if it is part of that run. */
+  termAt: number | null;
+  /** The newest entry with an encrypted value that is partly zeros, which only damage explains. */
+  zeroed: Pick<LogEntry, 'index' | 'file' | 'byteOffset'> | null;
+  /** Why the log alone does not give the whole state; null when it does. */
+  whyIncomplete: string | null;
+}
+
+/** Reads the log once. It keeps a few numbers for each key, and no values. */
+export function replayVaultLog(records: Iterable<LogRecord>, applied: LogIndex = 0): VaultReplay {
+  const replay: VaultReplay = {
+    writes: new Map(),
+    last: null,
+    behind: { commands: 0, lastTerm: 0, inLastTerm: 0, hasConfiguration: false },
+    termAt: null,
+    zeroed: null,
+    whyIncomplete: null,
+  };
+  const commands = new VaultCommands();
+  let keyBytes = 0;
+  const beginAnew = (why: string): void => {
+    replay.whyIncomplete ??= why;
+    replay.writes.clear();
+    replay.termAt = null;
+    keyBytes = 0;
+  };
+  for (const record of records) {
+    if (record.type === 'damage') {
+      beginAnew('the log is damaged too');
+      continue;
+    }
+    const { index, term, file, byteOffset } = record;
+    const next = (replay.last?.index ?? 0) + 1;
+    if (index !== next) beginAnew(`the log no longer holds entries ${next}..${index - 1}`);
+    replay.last = { term, index };
+    if (index === applied) replay.termAt = term;
+    if (index > applied) countBehind(replay.behind, record);
+    const writes = commands.writesOf(record);
+    if (writes === null) beginAnew(`entry ${index} holds an operation whose effect is not known`);
+    for (const { key, value } of writes ?? []) {
+      if (value !== null && isEncryptedValue(value) && value.includes(ZEROED_SECTOR)) {
+        replay.zeroed = { index, file, byteOffset };
+        replay.whyIncomplete ??= `entry ${index} of the log is damaged too`;
+        replay.writes.delete(key);
+      } else if (replay.writes.has(key) || (replay.writes.size < MAX_KEYS && keyBytes < MAX_KEY_BYTES)) {
+        if (!replay.writes.has(key)) keyBytes += key.length;
+        replay.writes.set(key, { index, crc: value && zlib.crc32(value), bytes: value?.length ?? 0 });
+      } else replay.whyIncomplete ??= 'the log holds too many keys to replay it';
+    }
+  }
+  if (replay.last === null) replay.whyIncomplete ??= 'the log is empty';
+  if (replay.writes.get(KEYRING)?.crc == null) replay.whyIncomplete ??= "the log does not hold Vault's keyring";
+  return replay;
+}
+
+function countBehind(behind: VaultReplay['behind'], entry: LogEntry): void {
+  behind.hasConfiguration ||= entry.kind === 'confChange';
+  if (entry.kind !== 'command' || (chunkOf(entry)?.part ?? 1) > 1) return;
+  behind.commands += 1;
+  behind.inLastTerm = entry.term === behind.lastTerm ? behind.inLastTerm + 1 : 1;
+  behind.lastTerm = entry.term;
+}
