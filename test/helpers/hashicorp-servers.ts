@@ -2,10 +2,13 @@ import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import type { PemTexts } from '../../src/engine/live/connection.ts';
+import { HttpClient, type HttpRequest } from '../../src/engine/live/hashicorp/http-client.ts';
 import { alike, HEALTH, PRODUCTS } from '../../src/engine/live/hashicorp/products.ts';
 import { ChildServer } from '../../src/engine/practice/servers/child-server.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import { ROOT } from './cli.ts';
+import { ClusterCertificates } from './cluster-certificates.ts';
 import { consulBinary } from './consul-server.ts';
 
 export type HashicorpProduct = 'consul' | 'nomad' | 'vault';
@@ -42,11 +45,13 @@ const POLL_MS = 200;
 
 /** Three real servers of one cluster on loopback, started and stopped one by one. */
 export class HashicorpServers {
-  private readonly root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-servers-'));
+  readonly root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-servers-'));
   private readonly running = new Map<number, ChildServer>();
   /** Of Vault, which has no clusters without one, or of a Consul with access control. */
   token: string | null;
   private unsealKey = '';
+  /** What a client shows to servers that use TLS. */
+  private tls: PemTexts | null = null;
 
   private constructor(
     private readonly product: HashicorpProduct,
@@ -60,12 +65,14 @@ export class HashicorpServers {
   /**
    * @param token Of the operator of a Consul that lets nobody else in.
    * @param spare Servers that have a place and are not started yet.
+   * @param transport With `tls`, clients and servers have to show a certificate of the cluster's authority.
    */
   static async start(
     product: HashicorpProduct,
     binary: string,
     token: string | null = null,
     spare = 0,
+    transport: 'plain' | 'tls' = 'plain',
   ): Promise<HashicorpServers> {
     const free = await freePorts(9 + 3 * spare);
     const ports = Array.from({ length: 3 + spare }, (_, at) => {
@@ -74,6 +81,7 @@ export class HashicorpServers {
     });
     const servers = new HashicorpServers(product, binary, ports, token);
     try {
+      if (transport === 'tls') await servers.writeCertificates();
       for (const at of [0, 1, 2]) await servers.run(at);
       if (product === 'vault') await servers.openVault();
       await servers.until('a leader', async () => (await servers.voters()) === 3);
@@ -86,7 +94,12 @@ export class HashicorpServers {
   }
 
   get endpoints(): string[] {
-    return this.ports.map(({ http }) => `http://127.0.0.1:${http}`);
+    return this.ports.map(({ http }) => `${this.tls === null ? 'http' : 'https'}://127.0.0.1:${http}`);
+  }
+
+  /** The flags that name the client's certificates. */
+  get tlsWords(): string[] {
+    return ['--cacert', this.file('ca.crt'), '--cert', this.file('client.crt'), '--key', this.file('client.key')];
   }
 
   /** Where a server is reached by the others. */
@@ -125,7 +138,7 @@ export class HashicorpServers {
     if (this.product !== 'vault') {
       const route = '/v1/operator/autopilot/configuration';
       const body = JSON.stringify({ ...(await this.call(0, route)), CleanupDeadServers: false });
-      const reply = await fetch(`${this.endpoints[0] ?? ''}${route}`, { method: 'PUT', body });
+      const reply = await this.fetch(`${this.endpoints[0] ?? ''}${route}`, { method: 'PUT', body });
       if (!reply.ok) throw new Error(`${route}: ${reply.status} ${await reply.text()}`);
     }
     await this.stop(at);
@@ -136,7 +149,7 @@ export class HashicorpServers {
   /** As `consul leave` does: the others drop it, and it ends by itself. */
   async leave(at: number): Promise<void> {
     const headers: Record<string, string> = this.token === null ? {} : { Authorization: `Bearer ${this.token}` };
-    const reply = await fetch(`${this.endpoints[at] ?? ''}/v1/agent/leave`, { method: 'PUT', headers });
+    const reply = await this.fetch(`${this.endpoints[at] ?? ''}/v1/agent/leave`, { method: 'PUT', headers });
     if (!reply.ok) throw new Error(`leave: ${reply.status} ${await reply.text()}`);
     while (this.running.get(at)?.hasEnded === false) await new Promise((resolve) => setTimeout(resolve, POLL_MS));
     this.running.delete(at);
@@ -151,10 +164,41 @@ export class HashicorpServers {
     // Consul and Vault both take it so.
     const headers: Record<string, string> = this.token === null ? {} : { Authorization: `Bearer ${this.token}` };
     const request = body === undefined ? { headers } : { method: 'PUT', headers, body: JSON.stringify(body) };
-    const reply = await fetch(`${this.endpoints[at] ?? ''}${route}`, request);
+    const reply = await this.fetch(`${this.endpoints[at] ?? ''}${route}`, request);
     // 429 is how autopilot says that a server is unhealthy.
     if (!reply.ok && reply.status !== 429) throw new Error(`${route}: ${reply.status} ${await reply.text()}`);
     return (await reply.json()) as Record<string, unknown>;
+  }
+
+  private file(name: string): string {
+    return path.join(this.root, name);
+  }
+
+  private async writeCertificates(): Promise<void> {
+    const certificates = await ClusterCertificates.make(this.product);
+    const [server, client] = [await certificates.member('server'), await certificates.client('operator')];
+    fs.writeFileSync(this.file('ca.crt'), server.ca);
+    for (const [name, { certificate, key }] of Object.entries({ server, client })) {
+      fs.writeFileSync(this.file(`${name}.crt`), certificate);
+      fs.writeFileSync(this.file(`${name}.key`), key, { mode: 0o600 });
+    }
+    this.tls = client;
+  }
+
+  /** Settings that name the authority, the certificate and the key, and `more`; empty without TLS. */
+  private tlsSettings(names: readonly [ca: string, cert: string, key: string], ...more: string[]): string {
+    const files = ['ca.crt', 'server.crt', 'server.key'].map((name, at) => `${names[at]} = "${this.file(name)}"`);
+    return this.tls === null ? '' : `${[...files, ...more].join('\n')}\n`;
+  }
+
+  /** The global `fetch` cannot show a client certificate. */
+  private async fetch(
+    url: string,
+    { headers = {}, ...request }: { headers?: Record<string, string>; method?: string; body?: string } = {},
+  ): Promise<Response> {
+    const client = new HttpClient({ tls: this.tls, serverName: null, headers });
+    const { status, body } = await client.ask(url, { ...request, timeoutMs: READY_MS } as HttpRequest);
+    return new Response(body === '' ? null : body, { status });
   }
 
   private argumentsOf(at: number): string[] {
@@ -165,9 +209,20 @@ export class HashicorpServers {
     if (this.product === 'consul')
       return [
         ...['agent', '-server', '-bootstrap-expect=3', `-data-dir=${data}`, `-node=${name}`, '-bind=127.0.0.1'],
-        ...['-client=127.0.0.1', `-http-port=${http}`, `-server-port=${server}`, `-serf-lan-port=${serf}`],
+        ...[
+          '-client=127.0.0.1',
+          `-http-port=${this.tls === null ? http : -1}`,
+          `-server-port=${server}`,
+          `-serf-lan-port=${serf}`,
+        ],
         ...['-serf-wan-port=-1', '-dns-port=-1', '-grpc-port=-1', '-hcl=performance { raft_multiplier = 1 }'],
         '-hcl=disable_update_check = true',
+        ...(this.tls === null
+          ? []
+          : [
+              `-hcl=ports { https = ${http} }`,
+              `-hcl=${this.tlsSettings(['ca_file', 'cert_file', 'key_file'], 'verify_incoming = true', 'verify_outgoing = true')}`,
+            ]),
         ...this.ports.map((other) => `-retry-join=127.0.0.1:${other.serf}`),
         ...(this.token === null
           ? []
@@ -188,6 +243,7 @@ export class HashicorpServers {
       'bind_addr = "127.0.0.1"',
       `name = "s${at + 1}"`,
       'disable_update_check = true',
+      `tls {\n${this.tlsSettings(['ca_file', 'cert_file', 'key_file'], 'http = true', 'rpc = true', 'verify_https_client = true')}}`,
       `ports {\n  http = ${http}\n  rpc = ${server}\n  serf = ${serf}\n}`,
       'advertise {\n  http = "127.0.0.1"\n  rpc = "127.0.0.1"\n  serf = "127.0.0.1"\n}',
       `server {\n  enabled = true\n  bootstrap_expect = 3\n  server_join {\n    retry_join = [${join}]\n  }\n}`,
@@ -196,13 +252,18 @@ export class HashicorpServers {
 
   private vaultFile(at: number, data: string): string {
     const { http, server } = this.ports[at] as Ports;
+    const asClient = this.tlsSettings(['leader_ca_cert_file', 'leader_client_cert_file', 'leader_client_key_file']);
+    const asServer = this.tlsSettings(
+      ['tls_client_ca_file', 'tls_cert_file', 'tls_key_file'],
+      'tls_require_and_verify_client_cert = true',
+    );
     const join = this.endpoints
       .filter((_, other) => other !== at)
-      .map((url) => `  retry_join {\n    leader_api_addr = "${url}"\n  }`);
+      .map((url) => `  retry_join {\n    leader_api_addr = "${url}"\n${asClient}  }`);
     return [
       `storage "raft" {\n  path = "${data}"\n  node_id = "s${at + 1}"\n${join.join('\n')}\n}`,
-      `listener "tcp" {\n  address = "127.0.0.1:${http}"\n  cluster_address = "127.0.0.1:${server}"\n  tls_disable = true\n}`,
-      `api_addr = "http://127.0.0.1:${http}"`,
+      `listener "tcp" {\n  address = "127.0.0.1:${http}"\n  cluster_address = "127.0.0.1:${server}"\n  ${asServer || 'tls_disable = true'}\n}`,
+      `api_addr = "${this.endpoints[at] ?? ''}"`,
       `cluster_addr = "https://127.0.0.1:${server}"`,
       'disable_mlock = true',
     ].join('\n');
@@ -248,7 +309,7 @@ export class HashicorpServers {
 
   private async get(at: number, route: string): Promise<number> {
     try {
-      return (await fetch(`${this.endpoints[at] ?? ''}${route}`)).status;
+      return (await this.fetch(`${this.endpoints[at] ?? ''}${route}`)).status;
     } catch {
       return 0;
     }

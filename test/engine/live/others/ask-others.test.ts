@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import http from 'node:http';
+import http2 from 'node:http2';
 import https from 'node:https';
 import net from 'node:net';
 import type { AddressInfo } from 'node:net';
@@ -112,6 +113,37 @@ describe('asking the other voters', () => {
       (await ask(url, {}, { tls })).map((answer) => answer.life),
       ['lives'],
     );
+  });
+
+  it('sends the token to no server that --cacert does not vouch for, and no password to a plain port', async () => {
+    const other = await (await ClusterCertificates.make('other')).member('n2');
+    const tls = await (await ClusterCertificates.make(CLUSTER)).client('operator');
+    let received = '';
+    const api = await listen(
+      https.createServer({ cert: other.certificate, key: other.key }, (request, response) => {
+        received += JSON.stringify(request.headers);
+        response.end();
+      }),
+    );
+    for (const product of ['consul', 'nomad', 'vault'])
+      await ask(
+        '',
+        { store: 'raft-boltdb', product },
+        { tls, token: 'secret', endpoints: [`https://127.0.0.1:${api}`] },
+      );
+    assert.equal(received, '');
+
+    const plain = await listen(
+      http2.createServer((request, response) => {
+        received += `${request.url}\n`;
+        response.writeHead(503).end();
+      }),
+    );
+    const voters = [{ id: 'b1', name: 'n2', addresses: [], clientAddresses: [`http://127.0.0.1:${plain}`] }];
+    const [voter] = await ask('', { voters, timeoutMs: 10_000 }, { user: { name: 'root', password: 'secret' } });
+    assert.equal(voter?.life, 'unidentified');
+    assert.match(received, /Status/);
+    assert.doesNotMatch(received, /Authenticate/);
   });
 
   it('hashicorp/raft: an open port is something; Consul names its living servers where the operator reaches it', async () => {

@@ -3,6 +3,7 @@ import type { RefusedError } from '../../../../src/engine/errors.ts';
 import type { AskOthers, VoterAnswer } from '../../../../src/engine/model/other-voters.ts';
 import type { Fence, PlannedMember, RecoveryPlan } from '../../../../src/engine/model/plan.ts';
 import { applyPlan } from '../../../../src/engine/recovery/apply/apply.ts';
+import { Journal } from '../../../../src/engine/recovery/apply/journal.ts';
 import { etcdClientAddresses } from '../../../../src/engine/recovery/apply/others.ts';
 import { undoPlan } from '../../../../src/engine/recovery/apply/undo.ts';
 import { unpackMember } from '../../../helpers/corpus.ts';
@@ -77,6 +78,59 @@ describe('recover apply and the other voters', () => {
       assert.equal(ops.facts(`${FAKE_DATA}.ri`), null);
       assert.equal((await applyPlan(plan, { ...FAKE_OPTIONS, into: '/srv/new' }, world)).state, 'applied');
     });
+
+  /** Each named member answers as given, and the rest are silent. */
+  const answering =
+    (answers: Record<string, Partial<VoterAnswer>>): AskOthers =>
+    ({ voters }) =>
+      Promise.resolve(
+        voters.map(({ id, name, addresses }): VoterAnswer => ({
+          ...{ id, life: 'silent', address: addresses[0] ?? null, detail: 'and says little' },
+          ...answers[name ?? ''],
+        })),
+      );
+  const rulesOf = async (plan: RecoveryPlan, askOthers: AskOthers, overrides: string[] = []): Promise<string[]> => {
+    const { refusals } = await previewApply(plan, { ...FAKE_OPTIONS, overrides }, fakeWorld(ops, { askOthers }));
+    return refusals.map((refusal) => refusal.rule).filter((rule) => rule.startsWith('others-'));
+  };
+  const [lives, unidentified, foreign] = [{ life: 'lives' }, { life: 'unidentified' }, { life: 'foreign' }] as const;
+
+  for (const [what, answers, rules] of [
+    ['two that cannot be identified', { n2: unidentified, n3: unidentified }, ['others-unidentified']],
+    ['one alive and one that cannot be identified', { n2: lives, n3: unidentified }, ['others-unidentified']],
+    ['one that cannot be identified', { n2: unidentified }, []],
+    ['two members of another cluster', { n2: foreign, n3: foreign }, []],
+    ['one other, and the member that this directory is a copy of', { n1: lives, n2: lives }, ['others-alive']],
+  ] as const)
+    it(`3 voters, ${what}: ${rules[0] ?? 'not refused'}`, async () => {
+      assert.deepEqual(await rulesOf(await planOf(3), answering(answers)), rules);
+    });
+
+  it('--override others-unidentified lifts that rule, and the journal records it', async () => {
+    const world = fakeWorld(ops, { askOthers: answering({ n2: unidentified, n3: unidentified }) });
+    const report = await applyPlan(await planOf(3), { ...FAKE_OPTIONS, overrides: ['others-unidentified'] }, world);
+    assert.equal(report.state, 'applied');
+    const [begin] = Journal.read(`${FAKE_DATA}.ri/journal.ndjson`, ops).lines;
+    assert.deepEqual(begin?.overrides, ['others-unidentified']);
+  });
+
+  it('counts the majority of the present voters when members changed after the disk stopped', async () => {
+    const voters = ['n1', 'n2', 'n9'].map((name, at) => ({
+      id: ['a1', 'b2', 'b9'][at] ?? '',
+      name,
+      addresses: [`http://${name}:2380`],
+      clientAddresses: [],
+    }));
+    const n2 = { ...lives, voters };
+    assert.deepEqual(await rulesOf(await planOf(3), answering({ n2, n9: lives })), ['others-alive']);
+    assert.deepEqual(await rulesOf(await planOf(3), answering({ n2, n9: unidentified })), ['others-unidentified']);
+    assert.deepEqual(await rulesOf(await planOf(3), answering({ n2 })), []);
+  });
+
+  it('asks for a plan with new addresses too, which fences no member', async () => {
+    const plan = { ...(await planOf(3)), target: 'raft-addresses', fences: [] } as RecoveryPlan;
+    assert.deepEqual(await rulesOf(plan, answering({ n2: unidentified, n3: unidentified })), ['others-unidentified']);
+  });
 
   it('who came back while the result was built is seen before the exchange, in every run', async () => {
     const plan = await planOf(3);
