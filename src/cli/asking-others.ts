@@ -87,4 +87,3 @@ function optional<Source>(read: (source: Source) => string | null, source: Sourc
     throw error;
   }
 }
-export const certificateFlags = certificates;

@@ -2,6 +2,7 @@ import { Flags, type Interfaces } from '@oclif/core';
 import type { RecoveryPlan } from '../engine/model/plan.ts';
 import { type Finding, finding } from '../engine/model/finding.ts';
 import { UsageError } from '../engine/errors.ts';
+import { refuseCredentials } from './endpoints.ts';
 import { flagsIn, listOf } from './flags.ts';
 import { respell, type Values } from './respell.ts';
 
@@ -48,6 +49,8 @@ type PlanFlagValues = Interfaces.InferredFlags<typeof planFlags>;
 
 /** The flags as `makePlan` takes them, with what the server's own configuration says. */
 export async function decisionsOf(flags: PlanFlagValues & Values<typeof connectionFlags> & Source) {
+  const addresses = [flags['self-address'] ?? [], listOf(flags.endpoint ?? [])].flat();
+  for (const address of addresses) refuseCredentials(address);
   const server = await configured(flags);
   return {
     ...(flags.source !== undefined && { source: flags.source }),

@@ -10,7 +10,7 @@ import {
 } from '../../cli/after-apply.ts';
 import type { Answer } from '../../cli/answer.ts';
 import { severeReason } from '../../cli/apply-consent.ts';
-import { askingWorld, certificateFlags } from '../../cli/asking-others.ts';
+import { askingWorld, othersFlags } from '../../cli/asking-others.ts';
 import { CaseCommand } from '../../cli/case-command.ts';
 import { backupFlags, caseFlags, planArg } from '../../cli/case-flags.ts';
 import { changeFlags } from '../../cli/consent.ts';
@@ -34,8 +34,8 @@ export default class RecoverApply extends CaseCommand<ApplyReport> {
 id.
 
 Nothing is touched before every check has passed, and the result is read back before it replaces the data. The other
-voters are asked first, at the addresses in the data, whether they are running: while a majority is, nothing is changed
-in place.
+voters are asked first, at the addresses in the data, whether they are running: while a majority is, or answers and
+cannot be identified, nothing is changed in place.
 
 A plan for several data directories (recover plan --new-address) is applied to all of those on this host, or to none.
 After an interruption (Ctrl-C, a full disk, kill -9), run the same command again to continue. recover undo restores
@@ -54,7 +54,7 @@ the original.`;
     }),
     ...backupFlags,
     ...caseFlags,
-    ...certificateFlags,
+    ...othersFlags,
     ...changeFlags,
   };
 

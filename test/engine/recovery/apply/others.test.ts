@@ -111,7 +111,7 @@ describe('recover apply and the other voters', () => {
     const report = await applyPlan(await planOf(3), { ...FAKE_OPTIONS, overrides: ['others-unidentified'] }, world);
     assert.equal(report.state, 'applied');
     const [begin] = Journal.read(`${FAKE_DATA}.ri/journal.ndjson`, ops).lines;
-    assert.deepEqual(begin?.overrides, ['others-unidentified']);
+    assert.deepEqual(begin?.event === 'begin' && begin.overrides, ['others-unidentified']);
   });
 
   it('counts the majority of the present voters when members changed after the disk stopped', async () => {
