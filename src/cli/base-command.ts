@@ -111,6 +111,10 @@ export abstract class BaseCommand<T> extends Command {
     if (flags.json && flags.format !== undefined && flags.format !== 'json') {
       throw new UsageError(`--json and --format ${flags.format} contradict each other`, 'Use one of them');
     }
+    if (this.argv.some((word) => word.includes(':'))) {
+      const { refuseHostPaths } = await import('./host-paths.ts');
+      refuseHostPaths({ ...parsed, declared: { ...globalFlags, ...(options ?? this.ctor).flags } });
+    }
     if (flags['log-file'] !== undefined) {
       this.runLog = RunLog.open(flags['log-file']);
       const { withoutSecrets } = await import('./recorded-words.ts');

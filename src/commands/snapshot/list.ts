@@ -2,6 +2,7 @@ import fs from 'node:fs';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { placeArg, walDirFlag } from '../../cli/flags.ts';
+import { notLocal, parseHostPath } from '../../cli/host-paths.ts';
 import { toolCommand } from '../../cli/quote.ts';
 import { listScreen } from '../../cli/render/snapshots.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
@@ -22,7 +23,9 @@ export interface SnapshotListData {
 export default class SnapshotList extends BaseCommand<SnapshotListData> {
   static override summary = 'List snapshots and backups, and whether they are good';
   static override description = `Takes members' data directories, and files or folders of backups. Newest first, with
-age, size and the entries written since. Exit 3 when one is damaged, or when the log names one that is missing.`;
+age, size and the entries written since. Exit 3 when one is damaged, or when the log names one that is missing.
+
+A data directory can be read over ssh ([user@]host:path). Backups must be on this machine.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> /var/lib/etcd',
     '<%= config.bin %> <%= command.id %> n1 n2 n3 --json',
@@ -49,6 +52,8 @@ age, size and the entries written since. Exit 3 when one is damaged, or when the
     let count = 0;
     for (const member of members) {
       const isStranger = member.kind === 'unreadable' && member.error instanceof UnknownStoreError;
+      // A member is read over ssh, but backups are verified only where they are stored.
+      if (isStranger && parseHostPath(member.path) !== null) throw notLocal('<place>', member.path);
       if (isStranger && (await this.addBackups(member.path, nowMs, rows, findings))) continue;
       count++;
       await collect(member, nowMs, rows, findings, this.keys);
@@ -59,14 +64,13 @@ age, size and the entries written since. Exit 3 when one is damaged, or when the
       .map((finding) =>
         finding.rule === 'member-unreadable' ? `${finding.message}. ${finding.fix}` : finding.message,
       );
-    const suspect = rows.find((row) => row.verdict !== 'verified');
+    const local = rows.filter((row) => parseHostPath(row.path) === null);
+    const suspect = local.find((row) => row.verdict !== 'verified') ?? local[0];
     return {
       data: { snapshots: rows },
       findings,
       next:
-        rows.length === 0
-          ? []
-          : [toolCommand('snapshot verify', (suspect ?? rows[0])?.path, ...respell(encryptionFlags, flags))],
+        suspect === undefined ? [] : [toolCommand('snapshot verify', suspect.path, ...respell(encryptionFlags, flags))],
       screen: (style) => listScreen(rows, count, warnings, style),
     };
   }
