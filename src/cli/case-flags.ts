@@ -17,6 +17,6 @@ export const planArg = Args.string({
 export const backupFlags = {
   'backup-dir': Flags.string({
     helpValue: '<dir>',
-    summary: 'Where the backup goes (default: <data directory>.ri, on the same filesystem)',
+    summary: 'Where the backup goes (default: <data directory>.ri, or .raft-inspector inside a mount point)',
   }),
 };

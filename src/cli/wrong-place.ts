@@ -1,6 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import type { OpenedMember } from '../engine/disks/places/open.ts';
+import { isNotData } from '../engine/files/not-data.ts';
 import { detectReader } from '../engine/disks/readers/index.ts';
 import { isBackupFile } from '../engine/disks/readers/snapshots/backups.ts';
 import { type InspectorError, UnknownStoreError } from '../engine/errors.ts';
@@ -47,7 +48,8 @@ function membersIn(directory: string): string[] {
     return fs
       .readdirSync(directory, { withFileTypes: true })
       .slice(0, MAX_ENTRIES)
-      .filter((entry) => entry.isDirectory() && detectReader(path.join(directory, entry.name)) !== null)
+      .filter((entry) => entry.isDirectory() && !isNotData(entry.name))
+      .filter((entry) => detectReader(path.join(directory, entry.name)) !== null)
       .map((entry) => path.join(directory, entry.name))
       .sort();
   } catch {

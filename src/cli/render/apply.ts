@@ -1,9 +1,11 @@
 import type { ApplyReport, RecoveryStatus, UndoReport } from '../../engine/model/apply-report.ts';
+import type { Finding } from '../../engine/model/finding.ts';
 import { keepsVoters, type RecoveryPlan, shortPlanId } from '../../engine/model/plan.ts';
 import type { RehearsalReport, VerifyReport } from '../../engine/model/verify-report.ts';
 import type { FenceReport } from '../../engine/recovery/apply/fence.ts';
 import type { Undoable } from '../../engine/recovery/apply/status.ts';
 import { showDuration, showSize } from '../measure.ts';
+import { warningLines } from './manual-steps.ts';
 import { capitals, checks, hang, head, listing, paragraphs, rest, steps, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { counted, lossWords, nameOf, showMinute } from './words.ts';
@@ -14,7 +16,8 @@ const SHOWN_EVENTS = 12;
 /** Copying, hashing and reading back, with what a slow disk does in a second. */
 const BYTES_A_SECOND = 60_000_000;
 const KEEP_AWAY =
-  'Keep its unit or static pod away as well: a server that finds no data may begin with an empty directory';
+  'Keep its unit or static pod disabled until it is configured to join the recovered cluster. ' +
+  'With its old settings, a server may found a new cluster in the empty directory';
 const TIMESTAMP = /\d{4}-\d\d-\d\dT[\d:.]+Z/;
 const REHEARSED = { pass: 'PASSED', fail: 'FAILED', unverifiable: 'UNVERIFIABLE' };
 
@@ -118,8 +121,17 @@ function round(measure: string): string {
 }
 
 /** What can be taken back, where no plan was named. */
-export function* undoableLines(found: readonly Undoable[], caseDir: string, style: Style): Lines {
-  if (found.length === 0) return yield* head(style, 'NOTHING', `to undo in ${caseDir}: no plan there has been applied`);
+export function* undoableLines(
+  found: readonly Undoable[],
+  caseDir: string,
+  style: Style,
+  warnings: readonly Finding[] = [],
+): Lines {
+  if (found.length === 0) {
+    const why = warnings.length === 0 ? 'no plan there has been applied' : 'the data is not where it was';
+    yield* head(style, 'NOTHING', `to undo in ${caseDir}: ${why}`);
+    return yield* warningLines(warnings, style);
+  }
   const plans = new Set(found.map((plan) => plan.planId)).size;
   yield* head(style, 'UNDO', `${counted(plans, 'plan')} in ${caseDir}`);
   yield* table(style, found, [
@@ -129,6 +141,7 @@ export function* undoableLines(found: readonly Undoable[], caseDir: string, styl
     { header: 'DATA', cell: (row) => row.dataDir },
     { header: 'BACKUP', cell: (row) => row.backup, drop: 1 },
   ]);
+  yield* warningLines(warnings, style);
 }
 
 /** The screen of `recover status`. */
@@ -169,7 +182,7 @@ export function* fenceLines(report: FenceReport, lift: boolean, style: Style): L
   yield* head(style, capitals(state), `${dataDir}${isPreview ? ', nothing changed' : ''}`, whose.join('  '));
   if (state === 'not-fenced') return;
   const verb = (would: string, did: string): string => (isPreview ? `would ${would}` : did);
-  const rename = verb('rename', 'renamed');
+  const move = verb('move', 'moved');
   const words = {
     file: {
       there: `${fence} is there: node start refuses; --lift takes it away`,
@@ -177,9 +190,9 @@ export function* fenceLines(report: FenceReport, lift: boolean, style: Style): L
       laid: `${verb('lay', 'laid')} ${fence}: node start refuses while it is there; no other file is touched`,
     },
     rename: {
-      there: `${dataDir} is ${fence} now; --lift gives it its name back`,
-      lifted: `${rename} ${fence} back to ${dataDir}`,
-      laid: `${rename} ${dataDir} to ${fence}; its content is unchanged`,
+      there: `the data of ${dataDir} is in ${fence} now; --lift moves it back`,
+      lifted: `${move} the data from ${fence} back to ${dataDir}`,
+      laid: `${move} the data to ${fence}, unchanged; ${dataDir} stays as an empty directory with the same owner`,
     },
   }[how];
   const deed = state === 'already-fenced' ? 'there' : lift ? 'lifted' : 'laid';

@@ -39,7 +39,7 @@ export function* planScreen(plan: RecoveryPlan, style: Style, now = new Date(), 
   const whole = style.terminal ? style : unwrapped(style);
   yield* paragraphs(whole, [
     ['1 backup', `${counted(files.length, 'file')}, ${showSize(bytes)} on disk -> ${backup?.target ?? ''}`],
-    ['2 build', `beside, in ${build?.target ?? ''}; ${changeWords(plan)}:`],
+    ['2 build', `in ${build?.target ?? ''}; ${changeWords(plan)}:`],
   ]);
   const changes = plan.changes.flatMap((change) => changeLines(change, style));
   yield* shortList(style, changes, SHOWN_CHANGES);

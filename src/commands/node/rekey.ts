@@ -43,7 +43,7 @@ Each file is built aside and then renamed. If the command is interrupted, keep a
         for (const file of files) yield `  rewrote ${file}`;
         if (retired.length > 0) yield `  Keep key ${retired.join(', ')} for as long as you keep older backups`;
         if (to !== NO_KEY && from.includes(NO_KEY))
-          yield '  Older backups stay in clear, also those that recoveries left beside the directory';
+          yield '  Older backups stay in clear, also those that recoveries left in or beside the directory';
         if (to === NO_KEY) yield '  Remove encryption: from the configuration before you start it';
       },
     };

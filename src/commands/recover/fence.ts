@@ -15,8 +15,9 @@ export default class RecoverFence extends CaseCommand<FenceReport> {
   static override description = `An old member that comes back after a recovery can disturb the new cluster, or re-form
 the old one together with other stale members.
 
-Renames the data directory (embedded engine: adds a file that blocks the start); --lift reverses it. Refuses while a
-server is running on the directory, and on the data that the plan recovers from.`;
+Moves the data aside and leaves an empty data directory with the same owner, on which a new member can start. The data
+of a mount point stays on its disk. For the embedded engine, adds a file that blocks the start instead. --lift reverses
+either. Refuses while a server is running on the directory, and on the data that the plan recovers from.`;
   static override examples = [
     '<%= config.bin %> recover fence /var/lib/etcd --plan 5c2e91',
     '<%= config.bin %> recover fence lab/n2 --execute',

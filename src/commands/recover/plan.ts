@@ -17,8 +17,10 @@ import { respell } from '../../cli/respell.ts';
 import { refuseWithoutSource } from '../../cli/restore-command.ts';
 import { surveyAndPick } from '../../cli/survey-pick.ts';
 import { UsageError } from '../../engine/errors.ts';
+import { type Finding, finding } from '../../engine/model/finding.ts';
 import type { RecoveryPlan } from '../../engine/model/plan.ts';
 import { planText } from '../../engine/model/plan-schema.ts';
+import { predictRefusals } from '../../engine/recovery/apply/look.ts';
 import {
   caseDirectory,
   refuseFileInsideData,
@@ -27,6 +29,7 @@ import {
 } from '../../engine/recovery/case/case-directory.ts';
 import { newPlanFile } from '../../engine/recovery/case/case-files.ts';
 import { keepEvidence } from '../../engine/recovery/pick/keep-evidence.ts';
+import { plansOfEach } from '../../engine/recovery/plan/copies.ts';
 import { makePlan } from '../../engine/recovery/plan/make-plan.ts';
 import { PLAN_OVERRIDES } from '../../engine/recovery/plan/refusals.ts';
 import { encryptionFlags } from '../../cli/encryption-flags.ts';
@@ -98,7 +101,7 @@ a time.`;
       progress: this.progress,
     });
     if (flags.output === '-') return this.toStdout(plan);
-    const warnings = [...resultFindings(plan), ...(await addressFindings(plan, flags))];
+    const warnings = [...resultFindings(plan), ...(await addressFindings(plan, flags)), ...(await applyFindings(plan))];
     if (flags.output === undefined)
       keepEvidence(
         caseDir,
@@ -139,6 +142,20 @@ a time.`;
       screen: () => escapeJson(planText(plan)).trimEnd().split('\n'),
     };
   }
+}
+
+/** What would stop the apply, while there is still time to fix it. */
+async function applyFindings(plan: RecoveryPlan): Promise<Finding[]> {
+  const findings: Finding[] = [];
+  for (const disk of plansOfEach(plan).filter(({ dataDir }) => dataDir !== null))
+    for (const { rule, message, hint } of await predictRefusals(disk))
+      findings.push(
+        finding(rule, 'warn', `recover apply would refuse this plan now (${message})`, {
+          member: disk.source,
+          fix: hint,
+        }),
+      );
+  return findings;
 }
 
 /** One apply changes every disk that lies here; a rehearsal is about one alone. */

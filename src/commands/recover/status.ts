@@ -12,7 +12,7 @@ import { isLabMember } from '../../cli/apply-consent.ts';
 import { shortId } from '../../cli/consent.ts';
 import { EXIT, UsageError } from '../../engine/errors.ts';
 import type { RecoveryStatus } from '../../engine/model/apply-report.ts';
-import { directoryOf, recoveryStatus } from '../../engine/recovery/apply/status.ts';
+import { directoryOf, journalLost, lostDirectory, recoveryStatus } from '../../engine/recovery/apply/status.ts';
 import { workplaceAt } from '../../engine/recovery/apply/workplace.ts';
 import { resultOf, VERIFICATION_FILE } from '../../engine/recovery/case/case-results.ts';
 
@@ -21,8 +21,8 @@ const ORDER: readonly RecoveryStatus['state'][] = ['undoing', 'applying', 'plann
 
 export default class RecoverStatus extends PlanCommand<RecoveryStatus> {
   static override summary = 'Show how far a recovery has got, and what is next';
-  static override description = `Reads the journal beside the data, which is written before and after each step. Exit
-8 when a step was started and not finished.`;
+  static override description = `Reads the journal that is kept with the data, which is written before and after each
+step. Exit 8 when a step was started and not finished.`;
   static override examples = ['<%= config.bin %> recover status', '<%= config.bin %> recover status 5c2e91 --json'];
   static override args = { plan: planArg };
   static override flags = {
@@ -42,6 +42,8 @@ export default class RecoverStatus extends PlanCommand<RecoveryStatus> {
         `${dataDir} does not exist, and there is no journal beside it`,
         'Name the directory as it was given to recover apply',
       );
+    const lost = dataDir === undefined ? lostDirectory(plan, caseDir) : null;
+    if (lost !== null) throw journalLost(plan, lost);
     const verified = resultOf(caseDir, VERIFICATION_FILE, plan);
     const disks = here.map((recoveryPlan) => {
       const status = recoveryStatus(recoveryPlan, { dataDir: dataDir ?? directoryOf(recoveryPlan, plan, caseDir) });

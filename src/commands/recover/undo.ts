@@ -11,9 +11,11 @@ import { toolCommand } from '../../cli/quote.ts';
 import { undoableLines, undoLines } from '../../cli/render/apply.ts';
 import { EXIT } from '../../engine/errors.ts';
 import type { UndoReport } from '../../engine/model/apply-report.ts';
+import { finding } from '../../engine/model/finding.ts';
 import { shortPlanId } from '../../engine/model/plan.ts';
 import {
   directoryOf,
+  lostPlans,
   planBeside,
   recoveryStatus,
   type Undoable,
@@ -33,11 +35,13 @@ type Asked = Pick<OpenedPlan, 'plan' | 'words'> & { caseDir: string | null; disk
 
 export default class RecoverUndo extends CaseCommand<UndoReport | UndoList> {
   static override summary = 'Restore the data as it was before apply';
-  static override description = `Without a plan, lists what can be undone. The backup is verified first, restored beside
-the data and swapped in by rename: names, content, modes, owners and times are as before.
+  static override description = `Without a plan, lists what can be undone. The backup is verified first, restored in the
+work directory and swapped in by rename: names, content, modes, owners and times are as before.
 
 Refuses when a server may have accepted writes since the apply (exit 7), because they would be lost. With --override
-${MOVED_ON} it restores the original anyway, and keeps the present data beside it.`;
+${MOVED_ON} it restores the original anyway, and keeps the present data in the work directory.
+
+If the disk was moved or mounted elsewhere since the apply, name the data directory with --data.`;
   static override examples = [
     '<%= config.bin %> recover undo',
     '<%= config.bin %> recover undo 5c2e91 --execute',
@@ -114,7 +118,15 @@ ${MOVED_ON} it restores the original anyway, and keeps the present data beside i
       .map((undoable) =>
         toolCommand('recover undo', shortPlanId(undoable), ...(isFound(undoable) ? [] : ['--case', caseDir])),
       );
-    return { data: { undoable: found }, findings: [], next, screen: (style) => undoableLines(found, caseDir, style) };
+    const findings = (await lostPlans(caseDir)).map(({ message, hint }) =>
+      finding('journal-not-found', 'warn', message, { fix: hint }),
+    );
+    return {
+      data: { undoable: found },
+      findings,
+      next,
+      screen: (style) => undoableLines(found, caseDir, style, findings),
+    };
   }
 }
 

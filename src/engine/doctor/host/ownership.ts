@@ -1,5 +1,6 @@
 import fs from 'node:fs';
 import path from 'node:path';
+import { isNotData } from '../../files/not-data.ts';
 import { ownerName } from '../../files/permission.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import { type DoctorCheck, good, notKnown, warning, wrong } from '../check.ts';
@@ -41,7 +42,7 @@ export function ownershipOf(directory: string, expected: ExpectedOwner | null): 
     if (names === null) hidden += 1;
     for (const name of names ?? []) {
       const file = path.join(at, name);
-      const stat = name === 'lost+found' ? null : statOf(file);
+      const stat = isNotData(name) ? null : statOf(file);
       if (stat === null || stat.isSymbolicLink()) continue;
       seen += 1;
       if (stat.uid !== uid) foreign.push({ file, owner: stat.uid });

@@ -20,7 +20,7 @@ export interface OldLife {
 /** Null where this user may not look. */
 export function oldLifeIn(directory: string): OldLife | null {
   try {
-    const names = readPermitted(() => listDirectory(directory)).filter((name) => name !== 'lost+found');
+    const names = readPermitted(() => listDirectory(directory));
     const reader = names.length === 0 ? null : detectReader(directory);
     if (reader === null) return { names, member: null };
     const { memberId, clusterId, name } = readPermitted(() => reader.read(directory, { depth: 'log' })).report;

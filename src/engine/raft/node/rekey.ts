@@ -31,7 +31,7 @@ export interface Rekeyed {
   readonly files: readonly string[];
 }
 
-/** Where a new file is built, inside the data directory. */
+/** Where a new file is built: in the directory of the old one, which may be a mount point. */
 const WORKSHOP = 'rekey.new';
 
 /**
@@ -60,7 +60,9 @@ export async function rekeyMember(config: NodeConfig, wanted: 'encrypted' | 'cle
   } catch (error) {
     throw error instanceof InspectorError ? error : toStorageFailure(error, `rewriting ${dataDir}`);
   } finally {
-    fs.rmSync(path.join(dataDir, WORKSHOP), { recursive: true, force: true });
+    // Earlier versions built in the data directory itself.
+    for (const name of ['', RAFT_DIRECTORY, STATE_DIRECTORY])
+      fs.rmSync(path.join(dataDir, name, WORKSHOP), { recursive: true, force: true });
     lock.release();
   }
 }
@@ -107,7 +109,7 @@ async function replaceEnvironment(
   name: string,
   fill: (from: KvStore, to: KvStore) => Promise<void>,
 ): Promise<string> {
-  const [directory, workshop] = [path.join(dataDir, name), path.join(dataDir, WORKSHOP)];
+  const [directory, workshop] = [path.join(dataDir, name), path.join(dataDir, name, WORKSHOP)];
   const [file, built] = [path.join(directory, DATA_FILE), path.join(workshop, DATA_FILE)];
   fs.rmSync(workshop, { recursive: true, force: true });
   fs.mkdirSync(workshop, { mode: 0o700 });
@@ -135,20 +137,21 @@ async function inEnvironment<T>(
   }
 }
 
-/** One file is there twice at a time; envelopes make small rows larger. */
+/** One file is there twice at a time; envelopes make small rows larger. Each directory may be a disk of its own. */
 function checkRoom(dataDir: string): void {
-  const sizes = [RAFT_DIRECTORY, STATE_DIRECTORY, SNAPSHOT_DIRECTORY]
-    .map((name) => path.join(dataDir, name))
-    .filter((directory) => fs.existsSync(directory))
-    .flatMap((directory) => fs.readdirSync(directory).map((name) => fs.statSync(path.join(directory, name)).size));
-  const neededBytes = 2 * Math.max(...sizes);
-  const { bavail, bsize } = fs.statfsSync(dataDir);
-  if (bavail * bsize < neededBytes)
-    throw new RefusedError(
-      'no-space',
-      `rewriting ${dataDir} needs ${neededBytes} bytes, ${bavail * bsize} are free`,
-      'Free some space on that disk',
-    );
+  for (const name of [RAFT_DIRECTORY, STATE_DIRECTORY, SNAPSHOT_DIRECTORY]) {
+    const directory = path.join(dataDir, name);
+    if (!fs.existsSync(directory)) continue;
+    const sizes = fs.readdirSync(directory).map((file) => fs.statSync(path.join(directory, file)).size);
+    const neededBytes = 2 * Math.max(0, ...sizes);
+    const { bavail, bsize } = fs.statfsSync(directory);
+    if (bavail * bsize < neededBytes)
+      throw new RefusedError(
+        'no-space',
+        `rewriting ${directory} needs ${neededBytes} bytes, ${bavail * bsize} are free`,
+        'Free some space on that disk',
+      );
+  }
 }
 
 /** Files that root made could not be opened by the member. */

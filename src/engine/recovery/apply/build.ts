@@ -11,7 +11,7 @@ import { isNearWork } from './workplace.ts';
 import type { Job } from './world.ts';
 
 /**
- * Builds the result of a plan as a complete directory apart from the original, which is only read. New files get the owner
+ * Builds the result of a plan as a complete new directory; the original is only read. New files get the owner
  * and mode of those they replace, or of their neighbours. All of it is durable when this returns.
  * @param into Created anew; what exists is removed.
  * @param unchanged `links`: unchanged files on the same filesystem get a second name; `copies`: the result shares

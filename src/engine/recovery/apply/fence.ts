@@ -240,7 +240,8 @@ function fenceText({ clusterId }: FenceReport, plan: RecoveryPlan | null, now: D
   const why =
     plan === null
       ? 'fenced by an operator: this member must not come back'
-      : `plan ${shortPlanId(plan)} made a cluster of one of ${plan.source}; this disk is older. Set it aside and join again`;
+      : `plan ${shortPlanId(plan)} made a cluster of one of ${plan.source}; this disk is older. ` +
+        'Set it aside and join again';
   return encodeFence({
     why,
     clusterId: plan?.cluster.clusterId ?? clusterId,

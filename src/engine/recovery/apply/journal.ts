@@ -73,8 +73,8 @@ export type JournalState = Readonly<ReturnType<Journal['stateOf']>>;
 
 /**
  * What was done to one data directory, in order, and by which plan: one JSON document a line, durable before the next
- * step. This one, kept with the data, is the authority; the copy in the case directory is for people. An unfinished last
- * line was never acted on.
+ * step. This one, kept with the data, is the authority; the copy in the case directory is for people. An unfinished
+ * last line was never acted on.
  */
 export class Journal {
   private constructor(

@@ -1,6 +1,7 @@
 import path from 'node:path';
 import { DriftError, RefusedError } from '../../errors.ts';
 import { differences } from '../../files/tree.ts';
+import type { ApplyRefusal } from '../../model/apply-report.ts';
 import { type RecoveryPlan, shortPlanId } from '../../model/plan.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import { lastRehearsal } from '../case/case-results.ts';
@@ -12,7 +13,7 @@ import { enoughSpace, notInUse, rightPlace, type Room, roomsFor } from './place-
 import { Checks, type Found } from './run-steps.ts';
 import { isSwapped, refuseMovedOn } from './swap.ts';
 import { MOVED_ON, someOf, undoCommand } from './workplace.ts';
-import type { ApplyWorld, Job } from './world.ts';
+import { type ApplyWorld, type Job, jobOf, type LocalWorld, REAL_WORLD } from './world.ts';
 
 /** The result of all checks before an apply. */
 export type Looked = Awaited<ReturnType<typeof lookBeforeApply>>;
@@ -59,6 +60,23 @@ export async function lookBeforeApply(job: Job<ApplyWorld>) {
     neededBytes: room.neededBytes,
     freeBytes: room.freeBytes,
   };
+}
+
+/**
+ * What an apply of a new plan would refuse because of where its data is: mounts, permissions, owners, free space and
+ * earlier plans. Nothing is created, and no other member is asked.
+ */
+export async function predictRefusals(plan: RecoveryPlan, world: LocalWorld = REAL_WORLD): Promise<ApplyRefusal[]> {
+  const checks = new Checks(world);
+  await checks.add('journal', async () => {
+    const job = jobOf(plan, { caseDir: null, overrides: [] }, world);
+    const journal = Journal.read(job.journal, job.ops);
+    await checks.add('place', () => rightPlace(job, journal.stateOf(plan.planId)));
+    await checks.add('space', () => enoughSpace(roomsFor(job, null)));
+    await checks.add('other plans', () => noOtherPlan(job, journal));
+    return '';
+  });
+  return checks.report.refusals;
 }
 
 /** `recover pick` over the places a plan was made from: the source is where it lies now. */

@@ -1,10 +1,10 @@
 import path from 'node:path';
-import { RefusedError } from '../../errors.ts';
+import { RefusedError, UsageError } from '../../errors.ts';
 import { readSmallFile } from '../../files/durable.ts';
 import { type FileOps, REAL_FILES } from '../../files/file-ops.ts';
 import { isRecord } from '../../model/is-record.ts';
 import type { RecoveryStatus } from '../../model/apply-report.ts';
-import type { RecoveryPlan } from '../../model/plan.ts';
+import { type RecoveryPlan, shortPlanId } from '../../model/plan.ts';
 import { MAX_PLAN_BYTES, parsePlan } from '../../model/plan-schema.ts';
 import { plansOfEach } from '../plan/copies.ts';
 import { CASE_JOURNAL, planFiles, planIn } from '../case/case-files.ts';
@@ -92,6 +92,15 @@ export async function undoable(caseDir: string): Promise<Undoable[]> {
   return found.sort((a, b) => ((a.at ?? '') < (b.at ?? '') ? 1 : -1));
 }
 
+/** The plans of a case that were begun on a disk that is no longer there. */
+export async function lostPlans(caseDir: string): Promise<UsageError[]> {
+  const plans = await Promise.all(planFiles(caseDir).map((file) => planIn(file)));
+  return plans.flatMap((plan) => {
+    const dataDir = plan === null ? null : lostDirectory(plan, caseDir);
+    return plan === null || dataDir === null ? [] : [journalLost(plan, dataDir)];
+  });
+}
+
 /** Where one disk of a plan lies, if known. With several, only the plan says: the case's journal has one directory. */
 export function directoryOf(disk: RecoveryPlan, { copies }: RecoveryPlan, caseDir: string | null): string | undefined {
   const isOne = copies === undefined || disk.dataDir === null;
@@ -102,6 +111,25 @@ const MAX_CASE_BYTES = 64 * 1024 ** 2;
 
 /** Where the plan was applied: the directory that the case's own copy of the journal names last, else the plan's. */
 export function lastDirectory(plan: RecoveryPlan, caseDir: string): string | null {
+  return recordedDirectory(plan, caseDir) ?? plan.dataDir;
+}
+
+/** Where the case says that a plan was begun, if its journal is no longer there: the disk was moved or unmounted. */
+export function lostDirectory(plan: RecoveryPlan, caseDir: string): string | null {
+  const dataDir = plan.copies === undefined ? recordedDirectory(plan, caseDir) : null;
+  return dataDir !== null && recoveryStatus(plan, { dataDir }).state === 'planned' ? dataDir : null;
+}
+
+/** The error for a plan whose journal is not in {@link lostDirectory}. */
+export function journalLost(plan: RecoveryPlan, dataDir: string): UsageError {
+  return new UsageError(
+    `plan ${shortPlanId(plan)} was begun on ${dataDir}, and its journal is no longer there`,
+    'If the disk was moved or mounted elsewhere, name the data directory with --data. ' +
+      `If only the data directory was moved, move ${path.basename(dataDir)}.ri next to it first`,
+  );
+}
+
+function recordedDirectory(plan: RecoveryPlan, caseDir: string): string | null {
   let text = '';
   try {
     text = readSmallFile(REAL_FILES, path.join(caseDir, CASE_JOURNAL), MAX_CASE_BYTES)?.toString('utf8') ?? '';
@@ -113,7 +141,7 @@ export function lastDirectory(plan: RecoveryPlan, caseDir: string): string | nul
     if (isRecord(value) && value['plan'] === plan.planId && typeof value['dataDir'] === 'string')
       return value['dataDir'];
   }
-  return plan.dataDir;
+  return null;
 }
 
 /**

@@ -10,6 +10,8 @@ import {
   sealPlan,
   shortPlanId,
 } from '../../model/plan.ts';
+import { workplaceAt } from '../apply/workplace.ts';
+import { findMainFile } from '../targets/main-file.ts';
 import type { PickOutcome } from '../pick/pick-outcome.ts';
 import type { DraftedDisk } from './draft-disk.ts';
 import { operatorName } from './operator.ts';
@@ -141,9 +143,10 @@ function outcomeOf({ disk, draft: { outcome } }: DraftedDisk): PlannedOutcome {
 function stepsOf(draftedDisk: DraftedDisk, short: string): PlanStep[] {
   const { disk, files, draft, allocated } = draftedDisk;
   const dataDir = directoryOf(draftedDisk);
-  const { log } = disk.evidence.report;
-  const beside = dataDir === null ? 'beside the data' : `${dataDir}.ri`;
-  const at = (name: string): string => (dataDir === null ? beside : `${beside}/${name}`);
+  const { log, store } = disk.evidence.report;
+  const known = { mainFile: findMainFile(store, [...files, ...draft.changes]), scope: draftedDisk.scope ?? undefined };
+  const work = dataDir === null ? null : workplaceAt(dataDir, known).work;
+  const at = (name: string): string => (work === null ? 'the work directory' : `${work}/${name}`);
   const touched = new Set(draft.changes.filter((change) => change.kind !== 'create').map((change) => change.path));
   const equal = files.filter((file) => !touched.has(file.path)).length;
   const { voters, lastEntry } = draft.outcome;
