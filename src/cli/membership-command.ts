@@ -67,6 +67,8 @@ interface Planned {
   readonly opened: OpenedCluster;
   readonly plan: MembershipPlan;
   readonly settings: readonly string[];
+  /** Embedded engine: the cluster's state machine, where that is not `kv`. */
+  readonly machine: string | undefined;
   /** The command that makes it. */
   readonly again: string;
   /** Whether a prompt asks for the cluster id, so that no flag has to. */
@@ -98,7 +100,7 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
       const confirming = severe !== null && !isLab ? ['--confirm', shortId(clusterId)] : [];
       const again = commandLine('raft-inspector', ...use.words, ...opened.words, '--execute', ...confirming);
       const settings = isLab ? [] : settingsFor(request, list, cluster.kind);
-      const planned = { opened, plan, settings, again, isAsked: flags.execute };
+      const planned = { opened, plan, settings, machine: list.machine, again, isAsked: flags.execute };
       if (plan.steps.every((step) => step.isDone)) {
         const [first] = plan.steps;
         const given = new Map(first === undefined || use.awaits === null ? [] : [[use.awaits, first.target]]);
@@ -127,7 +129,7 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
     const journal = use.keepsJournal ? openJournal(plan, use.words, caseDir) : null;
     this.changing(again);
     const newcomer = plan.steps.find((step) => step.kind === 'wait' && !step.isDone)?.target ?? '';
-    const start = newcomer === '' ? [] : startCommand(cluster.kind, settings, newcomer);
+    const start = newcomer === '' ? [] : startCommand(cluster.kind, settings, newcomer, planned.machine);
     if (start.length > 0) {
       const what = `Start ${newcomer} now; this command waits up to ${showDuration(timeoutMs)} until it has caught up:`;
       writeError([what, '', ...start.map((line) => `  ${line}`), '', ''].map(escapeControl).join('\n'));
@@ -177,7 +179,7 @@ async function caughtUp(
 
 /** @param run Null where nothing was run. */
 function answerOf(
-  { opened, plan, settings, isAsked }: Planned,
+  { opened, plan, settings, machine, isAsked }: Planned,
   state: ChangeState,
   next: string[],
   run: RunReport | null = null,
@@ -199,7 +201,7 @@ function answerOf(
     (run?.steps.some((step, at) => step.status === 'done' && planned[at]?.kind === 'wait') ?? false);
   // It is called as the operator did; its id names the files of its start command.
   const newcomer = planned.find((step) => step.kind === 'add-learner')?.target ?? 'new';
-  const start = hasStarted ? [] : startCommand(kind, settings, newcomer);
+  const start = hasStarted ? [] : startCommand(kind, settings, newcomer, machine);
   const needsConfirm = state === 'preview' && plan.severe !== null && !opened.isLab && !isAsked;
   const findings = [...(run?.warnings ?? []), ...(hasStarted ? [] : unreachedFrom(plan))];
   return {

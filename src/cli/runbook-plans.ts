@@ -133,7 +133,8 @@ export function runbookOfReplacement(flags: ReplaceFlags, timeoutMs: number): Pr
     const given = flags.address ?? (isInPlace ? old.addresses[0] : undefined);
     const address = checkPeerAddress(kind, await addressOf(name, given, flags.lab));
     const request: MembershipRequest = { kind: 'replace', old: isInPlace ? name : old.id, id: name, name, address };
-    const start = flags.lab === undefined ? startCommand(kind, settingsFor(request, list, kind), name) : [];
+    const start =
+      flags.lab === undefined ? startCommand(kind, settingsFor(request, list, kind), name, list.machine) : [];
     return replaceRunbook(
       { kind, list, old, name, address, start, plan: planMembership(request, list, kind) },
       {

@@ -4,6 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { memorySource } from '../../src/engine/raft/native/pages/byte-source.ts';
 import { openLmdb } from '../../src/engine/raft/native/pages/lmdb-file.ts';
+import { ownerOf } from '../../src/engine/raft/native/session-call.ts';
 import { identityOf, NativeWriter, threeMembers } from './native-writer.ts';
 import type { Keyring } from '../../src/engine/raft/native/keyring.ts';
 import { sampleKeys } from './sample-keys.ts';
@@ -18,15 +19,24 @@ const PROGRESS = [
 async function writeMember(
   directory: string,
   { id, newer, commit }: { id: string; newer: number; commit: number },
-  featureLevel?: 2 | 3 | 4,
+  featureLevel?: 2 | 3 | 4 | 5,
   keys?: Keyring,
 ): Promise<void> {
+  const [lineageId, formerId] = ['2b'.repeat(16), '1a'.repeat(16)];
   const writer = await NativeWriter.create(
     directory,
-    identityOf(id, { clusterId: 'b4a6c0de-0000-4000-8000-000000000001' }),
-    { ...threeMembers(), ...(featureLevel === undefined ? {} : { featureLevel }) },
+    identityOf(id, {
+      clusterId: 'b4a6c0de-0000-4000-8000-000000000001',
+      ...(featureLevel === 5 && { generation: 3, lineageId }),
+    }),
+    {
+      ...threeMembers(),
+      ...(featureLevel === undefined ? {} : { featureLevel }),
+      ...(featureLevel === 5 && { lineageIds: [lineageId, formerId] }),
+    },
     keys,
   );
+  if (featureLevel === 5) writer.owner = ownerOf({ kind: 'client', name: 'billing' });
   const opened = featureLevel === undefined ? {} : { session: await writer.openSession(1, 2) };
   const firstKey = featureLevel === undefined ? 0 : 1; // opening the session takes an entry
   for (let i = firstKey; i < 20; i++)
@@ -77,13 +87,17 @@ function damage(directory: string): void {
   fs.writeFileSync(file, bytes);
 }
 
-/** `v1`: as 0.1.0 wrote it. `level-2`: with client sessions. `level-3`: with an increment. `v2`: that, encrypted. `v3`: killed. */
+/**
+ * `v1`: as 0.1.0 wrote it. `level-2`: with client sessions. `level-3`: with an increment. `v2`: that, encrypted. `v3`:
+ * killed. `level-5`: with a lineage id, and a session that has an owner.
+ */
 export async function makeFixtures(root: string): Promise<void> {
   const [first] = PROGRESS;
   if (first !== undefined) await writeMember(path.join(root, 'level-2-sessions', first.id), first, 2);
   if (first !== undefined) await writeMember(path.join(root, 'level-3-increments', first.id), first, 3);
   if (first !== undefined) await writeMember(path.join(root, 'v2-encrypted', first.id), first, 3, sampleKeys(1));
   if (first !== undefined) await writeMember(path.join(root, 'v3-killed', first.id), first, 4);
+  if (first !== undefined) await writeMember(path.join(root, 'level-5-lineage', first.id), first, 5);
   for (const member of PROGRESS) await writeMember(path.join(root, 'v1-healthy', member.id), member);
   fs.mkdirSync(path.join(root, 'v1-damaged'), { recursive: true });
   fs.cpSync(path.join(root, 'v1-healthy/n1'), path.join(root, 'v1-damaged/n1'), { recursive: true });

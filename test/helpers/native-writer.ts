@@ -36,6 +36,8 @@ export function identityOf(memberId: string, over: Partial<Identity> = {}): Iden
 export class NativeWriter {
   private next = 1;
   private calls = 0;
+  /** Of the sessions that are opened and used from now on. */
+  owner: string | undefined;
   private last = { term: 0, index: 0 };
   private hardState: HardState = { term: 0, vote: '', commit: 0 };
   private names: readonly NamedSnapshot[] = [];
@@ -117,14 +119,15 @@ export class NativeWriter {
   /** Opens a client session; gives its index, for `puts`. */
   async openSession(term: number, commit?: number): Promise<number> {
     const index = this.next++;
-    const payload = encodeSessionCall({ generation: 1, index: 0, sequence: 0, lowestOpen: 0 }, new Uint8Array(0));
+    const opening = { generation: 1, index: 0, sequence: 0, lowestOpen: 0, owner: this.owner };
+    const payload = encodeSessionCall(opening, new Uint8Array(0));
     await this.write([{ index, term, kind: 'session', wallClockMs: Date.UTC(2026, 0, 2), payload }], commit);
     return index;
   }
 
   private callOf(index: number): SessionCall {
     const sequence = (this.calls += 1);
-    return { generation: 1, index, sequence, lowestOpen: Math.max(1, sequence - 2) };
+    return { generation: 1, index, sequence, lowestOpen: Math.max(1, sequence - 2), owner: this.owner };
   }
 
   /** @param text What is stored, where this software would not write it. */

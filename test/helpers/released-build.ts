@@ -4,25 +4,25 @@ import os from 'node:os';
 import path from 'node:path';
 import { ROOT } from './cli.ts';
 
-/** The last commit of version 0.1.0. */
-const RELEASED = 'f47823b';
+/** The commits that were released, oldest first. The first one is version 0.1.0. */
+export const RELEASES = ['f47823b', '582d6975'] as const;
 
-/** Builds the released version of this tool once, from its history: for members that still run it. */
-export function releasedBuild(): { bin: string } | { missing: string } {
-  const directory = path.join(os.tmpdir(), `raft-inspector-${RELEASED}`);
+/** Builds a released version of this tool once, from its history: for members that still run it. */
+export function releasedBuild(commit: (typeof RELEASES)[number] = 'f47823b'): { bin: string } | { missing: string } {
+  const directory = path.join(os.tmpdir(), `raft-inspector-${commit}`);
   const bin = path.join(directory, 'bin/run.js');
   if (fs.existsSync(bin)) return { bin };
   const run = (program: string, words: string[], cwd: string): Buffer =>
     execFileSync(program, words, { cwd, stdio: ['ignore', 'pipe', 'pipe'], maxBuffer: 1 << 30 });
   try {
-    run('git', ['cat-file', '-e', `${RELEASED}^{commit}`], ROOT);
+    run('git', ['cat-file', '-e', `${commit}^{commit}`], ROOT);
   } catch {
-    return { missing: `version 0.1.0 cannot be built: this checkout has no history (commit ${RELEASED})` };
+    return { missing: `the release cannot be built: this checkout has no history (commit ${commit})` };
   }
   // Whole or not at all: another test process may need it in the same moment.
   const aside = fs.mkdtempSync(`${directory}.`);
   try {
-    run('git', ['archive', '-o', path.join(aside, 'source.tar'), RELEASED], ROOT);
+    run('git', ['archive', '-o', path.join(aside, 'source.tar'), commit], ROOT);
     run('tar', ['-xf', 'source.tar'], aside);
     fs.symlinkSync(fs.realpathSync(path.join(ROOT, 'node_modules')), path.join(aside, 'node_modules'));
     run(process.execPath, ['scripts/build.mjs'], aside);

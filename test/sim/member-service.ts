@@ -79,7 +79,7 @@ export function beginProposals(
       const operation = operations[at];
       if (operation !== undefined) cluster.board.operationOf.set(command, operation);
       if (operation !== undefined && session !== undefined) cluster.board.calledInSession(session, operation);
-      api?.propose(command, { timeoutMs: deadlineMs, session }).then(
+      api?.propose(command, { timeoutMs: deadlineMs, session, caller: { kind: 'loopback', name: 'loopback' } }).then(
         ({ index, term, result }) => answer(id, { $case: 'done', value: { index, term, result } }),
         (error: CallError) => answer(id, { $case: 'failure', value: toFailure(error) }),
       );

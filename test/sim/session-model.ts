@@ -9,6 +9,7 @@ export type SessionOutcome<Result> =
   | { readonly kind: 'done' | 'repeated'; readonly index: number; readonly result: Result };
 
 interface Session<Result> {
+  readonly owner: string | undefined;
   usedAt: number;
   lowestOpen: number;
   readonly done: Map<number, { readonly index: number; readonly result: Result }>;
@@ -24,13 +25,18 @@ export class SessionModel<Result> {
 
   take(index: number, call: SessionCall, execute: () => Result): SessionOutcome<Result> {
     if (call.index === 0) {
-      this.sessions.set(`${call.generation}/${index}`, { usedAt: index, lowestOpen: 0, done: new Map() });
+      this.sessions.set(`${call.generation}/${index}`, {
+        owner: call.owner,
+        usedAt: index,
+        lowestOpen: 0,
+        done: new Map(),
+      });
       const evicted = [...this.sessions].sort(([, a], [, b]) => b.usedAt - a.usedAt).slice(MAX_SIM_SESSIONS);
       for (const [id] of evicted) this.sessions.delete(id);
       return { kind: 'opened', hasEvicted: evicted.length > 0 };
     }
     const session = this.sessions.get(`${call.generation}/${call.index}`);
-    if (session === undefined) return { kind: 'expired' };
+    if (session === undefined || session.owner !== call.owner) return { kind: 'expired' };
     if (call.sequence < session.lowestOpen) return { kind: 'forgotten' };
     const earlier = session.done.get(call.sequence);
     if (earlier !== undefined) return { kind: 'repeated', ...earlier };

@@ -35,12 +35,15 @@ export function* memberListLines(list: MemberList, kind: string, style: Style, w
   const down = members.filter((member) => !member.healthy).length;
   const voters = counted(members.filter((member) => member.role === 'voter').length, 'voter');
   const margin = `quorum ${quorum}${down > 0 ? `, ${down} down` : ''}, ${failuresTolerated || 'none'} may fail`;
-  const context = `${kind}  cluster ${list.clusterId}  term ${list.term}  commit ${list.commitIndex}`;
+  const generation = (list.generation ?? 1) > 1 ? `  generation ${list.generation}` : '';
+  const context = `${kind}  cluster ${list.clusterId}${generation}  term ${list.term}  commit ${list.commitIndex}`;
   yield* head(style, healthOf(list), `${voters}, ${margin}`, context);
   const seen = ({ isLeader, lastContactMs }: LiveMember): string | null =>
     isLeader ? 'now' : lastContactMs === null ? null : showDuration(lastContactMs);
-  const state = ({ healthy, lag }: LiveMember): string =>
-    style.state(!healthy ? 'DOWN' : (lag ?? 0) > CATCHING_UP_ENTRIES ? 'catching up' : 'ok');
+  const state = ({ healthy, lag, otherMachine }: LiveMember): string =>
+    otherMachine !== undefined
+      ? style.bad('WRONG MACHINE')
+      : style.state(!healthy ? 'DOWN' : (lag ?? 0) > CATCHING_UP_ENTRIES ? 'catching up' : 'ok');
   const isNamed = members.every(({ name }) => name !== '');
   yield* shortTable(style, members, [
     { header: '', cell: (row) => (row.isLeader ? style.strong('*') : '') },
@@ -60,6 +63,7 @@ export function* memberListLines(list: MemberList, kind: string, style: Style, w
   for (const member of shortList(style, members))
     for (const remark of [member.problem, certificateWarning(member)])
       if (remark !== null) yield* hang(style, `  ${member.name}  `, remark);
+  for (const setting of list.unequalSettings ?? []) yield* hang(style, `  ${style.caution('WARN')}  `, setting);
   for (const alarm of list.alarms ?? [])
     yield* hang(style, `  ${style.bad('ALARM')}  `, `${alarm}: writes are refused`);
   for (const event of watch?.events ?? []) yield style.dim(`  ${event}`);

@@ -21,6 +21,7 @@ export function* restoreLines(report: RestoreReport, style: Style): Lines {
   const id = isDrawn ? 'a new id' : (member.id ?? 'a new id, in a new generation');
   const name = member.name === null || member.name === member.id ? id : `${member.name} (${id})`;
   const cluster = isDrawn ? ', in a new cluster' : member.clusterId === null ? '' : `, cluster ${member.clusterId}`;
+  const generation = member.generation === undefined ? '' : `, generation ${member.generation}`;
   const at = member.addresses.length === 0 ? '' : `, at ${member.addresses.join(' ')}`;
   yield* paragraphs(style, [
     ['from', `${snapshot.path}, ${snapshot.verdict}`],
@@ -29,7 +30,7 @@ export function* restoreLines(report: RestoreReport, style: Style): Lines {
       'revision',
       report.bumpedRevision === undefined ? null : `bumped to ${report.bumpedRevision}, so that watchers start over`,
     ],
-    ['member', `${name}, alone${cluster}${at}`],
+    ['member', `${name}, alone${cluster}${generation}${at}`],
   ]);
   yield* checks(style, report.checks);
   yield* paragraphs(style, [['note', report.notes]]);

@@ -12,7 +12,13 @@ import { prometheusLines } from '../../cli/render/prometheus.ts';
 import { StreamCommand } from '../../cli/stream-command.ts';
 import { EXIT, type ExitCode, InspectorError, UsageError } from '../../engine/errors.ts';
 import { type ClusterKind, JOINS_BY_ITSELF } from '../../engine/live/cluster.ts';
-import { certificateWarning, type MemberList as List, nameOf } from '../../engine/live/member-list.ts';
+import {
+  certificateWarning,
+  OTHER_MACHINE_FIX,
+  UNEQUAL_SETTINGS_FIX,
+  type MemberList as List,
+  nameOf,
+} from '../../engine/live/member-list.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 
 const TIMEOUT_MS = 5000;
@@ -177,11 +183,15 @@ export function findingsOf(list: List): Finding[] {
     );
   for (const member of list.members.filter((member) => !member.healthy))
     findings.push(
-      finding('member-down', 'error', member.problem ?? 'it does not answer', {
-        member: member.id,
-        fix: 'Check that its process is running and can be reached',
-      }),
+      member.otherMachine === undefined
+        ? finding('member-down', 'error', member.problem ?? 'it does not answer', {
+            member: member.id,
+            fix: 'Check that its process is running and can be reached',
+          })
+        : finding('other-machine', 'error', member.problem ?? '', { member: member.id, fix: OTHER_MACHINE_FIX }),
     );
+  for (const setting of list.unequalSettings ?? [])
+    findings.push(finding('settings-differ', 'warn', setting, { fix: UNEQUAL_SETTINGS_FIX }));
   for (const member of list.members) {
     const warning = certificateWarning(member);
     const fix = 'Replace its certificate and key; the member reloads them by itself';

@@ -24,16 +24,28 @@ export function joinSettings(kind: ClusterKind, list: MemberList, newcomer: Newc
   return kind === 'native' ? nativeSettings(list, newcomer) : hashicorpSettings(kind, list, newcomer);
 }
 
-/** The command that starts a joining member, over several lines that can be pasted together. */
-export function startCommand(kind: ClusterKind, settings: readonly string[], id: MemberId): string[] {
+/**
+ * The command that starts a joining member, over several lines that can be pasted together.
+ * @param machine Of the embedded engine. Only the service itself can start a member with a machine of its own.
+ */
+export function startCommand(kind: ClusterKind, settings: readonly string[], id: MemberId, machine = 'kv'): string[] {
   if (settings.length === 0) return [];
   if (kind === 'etcd') return continued(['etcd', ...settings.map((flag) => `  ${flag}`)]);
   if (kind === 'vault') return [`vault server -config ${shellQuote(`${id}.hcl`)}`, ...settings];
   if (kind !== 'native') return continued([`${kind} agent -server`, ...settings.map((flag) => `  ${flag}`)]);
   const file = shellQuote(`${id}.yaml`);
+  const writing = ["printf '%s\\n'", ...settings.map((line) => `  ${shellQuote(line)}`)];
+  if (!isBuiltIn(machine)) {
+    const options = `{ config: ${JSON.stringify(`${id}.yaml`)}, machine }`;
+    return [
+      ...continued([...writing, `  > ${file}`]),
+      `# Then, in your service, with its state machine ${JSON.stringify(machine)}:`,
+      `#   await initMember(${options});`,
+      `#   await startMember(${options});`,
+    ];
+  }
   return continued([
-    "printf '%s\\n'",
-    ...settings.map((line) => `  ${shellQuote(line)}`),
+    ...writing,
     `  > ${file} && raft-inspector node init --config ${file}`,
     `  && raft-inspector node start --config ${file}`,
   ]);
@@ -92,6 +104,7 @@ function nativeSettings(list: MemberList, { id, name, address }: Newcomer): stri
   return [
     `clusterId: ${yamlText(list.clusterId)}`,
     ...(list.generation === undefined || list.generation === 0 ? [] : [`generation: ${list.generation}`]),
+    ...(list.lineageId === undefined ? [] : [`lineageId: "${list.lineageId}"`]),
     `member: { id: ${yamlText(id)}, name: ${yamlText(name)} }`,
     `listen: ${yamlText(address)}`,
     'join: true',

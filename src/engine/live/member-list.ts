@@ -18,6 +18,8 @@ export interface LiveMember {
   readonly lastContactMs: number | null;
   /** Why it is not healthy, in words; null when it is. */
   readonly problem: string | null;
+  /** Embedded engine: the state machine that it runs, only where that is not the cluster's. */
+  readonly otherMachine?: string;
   /** Where it takes clients; left out where the cluster does not tell. */
   readonly clientUrls?: readonly string[];
   /** False: it was added and has never run. Left out where that cannot be known. */
@@ -41,6 +43,10 @@ export interface MemberList {
   readonly removedIds: readonly MemberId[];
   /** How often the cluster was made anew by a recovery, for members of the embedded engine. */
   readonly generation?: number;
+  /** Embedded engine: the recovery or restore that it descends from, where that has an id. */
+  readonly lineageId?: string;
+  /** Embedded engine: a sentence for each setting that should be equal on all members and is not. */
+  readonly unequalSettings?: readonly string[];
   /** Embedded engine: its state machine, where that is not `kv`. */
   readonly machine?: string;
   /** Embedded engine: set where a member encrypts its data at rest. */
@@ -60,6 +66,11 @@ export interface LeaderView {
   /** Since when it leads, ISO 8601 by the wall clock of the member that was asked; null where that is unknown. */
   readonly since: string | null;
 }
+
+/** What helps a member with `otherMachine`. */
+export const OTHER_MACHINE_FIX =
+  'Stop it, and replace it by a new member with the right machine: raft-inspector member replace --help';
+export const UNEQUAL_SETTINGS_FIX = 'Give all members the same setting, and restart them one at a time';
 
 const CERTIFICATE_WARNING_MS = 30 * 86_400_000;
 

@@ -13,7 +13,7 @@ import {
   titleOfChange,
   viewOf,
 } from './membership-effect.ts';
-import { type LiveMember, memberNamed, memberOf, type MemberList, nameOf } from './member-list.ts';
+import { type LiveMember, memberNamed, memberOf, OTHER_MACHINE_FIX, type MemberList, nameOf } from './member-list.ts';
 
 /** What a membership command would do, worked out from what the cluster says now. Pure. */
 export interface MembershipPlan {
@@ -145,7 +145,13 @@ function stepsOf(request: MembershipRequest, list: MemberList, assignsIds: boole
     }
     return step({ kind: 'add-learner', ...joining }, known !== undefined);
   };
-  const promote = (id: MemberId): PlannedStep => step({ kind: 'promote', id }, memberOf(list, id)?.role === 'voter');
+  const promote = (id: MemberId): PlannedStep => {
+    const member = memberOf(list, id);
+    // A member of an older version does not name its machine to the leader, which would accept it.
+    if (member?.otherMachine !== undefined)
+      throw new RefusedError('other-machine', `${id} cannot become a voter: ${member.problem}`, OTHER_MACHINE_FIX);
+    return step({ kind: 'promote', id }, member?.role === 'voter');
+  };
   const remove = (id: MemberId): PlannedStep => {
     const isGone = memberOf(list, id) === undefined;
     if (isGone && !list.removedIds.includes(id))

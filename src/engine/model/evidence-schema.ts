@@ -40,6 +40,7 @@ const reportSchema = z.strictObject({
   memberId: maybeText,
   clusterId: maybeText,
   generation: maybeCounter.optional(),
+  lineage: z.strictObject({ id: maybeText, formerIds: z.array(text), unstartedPlanId: maybeText }).optional(),
   machine: maybeText.optional(),
   hardState: z.strictObject({ currentTerm: counter, votedFor: maybeText, commitIndex: maybeCounter }),
   log: z.strictObject({

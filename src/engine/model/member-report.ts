@@ -106,6 +106,16 @@ export interface DamageReport {
   tail: LogPosition | null;
 }
 
+/** Tells apart recoveries and restores of the embedded engine that led to the same generation. */
+export interface LineageReport {
+  /** Null: it has not been started yet, or was first started by an older version. */
+  id: string | null;
+  /** The lineages that it descends from. */
+  formerIds: string[];
+  /** The recovery or restore that made it, until its first start. */
+  unstartedPlanId: string | null;
+}
+
 /** What readers produce and everything else consumes; field names are stable. */
 export interface MemberReport {
   path: string;
@@ -116,9 +126,11 @@ export interface MemberReport {
   clusterId: string | null;
   /**
    * Our own members: grows with each forced recovery; a newer generation of a cluster replaces the older ones, whatever
-   * their terms.
+   * their terms, if it descends from them.
    */
   generation?: number | null;
+  /** Embedded engine: which recovery or restore it descends from. Left out where its data names none. */
+  lineage?: LineageReport;
   /** Our own members: name of the state machine. */
   machine?: string | null;
   /** Where they are encrypted: ids of the keys in use (`none`: some data is in clear), and of those not given. */

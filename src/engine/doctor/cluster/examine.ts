@@ -9,7 +9,15 @@ import { leaderlessChecks } from './leaderless.ts';
 import { progressChecks } from './progress.ts';
 import { shownCertificates } from './server-certificates.ts';
 import { type Vitals, vitalsAt } from './vitals.ts';
-import { addressCheck, endpointCheck, spaceCheck, standing, stateCheck, versionCheck } from './standing.ts';
+import {
+  addressCheck,
+  endpointCheck,
+  settingsCheck,
+  spaceCheck,
+  standing,
+  stateCheck,
+  versionCheck,
+} from './standing.ts';
 import { hearEach, refuseMixed, type Only } from './voices.ts';
 
 /** One thing that would help, in the order in which it is done. */
@@ -87,7 +95,7 @@ async function examineAgain(
   const betweenMs = nowMs() - startedAt;
   const facts = { first, last, betweenMs, voices, majorityAnswers, vitals, certificates, nowMs: Date.now() };
   const [leader, members, margin, alarms] = standing(last, voices);
-  const rest = [...endpointCheck(last, voices), addressCheck(last)];
+  const rest = [...endpointCheck(last, voices), addressCheck(last), ...settingsCheck(last)];
   const room = [...stateCheck(last, hashes), ...spaceCheck(space)];
   return {
     list: last,

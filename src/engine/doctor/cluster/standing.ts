@@ -1,7 +1,13 @@
 import type { MemberSpace, StateHash } from '../../live/cluster.ts';
 import { clusterChecks } from '../../live/cluster-checks.ts';
 import { compareStates } from '../../live/compare-states.ts';
-import { type LiveMember, type MemberList, nameOf } from '../../live/member-list.ts';
+import {
+  type LiveMember,
+  type MemberList,
+  nameOf,
+  OTHER_MACHINE_FIX,
+  UNEQUAL_SETTINGS_FIX,
+} from '../../live/member-list.ts';
 import { type DoctorCheck, good, notKnown, warning, wrong } from '../check.ts';
 import { hostOf, isLoopback } from './host-commands.ts';
 import type { Voice } from './voices.ts';
@@ -12,7 +18,9 @@ const MIB = 1024 * 1024;
 export function standing(list: MemberList, voices: readonly Voice[]): DoctorCheck[] {
   const ill = list.members.filter(({ healthy }) => !healthy);
   const fixes: Readonly<Record<string, string>> = {
-    members: 'Examine the host of each: raft-inspector doctor host',
+    members: ill.some(({ otherMachine }) => otherMachine !== undefined)
+      ? OTHER_MACHINE_FIX
+      : 'Examine the host of each: raft-inspector doctor host',
     margin: ill.length > 0 ? 'Bring back the members that are down' : 'Add members: raft-inspector member add --help',
     alarms: 'Full: see the steps below. Corrupt: compare the disks with raft-inspector inspect fsck',
   };
@@ -76,6 +84,11 @@ export function versionCheck({ members }: MemberList): DoctorCheck {
   if (versions.length > 1)
     return wrong(name, `mixed: ${versions.join(', ')}`, 'Finish the upgrade: raft-inspector upgrade status');
   return versions[0] === undefined ? notKnown(name, 'no member tells') : good(name, versions[0]);
+}
+
+/** A member without `auth` or `mayCall`, for example, lets in what the others refuse. */
+export function settingsCheck({ unequalSettings }: MemberList): DoctorCheck[] {
+  return unequalSettings === undefined ? [] : [warning('settings', unequalSettings.join('. '), UNEQUAL_SETTINGS_FIX)];
 }
 
 /** A member that the others know as localhost is reached by nobody. */

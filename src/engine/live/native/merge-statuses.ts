@@ -49,9 +49,13 @@ export function mergeStatuses(statuses: readonly NodeStatus[]): MemberList {
   const { id: leader, term, status } = leadershipOf(statuses);
   const source = status ?? newestConfiguration(statuses);
   const commitIndex = status?.commitIndex ?? Math.max(0, ...statuses.map((status) => status.commitIndex));
+  const machine = machineOf(statuses, source);
+  const lineageId = statuses.find((status) => status.lineageId !== undefined)?.lineageId;
+  const unequalSettings = unequalSettingsOf(statuses);
   const members = (source?.members ?? []).map((member) =>
     toLiveMember(member, {
       leader,
+      machine,
       commitIndex,
       hasLeaderStatus: status !== null,
       own: statuses.find((other) => other.memberId === member.id) ?? null,
@@ -68,7 +72,9 @@ export function mergeStatuses(statuses: readonly NodeStatus[]): MemberList {
     configurationIndex: source?.configurationIndex ?? 0,
     removedIds: source?.removedIds ?? [],
     generation: Math.max(0, ...statuses.map((status) => status.generation)),
-    ...(source !== null && source.machine !== 'kv' && { machine: source.machine }),
+    ...(lineageId !== undefined && { lineageId }),
+    ...(unequalSettings.length > 0 && { unequalSettings }),
+    ...(machine !== 'kv' && { machine }),
     ...(statuses.some((status) => status.isEncrypted === true) && { encrypted: true }),
     quorum,
     failuresTolerated,
@@ -88,7 +94,31 @@ function newestConfiguration(statuses: readonly NodeStatus[]): NodeStatus | null
   );
 }
 
+/** The machine that most voters run. Among members of older versions, even the leader may run another one. */
+function machineOf(statuses: readonly NodeStatus[], source: NodeStatus | null): string {
+  const voters = statuses.filter(({ memberId }) =>
+    source?.members.some(({ id, role }) => id === memberId && role === 'voter'),
+  );
+  const votes = (name: string): number => voters.filter(({ machine }) => machine === name).length;
+  return voters.reduce((best, { machine }) => (votes(machine) > votes(best) ? machine : best), source?.machine ?? 'kv');
+}
+
+function unequalSettingsOf(statuses: readonly NodeStatus[]): string[] {
+  const settings = new Map<string, Map<string, Set<MemberId>>>();
+  for (const { memberId, sharedSettings = {} } of statuses.filter(({ isRemoved }) => !isRemoved))
+    for (const [name, value] of Object.entries(sharedSettings)) {
+      const values = settings.get(name) ?? new Map<string, Set<MemberId>>();
+      settings.set(name, values.set(value, (values.get(value) ?? new Set<MemberId>()).add(memberId)));
+    }
+  return [...settings].flatMap(([name, values]) => {
+    const sides = [...values].map(([value, ids]) => `${value} on ${[...ids].join(', ')}`);
+    return sides.length > 1 ? [`${name} differs: ${sides.join('; ')}`] : [];
+  });
+}
+
 interface Known {
+  /** The cluster's. */
+  readonly machine: string;
   readonly leader: MemberId | null;
   readonly commitIndex: number;
   readonly hasLeaderStatus: boolean;
@@ -114,11 +144,14 @@ function toLiveMember(member: MemberProgress, known: Known): LiveMember {
     healthy: problem === null,
     lastContactMs: isLeader ? 0 : known.hasLeaderStatus ? member.lastContactMs : null,
     problem,
+    ...(known.own !== null && known.own.machine !== known.machine && { otherMachine: known.own.machine }),
     ...(endsMs === undefined ? {} : { certificateEnds: new Date(endsMs).toISOString() }),
   };
 }
 
-function problemOf(member: MemberProgress, { leader, hasLeaderStatus, own }: Known): string | null {
+function problemOf(member: MemberProgress, { leader, machine, hasLeaderStatus, own }: Known): string | null {
+  if (own !== null && own.machine !== machine)
+    return `it runs the state machine ${own.machine}, and the cluster runs ${machine}`;
   if (member.hasAmnesia) return 'its log ends below what it had acknowledged (amnesia): replace it under a new id';
   if (member.id === leader) return null;
   if (!hasLeaderStatus) return own === null ? 'it does not answer' : null;

@@ -61,7 +61,7 @@ export class GrpcService {
       // For clients in other languages: a call a command, without the stream that our own client keeps open.
       propose: this.unary(METHODS.propose, 'possible', (api, { command, session, traceparent }, permit) => {
         this.guard.judgeProposal(permit, command, session);
-        return api.propose(command, { timeoutMs: permit.timeoutMs, session, traceparent });
+        return api.propose(command, { timeoutMs: permit.timeoutMs, session, caller: permit.caller, traceparent });
       }),
       query: this.unary(METHODS.query, 'none', (api, request, permit) => {
         this.guard.judge(permit, 'query', request.request);
@@ -69,7 +69,8 @@ export class GrpcService {
       }),
       getStatus: this.unary(METHODS.getStatus, 'none', (api) =>
         Promise.resolve({
-          ...encodeStatus(api.status(), this.options.founders),
+          ...encodeStatus({ ...api.status(), sharedSettings: this.options.sharedSettings }, this.options.founders),
+          ...this.guard.lineage,
           ...this.facts(),
           uptimeMs: Math.round(performance.now() - this.startedAt),
         }),

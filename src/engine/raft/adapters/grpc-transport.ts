@@ -12,6 +12,7 @@ import { type Founders, NO_FOUNDERS } from './grpc/founders.ts';
 import { SERVER_OPTIONS } from './grpc/limits.ts';
 import { Listener } from './grpc/listener.ts';
 import { OutgoingPeer } from './grpc/peer.ts';
+import { NO_LINEAGE, type OwnLineage } from './grpc/peer-match.ts';
 import { PEER_SERVICE, PeerService } from './grpc/peer-service.ts';
 
 export type { TlsMaterial } from './grpc/credentials.ts';
@@ -28,6 +29,12 @@ export interface GrpcTransportOptions {
   readonly advertise?: string;
   /** Whom its cluster began with; default: not known. */
   readonly founders?: Founders;
+  /** Name of the state machine: a peer that names another one is refused. */
+  readonly machine?: string;
+  /** Default: none with an id. */
+  readonly lineage?: OwnLineage;
+  /** For the status. */
+  readonly sharedSettings?: Readonly<Record<string, string>>;
   /** Mutual TLS. Exactly one of `tls` and `insecureLoopback` is given. */
   readonly tls?: TlsMaterial;
   /** Plain text: refuses to listen on, accept from, or dial anything but loopback. */
@@ -108,6 +115,8 @@ export class GrpcTransport implements Transport {
         maxFeatureLevel: options.maxFeatureLevel,
       },
       founders: options.founders ?? NO_FOUNDERS,
+      machine: options.machine,
+      lineage: options.lineage ?? NO_LINEAGE,
       address: options.dial ?? ((_id, address) => address),
       advertised: () => options.advertise ?? `${options.host}:${this.port}`,
     };
@@ -117,6 +126,8 @@ export class GrpcTransport implements Transport {
         clusterId: options.clusterId,
         generation: options.generation,
         founders: options.founders?.isNoted === true ? options.founders.digest : '',
+        lineageId: () => this.dialer.lineage.id,
+        sharedSettings: options.sharedSettings,
         memberId: options.memberId,
         security: security.kind,
         maxCalls: options.maxClientCalls ?? 4_096,

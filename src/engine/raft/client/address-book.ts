@@ -1,4 +1,5 @@
 import { CallError, type Lineage, type NodeStatus } from '../ports/node-api.ts';
+import { checkLineageId, lineageIdOf } from './lineage-check.ts';
 import type { Link } from './link.ts';
 import type { Deadline } from './retry.ts';
 
@@ -143,7 +144,7 @@ export class AddressBook {
         'wrong-lineage',
         `${link.address} is of cluster ${clusterId}, not ${this.expected}`,
       );
-    this.known = { clusterId, generation, founders, ...this.known, ...(this.known?.founders ? {} : { founders }) };
+    this.known ??= { clusterId, generation, founders };
     if (this.known.clusterId !== clusterId || this.known.generation !== generation) {
       const other = `another member is of ${this.known.clusterId}, generation ${this.known.generation}`;
       throw new CallError(
@@ -152,6 +153,12 @@ export class AddressBook {
         `${link.address} is of cluster ${clusterId}, generation ${generation}; ${other}`,
       );
     }
+    checkLineageId(this.known, link.address, lineageIdOf(status));
+    this.known = {
+      ...this.known,
+      founders: this.known.founders || founders,
+      lineageId: this.known.lineageId ?? lineageIdOf(status),
+    };
     if (founders !== '' && founders !== this.known.founders)
       throw new CallError(
         'failed',

@@ -1,5 +1,5 @@
-import { CallError } from '../ports/node-api.ts';
 import type { CallTime, RaftClient, ReadOptions } from './raft-client.ts';
+import { type Asked, readAnswer } from './read-answer.ts';
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 
@@ -22,25 +22,26 @@ export class JsonClient {
 
   /** @throws {RefusedCommandError} When it was not done. @throws {CallError} When it could not be asked for. */
   async do(command: JsonObject, options: CallTime): Promise<JsonObject> {
-    return decodeAnswer((await this.client.propose(encodeJson(command), options)).result);
+    return decodeAnswer((await this.client.propose(encodeJson(command), options)).result, 'command');
   }
 
   async ask(question: JsonObject, options: ReadOptions): Promise<JsonObject> {
-    return decodeAnswer((await this.client.query(encodeJson(question), options)).result);
+    return decodeAnswer((await this.client.query(encodeJson(question), options)).result, 'question');
   }
 }
 
-/** @throws {RefusedCommandError} When the answer is a refusal. */
-export function decodeAnswer(result: Uint8Array): JsonObject {
-  let answer: JsonObject;
-  try {
-    answer = JSON.parse(new TextDecoder().decode(result)) as JsonObject;
-  } catch {
-    throw new CallError('failed', 'bad-request', 'the cluster runs another state machine');
-  }
+/** @throws {RefusedCommandError} When the answer is a refusal. @throws {CallError} When it is not a JSON object. */
+export function decodeAnswer(result: Uint8Array, to: Asked): JsonObject {
+  const answer = readAnswer(result, to, parseObject);
   const { error, message } = answer;
   if (typeof error === 'string') throw new RefusedCommandError(error, String(message), answer);
   return answer;
+}
+
+function parseObject(bytes: Uint8Array): JsonObject {
+  const value: unknown = JSON.parse(new TextDecoder().decode(bytes));
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw new RangeError('not an object');
+  return value as JsonObject;
 }
 
 export function encodeJson(value: JsonObject): Uint8Array {

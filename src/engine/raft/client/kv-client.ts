@@ -4,6 +4,7 @@ import { decodeKvAnswer, decodeKvEvents, encodeKvQuery, encodeKvWatch } from '..
 import type { KvAnswer, KvEvent, KvPair, KvQuery, KvWatch } from '../native/kv-query.ts';
 import { CallError } from '../ports/node-api.ts';
 import type { Answer, CallTime, RaftClient, ReadOptions } from './raft-client.ts';
+import { readAnswer } from './read-answer.ts';
 import type { WatchOptions } from './watch.ts';
 
 export type KvWritten = Omit<Extract<KvResult, { status: 'ok' }>, 'status'>;
@@ -92,7 +93,8 @@ export class KvClient {
   }
 
   private async propose(command: KvCommand, options: CallTime): Promise<Exclude<KvResult, { status: 'bad' }>> {
-    const result = decodeKvResult((await this.client.propose(encodeKvCommand(command), options)).result);
+    const done = await this.client.propose(encodeKvCommand(command), options);
+    const result = readAnswer(done.result, 'command', decodeKvResult);
     if (result.status === 'bad') throw refused(result.reason);
     return result;
   }
@@ -103,7 +105,7 @@ export class KvClient {
     options: ReadOptions,
   ): Promise<{ answer: Extract<KvAnswer, { kind: Kind }>; index: number; leaderContactMs: number | null }> {
     const { result, index, leaderContactMs } = await this.client.query(encodeKvQuery(query), options);
-    const answer = decodeKvAnswer(result);
+    const answer = readAnswer(result, 'question', decodeKvAnswer);
     if (answer.kind !== kind)
       throw refused(answer.kind === 'bad' ? answer.reason : `an answer of kind ${answer.kind} to another question`);
     return { answer: answer as Extract<KvAnswer, { kind: Kind }>, index, leaderContactMs };

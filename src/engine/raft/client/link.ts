@@ -12,6 +12,7 @@ import type { SessionCall } from '../ports/session.ts';
 import { CallError, type Lineage, type NodeStatus } from '../ports/node-api.ts';
 import { PROTOCOL_VERSION } from '../ports/transport.ts';
 import { CallPipe, type Done } from './call-pipe.ts';
+import { checkLineageId, lineageIdOf } from './lineage-check.ts';
 import type { Timing } from './timing.ts';
 
 /** What carries calls to one member. */
@@ -86,6 +87,8 @@ interface Channel {
   readonly objection: { text: string | null };
   readonly openedAtMs: number;
   hasAnswered: boolean;
+  /** What the member's latest status on this connection said. */
+  lineageId?: string | undefined;
 }
 
 /** The connection to one member. It is made when needed, and anew after each failure of the way. */
@@ -105,6 +108,10 @@ export class Link {
   status(timeoutMs: number): Promise<NodeStatus & Lineage> {
     this.checking ??= this.unary(METHODS.getStatus, (header) => ({ header }), timeoutMs, 'none', 'any')
       .then(decodeStatus)
+      .then((answer) => {
+        if (this.channel !== null) this.channel.lineageId = lineageIdOf(answer);
+        return answer;
+      })
       .finally(() => (this.checking = null));
     return this.checking;
   }
@@ -114,7 +121,18 @@ export class Link {
    * stopped process could only end as unknown. @throws {CallError} `unreachable` or `timeout`, `failed`.
    */
   async vouch(timeoutMs: number): Promise<void> {
-    if (this.options.pace.nowMs() - this.answeredAtMs > VOUCHED_MS) await this.status(timeoutMs);
+    if (this.options.pace.nowMs() - this.answeredAtMs > VOUCHED_MS || this.isInDoubt) await this.identify(timeoutMs);
+  }
+
+  /** A member of an older version ignores the lineage id in a request, so its status has to show that it belongs. */
+  private get isInDoubt(): boolean {
+    const wanted = this.options.lineage()?.lineageId ?? '';
+    return wanted !== '' && this.channel?.lineageId !== wanted;
+  }
+
+  private async identify(timeoutMs: number): Promise<void> {
+    const answer = await this.status(timeoutMs);
+    checkLineageId(this.options.lineage(), this.address, lineageIdOf(answer));
   }
 
   /** @throws {CallError} */
@@ -171,6 +189,7 @@ export class Link {
    * whose deadline also judges the connection. @throws {CallError}
    */
   async query(request: Uint8Array, level: wire.QueryRequest['level'], timeoutMs: number): Promise<wire.QueryResponse> {
+    if (this.isInDoubt) await this.identify(timeoutMs);
     const channel = this.piped();
     const nowMs = this.options.pace.nowMs();
     const isBusy = nowMs - Math.min(this.queriedAtMs, this.answeredAtMs) <= VOUCHED_MS;
@@ -296,6 +315,7 @@ export class Link {
       version: PROTOCOL_VERSION,
       deadlineMs: Math.ceil(timeoutMs),
       founders: known?.founders ?? '',
+      lineageId: known?.lineageId,
       isJudged: this.options.isJudged,
     };
   }

@@ -8,6 +8,7 @@ import type { SessionCall } from '../ports/session.ts';
 import { CallError, type NodeStatus, type ReadLevel, type ReadToken } from '../ports/node-api.ts';
 import { AddressBook, type Answered } from './address-book.ts';
 import { type RaftClientOptions, tokenSource } from './client-options.ts';
+import { checkLineageId } from './lineage-check.ts';
 import { Link, type LinkContext } from './link.ts';
 import type { Done } from './call-pipe.ts';
 import { afterDoubtfulChange, afterDoubtfulCommand, Deadline, mayRetry, withRetries, type Verdict } from './retry.ts';
@@ -131,6 +132,7 @@ export class RaftClient {
         ? { ...level, token: this.token }
         : level;
     const answer = await this.onAny(timeoutMs, async (link, leftMs) => {
+      if (asked.kind === 'follower') checkLineageId(this.addressBook.lineage, 'the read token', asked.token?.lineageId);
       const got = await link.query(request, encodeLevel(asked), leftMs);
       const atLeast = this.token?.index ?? 0;
       if (got.index < atLeast)
@@ -375,6 +377,8 @@ export class RaftClient {
 
   private saw(index: LogIndex): void {
     const { lineage } = this.addressBook;
-    if (lineage !== null && index > (this.token?.index ?? 0)) this.token = { generation: lineage.generation, index };
+    if (lineage === null || index <= (this.token?.index ?? 0)) return;
+    const { generation, lineageId } = lineage;
+    this.token = { generation, index, ...(lineageId ? { lineageId } : {}) };
   }
 }

@@ -23,6 +23,8 @@ export interface Configuration {
    * `FEATURE_LEVELS`.
    */
   readonly featureLevel?: number;
+  /** Ids of the lineages that this history went through, newest first, at most 16. Absent: none had an id. */
+  readonly lineageIds?: readonly string[];
 }
 
 /** What a feature level brings, from the one that has it on. */
@@ -33,9 +35,13 @@ export const FEATURE_LEVELS = {
   increments: 3,
   /** The write-ahead file: what a member leaves when it is killed opens only with software that knows it. */
   writeAhead: 4,
+  /** A client session belongs to the caller that opened it. */
+  sessionOwners: 5,
+  /** A recovered or restored cluster has a lineage id, which its members compare. */
+  lineages: 5,
 } as const;
 /** The highest that this software knows. */
-export const NEWEST_FEATURE_LEVEL: number = FEATURE_LEVELS.writeAhead;
+export const NEWEST_FEATURE_LEVEL: number = FEATURE_LEVELS.lineages;
 
 /** A configuration and the index of the entry (or snapshot) it came from. */
 export interface PlacedConfiguration {
@@ -58,11 +64,20 @@ const MAX_TOMBSTONES = 16_384;
 /** How many changes are remembered. */
 export const MAX_CHANGES = 16;
 const MAX_TEXT = 255;
+const MAX_LINEAGES = 16;
+/** 128 random bits. */
+export const LINEAGE_ID = /^[0-9a-f]{32}$/;
 /** Larger than any configuration within the limits above: bytes beyond it are refused before they are parsed. */
 const MAX_BYTES = 8 * 1024 * 1024;
 
 /** What a member that joins starts with. */
 export const NO_CONFIGURATION: Configuration = { members: [], tombstones: [], changes: [] };
+
+/** The same configuration with `id` as its newest lineage. */
+export function withLineage(configuration: Configuration, id: string): Configuration {
+  const older = (configuration.lineageIds ?? []).filter((other) => other !== id);
+  return { ...configuration, lineageIds: [id, ...older].slice(0, MAX_LINEAGES) };
+}
 
 export function votersOf(configuration: Configuration): MemberId[] {
   return configuration.members.filter((member) => member.role === 'voter').map((member) => member.id);
@@ -106,7 +121,7 @@ export function quorumValue(configuration: Configuration, valueOf: (voter: Membe
  */
 export function encodeConfiguration(configuration: Configuration): Uint8Array {
   checkConfiguration(configuration);
-  const { members, tombstones, changes, featureLevel } = configuration;
+  const { members, tombstones, changes, featureLevel, lineageIds } = configuration;
   return new TextEncoder().encode(
     JSON.stringify({
       // Software that does not know feature levels must stop here: it would drop the level with its next change.
@@ -114,6 +129,7 @@ export function encodeConfiguration(configuration: Configuration): Uint8Array {
       members: members.map(({ id, name, address, role }) => ({ id, name, address, role })),
       tombstones: [...tombstones],
       changes: changes.map(({ changeId, index, term }) => ({ changeId, index, term })),
+      lineageIds,
     }),
   );
 }
@@ -143,6 +159,9 @@ export function decodeConfiguration(payload: Uint8Array): Configuration {
       };
     }),
     ...(version === 1 ? {} : { featureLevel: toCounter(fields['featureLevel'], 'featureLevel') }),
+    ...(fields['lineageIds'] !== undefined && {
+      lineageIds: toList(fields['lineageIds'], 'lineageIds').map((raw) => toText(raw, 'lineage id')),
+    }),
   };
   checkConfiguration(configuration);
   return configuration;
@@ -150,7 +169,7 @@ export function decodeConfiguration(payload: Uint8Array): Configuration {
 
 /** @throws {RangeError} When ids repeat, an id came back from the dead, or a limit is passed. */
 export function checkConfiguration(configuration: Configuration): void {
-  const { members, tombstones, changes, featureLevel } = configuration;
+  const { members, tombstones, changes, featureLevel, lineageIds = [] } = configuration;
   if (featureLevel !== undefined && featureLevel > NEWEST_FEATURE_LEVEL)
     throw new RangeError(
       `configuration: feature level ${featureLevel}, this software knows levels up to ${NEWEST_FEATURE_LEVEL}`,
@@ -161,6 +180,8 @@ export function checkConfiguration(configuration: Configuration): void {
     throw new RangeError(`configuration: ${tombstones.length} removed ids, limit ${MAX_TOMBSTONES}`);
   if (changes.length > MAX_CHANGES)
     throw new RangeError(`configuration: ${changes.length} remembered changes, limit ${MAX_CHANGES}`);
+  if (lineageIds.length > MAX_LINEAGES || !lineageIds.every((id) => LINEAGE_ID.test(id)))
+    throw new RangeError(`configuration: lineageIds must be at most ${MAX_LINEAGES} ids of 32 hexadecimal digits`);
   const used = new Set<MemberId>(tombstones);
   const removed = used.size;
   if (removed !== tombstones.length) throw new RangeError('configuration: a removed id is listed twice');

@@ -57,7 +57,10 @@ export class Backend {
     const payload = encodeJson(command);
     judge('propose', payload);
     this.checkLimits(payload);
-    return decodeAnswer((await this.cluster.propose(payload, { timeoutMs: TIMEOUT_MS, traceparent })).result);
+    return decodeAnswer(
+      (await this.cluster.propose(payload, { timeoutMs: TIMEOUT_MS, traceparent })).result,
+      'command',
+    );
   }
 
   async ask(question: JsonObject, reading: Pick<Reading, 'stale'>, { judge }: OnBehalf): Promise<JsonObject> {
@@ -67,7 +70,7 @@ export class Backend {
 
   /** For what the gateway itself needs to know. The answer must not reach a caller who has not been judged. */
   async askUnjudged(question: JsonObject, { stale }: Pick<Reading, 'stale'>): Promise<JsonObject> {
-    return decodeAnswer(await this.query(question, stale ? 'stale' : 'linearizable'));
+    return decodeAnswer(await this.query(question, stale ? 'stale' : 'linearizable'), 'question');
   }
 
   /** The view once its index is above that of `reading`, the time is up, or the caller has gone. */
@@ -114,7 +117,7 @@ export class Backend {
   /** Form and size do not depend on the state: a trial on an empty table keeps what breaks them out of the log. */
   private checkLimits(payload: Uint8Array): void {
     try {
-      decodeAnswer(this.program.apply({ index: 0, term: 0, wallClockMs: 0, payload }, NO_ROWS));
+      decodeAnswer(this.program.apply({ index: 0, term: 0, wallClockMs: 0, payload }, NO_ROWS), 'question');
     } catch (error) {
       if (!(error instanceof RefusedCommandError) || ['bad-request', 'too-large'].includes(error.rule)) throw error;
     }

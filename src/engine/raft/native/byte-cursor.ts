@@ -106,6 +106,12 @@ export class ByteCursor {
     return this.source.subarray(from, from + length);
   }
 
+  /** A view of the next `length` bytes. */
+  raw(length: number): Uint8Array {
+    const from = this.take(length);
+    return this.source.subarray(from, from + length);
+  }
+
   /** All that is left; a view. */
   rest(): Uint8Array {
     const from = this.take(this.remaining, 'the rest');

@@ -1,3 +1,4 @@
+import { LINEAGE_ID } from '../core/configuration.ts';
 import type { Identity, NamedSnapshot } from '../ports/storage.ts';
 import { placedConfigurationFromJson, placedConfigurationToJson } from './configuration-json.ts';
 import { decoded, undecodable, type Decoded } from './decoded.ts';
@@ -68,11 +69,12 @@ function keyIdFromJson(id: unknown): string {
 }
 
 /**
- * Identity (type 2): `{clusterId, generation, memberId, name, machine}`. Written once, by `node init` or a recovery.
+ * Identity (type 2): `{clusterId, generation, memberId, name, machine}`, written by `node init` or a recovery.
+ * `lineageId` is added once, when a member of a later generation first starts or joins.
  */
 export function encodeIdentity(identity: Identity): Buffer {
-  const { clusterId, generation, memberId, name, machine } = identity;
-  const record = frameJson('identity', { clusterId, generation, memberId, name, machine });
+  const { clusterId, generation, memberId, name, machine, lineageId } = identity;
+  const record = frameJson('identity', { clusterId, generation, memberId, name, machine, lineageId });
   const check = decodeIdentity(record);
   if (!check.ok) throw new RangeError(check.problem);
   return record;
@@ -85,6 +87,7 @@ export function decodeIdentity(bytes: Uint8Array): Decoded<Identity> {
     memberId: fields.text('memberId', { maxBytes: MAX_ID_BYTES }),
     name: fields.text('name', { maxBytes: MAX_ID_BYTES, mayBeEmpty: true }),
     machine: fields.text('machine', { maxBytes: MAX_ID_BYTES }),
+    ...(fields.has('lineageId') && { lineageId: fields.text('lineageId', { maxBytes: 32, pattern: LINEAGE_ID }) }),
   }));
 }
 

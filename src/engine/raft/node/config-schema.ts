@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { MACHINE_NAMES } from '../native/machine-names.ts';
+import { LINEAGE_ID } from '../core/configuration.ts';
 import { addressProblem, idProblem } from '../core/member-fields.ts';
 import { TICK_MS } from '../core/settings.ts';
 import { MAX_INCREMENTS } from '../native/snapshot-manifest.ts';
@@ -124,6 +125,8 @@ export const nodeConfigSchema = z
      * member was recovered, or joins.
      */
     generation: z.int().min(1).max(1_000_000).optional(),
+    /** Of the cluster to join, as `member add` prints it. Absent: that of the first member that calls. */
+    lineageId: z.string().regex(LINEAGE_ID, 'must be 32 hexadecimal digits').optional(),
     member: z.union([
       z.strictObject({ id: memberIdSchema, name: z.string().min(1).max(200).optional() }),
       z.literal('hostname'),
@@ -202,6 +205,8 @@ export const nodeConfigSchema = z
         path: ['initialMembers'],
         message: `belong to generation 1, not to ${config.generation}`,
       });
+    if (config.lineageId !== undefined && !isLater)
+      context.addIssue({ code: 'custom', path: ['lineageId'], message: 'needs a generation above 1' });
     if (!config.join && !isLater && config.initialMembers === undefined)
       context.addIssue({ code: 'custom', path: ['initialMembers'], message: 'is missing' });
   });

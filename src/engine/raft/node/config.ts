@@ -24,6 +24,8 @@ export interface NodeConfig {
   readonly clusterId: string;
   /** Null: whatever the data directory says; 1 where one is made. */
   readonly generation: number | null;
+  /** Absent: whatever the data directory says, or the cluster that it joins. */
+  readonly lineageId?: string;
   readonly member: { readonly id: string; readonly name: string };
   readonly dataDir: string;
   readonly listen: string;
@@ -95,6 +97,7 @@ export function parseNodeConfig(file: string, text: string, hostname = os.hostna
     file,
     clusterId: raw.clusterId,
     generation: raw.generation ?? null,
+    ...(raw.lineageId !== undefined && { lineageId: raw.lineageId }),
     member,
     dataDir: path.resolve(from, raw.dataDir),
     listen: raw.listen,

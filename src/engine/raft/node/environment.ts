@@ -126,11 +126,12 @@ export async function configurationIn(dataDir: string): Promise<Configuration | 
  */
 export function checkIdentity(
   reader: KvReader,
-  config: Pick<NodeConfig, 'clusterId' | 'generation' | 'member' | 'dataDir' | 'file'> & {
+  config: Pick<NodeConfig, 'clusterId' | 'generation' | 'lineageId' | 'member' | 'dataDir' | 'file'> & {
     readonly machine: string | null;
   },
 ): Identity {
   const identity = readMeta(reader, 'identity', decodeIdentity);
+  const { lineageId = '(none)' } = identity;
   const wrong = [
     { what: 'cluster', there: identity.clusterId, wanted: config.clusterId },
     {
@@ -139,6 +140,7 @@ export function checkIdentity(
       wanted: String(config.generation ?? identity.generation),
     },
     { what: 'member', there: identity.memberId, wanted: config.member.id },
+    { what: 'lineage', there: lineageId, wanted: config.lineageId ?? lineageId },
     { what: 'state machine', there: identity.machine, wanted: config.machine ?? identity.machine },
   ].find(({ there, wanted }) => there !== wanted);
   if (wrong === undefined) return identity;
@@ -146,7 +148,7 @@ export function checkIdentity(
   const recovery =
     `A recovery made this directory member ${identity.memberId} of generation ${identity.generation}. Set ` +
     `member: {id: ${identity.memberId}} and generation: ${identity.generation}, remove initialMembers and join, ` +
-    'and give it a certificate of its own';
+    `${config.lineageId === undefined ? '' : 'remove lineageId, '}and give it a certificate of its own`;
   throw new RefusedError(
     'member-mismatch',
     said,

@@ -41,6 +41,7 @@ export async function initMember(config: NodeConfig): Promise<Initialised> {
       memberId: member.id,
       name: member.name,
       machine,
+      ...(config.lineageId !== undefined && { lineageId: config.lineageId }),
     };
     const configuration = config.initialMembers.length === 0 ? null : bootstrapConfiguration(config);
     const store = await openEnvironment(path.join(aside, RAFT_DIRECTORY));

@@ -4,6 +4,7 @@ import type { RaftState } from '../core/state.ts';
 import type { NodeObserver } from '../runtime/contract.ts';
 import { OTHER_FOUNDERS, SUSPECT_FOUNDERS } from '../adapters/grpc/founders.ts';
 import { BAD_ADDRESS } from '../adapters/grpc/lane.ts';
+import { OTHER_LINEAGE, OTHER_MACHINE } from '../adapters/grpc/peer-match.ts';
 import type { Log } from './line-log.ts';
 
 const QUIET_MS = 10_000;
@@ -14,6 +15,11 @@ const SAYINGS: Readonly<Record<string, string>> = {
   [OTHER_FOUNDERS]:
     'refused: the two were set up with other initialMembers, and would be two clusters of one name. ' +
     'Compare their configurations, and set the wrong one up anew',
+  [OTHER_MACHINE]:
+    'refused: the two run different state machines. raft-inspector member list shows which member to replace',
+  [OTHER_LINEAGE]:
+    'refused: the two descend from different recoveries or restores, or the peer runs an older version. ' +
+    'Stop the member that does not belong to the present cluster, and set its data directory aside',
   [SUSPECT_FOUNDERS]:
     'the two were set up with other initialMembers. They go on together, since they may have done so before; ' +
     'replace the one whose configuration was wrong',

@@ -4,6 +4,7 @@ import { NodeDisk } from '../adapters/node-disk.ts';
 import { systemClock, systemRng } from '../adapters/system-clock.ts';
 import { RefusedError } from '../../errors.ts';
 import { FEATURE_LEVELS, NEWEST_FEATURE_LEVEL } from '../core/configuration.ts';
+import { TICK_MS } from '../core/settings.ts';
 import type { Gateway, GatewayOptions } from '../gateway/start-gateway.ts';
 import { programNamed } from '../machines/built-in.ts';
 import { TableMachine } from '../machines/table/table-machine.ts';
@@ -35,6 +36,7 @@ import {
 import type { Log } from './line-log.ts';
 import { splitAddress, toListenError } from './listen.ts';
 import { openKeys } from './member-keys.ts';
+import { openLineage } from './member-lineage.ts';
 import { type Closers, openTelemetry } from './member-telemetry.ts';
 import { OwnCertificate } from './own-certificate.ts';
 
@@ -132,6 +134,10 @@ async function openNode(config: NodeConfig, around: MemberSurroundings, closers:
   const facts = { version: around.version, dataDir, certificateEndsMs: () => certificate?.endsMs ?? null };
   const { metrics, traces, observer } = await openTelemetry(config, facts, log, closers);
   const refused = (rule: string, from: string): void => observer.refused(rule, from);
+  const stateStore = decorators.kvStore(keys.currentId === null ? state : encryptedState(state, keys), 'state');
+  const machine = (around.machine ?? builtIn(config))(stateStore);
+  const snapshots = new SnapshotFileStore(decorators.disk(new NodeDisk(dataDir)), SNAPSHOT_DIRECTORY, keys);
+  await checkSnapshots(raft, snapshots);
   const transport = new GrpcTransport({
     clusterId: identity.clusterId,
     generation: identity.generation,
@@ -140,6 +146,9 @@ async function openNode(config: NodeConfig, around: MemberSurroundings, closers:
     ...splitAddress(config.listen),
     advertise: config.advertise,
     founders: readFounders(dataDir, raft),
+    machine: identity.machine,
+    lineage: await openLineage(raft, log, around.fatal),
+    sharedSettings: sharedSettings(config, around),
     ...(tls === null ? { insecureLoopback: true } : { tls }),
     mayCall: around.mayCall,
     tokens,
@@ -152,10 +161,6 @@ async function openNode(config: NodeConfig, around: MemberSurroundings, closers:
       heartbeatFailed: () => metrics?.heartbeatFailed(),
     },
   });
-  const stateStore = decorators.kvStore(keys.currentId === null ? state : encryptedState(state, keys), 'state');
-  const machine = (around.machine ?? builtIn(config))(stateStore);
-  const snapshots = new SnapshotFileStore(decorators.disk(new NodeDisk(dataDir)), SNAPSHOT_DIRECTORY, keys);
-  await checkSnapshots(raft, snapshots);
   const ports = {
     clock: decorators.clock(systemClock),
     rng: systemRng,
@@ -191,6 +196,19 @@ async function openNode(config: NodeConfig, around: MemberSurroundings, closers:
     () => stopWatching?.(),
   );
   return node;
+}
+
+/** Settings that may differ while they are rolled out, and should be equal on all members afterwards. */
+function sharedSettings(
+  { auth, limits, settings }: NodeConfig,
+  { mayCall }: MemberSurroundings,
+): Record<string, string> {
+  return {
+    auth: auth === undefined ? 'unset' : 'set',
+    mayCall: mayCall === undefined ? 'unset' : 'set',
+    timing: `${settings.heartbeatTicks * TICK_MS}/${settings.electionMinTicks * TICK_MS} ms`,
+    'limits.maxCommandBytes': String(limits.maxCommandBytes),
+  };
 }
 
 function nodeOptions({ settings, snapshot, limits }: NodeConfig, version: string): NodeOptions {

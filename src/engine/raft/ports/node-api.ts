@@ -1,6 +1,7 @@
 import type { ConfigurationChange, Member } from '../core/configuration.ts';
 import type { Refusal } from '../core/ready.ts';
 import type { Role } from '../core/state.ts';
+import type { Caller } from './caller.ts';
 import type { SessionCall } from './session.ts';
 import type { LogIndex, LogPosition, MemberId, Term } from '../core/types.ts';
 
@@ -8,6 +9,8 @@ export interface ProposeOptions {
   readonly timeoutMs: number;
   /** Of a client session: done once, however often it is proposed. */
   readonly session?: SessionCall | undefined;
+  /** Who proposes, as authenticated: the owner of a session that this call opens. */
+  readonly caller?: Caller | undefined;
   /** W3C trace context of the caller. */
   readonly traceparent?: string | undefined;
 }
@@ -23,6 +26,8 @@ export type ReadLevel =
 export interface ReadToken {
   readonly generation: number;
   readonly index: LogIndex;
+  /** Where the cluster has one. */
+  readonly lineageId?: string;
 }
 
 /**
@@ -77,6 +82,8 @@ export interface Lineage {
   readonly generation: number;
   /** Digest of whom it began with, since two clusters may have one name; empty: not known. */
   readonly founders: string;
+  /** Which recovery or restore it descends from. Empty: none with an id. Absent: not known. */
+  readonly lineageId?: string | undefined;
 }
 
 export interface NodeStatus {
@@ -116,6 +123,10 @@ export interface NodeStatus {
   readonly certificateEndsMs?: number;
   /** Set where it encrypts its data at rest. */
   readonly isEncrypted?: boolean;
+  /** Which recovery or restore it descends from, as told to clients; absent in generation 1 and from older versions. */
+  readonly lineageId?: string | undefined;
+  /** Settings that should be equal on all members, as told to clients; absent from older versions. */
+  readonly sharedSettings?: Readonly<Record<string, string>> | undefined;
   /** How long it has been running; absent from older versions. */
   readonly uptimeMs?: number;
 }

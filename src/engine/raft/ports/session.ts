@@ -13,11 +13,15 @@ export interface SessionCall {
   readonly sequence: number;
   /** The lowest number whose answer the client still waits for. */
   readonly lowestOpen: number;
+  /**
+   * Digest of the caller, in hexadecimal. The leader sets it, never the client. Absent below feature level 5.
+   */
+  readonly owner?: string | undefined;
 }
 
 /**
- * What a call got. `done`: the state machine's result, of this or of an earlier attempt. `expired`: there is no such
- * session. `forgotten`: the client had said that it has this answer. `crowded`: too many calls are open. `unkept`: done
+ * What a call got. `done`: the state machine's result, of this or of an earlier attempt. `expired`: this caller has
+ * no such session. `forgotten`: the client had said that it has this answer. `crowded`: too many calls are open. `unkept`: done
  * by an earlier attempt, whose result was too long to keep. `bad`: no call. Only `done` and `unkept` were executed.
  */
 export type SessionAnswer =

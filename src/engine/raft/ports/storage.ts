@@ -4,7 +4,7 @@ import type { LogOutline } from '../core/start-state.ts';
 import type { Write } from '../core/ready.ts';
 import type { LogIndex, MemberId } from '../core/types.ts';
 
-/** Whose data a directory is. `generation` grows with each forced recovery: (clusterId, generation) is the lineage. */
+/** Whose data a directory is. `generation` grows with each forced recovery or restore. */
 export interface Identity {
   readonly clusterId: string;
   readonly generation: number;
@@ -12,6 +12,8 @@ export interface Identity {
   readonly name: string;
   /** Name of the state machine, `kv`. */
   readonly machine: string;
+  /** Tells apart two recoveries or restores that led to the same generation. Absent in generation 1. */
+  readonly lineageId?: string;
 }
 
 /** A snapshot as the storage names it. `id` is `<term>-<index>-<first 16 of its sha256>`. */

@@ -2,7 +2,7 @@ import { activeConfiguration } from '../core/active-configuration.ts';
 import { FEATURE_LEVELS } from '../core/configuration.ts';
 import { termAt } from '../core/log.ts';
 import type { LogPosition } from '../core/types.ts';
-import { decodeSessionAnswer, encodeSessionCall } from '../native/session-call.ts';
+import { decodeSessionAnswer, encodeSessionCall, ownerOf } from '../native/session-call.ts';
 import type { SessionAnswer } from '../ports/session.ts';
 import { CallError, type ProposeOptions } from '../ports/node-api.ts';
 import type { AppendCalls } from './append-calls.ts';
@@ -25,7 +25,7 @@ export class Proposals {
     this.queue = new ProposalQueue(options.settings.maxUncommittedBytes);
   }
 
-  async propose(id: number, command: Uint8Array, { timeoutMs, session }: ProposeOptions): Promise<Applied> {
+  async propose(id: number, command: Uint8Array, { timeoutMs, session, caller }: ProposeOptions): Promise<Applied> {
     if (command.length > this.options.maxCommandBytes)
       throw new CallError(
         'failed',
@@ -33,12 +33,14 @@ export class Proposals {
         `command of ${command.length} bytes, allowed are ${this.options.maxCommandBytes}`,
       );
     if (session === undefined) return await this.append(id, 'command', command, timeoutMs);
-    const earlier = this.ports.machine.earlier(session);
+    const hasOwner = caller !== undefined && this.featureLevel >= FEATURE_LEVELS.sessionOwners;
+    const call = hasOwner ? { ...session, owner: ownerOf(caller) } : session;
+    const earlier = this.ports.machine.earlier(call);
     // Once that entry is compacted its term is unknown: the repeat then goes through the log and gets a place of its own.
     const term = earlier === null ? null : termAt(this.driver.state.log, earlier.revision);
     if (earlier !== null && term !== null) return { index: earlier.revision, term, result: resultOf(earlier) };
     this.checkSessions();
-    const applied = await this.append(id, 'session', encodeSessionCall(session, command), timeoutMs);
+    const applied = await this.append(id, 'session', encodeSessionCall(call, command), timeoutMs);
     return { ...applied, result: resultOf(decodeSessionAnswer(applied.result)) };
   }
 
@@ -58,10 +60,13 @@ export class Proposals {
     return await call.promise;
   }
 
+  private get featureLevel(): number {
+    return activeConfiguration(this.driver.state).featureLevel ?? 0;
+  }
+
   /** A leader alone knows: who is none refuses the command anyway. */
   private checkSessions(): void {
-    const { state } = this.driver;
-    if (state.leading === null || (activeConfiguration(state).featureLevel ?? 0) >= FEATURE_LEVELS.sessions) return;
+    if (this.driver.state.leading === null || this.featureLevel >= FEATURE_LEVELS.sessions) return;
     throw new CallError(
       'failed',
       'no-sessions',
@@ -89,7 +94,7 @@ function resultOf(answer: SessionAnswer): Uint8Array {
       throw new CallError(
         'failed',
         'session-expired',
-        'the session has ended: others were used since, or it never was',
+        'this caller has no such session: it has ended because others were used since, or it never existed',
       );
     case 'forgotten':
       throw new CallError('failed', 'bad-request', 'the client said before that it has the answer to this call');

@@ -1,4 +1,4 @@
-import { type Configuration, memberOf, type PlacedConfiguration } from '../core/configuration.ts';
+import { type Configuration, memberOf, type PlacedConfiguration, withLineage } from '../core/configuration.ts';
 import type { HardState } from '../core/entry.ts';
 import type { LogIndex, LogPosition, MemberId, Term } from '../core/types.ts';
 import { RefusedError } from '../../errors.ts';
@@ -142,7 +142,8 @@ export function recoveredId(id: MemberId, generation: number, used: ReadonlySet<
 
 const MAX_MEMBER_ID = 63;
 
-function readOldStore(reader: KvReader): OldStore {
+/** @throws {StorageDamagedError} When the store cannot be true. */
+export function readOldStore(reader: KvReader): OldStore {
   if (reader.databases().length === 0)
     throw new StorageDamagedError('record-missing', 'raft', 'the store is empty: no member was ever set up here');
   readMeta(reader, 'format', decodeFormat);
@@ -240,10 +241,12 @@ function configurationAfter(
   }
   used.add(identity.memberId);
   if (used.has(to.memberId)) throw new RefusedError('id-reused', `the id ${to.memberId} was used before`, 'Plan again');
-  return {
+  const alone: Configuration = {
     ...kept.at(-1)?.configuration,
     members: [{ id: to.memberId, name: to.name, address: own, role: 'voter' }],
     tombstones: [...used],
     changes: [],
   };
+  // The configuration of a source that was still catching up, or is damaged, may not name the source's own lineage.
+  return identity.lineageId === undefined ? alone : withLineage(alone, identity.lineageId);
 }

@@ -2,6 +2,7 @@ import type { LogIndex } from '../../raft/core/types.ts';
 import type { Evidence } from '../../model/evidence.ts';
 import type { IndexRange } from '../../model/pick-report.ts';
 import type { PairComparison } from './divergence.ts';
+import { describeRivals, rivalLineages } from './rival-lineages.ts';
 import { isStateComparable, stateDifference } from './states.ts';
 
 export interface ComparedPair {
@@ -61,7 +62,9 @@ function verdict(name: string, broken: readonly string[], fine: string): Invaria
 function oneCluster(evidences: readonly Evidence[]): Invariant {
   const ids = new Set(evidences.map((evidence) => evidence.report.clusterId).filter((id) => id !== null));
   if (ids.size === 0) return { name: 'one-cluster', holds: null, where: 'the store keeps no cluster id' };
-  return verdict('one-cluster', ids.size > 1 ? [[...ids].join(', ')] : [], `${[...ids][0]}`);
+  if (ids.size > 1) return verdict('one-cluster', [[...ids].join(', ')], '');
+  const rivals = rivalLineages(evidences.map(({ report }) => report));
+  return verdict('one-cluster', rivals.length > 0 ? [describeRivals(rivals)] : [], `${[...ids][0]}`);
 }
 
 /** Equal index and term mean equal entries, and equal logs up to there (Raft §5.3). */

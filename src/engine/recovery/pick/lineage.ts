@@ -1,12 +1,15 @@
 import type { Evidence } from '../../model/evidence.ts';
 import { finding, type Finding } from '../../model/finding.ts';
 import type { OperatorFacts } from './facts.ts';
+import { describeRivals, rivalLineages } from './rival-lineages.ts';
 
 /** Disks that belong together. */
 export interface ClusterGroup {
   /** Null where the store has no cluster id. */
   clusterId: string | null;
   labels: string[];
+  /** Set where several groups have this cluster id: which recovery or restore these disks descend from. */
+  lineage?: string;
 }
 
 export interface Lineage {
@@ -68,12 +71,24 @@ export function lineageOf(evidences: readonly Evidence[], facts: OperatorFacts):
       );
     }
   }
+  const rivals = rivalLineages(wanted.map(({ report }) => report));
+  if (rivals.length > 0) {
+    const sides = rivals.map(({ labels, name }): ClusterGroup => ({ clusterId, labels, lineage: name }));
+    const conflict = describeRivals(rivals);
+    findings.push(finding('lineage-conflict', 'error', conflict, { fix: whichCluster(sides) }));
+    return { clusters: sides, foreign, conflict, clusterId: null, findings };
+  }
   noteReplaced(wanted, foreign, findings);
   return { clusters, foreign, conflict: null, clusterId, findings };
 }
 
 /** What the operator is asked where nothing tells which cluster is meant, with the ids to choose from. */
 export function whichCluster(clusters: readonly ClusterGroup[]): string {
+  if (clusters.some(({ lineage }) => lineage !== undefined))
+    return (
+      `Name only the data directories of the lineage that was last in service: ` +
+      `${clusters.map(({ labels }) => labels.join(' ')).join('; or ')}. Keep the others, which may hold other writes`
+    );
   const named = clusters.flatMap(({ clusterId, labels }) =>
     clusterId === null ? [] : [`--cluster-id ${clusterId} (${labels.join(', ')})`],
   );

@@ -30,6 +30,7 @@ export function ofOneCluster({ a, b }: Pick<PairComparison, 'a' | 'b'>, clusters
 
 /** Completes "a candidate, "; null where the disk's cluster has no id. */
 export function clusterName(label: string, clusters: readonly ClusterGroup[]): string | null {
-  const clusterId = clusters.find((cluster) => cluster.labels.includes(label))?.clusterId ?? null;
+  const { clusterId = null, lineage } = clusters.find((cluster) => cluster.labels.includes(label)) ?? {};
+  if (lineage !== undefined) return `if its lineage is meant (${lineage})`;
   return clusterId === null ? null : `if cluster ${clusterId} is meant`;
 }

@@ -29,6 +29,8 @@ export interface RestoredMember {
   name: string | null;
   addresses: string[];
   clusterId: string | null;
+  /** Embedded engine, once it is made. */
+  generation?: number;
 }
 
 /** How a restored cluster gets its other members back. All of it is guessed from the snapshot. */
@@ -54,7 +56,7 @@ export interface Recipe {
   member: RestoredMember;
   /** `etcd`, `consul` or `native`. */
   readonly product: string;
-  readonly start: string;
+  start: string;
   readonly notes?: string[];
   readonly regrowth?: Regrowth;
   readonly facts?: EtcdRestoreFacts;

@@ -3,6 +3,9 @@ import path from 'node:path';
 import { RefusedError, UsageError } from '../../errors.ts';
 import { type FileOps, REAL_FILES } from '../../files/file-ops.ts';
 import type { MemberId } from '../../raft/core/types.ts';
+import { isBuiltIn } from '../../raft/native/machine-names.ts';
+import type { Identity } from '../../raft/ports/storage.ts';
+import { yamlText } from '../../model/yaml-text.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import type { Finding } from '../../model/finding.ts';
 import { keptAlarmFindings } from '../../model/kept-alarms.ts';
@@ -79,7 +82,7 @@ export async function restoreSnapshot(request: RestoreRequest, ops: FileOps = RE
     },
     ops,
   );
-  return { ...report, state: 'restored', member: recipe.member, checks };
+  return { ...report, state: 'restored', member: recipe.member, start: recipe.start, checks };
 }
 
 /** The snapshot where it can be read: unpacked where it is packed, and the only one of a directory that was named. */
@@ -157,7 +160,9 @@ function nativeRecipe({ file, id, addresses, now }: RestoreRequest, from: string
         name: made.identity.name,
         addresses: [made.address],
         clusterId: made.identity.clusterId,
+        generation: made.identity.generation,
       };
+      recipe.start = nativeStart(made.identity);
     },
     async check(directory) {
       const { nativeReader } = await import('../../disks/readers/native/reader.ts');
@@ -168,6 +173,14 @@ function nativeRecipe({ file, id, addresses, now }: RestoreRequest, from: string
     },
   };
   return recipe;
+}
+
+function nativeStart({ memberId, generation, machine }: Identity): string {
+  const starter = isBuiltIn(machine) ? 'raft-inspector node start' : 'startMember in your service';
+  return (
+    `${starter}, with a configuration that says member: {id: ${yamlText(memberId)}}, generation: ${generation}, ` +
+    'and no initialMembers, join or lineageId'
+  );
 }
 
 /** Consul has to listen at the address in its data, and does not start without `-bind` on a host with several. */

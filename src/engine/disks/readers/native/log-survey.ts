@@ -41,6 +41,8 @@ export interface LogSurvey {
   readonly damagedPlaces: number;
   readonly problems: LogProblem[];
   readonly configurations: StoredConfiguration[];
+  /** What the newest configuration in the log says of the lineages. */
+  readonly lineageIds: readonly string[];
   /** Chain hashes, lower-case hex, at the indexes that were asked for. */
   readonly chainAt: ReadonlyMap<LogIndex, string>;
 }
@@ -74,6 +76,7 @@ class SurveyPass {
   private damagedPlaces = 0;
   private readonly problems: LogProblem[] = [];
   private readonly configurations: StoredConfiguration[] = [];
+  private lineageIds: readonly string[] = [];
   private readonly wanted: ReadonlySet<LogIndex>;
   private readonly chainAt = new Map<LogIndex, string>();
 
@@ -119,6 +122,7 @@ class SurveyPass {
       damagedPlaces: this.damagedPlaces,
       problems: this.problems,
       configurations: this.configurations,
+      lineageIds: this.lineageIds,
       chainAt: this.chainAt,
     };
   }
@@ -164,6 +168,7 @@ class SurveyPass {
     try {
       const configuration = decodeConfiguration(Uint8Array.from(payload));
       if (this.configurations.length >= MAX_KEPT) this.configurations.splice(1, 1); // the oldest and the newest matter most
+      this.lineageIds = configuration.lineageIds ?? [];
       this.configurations.push(toStored({ index, configuration }, term, 'log'));
     } catch (error) {
       if (!(error instanceof RangeError)) throw error;

@@ -5,6 +5,7 @@ import { toConfState, type StoredConfiguration } from '../configurations.ts';
 import { damageReport, lastEntryOf, memberReport, startableFindings } from '../member-report.ts';
 import type { MemberReading } from '../../../model/reading.ts';
 import { encryptionFindings } from './encryption-findings.ts';
+import { readLineage } from './lineage.ts';
 import type { LogReading } from './log-reading.ts';
 import { placeIn } from './log-view.ts';
 import { toStored } from './log-survey.ts';
@@ -54,6 +55,7 @@ export function assemble(parts: MemberParts): Pick<MemberReading, 'report' | 'fi
   if (used !== undefined) findings.push(...encryptionFindings(used, parts));
   const whyNotStartable = faultOf(parts, findings, configuration, lastEntry);
   const [salvage] = whyNotStartable === null ? [] : salvagesOf(parts);
+  const lineage = readLineage(parts, lastEntry);
   const report = memberReport({
     place,
     mtimes: [log?.mtimeMs ?? 0, state.mtimeMs, ...snapshots.map((snapshot) => snapshot.mtimeMs)],
@@ -62,6 +64,7 @@ export function assemble(parts: MemberParts): Pick<MemberReading, 'report' | 'fi
     memberId: identity?.memberId ?? null,
     clusterId: identity?.clusterId ?? null,
     generation: identity?.generation ?? null,
+    ...(lineage && { lineage }),
     machine: identity?.machine ?? null,
     ...(encryption && { encryption }),
     hardState,

@@ -57,7 +57,7 @@ export function machineClients(machine: MachineName, client: RaftClient): KvPort
     const items = await dialect.list(async (question) => {
       const answer = await client.query(encodeJson(question), { level, timeoutMs });
       index = answer.index;
-      return decodeAnswer(answer.result);
+      return decodeAnswer(answer.result, 'question');
     }, key);
     return { index, state: marksByKey(items) };
   };
@@ -65,7 +65,7 @@ export function machineClients(machine: MachineName, client: RaftClient): KvPort
     async append(key, mark, value, timeoutMs) {
       const command = dialect.add(key, `${key}/${mark}`, Buffer.from(value).toString());
       const { index, result } = await client.propose(encodeJson(command), { timeoutMs });
-      decodeAnswer(result); // a refusal ends the drill
+      decodeAnswer(result, 'command'); // a refusal ends the drill
       return index;
     },
     async read(key, timeoutMs) {

@@ -9,12 +9,17 @@ import { wallClockAlarm } from '../wall-clock-alarm.ts';
 import type { Security } from './credentials.ts';
 import { identityOf } from './identity.ts';
 import type { RefusalObserver } from './listener.ts';
+import { OF_OTHER_LINEAGE } from './peer-match.ts';
 
 export interface CallGuardOptions {
   readonly clusterId: string;
   readonly generation: number;
   /** As noted by `node init`; empty: not known. */
   readonly founders: string;
+  /** Empty: none with an id. Null: not known yet. */
+  readonly lineageId?: (() => string | null) | undefined;
+  /** For the status. */
+  readonly sharedSettings?: Readonly<Record<string, string>> | undefined;
   readonly memberId: string;
   readonly security: Security['kind'];
   /** Calls in work at one time. */
@@ -52,6 +57,13 @@ export class CallGuard {
   private readonly verified = new WeakMap<ServerSurfaceCall, Grant | TokenError>();
 
   constructor(private readonly options: CallGuardOptions) {}
+
+  /** What the status tells a client about the cluster, and its later calls repeat. */
+  get lineage(): { readonly founders: string; readonly lineageId: string | undefined } {
+    const lineageId = this.options.lineageId?.() || undefined;
+    // Clients of the previous version compare only the founders.
+    return { founders: lineageId ?? this.options.founders, lineageId };
+  }
 
   /** Calls `serve` once the token of the call has been looked at; `admit` acts on the result. */
   afterToken(call: ServerSurfaceCall, serve: () => void): void {
@@ -121,7 +133,7 @@ export class CallGuard {
       const problem = `command of ${command.length} bytes, allowed are ${maxCommandBytes}`;
       throw this.refusal('too-large', 'too-large', caller.name, problem);
     }
-    // Sessions have no owner: whoever names one can read its stored answers and use up its numbers.
+    // Below feature level 5 sessions have no owner, and at any level a caller with many sessions displaces the others.
     if (session !== undefined && grant !== null && grant.whyNot('propose', () => ANY_KEY) !== null)
       throw this.refusal('not-authorized', 'rights', caller.name, 'exactlyOnce needs the role write without a prefix');
     this.judge(permit, 'propose', command);
@@ -179,7 +191,8 @@ export class CallGuard {
   }
 
   private checkLineage(header: RequestHeader, lineage: 'may-be-first' | 'must-name', from: string): void {
-    const { clusterId, generation, founders, memberId } = this.options;
+    const { clusterId, generation, memberId } = this.options;
+    const { founders } = this.lineage;
     const isFirst = lineage === 'may-be-first' && header.clusterId === '';
     if (!isFirst && header.clusterId !== clusterId)
       throw this.refusal(
@@ -195,6 +208,9 @@ export class CallGuard {
         from,
         `this is generation ${generation} of the cluster, not ${header.generation}: ask for the status again`,
       );
+    const lineageId = this.options.lineageId?.() ?? null;
+    if (header.lineageId !== undefined && lineageId !== null && header.lineageId !== lineageId)
+      throw this.refusal('wrong-lineage', 'lineage', from, `member ${memberId} ${OF_OTHER_LINEAGE}`);
     if (header.founders !== '' && founders !== '' && header.founders !== founders)
       throw this.refusal(
         'wrong-lineage',

@@ -21,7 +21,7 @@ export interface StreamedCalls<Call, Done> {
   decode(bytes: Buffer): { readonly header: RequestHeader | undefined; readonly calls: readonly Call[] };
   /** @throws {CallError} When this caller may not make it. */
   judge(permit: Permit, call: Call): void;
-  answer(call: Call): Promise<Done>;
+  answer(call: Call, permit: Permit): Promise<Done>;
 }
 
 /**
@@ -99,7 +99,7 @@ export class CallStream<Call extends { id: number; deadlineMs: number }, Done ex
       if (this.open > MAX_PER_STREAM)
         throw new CallError('failed', 'overloaded', `${MAX_PER_STREAM} calls are in work on this stream already`);
       release = this.guard.admitStreamed();
-      outcome = { $case: 'done', value: await this.calls.answer(call) };
+      outcome = { $case: 'done', value: await this.calls.answer(call, permit) };
     } catch (error) {
       const unexpected = 'the member failed to answer; its log says why';
       const failure = error instanceof CallError ? error : new CallError('unknown', 'storage-failed', unexpected);

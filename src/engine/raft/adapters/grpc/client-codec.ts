@@ -41,17 +41,20 @@ export function encodeStatus(status: NodeStatus, founders: string): wire.GetStat
     })),
     removedIds: [...removedIds],
     founders,
+    sharedSettings: { ...status.sharedSettings },
   };
 }
 
-export function decodeStatus(status: wire.GetStatusResponse): NodeStatus & Lineage {
+export function decodeStatus(status: wire.GetStatusResponse): NodeStatus & Pick<Lineage, 'founders'> {
   const { role, votedFor, leader, leaderSinceMs, lastIndex, lastTerm, members, ...rest } = status;
-  const { certificateEndsMs, isEncrypted, uptimeMs, ...same } = rest;
+  const { certificateEndsMs, isEncrypted, uptimeMs, lineageId, sharedSettings, ...same } = rest;
   return {
     ...same,
     ...(certificateEndsMs === undefined ? {} : { certificateEndsMs }),
     ...(isEncrypted === true && { isEncrypted }),
     ...(uptimeMs === undefined ? {} : { uptimeMs }),
+    ...(lineageId !== undefined && { lineageId }),
+    ...(Object.keys(sharedSettings).length > 0 && { sharedSettings }),
     machine: same.machine === '' ? 'kv' : same.machine,
     role: keyOf(ROLES, role, 'role'),
     votedFor: votedFor ?? null,

@@ -2,6 +2,7 @@ import type tls from 'node:tls';
 import type { FrameHead } from './peer-codec.ts';
 import type { Security } from './credentials.ts';
 import type { Founders } from './founders.ts';
+import type { Introduction, OwnLineage } from './peer-match.ts';
 
 /** What every outgoing connection of a member needs to know. */
 export interface Dialer {
@@ -10,8 +11,15 @@ export interface Dialer {
   context: tls.SecureContext | null;
   readonly self: Omit<FrameHead, 'to'>;
   readonly founders: Founders;
+  /** Name of the state machine; undefined: not known, and not compared. */
+  readonly machine: string | undefined;
+  readonly lineage: OwnLineage;
   /** Where a peer is really dialled; the practice cluster puts its proxies between. */
   address(id: string, address: string): string;
   /** Where this member can be dialled, `host:port`. */
   advertised(): string;
+}
+
+export function introductionOf({ self, founders, machine, lineage }: Dialer): Required<Introduction> & Dialer['self'] {
+  return { ...self, founders, machine, lineageId: lineage.id ?? undefined };
 }

@@ -4,12 +4,12 @@ import type { Envelope, Lane } from '../../ports/transport.ts';
 import { DeliverResponse } from '../generated/raft_inspector/v1/peer.ts';
 import type { Identity } from './identity.ts';
 import { DialCredentials } from './credentials.ts';
-import type { Dialer } from './dialer.ts';
+import { type Dialer, introductionOf } from './dialer.ts';
 import { LaneQueue, QUEUE_BOUNDS } from './lane-queue.ts';
 import { CHANNEL_OPTIONS } from './limits.ts';
 import { fromStatus } from './failure.ts';
-import { compareFounders, NO_FOUNDERS, OTHER_FOUNDERS } from './founders.ts';
 import { encodeFrame } from './peer-codec.ts';
+import { mismatchOf } from './peer-match.ts';
 
 export const DELIVER_PATH = '/raft_inspector.v1.PeerService/Deliver';
 
@@ -159,10 +159,10 @@ export class OutgoingLane {
     );
     stream.write(
       encodeFrame({
+        ...introductionOf(dialer),
         head: { ...dialer.self, to: peer.id },
         lane: this.options.lane,
         address: dialer.advertised(),
-        founders: dialer.founders,
         bodies: [],
       }),
     );
@@ -183,8 +183,8 @@ export class OutgoingLane {
       this.options.refused('greeting');
       return fail(new Error('the greeting is of another member'));
     }
-    if (compareFounders(this.options.dialer.founders, greeting.founders ?? NO_FOUNDERS) === 'other')
-      return fail(new Error('the peer began with other members'), false, OTHER_FOUNDERS);
+    const mismatch = mismatchOf(introductionOf(this.options.dialer), greeting);
+    if (mismatch !== null) return fail(new Error(`the peer ${mismatch.problem}`), false, mismatch.rule);
     if (attempt.timer !== null) clearTimeout(attempt.timer);
     attempt.timer = null;
     attempt.isGreeted = true;

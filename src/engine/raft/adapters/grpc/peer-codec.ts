@@ -1,10 +1,11 @@
+import { LINEAGE_ID } from '../../core/configuration.ts';
 import type { AppendReply, AppendRequest, VoteRequest } from '../../core/message.ts';
 import type { EntryKind } from '../../core/types.ts';
 import type { Envelope, Lane, PeerBody, SnapshotAck, TracedEntry } from '../../ports/transport.ts';
 import * as wire from '../generated/raft_inspector/v1/peer.ts';
 import { toBuffer, toPlain } from './bytes.ts';
-import type { Founders } from './founders.ts';
 import { LIMITS } from './limits.ts';
+import type { Introduction } from './peer-match.ts';
 
 /**
  * What arrived is not a message of this protocol, or lies outside its bounds. Ends the stream it came on, nothing else.
@@ -18,14 +19,12 @@ class MalformedFrameError extends Error {
 
 export type FrameHead = Omit<Envelope, 'body'>;
 
-/** A frame as it arrived: the head all messages share, the lane, and the messages. */
-export interface Frame {
+/** A frame as it arrived: the head all messages share, the lane, and the messages; in the first one, an introduction. */
+export interface Frame extends Introduction {
   readonly head: FrameHead;
   readonly lane: Lane;
   readonly address: string;
   readonly bodies: readonly PeerBody[];
-  /** In the first frame of a stream. */
-  readonly founders?: Founders;
 }
 
 const TRACEPARENT_LENGTH = 55;
@@ -63,6 +62,8 @@ export function encodeFrame(frame: Frame): Buffer {
       lane: LANES[frame.lane],
       address: frame.address,
       founders: frame.founders,
+      machine: frame.machine,
+      lineageId: frame.lineageId,
       messages: frame.bodies.map(encodeBody),
     }).finish(),
   );
@@ -82,11 +83,14 @@ export function decodeFrame(bytes: Uint8Array): Frame {
   if (frame.messages.length > LIMITS.messagesPerFrame)
     throw new MalformedFrameError(`${frame.messages.length} messages in a frame, at most ${LIMITS.messagesPerFrame}`);
   if (frame.address.length > LIMITS.nameLength) throw new MalformedFrameError('the address of the sender is too long');
+  if (frame.lineageId && !LINEAGE_ID.test(frame.lineageId)) throw new MalformedFrameError('not a lineage id');
   return {
     head,
     lane: keyOf(LANES, frame.lane, 'lane'),
     address: frame.address,
     ...(frame.founders === undefined ? {} : { founders: frame.founders }),
+    ...(frame.machine === undefined ? {} : { machine: frame.machine }),
+    ...(frame.lineageId === undefined ? {} : { lineageId: frame.lineageId }),
     bodies: frame.messages.map((message) => decodeBody(message, head)),
   };
 }

@@ -5,11 +5,12 @@ import { DeliverResponse } from '../generated/raft_inspector/v1/peer.ts';
 import type { RefusalObserver } from './listener.ts';
 import { identityOf } from './identity.ts';
 import { toBuffer } from './bytes.ts';
-import type { Dialer } from './dialer.ts';
+import { type Dialer, introductionOf } from './dialer.ts';
 import { toStatus } from './failure.ts';
-import { compareFounders, NO_FOUNDERS, OTHER_FOUNDERS, SUSPECT_FOUNDERS } from './founders.ts';
+import { compareFounders, NO_FOUNDERS, SUSPECT_FOUNDERS } from './founders.ts';
 import { DELIVER_PATH } from './lane.ts';
 import { decodeFrame, type Frame } from './peer-codec.ts';
+import { mismatchOf } from './peer-match.ts';
 
 export const PEER_SERVICE: ServiceDefinition = {
   deliver: {
@@ -86,8 +87,7 @@ export class PeerService {
       const frame = this.checked(call, bytes, identity?.name ?? null);
       if (frame === null) return;
       if (key === null) {
-        call.write({ ...self, to: frame.head.from, founders: this.options.dialer.founders });
-        if (!this.fits(call, frame)) return;
+        if (!this.greet(call, frame)) return;
         key = this.enter(call, frame);
       }
       this.options.heard(frame.head.from, frame.address);
@@ -116,18 +116,25 @@ export class PeerService {
     return key;
   }
 
-  private fits(call: Call, { head, founders }: Frame): boolean {
-    const verdict = compareFounders(this.options.dialer.founders, founders ?? NO_FOUNDERS);
-    if (verdict === 'suspect') this.options.refused(SUSPECT_FOUNDERS, head.from);
-    if (verdict !== 'other') return true;
-    this.refuse(
-      call,
-      'wrong-lineage',
-      OTHER_FOUNDERS,
-      head.from,
-      `${head.from} was set up with other initialMembers than this member: they are two clusters of one name`,
-    );
-    return false;
+  /** Answers the first frame of a stream. False: the stream has been ended. */
+  private greet(call: Call, frame: Frame): boolean {
+    const { dialer } = this.options;
+    const { from, generation } = frame.head;
+    const mismatch = mismatchOf(introductionOf(dialer), { ...frame, generation });
+    if (mismatch === null && generation === dialer.self.generation) {
+      dialer.lineage.adopt(frame.lineageId ?? '');
+      if (dialer.lineage.id === null) {
+        // The peer dials again in a moment, and is then compared with what was stored.
+        call.emit('error', toStatus(new CallError('failed', 'unreachable', 'this member is storing its lineage')));
+        return false;
+      }
+    }
+    // Also to a peer that is refused, so that it can log the reason.
+    call.write({ ...introductionOf(dialer), to: from });
+    if (compareFounders(dialer.founders, frame.founders ?? NO_FOUNDERS) === 'suspect')
+      this.options.refused(SUSPECT_FOUNDERS, from);
+    if (mismatch !== null) this.refuse(call, 'wrong-lineage', mismatch.rule, from, `${from} ${mismatch.problem}`);
+    return mismatch === null;
   }
 
   /** Null when the frame was refused, and the stream with it. */

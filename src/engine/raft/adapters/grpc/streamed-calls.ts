@@ -29,8 +29,8 @@ export function streamedProposals(
       return { header, calls: proposals };
     },
     judge: (permit, { command, session }) => guard.judgeProposal(permit, command, session),
-    answer: ({ command, deadlineMs: timeoutMs, session, traceparent }) =>
-      guard.byDeadline(api().propose(command, { timeoutMs, session, traceparent }), timeoutMs, 'possible'),
+    answer: ({ command, deadlineMs: timeoutMs, session, traceparent }, { caller }) =>
+      guard.byDeadline(api().propose(command, { timeoutMs, session, caller, traceparent }), timeoutMs, 'possible'),
   };
 }
 

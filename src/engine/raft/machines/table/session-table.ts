@@ -1,7 +1,7 @@
 import { ByteBuilder, ByteCursor } from '../../native/byte-cursor.ts';
 import type { KvStateHash } from '../../native/kv-state-hash.ts';
 import { MAX_OPEN_CALLS, type SessionAnswer, type SessionCall } from '../../ports/session.ts';
-import { decodeSessionCall, encodeSessionAnswer } from '../../native/session-call.ts';
+import { decodeSessionCall, encodeSessionAnswer, readOwner } from '../../native/session-call.ts';
 import type { Command } from '../../ports/state-machine.ts';
 import type { LayeredState } from './layered-state.ts';
 
@@ -12,6 +12,9 @@ const MAX_ANSWER_BYTES = 64 * 1024;
 /** All answers together, with what a row costs beside them. */
 const MAX_BYTES = 64 * 1024 * 1024;
 const ROW_BYTES = 64;
+/** The flags of a row. */
+const IS_KEPT = 1;
+const HAS_OWNER = 2;
 
 /** Where the answers are kept. */
 export type SessionRows = Pick<LayeredState, 'range' | 'set' | 'delete'>;
@@ -25,6 +28,8 @@ interface KeptAnswer {
 }
 
 interface Session {
+  /** Undefined: it was opened below feature level 5, and ends for every caller when that level is switched on. */
+  readonly owner: string | undefined;
   lowestOpen: number;
   readonly answers: Map<number, KeptAnswer>;
 }
@@ -33,7 +38,7 @@ interface Session {
  * Client sessions: what was answered is answered again, and not done again. A part of the replicated state, so whatever
  * is decided here depends on the log alone: sessions end in the order of the index at which they were last used, never by
  * a clock. A row for each answer: its key is generation, index and sequence of the call, u64 each; its value the lowest
- * open sequence at that moment, u64, whether the result was kept, u8, and the result.
+ * open sequence at that moment, u64, flags, u8, the owner where there is one, 16 bytes, and the result.
  */
 export class SessionTable {
   /** The one used longest ago first. */
@@ -49,10 +54,11 @@ export class SessionTable {
     for (const [, { key, value, revision }] of rows.range(new Uint8Array(0), undefined)) {
       const [from, content] = [new ByteCursor(key), new ByteCursor(value)];
       const id = `${from.u64()}.${from.u64()}`;
-      const [sequence, lowestOpen] = [from.u64(), content.u64()];
-      const session = this.sessions.get(id) ?? { lowestOpen, answers: new Map() };
+      const [sequence, lowestOpen, flags] = [from.u64(), content.u64(), content.u8()];
+      const owner = flags & HAS_OWNER ? readOwner(content) : undefined;
+      const session = this.sessions.get(id) ?? { owner, lowestOpen, answers: new Map() };
       this.sessions.set(id, session);
-      const result = content.u8() === 1 ? content.rest().slice() : null;
+      const result = flags & IS_KEPT ? content.rest().slice() : null;
       session.answers.set(sequence, { revision, result, value: value.slice() });
       this.bytes += value.length + ROW_BYTES;
       if (revision < (last.get(id) ?? 0)) continue;
@@ -65,8 +71,8 @@ export class SessionTable {
   }
 
   /** What an earlier attempt of this call got; null: it has to be done, or is of no session known here. */
-  earlier({ generation, index, sequence }: SessionCall): (SessionAnswer & { readonly revision: number }) | null {
-    const answer = this.sessions.get(`${generation}.${index}`)?.answers.get(sequence);
+  earlier(call: SessionCall): (SessionAnswer & { readonly revision: number }) | null {
+    const answer = this.sessionOf(call)?.answers.get(call.sequence);
     if (answer === undefined) return null;
     const { result, revision } = answer;
     return result === null ? { kind: 'unkept', revision } : { kind: 'done', result, revision };
@@ -86,16 +92,22 @@ export class SessionTable {
     return encodeSessionAnswer(this.take(call, entry.index, () => execute({ ...entry, payload: command })));
   }
 
+  /** To any other caller than its owner, a session does not exist. */
+  private sessionOf({ generation, index, owner }: SessionCall): Session | undefined {
+    const session = this.sessions.get(`${generation}.${index}`);
+    return session?.owner === owner ? session : undefined;
+  }
+
   private take(call: SessionCall, revision: number, execute: () => Uint8Array): SessionAnswer {
     if (call.index === 0) {
-      const opened = { lowestOpen: 0, answers: new Map() };
+      const opened = { owner: call.owner, lowestOpen: 0, answers: new Map() };
       this.sessions.set(`${call.generation}.${revision}`, opened);
       this.keep({ ...call, index: revision, sequence: 0, lowestOpen: 0 }, opened, revision, new Uint8Array(0));
       this.endOldest();
       return { kind: 'done', result: new Uint8Array(0) };
     }
     const id = `${call.generation}.${call.index}`;
-    const session = this.sessions.get(id);
+    const session = this.sessionOf(call);
     if (session === undefined) return { kind: 'expired' };
     const earlier = this.earlier(call);
     if (earlier !== null) return earlier;
@@ -118,7 +130,8 @@ export class SessionTable {
     const isKept = result.length <= MAX_ANSWER_BYTES;
     const value = new ByteBuilder()
       .u64(session.lowestOpen)
-      .u8(isKept ? 1 : 0)
+      .u8((isKept ? IS_KEPT : 0) | (session.owner === undefined ? 0 : HAS_OWNER))
+      .raw(Buffer.from(session.owner ?? '', 'hex'))
       .raw(isKept ? result : new Uint8Array(0))
       .build();
     const key = keyOf(call.generation, call.index, call.sequence);

@@ -266,6 +266,7 @@ function joinsOf(
         `generation: ${generation}`,
         `member: {id: ${yamlText(id)}}`,
         ...(machine !== 'kv' && isBuiltIn(machine) ? [`machine: ${machine}`] : []),
+        ...(isBuiltIn(machine) ? [] : [`# ${byService(machine, 'initMember and startMember')}`]),
         'dataDir: <an empty directory>',
         ...(address === undefined ? [] : [`listen: ${yamlText(address)}`]),
         `tls: a certificate for member ${id} of cluster ${clusterId}`,
@@ -275,11 +276,16 @@ function joinsOf(
   });
 }
 
-function startHintsOf({ clusterId, generation, memberId, address, keys }: Recovered): string[] {
+function byService(machine: string, calls: string): string {
+  return `its state machine ${JSON.stringify(machine)} is part of your service: start it there, with ${calls}`;
+}
+
+function startHintsOf({ clusterId, generation, memberId, address, keys, machine }: Recovered): string[] {
   return [
     `start it with a configuration that says member: {id: ${yamlText(memberId)}}, generation: ${generation}, ` +
-      `clusterId: ${yamlText(clusterId)}, advertise: ${yamlText(address)}, and neither initialMembers nor join; ` +
+      `clusterId: ${yamlText(clusterId)}, advertise: ${yamlText(address)}, and no initialMembers, join or lineageId; ` +
       `with TLS it needs a new certificate for member ${memberId} of cluster ${clusterId}`,
+    ...(isBuiltIn(machine) ? [] : [byService(machine, 'startMember')]),
     ...(keys.length === 0 ? [] : [`keep encryption: in its configuration: it needs key ${keys.join(', ')}`]),
   ];
 }

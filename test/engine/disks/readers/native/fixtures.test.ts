@@ -34,6 +34,7 @@ const EXPECTED: Record<
   'level-3-increments/n1': WITH_INCREMENT,
   'v2-encrypted/n1': WITH_INCREMENT,
   'v3-killed/n1': { last: { term: 2, index: 53 }, commit: 48, health: 'ok', lost: [], keys: 17 },
+  'level-5-lineage/n1': { last: { term: 2, index: 53 }, commit: 48, health: 'ok', lost: [], keys: 17 },
   'v1-damaged/n1': { last: { term: 1, index: 27 }, commit: 48, health: 'damaged', lost: [28] },
 };
 
@@ -44,6 +45,15 @@ describe('native fixtures: directories of every format version', () => {
       .filter((entry) => entry.isDirectory())
       .flatMap(({ name }) => fs.readdirSync(path.join(FIXTURES, name)).map((member) => `${name}/${member}`));
     assert.deepEqual(folders.sort(), Object.keys(EXPECTED).sort());
+  });
+
+  it('reads the lineage of feature level 5, and none before it', () => {
+    const lineageIn = (name: string): unknown => {
+      const directory = path.join(FIXTURES, name);
+      return detectReader(directory)?.read(directory, {}).report.lineage;
+    };
+    const expected = { id: '2b'.repeat(16), formerIds: ['1a'.repeat(16)], unstartedPlanId: null };
+    assert.deepEqual([lineageIn('level-5-lineage/n1'), lineageIn('v3-killed/n1')], [expected, undefined]);
   });
 
   for (const [name, expected] of Object.entries(EXPECTED)) {

@@ -51,7 +51,11 @@ export interface RequestHeader {
   /** As in the status of a member; empty: not known. */
   founders: string;
   /** Set by the HTTP gateway of a member whose `mayCall` has judged the real caller. Ignored without a member's certificate. */
-  isJudged?: boolean | undefined;
+  isJudged?:
+    | boolean
+    | undefined;
+  /** As in the status of a member; a member of another lineage refuses the call. Absent: not known. */
+  lineageId?: string | undefined;
 }
 
 export interface CallFailure {
@@ -68,7 +72,10 @@ export interface CallFailure {
 export interface SessionCall {
   /** Of the cluster, when the session was opened. */
   generation: number;
-  /** Of the entry that opened it; 0: open a session, whose index is then that of the answer. No command goes with it. */
+  /**
+   * Only the caller that opened a session can use it (feature level 5); to any other it has expired.
+   * Of the entry that opened it; 0: open a session, whose index is then that of the answer. No command goes with it.
+   */
   index: number;
   /** From 1 on; a retry has the number of the first attempt. */
   sequence: number;
@@ -253,8 +260,19 @@ export interface GetStatusResponse {
   isEncrypted?:
     | boolean
     | undefined;
+  /** The recovery or restore that the member descends from; `founders` repeats it for older clients. Absent: none with an id. */
+  lineageId?:
+    | string
+    | undefined;
+  /** Settings that should be equal on all members, by their names in the configuration. */
+  sharedSettings: { [key: string]: string };
   /** How long the member has been running, by its monotonic clock. */
   uptimeMs?: number | undefined;
+}
+
+export interface GetStatusResponse_SharedSettingsEntry {
+  key: string;
+  value: string;
 }
 
 export interface AddLearner {
@@ -358,6 +376,7 @@ function createBaseRequestHeader(): RequestHeader {
     deadlineMs: 0,
     founders: "",
     isJudged: undefined,
+    lineageId: undefined,
   };
 }
 
@@ -386,6 +405,9 @@ export const RequestHeader: MessageFns<RequestHeader> = {
     }
     if (message.isJudged !== undefined) {
       writer.uint32(136).bool(message.isJudged);
+    }
+    if (message.lineageId !== undefined) {
+      writer.uint32(146).string(message.lineageId);
     }
     return writer;
   },
@@ -465,6 +487,14 @@ export const RequestHeader: MessageFns<RequestHeader> = {
             }
 
             message.isJudged = reader.bool();
+            continue;
+          }
+          case 18: {
+            if (tag !== 146) {
+              break;
+            }
+
+            message.lineageId = reader.string();
             continue;
           }
         }
@@ -2026,6 +2056,8 @@ function createBaseGetStatusResponse(): GetStatusResponse {
     machine: "",
     certificateEndsMs: undefined,
     isEncrypted: undefined,
+    lineageId: undefined,
+    sharedSettings: {},
     uptimeMs: undefined,
   };
 }
@@ -2122,6 +2154,12 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
     if (message.isEncrypted !== undefined) {
       writer.uint32(352).bool(message.isEncrypted);
     }
+    if (message.lineageId !== undefined) {
+      writer.uint32(362).string(message.lineageId);
+    }
+    globalThis.Object.entries(message.sharedSettings).forEach(([key, value]: [string, string]) => {
+      GetStatusResponse_SharedSettingsEntry.encode({ key: key as any, value }, writer.uint32(370).fork()).join();
+    });
     if (message.uptimeMs !== undefined) {
       writer.uint32(400).uint64(message.uptimeMs);
     }
@@ -2381,12 +2419,88 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
             message.isEncrypted = reader.bool();
             continue;
           }
+          case 45: {
+            if (tag !== 362) {
+              break;
+            }
+
+            message.lineageId = reader.string();
+            continue;
+          }
+          case 46: {
+            if (tag !== 370) {
+              break;
+            }
+
+            const entry46 = GetStatusResponse_SharedSettingsEntry.decode(reader, reader.uint32());
+            if (entry46.value !== undefined) {
+              message.sharedSettings[entry46.key] = entry46.value;
+            }
+            continue;
+          }
           case 50: {
             if (tag !== 400) {
               break;
             }
 
             message.uptimeMs = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseGetStatusResponse_SharedSettingsEntry(): GetStatusResponse_SharedSettingsEntry {
+  return { key: "", value: "" };
+}
+
+export const GetStatusResponse_SharedSettingsEntry: MessageFns<GetStatusResponse_SharedSettingsEntry> = {
+  encode(message: GetStatusResponse_SharedSettingsEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GetStatusResponse_SharedSettingsEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGetStatusResponse_SharedSettingsEntry();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.value = reader.string();
             continue;
           }
         }

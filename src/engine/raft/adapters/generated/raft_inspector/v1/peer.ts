@@ -50,7 +50,15 @@ export interface DeliverRequest {
   messages: PeerMessage[];
   /** Where the sender can be reached, `host:port`: a member that joins learns so whom it may answer before it holds a configuration. */
   address: string;
-  founders: Founders | undefined;
+  founders:
+    | Founders
+    | undefined;
+  /** In the first frame: the name of the sender's state machine. Absent: an older version, which does not say. */
+  machine?:
+    | string
+    | undefined;
+  /** In the first frame: the recovery or restore that the sender descends from. Absent or empty: none with an id. */
+  lineageId?: string | undefined;
 }
 
 /** Whom the sender's cluster began with. Absent: not known. */
@@ -70,6 +78,8 @@ export interface DeliverResponse {
   version: number;
   maxFeatureLevel: number;
   founders: Founders | undefined;
+  machine?: string | undefined;
+  lineageId?: string | undefined;
 }
 
 export interface PeerMessage {
@@ -211,6 +221,8 @@ function createBaseDeliverRequest(): DeliverRequest {
     messages: [],
     address: "",
     founders: undefined,
+    machine: undefined,
+    lineageId: undefined,
   };
 }
 
@@ -245,6 +257,12 @@ export const DeliverRequest: MessageFns<DeliverRequest> = {
     }
     if (message.founders !== undefined) {
       Founders.encode(message.founders, writer.uint32(130).fork()).join();
+    }
+    if (message.machine !== undefined) {
+      writer.uint32(138).string(message.machine);
+    }
+    if (message.lineageId !== undefined) {
+      writer.uint32(146).string(message.lineageId);
     }
     return writer;
   },
@@ -342,6 +360,22 @@ export const DeliverRequest: MessageFns<DeliverRequest> = {
             message.founders = Founders.decode(reader, reader.uint32());
             continue;
           }
+          case 17: {
+            if (tag !== 138) {
+              break;
+            }
+
+            message.machine = reader.string();
+            continue;
+          }
+          case 18: {
+            if (tag !== 146) {
+              break;
+            }
+
+            message.lineageId = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -413,7 +447,17 @@ export const Founders: MessageFns<Founders> = {
 };
 
 function createBaseDeliverResponse(): DeliverResponse {
-  return { clusterId: "", generation: 0, from: "", to: "", version: 0, maxFeatureLevel: 0, founders: undefined };
+  return {
+    clusterId: "",
+    generation: 0,
+    from: "",
+    to: "",
+    version: 0,
+    maxFeatureLevel: 0,
+    founders: undefined,
+    machine: undefined,
+    lineageId: undefined,
+  };
 }
 
 export const DeliverResponse: MessageFns<DeliverResponse> = {
@@ -438,6 +482,12 @@ export const DeliverResponse: MessageFns<DeliverResponse> = {
     }
     if (message.founders !== undefined) {
       Founders.encode(message.founders, writer.uint32(130).fork()).join();
+    }
+    if (message.machine !== undefined) {
+      writer.uint32(138).string(message.machine);
+    }
+    if (message.lineageId !== undefined) {
+      writer.uint32(146).string(message.lineageId);
     }
     return writer;
   },
@@ -509,6 +559,22 @@ export const DeliverResponse: MessageFns<DeliverResponse> = {
             }
 
             message.founders = Founders.decode(reader, reader.uint32());
+            continue;
+          }
+          case 17: {
+            if (tag !== 138) {
+              break;
+            }
+
+            message.machine = reader.string();
+            continue;
+          }
+          case 18: {
+            if (tag !== 146) {
+              break;
+            }
+
+            message.lineageId = reader.string();
             continue;
           }
         }

@@ -1,0 +1,50 @@
+import { compareFounders, type Founders, NO_FOUNDERS, OTHER_FOUNDERS } from './founders.ts';
+
+/** The rules by which a peer of the same cluster id is refused, beside `other-founders`. */
+export const OTHER_MACHINE = 'other-machine';
+export const OTHER_LINEAGE = 'other-lineage';
+
+/** What a client is told. Completes a sentence that begins with the member. */
+export const OF_OTHER_LINEAGE =
+  'descends from another recovery or restore than the members that this client has used. ' +
+  'Name only members of the present cluster, and start the client again';
+
+/** Which recovery or restore a member descends from. Two of them can have the same cluster id and generation. */
+export interface OwnLineage {
+  /** Empty: it has no id (generation 1, or begun by an older version). Null: an empty member that has not joined yet. */
+  readonly id: string | null;
+  /** Sets `id` where it is null, once that is durable. */
+  adopt(id: string): void;
+}
+
+export const NO_LINEAGE: OwnLineage = { id: '', adopt: () => undefined };
+
+/** What both ends of a stream say of themselves when it opens. Older versions leave fields out. */
+export interface Introduction {
+  readonly founders?: Founders | undefined;
+  readonly machine?: string | undefined;
+  readonly lineageId?: string | undefined;
+}
+
+type Peer = Introduction & { readonly generation: number };
+
+export interface Mismatch {
+  readonly rule: string;
+  /** Completes a sentence that begins with the id of the peer. */
+  readonly problem: string;
+}
+
+/** Why the logs of two members must never meet, or null. */
+export function mismatchOf(own: Peer, theirs: Peer): Mismatch | null {
+  if (compareFounders(own.founders ?? NO_FOUNDERS, theirs.founders ?? NO_FOUNDERS) === 'other')
+    return {
+      rule: OTHER_FOUNDERS,
+      problem: 'was set up with other initialMembers than this member: they are two clusters of one name',
+    };
+  if (own.machine && theirs.machine && own.machine !== theirs.machine)
+    return { rule: OTHER_MACHINE, problem: `runs the state machine ${theirs.machine}, this member ${own.machine}` };
+  // Messages of another generation are refused one by one. A peer that names no lineage is not of one that has an id.
+  if (own.generation !== theirs.generation || own.lineageId === undefined) return null;
+  if (own.lineageId === (theirs.lineageId ?? '')) return null;
+  return { rule: OTHER_LINEAGE, problem: 'descends from another recovery or restore than this member' };
+}
