@@ -22,6 +22,7 @@ export function grow(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
       at,
     );
     const settings = mdBlock(join.settings, 'text').join('\n');
+    const guesses = joinsByItself(plan) ? ['The ports to join at are guesses: the data does not store them.'] : [];
     const { announce, vote } = joinCommands(plan, at, words);
     const outcome = {
       expect: 'it is a voter, healthy and caught up',
@@ -31,7 +32,11 @@ export function grow(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
     const start: RunbookStep = {
       id: `start-${id}`,
       title: `Start ${name}`,
-      text: ['With an empty directory, and these settings; any others stay as they were:', settings],
+      text: [
+        'On its host, after its old data was set aside, with these settings; any others stay as they were:',
+        settings,
+        ...guesses,
+      ],
       ...startedBy(called, words),
     };
     const wait: RunbookStep = {
@@ -55,12 +60,21 @@ export function grow(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
     return {
       id: `add-${id}`,
       title: `Add ${name}`,
-      text: [`One at a time, with an empty directory: ${order}. Its settings; any others stay as they were:`, settings],
+      text: [
+        `One at a time, after its old data was set aside: ${order}. Its settings, on its own host; any others stay as they were:`,
+        settings,
+        ...guesses,
+      ],
       commands: pieces.flatMap(({ commands = [] }) => commands),
       ...outcome,
       pieces,
     };
   });
+}
+
+function joinsByItself(plan: RecoveryPlan): boolean {
+  const kind = liveKind(plan);
+  return kind !== null && JOINS_BY_ITSELF.has(kind);
 }
 
 /** A member's name where it can be part of an id; its place elsewhere, and where two ids would be equal. */
@@ -81,9 +95,7 @@ function joinCommands(plan: RecoveryPlan, at: number, words: RunbookWords): { an
   if (connection === null) return { announce: [], vote: [] };
   const line = (typed: string): string => `raft-inspector member ${typed} ${connection}`.trimEnd();
   const address = addressOf(plan, at, words);
-  const kind = liveKind(plan);
-  if (kind !== null && JOINS_BY_ITSELF.has(kind))
-    return { announce: [], vote: [line(`wait ${address} --timeout ${CATCH_UP}`)] };
+  if (joinsByItself(plan)) return { announce: [], vote: [line(`wait ${address} --timeout ${CATCH_UP}`)] };
   const name = quote(member);
   const { clusterId } = plan.outcome;
   // The id confirms where the change leaves no margin.

@@ -4,6 +4,7 @@ import { type LiveMember, type MemberList, nameOf } from '../live/member-list.ts
 import type { MembershipPlan } from '../live/membership-plan.ts';
 import { fileNameFor } from '../model/file-names.ts';
 import { mdBlock, mdCode, mdTable, mdText } from '../model/markdown-text.ts';
+import { joinCaution, retireWords } from '../model/old-members.ts';
 import type { Blank, Runbook, RunbookStep } from './runbook.ts';
 import { CATCH_UP, liveCommand, type LiveWords, saveStep, startedBy, WITH_CATCH_UP } from './words.ts';
 
@@ -136,11 +137,17 @@ function changes(replacement: Replacement, words: Words): RunbookStep[] {
     });
 }
 
-function start({ name, start: lines }: Replacement, words: Words): RunbookStep {
+function start({ name, kind, start: lines }: Replacement, words: Words): RunbookStep {
   return {
     id: 'start',
     title: `Start ${mdText(name)}`,
-    text: lines.length === 0 ? [] : ['On its machine, with an empty data directory:', mdBlock(lines, 'sh').join('\n')],
+    text:
+      lines.length === 0
+        ? []
+        : [
+            `On its host, with an empty data directory. ${mdText(`${joinCaution(kind)}. Paths, ports and certificate names below are guesses:`)}`,
+            mdBlock(lines, 'sh').join('\n'),
+          ],
     ...startedBy(name, words),
     expect: 'it runs, and stays up',
     otherwise: 'its log says why',
@@ -154,7 +161,7 @@ function remove(old: LiveMember, target: string, { kind, list }: Replacement, wo
   const stop: RunbookStep = {
     id: 'stop-old',
     title: `Stop ${name}`,
-    text: [`${leave ?? 'Stop its server'}. Keep its data from being started again.`],
+    text: [`${leave ?? 'Stop its server'}. ${mdText(`On its host: ${retireWords(kind, 'it')}.`)}`],
     isDone: `Is the server of ${name} stopped permanently?`,
   };
   const flags = ['--ignore-not-found', ...(old.healthy ? [] : ['--if-down'])].join(' ');

@@ -4,12 +4,21 @@ import { isRecord } from '../../model/is-record.ts';
 import { withoutCredentials } from '../../model/secrets.ts';
 import { isDirectory, isFile } from '../readers/file-source.ts';
 import { readPermitted } from '../readers/permission.ts';
-import { parseDocument, readConfiguration, settingsAt, settingsOf } from './from/documents.ts';
+import { parseDocument, readConfiguration, settingsAt, settingsOf, SWITCHES } from './from/documents.ts';
 import { parseEnvironmentFile } from './from/environment-file.ts';
 import { foreignRoot, underRoot } from './from/foreign-root.ts';
 import { launchInPod } from './from/pod.ts';
 import { launchOfProcess } from './from/process.ts';
-import { etcdVariables, first, type Launch, NAME_IT, readCommand, resolved, type Settings } from './from/settings.ts';
+import {
+  etcdVariables,
+  first,
+  type Launch,
+  NAME_IT,
+  type Program,
+  readCommand,
+  resolved,
+  type Settings,
+} from './from/settings.ts';
 import { launchOfUnit } from './from/unit.ts';
 import { isUnit, openUnit, templateOf } from './from/unit-file.ts';
 import { splitWords } from './from/words.ts';
@@ -46,6 +55,8 @@ export interface ToldSettings {
   readonly locate: (path: string) => string;
   /** Whom a unit runs it as. */
   readonly user?: string;
+  /** The program, where a command line names one that is known. */
+  readonly program?: Program;
 }
 
 /** All that a server was told, by the names of its flags: from the same files as `serverFrom`. @throws {UsageError} */
@@ -179,7 +190,8 @@ async function fromLaunch(launch: Launch): Promise<ToldSettings> {
   // Our own members take the paths in their configuration from where that lies.
   if (program === 'raft-inspector' && files[0] !== undefined) return read(existing(locate(files[0].value), file));
   const isEtcd = program === 'etcd' || (program === null && !files.some(({ name }) => name !== 'config-file'));
-  if (isEtcd) return { settings: await etcdSettings(launch, flags), locate };
+  const known = program === null ? {} : { program };
+  if (isEtcd) return { settings: await etcdSettings(launch, flags), locate, ...known };
   const settings: Settings = new Map();
   for (const { value } of files) {
     try {
@@ -192,7 +204,7 @@ async function fromLaunch(launch: Launch): Promise<ToldSettings> {
   for (const [name, value] of flags) settings.set(name, value);
   refuseMissing(launch, flags);
   ownRules(settings, launch);
-  return { settings, locate };
+  return { settings, locate, ...known };
 }
 
 /**
@@ -223,6 +235,7 @@ const QUOTA = 'quota-backend-bytes=';
 
 /** Where a program keeps its data other than its flags and files say. */
 function ownRules(settings: Settings, { program, environment, flags, words }: Launch): void {
+  for (const { name, value } of flags) if (SWITCHES.includes(name)) settings.set(name, String(value !== 'false'));
   const vaultPath = environment.get('VAULT_RAFT_PATH') ?? '';
   if (program === 'vault' && vaultPath !== '') settings.set('data-dir', vaultPath);
   if (program === 'rqlited') settings.set('data-dir', words.at(-1) ?? '');

@@ -10,6 +10,7 @@ import { type CertificateFiles, checkCertificate } from './certificates.ts';
 import { type Ask, clockFacts, judgeClock } from './clock.ts';
 import { type FileSystemFacts, fileSystemOf, judgeFileSystem } from './disk.ts';
 import { findServer, type HostServer, type Named, placeOf } from './find-server.ts';
+import { type Founding, foundingOf } from './founding.ts';
 import { listenersOn } from './listeners.ts';
 import { type ExpectedOwner, judgeOwnership, ownershipOf } from './ownership.ts';
 import { judgePorts, memberPorts } from './ports.ts';
@@ -94,18 +95,20 @@ async function checkData(
   const logDir = logDirectory(dataDir, walDir);
   const disk = factsOf(logDir);
   return [
-    judgeContent(kind, dataDir),
+    judgeContent(kind, dataDir, foundingOf(told)),
     judgeSyncs(await syncTimes(logDir, disk, measures), timingOf(kind, told.settings)),
     ...(disk === null ? [notKnown('disk-space', 'the directory cannot be looked at')] : judgeFileSystem(disk, logDir)),
     ...ownership,
   ];
 }
 
-function judgeContent(kind: ServerKind | null, dataDir: string): DoctorCheck {
+function judgeContent(kind: ServerKind | null, dataDir: string, founding: Founding | null): DoctorCheck {
   const name = 'data';
   if (kind !== null) return good(name, `the data directory of a member (${kind})`);
   try {
     const names = readPermitted(() => (detectReader(dataDir), listDirectory(dataDir)));
+    if (founding !== null)
+      return warning(name, `no Raft data, and with its settings the server ${founding.what}`, founding.fix);
     return names.length === 0
       ? good(name, 'empty, as for a new member')
       : warning(name, 'no Raft data', 'If a member should have its data here, check the path');

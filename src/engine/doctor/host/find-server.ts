@@ -7,6 +7,7 @@ import { first, type Program } from '../../disks/places/from/settings.ts';
 import { markedProgram, isVault } from '../../disks/readers/hashicorp/program.ts';
 import { detectReader } from '../../disks/readers/index.ts';
 import { InspectorError, UnreadableError, UsageError } from '../../errors.ts';
+import { foundingOf } from './founding.ts';
 import type { ServerKind } from './timing.ts';
 
 /** A member of this host, as far as it is known from its data, its process and its configuration. */
@@ -72,7 +73,7 @@ export async function findServer(
   const configured = from === undefined ? null : await settingsFrom(from);
   if (dataDir === '') throw new UsageError('the data directory is an empty word', 'Name it, or leave it out');
   const named = dataDir === undefined ? directoryIn(configured) : path.resolve(dataDir);
-  if (named !== null) return serverAt(existing(named), configured, proc);
+  if (named !== null) return serverAt(existing(named, configured), configured, proc);
   if (configured !== null) throw new UsageError(`${from} names no data directory`, 'Name it: doctor host <directory>');
   const { directories: running, unseen } = await runningServers(proc);
   const found =
@@ -173,12 +174,15 @@ function kindOf(dataDir: string): ServerKind | null {
 }
 
 /** @throws {UnreadableError} When there is no such directory. */
-function existing(directory: string): string {
+function existing(directory: string, configured: ToldSettings | null): string {
   try {
     if (fs.statSync(directory).isDirectory()) return directory;
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).code === 'EACCES') return directory; // what can be known is said of it
-    throw new UnreadableError(directory, 'no such directory', 'Name the data directory of the member', { cause });
+    const founding = configured === null ? null : foundingOf(configured);
+    const hint = 'Name the data directory of the member';
+    const caution = founding === null ? '' : `. If this is the one, the server ${founding.what}. ${founding.fix}`;
+    throw new UnreadableError(directory, 'no such directory', hint + caution, { cause });
   }
   throw new UnreadableError(directory, 'is not a directory', 'Name the data directory of the member');
 }

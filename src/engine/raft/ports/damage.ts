@@ -13,7 +13,8 @@ export class StorageDamagedError extends InspectorError {
   ) {
     super(
       `${where}: ${problem}`,
-      'This member does not join the cluster. raft-inspector inspect fsck shows the damage; replace it under a new id',
+      'This member does not join the cluster. raft-inspector inspect fsck shows the damage. Keep its data. If the other ' +
+        'voters are healthy, replace it under a new id; otherwise see raft-inspector recover pick',
       options,
     );
   }

@@ -52,7 +52,9 @@ export async function makePlan(request: PlanRequest): Promise<RecoveryPlan> {
   checkDead(facts.dead ?? [], kin, members, serverId);
   const isElsewhere = request.selfAddress !== null || request.newAddresses != null;
   // Who gives other addresses says that the members cannot be started as they are.
-  if (!isElsewhere) refusePresentQuorum(outcome.report, member.store, lifts);
+  // A cluster of one that only gets a higher revision loses no other member.
+  const isOnlyBump = (request.bumpRevision ?? 0) > 0 && members.length === 1;
+  if (!isElsewhere && !isOnlyBump) refusePresentQuorum(outcome.report, member.store, lifts);
   refuseCertainLoss(loss, lifts);
 
   const resort = outcome.resort?.label === ranked.label ? outcome.resort : null;
@@ -91,7 +93,7 @@ function refuseLostVoters({ draft, source }: DraftedDisk, addresses: Readonly<Re
   throw new RefusedError(
     'voters-not-kept',
     `the data in ${source.dataDir} can only be made a cluster of one, not moved to new addresses`,
-    'Make one of them a cluster of one with --self-address, and let the others join it with empty directories',
+    'Make one of them a cluster of one with --self-address, then set the data of the others aside and let them join it',
   );
 }
 

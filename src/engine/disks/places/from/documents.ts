@@ -11,6 +11,9 @@ import { NAME_IT, type Settings, toKey } from './settings.ts';
 const MAX_BYTES = 1024 ** 2;
 const MAX_FILES = 1000;
 
+/** Settings without a value that are kept, as `true` or `false`: they make a server found a cluster. */
+export const SWITCHES: readonly string[] = ['bootstrap', 'cluster-init'];
+
 export function readConfiguration(file: string): string {
   return readPermitted(() => readTextFile(file, MAX_BYTES));
 }
@@ -59,7 +62,9 @@ export function settingsOf(document: unknown, file: string): Settings {
     for (const entry of Array.isArray(record) ? record.slice(0, 16) : [record])
       for (const [name, value] of Object.entries(isRecord(entry) ? entry : {}))
         if (
-          (typeof value === 'string' || typeof value === 'number') &&
+          (typeof value === 'string' ||
+            typeof value === 'number' ||
+            (typeof value === 'boolean' && SWITCHES.includes(toKey(name)))) &&
           (only === undefined || only.includes(toKey(name)))
         )
           settings.set(toKey(name), String(value));
@@ -71,7 +76,8 @@ export function settingsOf(document: unknown, file: string): Settings {
   for (const [name, value] of Object.entries(isRecord(peers) ? peers : {}))
     if (typeof value === 'string') settings.set(`peer-${toKey(name)}`, value);
   add(document['tls'], ['ca', 'cert', 'key']);
-  add(document['server'], ['data-dir']); // Nomad: where the server keeps its part, when not below the common directory
+  // Nomad: its own data-dir says where the server keeps its part, when that is not below the common directory.
+  add(document['server'], ['data-dir', 'bootstrap-expect']);
   for (const kind of ['backend', 'storage']) addVaultStorage(settings, document[kind], file);
   return settings;
 }
