@@ -1,4 +1,5 @@
 import type { ClusterKind } from '../engine/live/cluster.ts';
+import type { Scope } from '../engine/live/connection.ts';
 
 /** The variables that a product's own command line client reads. */
 const VARIABLES = {
@@ -7,6 +8,7 @@ const VARIABLES = {
     cacert: 'ETCDCTL_CACERT',
     cert: 'ETCDCTL_CERT',
     key: 'ETCDCTL_KEY',
+    discovery: 'ETCDCTL_DISCOVERY_SRV',
   },
   consul: {
     endpoints: 'CONSUL_HTTP_ADDR',
@@ -17,6 +19,8 @@ const VARIABLES = {
     tokenFile: 'CONSUL_HTTP_TOKEN_FILE',
     serverName: 'CONSUL_TLS_SERVER_NAME',
     wantsTls: 'CONSUL_HTTP_SSL',
+    namespace: 'CONSUL_NAMESPACE',
+    partition: 'CONSUL_PARTITION',
   },
   nomad: {
     endpoints: 'NOMAD_ADDR',
@@ -25,9 +29,11 @@ const VARIABLES = {
     key: 'NOMAD_CLIENT_KEY',
     token: 'NOMAD_TOKEN',
     serverName: 'NOMAD_TLS_SERVER_NAME',
+    region: 'NOMAD_REGION',
   },
   vault: {
     endpoints: 'VAULT_ADDR',
+    agent: 'VAULT_AGENT_ADDR',
     cacert: 'VAULT_CACERT',
     cert: 'VAULT_CLIENT_CERT',
     key: 'VAULT_CLIENT_KEY',
@@ -50,6 +56,9 @@ export interface ClientEnvironment {
   readonly serverName: string | null;
   /** True: every endpoint is reached with TLS, whatever its scheme. */
   readonly wantsTls: boolean;
+  readonly scope: Scope;
+  /** A domain whose SRV records name the members. */
+  readonly discovery: string | null;
   readonly user: { readonly name: string; readonly password: string } | null;
 }
 
@@ -57,7 +66,10 @@ export function clientEnvironment(kind: (typeof CLIENT_KINDS)[number], env: Node
   const names: Readonly<Record<string, string>> = VARIABLES[kind];
   const text = (name: string | undefined): string | null => (name === undefined ? null : env[name] || null);
   return {
-    endpoints: text(names['endpoints']),
+    // Vault's own client prefers the address of an agent.
+    endpoints: text(names['agent']) ?? text(names['endpoints']),
+    scope: { region: text(names['region']), namespace: text(names['namespace']), partition: text(names['partition']) },
+    discovery: text(names['discovery']),
     cacert: text(names['cacert']),
     cert: text(names['cert']),
     key: text(names['key']),

@@ -9,12 +9,12 @@ import type { LiveFlagValues } from './live-flags.ts';
 
 /**
  * The endpoints among those given that commands may still use later and on other hosts: not those of members that are
- * down or are about to leave, and none that leads every host to its own server. Where no given one is left, the ones
+ * down or are about to leave, none that could not be read, and none that leads every host to its own server. Where no given one is left, the ones
  * that the other members announce; empty where these are not known either.
  * @param leaving The member that is replaced.
  */
 export function lastingEndpoints(
-  { members }: Pick<MemberList, 'members'>,
+  { members, unreadEndpoints = [] }: Pick<MemberList, 'members' | 'unreadEndpoints'>,
   kind: ClusterKind,
   given: readonly string[],
   leaving: MemberId | null = null,
@@ -31,12 +31,15 @@ export function lastingEndpoints(
       : members.every((other) => isAt(other, endpoint) === (other === member));
   const stay = members.filter(({ id, healthy }) => healthy && id !== leaving);
   const gone = members.filter((member) => !stay.includes(member));
-  const good = given.filter((endpoint) => !isOwn(endpoint) && !gone.some((member) => leadsTo(member, endpoint)));
+  const unread = unreadEndpoints.map(({ endpoint }) => endpoint);
+  const good = given.filter(
+    (endpoint) => !isOwn(endpoint) && !isAmong(unread, endpoint) && !gone.some((member) => leadsTo(member, endpoint)),
+  );
   return good.length > 0 ? good : stay.flatMap(announced).filter((endpoint) => !isOwn(endpoint));
 }
 
 /**
- * The same flags for another shell and another directory: with the profile and the certificates that the environment
+ * The same flags for another shell and another directory: with the profile, the region and the certificates that the environment
  * names, never with what a key or a token holds.
  */
 export function lastingFlags(
@@ -49,6 +52,7 @@ export function lastingFlags(
   return {
     ...flags,
     profile: flags.profile ?? (env['RAFT_INSPECTOR_PROFILE'] || undefined),
+    region: flags.region ?? client?.scope.region ?? undefined,
     cacert: place(flags.cacert ?? client?.cacert),
     cert: place(flags.cert ?? client?.cert),
     key: place(flags.key ?? client?.key),

@@ -26,6 +26,7 @@ export const liveFlags = {
     options: [...CLUSTER_KINDS],
     summary: 'Type of the cluster (default: detected)',
   }),
+  region: text('<name>', 'Region of a Nomad cluster (default: $NOMAD_REGION, else that of the endpoint)'),
   ...certificates,
   'token-file': text('<file>', 'File with the token (default: RAFT_INSPECTOR_TOKEN, or that of Consul, Nomad, Vault)'),
 };
@@ -98,6 +99,7 @@ async function withProfile(flags: LiveFlagValues, env: NodeJS.ProcessEnv): Promi
     ...flags,
     'cluster-kind': kind,
     endpoint: flags.endpoint ?? (isNamedIn(env, kind ?? null) ? undefined : profile.endpoint),
+    region: flags.region ?? (client?.scope.region == null ? profile.region : undefined),
     cacert: flags.cacert ?? (client?.cacert == null ? profile.cacert : undefined),
     cert: flags.cert ?? (client?.cert == null ? profile.cert : undefined),
     key: flags.key ?? (client?.key == null ? profile.key : undefined),
@@ -145,6 +147,11 @@ async function connectionFrom(
   const client = own.length > 0 ? undefined : clientKind(asked, env);
   const theirs = client === undefined ? null : clientEnvironment(client, env).endpoints;
   const named = [...new Set(own.length > 0 ? own : listOf([theirs ?? '']))];
+  if (named.length === 0 && (asked ?? 'etcd') === 'etcd' && clientEnvironment('etcd', env).discovery !== null)
+    throw new UsageError(
+      'ETCDCTL_DISCOVERY_SRV is set, but this tool does not look up members in the DNS',
+      'Name them with --endpoint <host:port>',
+    );
   const endpoints = named.length === 0 && looks ? await ownHost(asked) : named;
   if (endpoints.length === 0)
     throw new UsageError(
@@ -156,6 +163,8 @@ async function connectionFrom(
   const connect = (kind: ClusterKind): Connection => connectionOfKind(kind, endpoints, flags, env);
   const hasEtcdctl = clientEnvironment('etcd', env).cacert !== null;
   const kind = kindKnown ?? (await detect(connect(hasEtcdctl ? 'etcd' : 'native')));
+  if (flags.region !== undefined && kind !== 'nomad' && (kindKnown ?? kind !== 'native'))
+    throw new UsageError(`--region is for Nomad, and this is a cluster of ${kind}`, 'Leave it out');
   return [kind, connect(kind)];
 }
 
@@ -186,6 +195,8 @@ function connectionOfKind(
     clusterId: null,
     tls,
     requiresTls: endpoints.every((endpoint) => (endpoint.includes('://') ? /^https:/i.test(endpoint) : tls !== null)),
+    isNamed: true,
+    scope: { ...client?.scope, region: flags.region ?? client?.scope.region ?? null },
     user: client?.user ?? null,
     token: isNative || kind === 'etcd' ? null : readToken(flags['token-file'], client),
     serverName: client?.serverName ?? null,

@@ -1,5 +1,6 @@
 import { EXIT } from '../engine/errors.ts';
 import type { MemberList } from '../engine/live/member-list.ts';
+import { unreadFindings } from '../engine/live/unread-endpoints.ts';
 import { finding, type Finding } from '../engine/model/finding.ts';
 import type { UpgradePlan } from '../engine/upgrade/upgrade-plan.ts';
 import type { UpgradeReport } from '../engine/upgrade/upgrade-report.ts';
@@ -17,7 +18,7 @@ export function upgradeAnswer(
   next: string[],
 ): Answer<UpgradeReport> {
   const shown: UpgradeReport = list === null && report.state === 'done' ? { ...report, state: 'unverified' } : report;
-  const findings = [...unobserved(shown), ...(list === null ? [unanswered()] : [])];
+  const findings = [...unobserved(shown), ...(list === null ? [unanswered()] : unreadFindings(list))];
   return {
     data: shown,
     findings,

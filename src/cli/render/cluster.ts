@@ -9,6 +9,7 @@ import {
 import type { MemberDiff } from '../../engine/live/membership-effect.ts';
 import type { MembershipPlan } from '../../engine/live/membership-plan.ts';
 import type { RunReport } from '../../engine/live/membership-run.ts';
+import { showUnread, UNREAD_FIX } from '../../engine/live/unread-endpoints.ts';
 import type { Finding } from '../../engine/model/finding.ts';
 import type { KvRead } from '../../engine/raft/client/kv-client.ts';
 import type { KvEvent } from '../../engine/raft/native/kv-query.ts';
@@ -26,7 +27,8 @@ export function healthOf(list: MemberList): string {
   if (list.leader === null) return 'NO LEADER';
   if (list.alarms !== undefined) return 'ALARM';
   if (list.failuresTolerated === 0) return 'FRAGILE';
-  return list.members.some((member) => !member.healthy) ? 'DEGRADED' : 'HEALTHY';
+  if (list.members.some((member) => !member.healthy)) return 'DEGRADED';
+  return list.unreadEndpoints === undefined ? 'HEALTHY' : 'UNVERIFIED';
 }
 
 /** The screen of `member list`; with `--watch` also how the lag of each member went, and what happened. */
@@ -64,6 +66,9 @@ export function* memberListLines(list: MemberList, kind: string, style: Style, w
     for (const remark of [member.problem, certificateWarning(member)])
       if (remark !== null) yield* hang(style, `  ${member.name}  `, remark);
   for (const setting of list.unequalSettings ?? []) yield* hang(style, `  ${style.caution('WARN')}  `, setting);
+  // Where a member is down, its own line says the same.
+  for (const unread of down === 0 ? (list.unreadEndpoints ?? []) : [])
+    yield* hang(style, '  ', `${showUnread(unread)}. ${UNREAD_FIX}`);
   for (const alarm of list.alarms ?? [])
     yield* hang(style, `  ${style.bad('ALARM')}  `, `${alarm}: writes are refused`);
   for (const event of watch?.events ?? []) yield style.dim(`  ${event}`);

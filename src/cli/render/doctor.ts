@@ -37,9 +37,16 @@ function verdict(checks: readonly DoctorCheck[]): string {
   const count = (standing: ReturnType<typeof standingOf>): number =>
     checks.filter((check) => standingOf(check) === standing).length;
   const wrong = count('wrong');
-  const unknown = checks.filter(({ detail }) => detail.startsWith('not known')).length;
+  const unread = checks.filter(({ isUnread }) => isUnread === true).length;
+  const unknown = checks.filter(
+    ({ detail, isUnread }) => detail.startsWith('not known') && (wrong > 0 || isUnread !== true),
+  ).length;
   return [
-    wrong === 0 ? 'nothing is wrong' : `${wrong} of ${checks.length} checks failed`,
+    wrong === 0
+      ? unread === 0
+        ? 'nothing is wrong'
+        : `${counted(unread, 'required check')} could not be made`
+      : `${wrong} of ${checks.length} checks failed`,
     count('warning') === 0 ? [] : counted(count('warning'), 'warning'),
     unknown === 0 ? [] : `${unknown} not known`,
   ]

@@ -1,4 +1,5 @@
 import path from 'node:path';
+import { ageOf, leastAgeOf } from '../../engine/disks/readers/snapshots/age.ts';
 import type { SnapshotRow } from '../../engine/disks/readers/snapshots/cadence.ts';
 import type { SnapshotFileReport } from '../../engine/model/snapshot-file.ts';
 import { showDuration, showSize } from '../measure.ts';
@@ -10,7 +11,7 @@ import { counted, positionOf } from './words.ts';
 const SHOWN_PARTS = 12;
 
 /** What `snapshot list` and `snapshot verify` both know of a snapshot. */
-type Judged = Pick<SnapshotFileReport, 'verdict' | 'term' | 'index' | 'bytes' | 'takenAt' | 'entriesPast'>;
+type Judged = Pick<SnapshotFileReport, 'verdict' | 'term' | 'index' | 'bytes' | 'takenAt' | 'fileTime' | 'entriesPast'>;
 
 /** Several snapshots: the worst verdict and how many have it, then a row each. */
 function* judgedLines<Row extends Judged>(
@@ -29,14 +30,23 @@ function* judgedLines<Row extends Judged>(
     { header: 'VERDICT', cell: (row) => style.state(row.verdict) },
     { header: 'LAST ENTRY', cell: positionOf, align: 'right' },
     { header: 'SIZE', cell: (row) => showSize(row.bytes), align: 'right', drop: 2 },
-    { header: 'AGE', cell: ageOf, align: 'right', drop: 4 },
+    { header: 'AGE', cell: showAge, align: 'right', drop: 4 },
     { header: 'PAST', cell: (row) => row.entriesPast },
     last,
   ]);
 }
 
-function ageOf({ takenAt }: Pick<Judged, 'takenAt'>): string | null {
-  return takenAt && showDuration(Math.max(0, Date.now() - Date.parse(takenAt)));
+function showAge(snapshot: Pick<Judged, 'takenAt' | 'fileTime'>): string | null {
+  const ageMs = ageOf(snapshot, Date.now());
+  if (ageMs !== null) return showDuration(ageMs);
+  if (snapshot.takenAt !== null) return 'in the future';
+  return snapshot.fileTime === undefined ? null : `at least ${showDuration(leastAgeOf(snapshot, Date.now()))}`;
+}
+
+function showTaken(report: SnapshotFileReport): string {
+  const { takenAt, fileTime } = report;
+  if (takenAt === null) return `not known${fileTime === undefined ? '' : `; the file was written at ${fileTime}`}`;
+  return `${takenAt}, ${showAge(report) ?? ''}${ageOf(report, Date.now()) === null ? '' : ' ago'}`;
 }
 
 /** `snapshot verify`: one row each, and under a row that is not good, why. */
@@ -64,7 +74,7 @@ export function* inspectScreen(reports: readonly SnapshotFileReport[], style: St
     const hash = `${typeof state?.hash === 'string' ? 'state hash' : 'HashKV'} ${state?.hash ?? '-'}`;
     yield* paragraphs(style, [
       ['Last entry', `${positionOf(report)}${past}`],
-      ['Taken', `${report.takenAt ?? '-'}, ${ageOf(report) ?? '-'} ago`],
+      ['Taken', showTaken(report)],
       ['Size', `${report.bytes} bytes`],
       ['Version', `${report.formatVersion ?? 'none: the format carries no version'}`],
       ['Voters', confState && `${confState.voters.join(' ') || '-'}${learners}`],

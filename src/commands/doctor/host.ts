@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { checkFindings } from '../../cli/doctor-answer.ts';
+import { checkExits, checkFindings } from '../../cli/doctor-answer.ts';
 import { flagsIn } from '../../cli/flags.ts';
 import { toolCommand } from '../../cli/quote.ts';
 import { hostLines, isCommand } from '../../cli/render/doctor.ts';
@@ -13,7 +13,7 @@ const { cacert, cert, key } = flagsIn('CERTIFICATE').certificates;
 export default class DoctorHost extends BaseCommand<HostReport> {
   static override summary = 'Examine the host of a member: disk, clock, limits, files, ports';
   static override description = `Run it on the host of the member, whether its server runs or not, as root if you can: what cannot be
-seen is "not known", never "ok". Exit 3 when a check fails.
+seen is "not known", never "ok". Exit 3 when a check fails, 11 when this user may not read the data or a certificate.
 
 Without an argument it takes the member that runs on this host, or whose data lie where packages put them.
 No request goes over the network.
@@ -57,6 +57,7 @@ the data directory. The file is removed in any case. Nothing else is changed; --
     return {
       data: report,
       findings: checkFindings(report.checks),
+      exits: checkExits(report.checks),
       next: report.state === 'ill' ? fixes : look,
       screen: (style) => hostLines(report, style),
     };

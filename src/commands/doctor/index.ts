@@ -1,7 +1,7 @@
 import type { Answer } from '../../cli/answer.ts';
 import { ChangeCommand } from '../../cli/change-command.ts';
 import { changeFlags, consentTo } from '../../cli/consent.ts';
-import { checkFindings } from '../../cli/doctor-answer.ts';
+import { checkExits, checkFindings } from '../../cli/doctor-answer.ts';
 import { durationFlag } from '../../cli/flags.ts';
 import { REAL_TIME, withCluster } from '../../cli/live-command.ts';
 import { liveFlags, type OpenedCluster } from '../../cli/live-flags.ts';
@@ -21,7 +21,8 @@ export default class Doctor extends ChangeCommand<DoctorReport> {
   static override summary = 'Examine a running cluster, and say what would help';
   static override description = `Looks twice, some seconds apart: who leads and who is down, whether all endpoints see the same leader, whether
 entries are committed, versions, addresses, clocks and certificates; for etcd also whether all members hold the same
-state, the speed of their disks, and the room in their databases. Exit 3 when a check fails, 6 when no member answers.
+state, the speed of their disks, and the room in their databases. Exit 3 when a check fails, 6 when no member answers,
+11 when nothing failed but an endpoint or the state of the members could not be read.
 
 Name every endpoint: each is asked by itself. Without a leader the checks come in the order in which to settle them.
 It ends with the commands that help next: on the host of each member that is down, or to start one that never ran.
@@ -78,5 +79,11 @@ function nextCommands({ list }: Examination, kind: ClusterKind, lab: string | un
 }
 
 function answerOf(report: DoctorReport, next: string[]): Answer<DoctorReport> {
-  return { data: report, findings: checkFindings(report.checks), next, screen: (style) => doctorLines(report, style) };
+  return {
+    data: report,
+    findings: checkFindings(report.checks),
+    exits: checkExits(report.checks),
+    next,
+    screen: (style) => doctorLines(report, style),
+  };
 }

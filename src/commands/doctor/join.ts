@@ -1,7 +1,7 @@
 import { Args } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { checkFindings } from '../../cli/doctor-answer.ts';
+import { checkExits, checkFindings } from '../../cli/doctor-answer.ts';
 import { flagsIn } from '../../cli/flags.ts';
 import { withCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
@@ -19,7 +19,8 @@ export default class DoctorJoin extends BaseCommand<JoinReport> {
   static override summary = 'Check whether a new member can join, before it is started';
   static override description = `Run it on the host of the new member: then its port, data directory, version and clock are checked, too.
 Checks whether the others can reach the address, whether the cluster has a healthy majority and room, and whether name
-and address are free. Then prints the member add command to type. Exit 3 when something is in the way.
+and address are free. Then prints the member add command to type. Exit 3 when something is in the way, 11 when an
+endpoint or the data directory could not be read.
 
 It connects to the endpoints that you name and to the address itself, and to nothing else. Nothing is changed.`;
   static override examples = [
@@ -60,6 +61,7 @@ It connects to the endpoints that you name and to the address itself, and to not
       return {
         data: report,
         findings: checkFindings(report.checks),
+        exits: checkExits(report.checks),
         next: nextOf(report, own, opened.words),
         screen: (style) => joinLines(report, style),
       };
@@ -74,7 +76,7 @@ function nextOf(
   words: readonly string[],
 ): string[] {
   const fixOf = ({ name, fix = '' }: DoctorCheck): string => (name === 'cluster' ? 'raft-inspector doctor' : fix);
-  if (state === 'ready') {
+  if (state !== 'not-ready') {
     // Where the cluster cannot take it as a learner, its own tool adds it.
     const other = checks.find((check) => check.name === 'membership' && isCommand(check.fix ?? ''))?.fix;
     return [other ?? toolCommand('member add', name, address, ...own, ...words)];

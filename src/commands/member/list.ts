@@ -19,6 +19,7 @@ import {
   type MemberList as List,
   nameOf,
 } from '../../engine/live/member-list.ts';
+import { unreadFindings } from '../../engine/live/unread-endpoints.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 
 const TIMEOUT_MS = 5000;
@@ -29,7 +30,7 @@ export default class MemberList extends StreamCommand<List> {
   static override summary = 'Show members, leader, lag, and how many can fail';
   static override description = `Exit 6 when there is no leader, 3 when a member is down. A member is down when its
 leader has not heard from it for 1.5 s or, without a leader, when it does not answer. A cluster that cannot lose another
-member gets a warning.
+member gets a warning. Exit 11 when all members are up but a named endpoint could not be read.
 
 --watch refreshes every 2 s, or as often as --watch=500ms says; q, Ctrl-C or --timeout ends it. Into a pipe it prints
 a line of JSON each time.`;
@@ -197,6 +198,7 @@ export function findingsOf(list: List): Finding[] {
     const fix = 'Replace its certificate and key; the member reloads them by itself';
     if (warning !== null) findings.push(finding('certificate-ends', 'warn', warning, { member: member.id, fix }));
   }
+  if (list.members.every(({ healthy }) => healthy)) findings.push(...unreadFindings(list));
   if (list.leader !== null && list.failuresTolerated === 0)
     findings.push(
       finding('no-margin', 'warn', 'the cluster cannot lose another member', {
@@ -209,7 +211,8 @@ export function findingsOf(list: List): Finding[] {
 }
 
 function exitsOf(list: List): ExitCode[] {
-  return list.leader === null ? [EXIT.unreachable] : [];
+  if (list.leader === null) return [EXIT.unreachable];
+  return list.unreadEndpoints === undefined ? [] : [EXIT.unverifiable];
 }
 
 function nextAfter(list: List, kind: ClusterKind, words: readonly string[]): string[] {

@@ -10,7 +10,7 @@ import { type LiveFlagValues, liveFlags } from '../../cli/live-flags.ts';
 import { commandLine, toolCommand } from '../../cli/quote.ts';
 import { verifyLines } from '../../cli/render/apply.ts';
 import { respell } from '../../cli/respell.ts';
-import { UsageError } from '../../engine/errors.ts';
+import { EXIT, UsageError } from '../../engine/errors.ts';
 import { type MemberList, nameOf } from '../../engine/live/member-list.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 import { kubernetesFindings } from '../../engine/model/kubernetes.ts';
@@ -29,7 +29,8 @@ rehearsal, then writes a key under raft-inspector/verify/, reads it back and del
 
 Connects as the plan says, or to --endpoint. --check runs a shell command of yours, with RAFT_INSPECTOR_ENDPOINTS set.
 Whatever could not be checked is shown with a dash and does not count as a failure. Exit 3 when a check failed,
-6 when no member answers.`;
+6 when no member answers, 11 when an endpoint could not be read or a check was not permitted. Endpoints of former members
+are expected to be silent.`;
   static override examples = [
     '<%= config.bin %> recover verify',
     '<%= config.bin %> recover verify --endpoint https://10.0.0.11:2379 --cacert ca.crt --cert me.crt --key me.key',
@@ -87,8 +88,9 @@ Whatever could not be checked is shown with a dash and does not count as a failu
       return {
         data: report,
         findings: [...failures(report, plan, words), ...kubernetesFindings(plan.kubernetes)],
+        exits: report.verdict === 'unverifiable' ? [EXIT.unverifiable] : [],
         next:
-          report.verdict === 'verified'
+          report.verdict !== 'failed'
             ? growth(plan, list, flags.lab, again, words)
             : [commandLine('raft-inspector', 'member', 'list', ...again)],
         screen: (style) => [...verifyLines(report, plan, style), ...kubernetesLines(plan, style)],

@@ -9,7 +9,8 @@ import { toolCommand } from '../../cli/quote.ts';
 import { upgradePlanLines } from '../../cli/render/upgrade.ts';
 import { writeUpgradePlan } from '../../cli/upgrade-file.ts';
 import { snapshotOfPlan } from '../../cli/upgrade-snapshot.ts';
-import { RefusedError, UsageError } from '../../engine/errors.ts';
+import { EXIT, RefusedError, UsageError } from '../../engine/errors.ts';
+import { unreadChecks, unreadFindings } from '../../engine/live/unread-endpoints.ts';
 import type { CheckLine } from '../../engine/model/check-line.ts';
 import { withOtherEndpoints } from '../../engine/upgrade/more-endpoints.ts';
 import {
@@ -29,7 +30,17 @@ interface UpgradePlanReport extends Plan {
 
 const TIMEOUT_MS = 10_000;
 const LIFTABLE = ['patch-too-old', 'bad-release', 'state-differs'];
-const CONNECTION = ['endpoint', 'profile', 'lab', 'cluster-kind', 'cacert', 'cert', 'key', 'token-file'] as const;
+const CONNECTION = [
+  'endpoint',
+  'profile',
+  'lab',
+  'cluster-kind',
+  'region',
+  'cacert',
+  'cert',
+  'key',
+  'token-file',
+] as const;
 
 export default class UpgradePlan extends BaseCommand<UpgradePlanReport> {
   static override summary = 'Plan a rolling upgrade, or a rolling restart';
@@ -44,7 +55,8 @@ Without it, upgrade run says which member to restart and waits for it.
 the plan records its size and hash. It is what brings the old version back when installing it again no longer does.
 
 Refused (exit 4): version-skipped, version-older, auth-on, root-needed, no-leader, member-down, alarm, snapshot-unfit; and
-patch-too-old, bad-release and state-differs, which --override lifts.`;
+patch-too-old, bad-release and state-differs, which --override lifts. Exit 11 when an endpoint could not be read; the plan
+is written without it.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> --to 3.5.16 --endpoint https://10.0.0.11:2379',
     `<%= config.bin %> <%= command.id %> --to 3.5.16 --endpoint 10.0.0.11:2379 --hook-restart './restart.sh'`,
@@ -78,7 +90,10 @@ patch-too-old, bad-release and state-differs, which --override lifts.`;
           await preflight(cluster, list, to, timeoutMs),
           await compareData(cluster, list, timeoutMs),
         ];
-        const looked = { checks: [...fit.checks, ...data.checks], obstacles: [...fit.obstacles, ...data.obstacles] };
+        const looked = {
+          checks: [...fit.checks, ...data.checks, ...unreadChecks(list)],
+          obstacles: [...fit.obstacles, ...data.obstacles],
+        };
         const obstacle = looked.obstacles.find(({ rule, canLift }) => !canLift || !overrides.includes(rule));
         if (obstacle !== undefined) {
           const lift = obstacle.canLift ? `. To do it anyway: --override ${obstacle.rule}` : '';
@@ -112,7 +127,8 @@ patch-too-old, bad-release and state-differs, which --override lifts.`;
         await writeUpgradePlan(file, plan);
         return {
           data: { ...plan, file, checks: looked.checks },
-          findings: [],
+          findings: unreadFindings(list),
+          exits: list.unreadEndpoints !== undefined ? [EXIT.unverifiable] : [],
           next: [
             ...(snapshot === null && plan.from !== plan.to
               ? [toolCommand('snapshot save', '-o', `before-${to}.snap`, ...words)]

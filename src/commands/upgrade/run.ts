@@ -18,7 +18,7 @@ import { EXIT, InspectorError, RefusedError } from '../../engine/errors.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { releaseCluster } from '../../engine/upgrade/claim.ts';
 import { runUpgrade } from '../../engine/upgrade/run-upgrade.ts';
-import { firstLook } from '../../engine/upgrade/settled.ts';
+import { firstLook, lastLook } from '../../engine/upgrade/settled.ts';
 import { UpgradeJournal } from '../../engine/upgrade/upgrade-journal.ts';
 import type { UpgradePlan } from '../../engine/upgrade/upgrade-plan.ts';
 import { reportOf, type UpgradeReport } from '../../engine/upgrade/upgrade-report.ts';
@@ -129,7 +129,9 @@ repeats nothing. With fewer than three voters every restart is an outage, and yo
         if (journal.restartUnderWay(plan.members) === null) await releaseCluster(cluster, plan.planId, journal.place);
         journal.close();
       }
-      const after = await cluster.memberList({ timeoutMs: ASK_MS }).catch(() => null);
+      const after = await (failure === null
+        ? lastLook(cluster, REAL_TIME)
+        : cluster.memberList({ timeoutMs: ASK_MS }).catch(() => null));
       const report = reportOf(plan, after ?? list, journal.events);
       const onward = toolCommand('upgrade run', args.plan, '--execute', flags.step && '--step');
       if (failure === null) {

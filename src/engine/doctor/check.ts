@@ -25,6 +25,17 @@ export function notKnown(name: string, why: string): DoctorCheck {
   return { name, ok: null, detail: `not known: ${why}` };
 }
 
+/** A check that is required and could not be made: the answer is then neither well nor ill. */
+export function unread(name: string, why: string): DoctorCheck {
+  return { ...notKnown(name, why), isUnread: true };
+}
+
+/** What a list of checks amounts to. */
+export function stateOf(checks: readonly DoctorCheck[]): 'well' | 'ill' | 'unverified' {
+  if (checks.some(({ ok }) => ok === false)) return 'ill';
+  return checks.some(({ isUnread }) => isUnread === true) ? 'unverified' : 'well';
+}
+
 /** How a check counts: `warning` where nothing failed and something should be done, `unknown` where `ok` is null. */
 export function standingOf({ ok, fix }: DoctorCheck): 'wrong' | 'warning' | 'unknown' | 'good' {
   if (ok !== null) return ok ? 'good' : 'wrong';

@@ -88,6 +88,14 @@ export interface MemberSpace {
   readonly quotaBytes: number | null;
 }
 
+/** How much a cluster holds. */
+export interface Contents {
+  readonly revision: number;
+  /** Null where this user may not count them. */
+  readonly keys: number | null;
+  readonly usedBytes: number;
+}
+
 /** What keeps room in the databases of a running cluster. */
 export interface Maintenance {
   space(options: CallOptions): Promise<MemberSpace[]>;
@@ -160,6 +168,8 @@ export interface LiveCluster {
   raising?(): FeatureRaising;
   /** What the members raise an alarm about, one sentence each. */
   alarms?(options: CallOptions): Promise<string[]>;
+  /** Left out where the cluster tells only its index. */
+  contents?(options: CallOptions): Promise<Contents>;
   /** Left out where the members look after their room themselves. */
   maintenance?(): Maintenance;
   /** Whether it knows its clients as users: asked as nobody. Left out where there are none. */

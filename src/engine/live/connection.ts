@@ -8,6 +8,13 @@ export interface PemTexts {
   readonly key: string | null;
 }
 
+/** What chooses the target behind an endpoint: the region of Nomad; the namespace and partition of Consul's keys. */
+export interface Scope {
+  readonly region?: string | null;
+  readonly namespace?: string | null;
+  readonly partition?: string | null;
+}
+
 /** Where a cluster is and who the caller is. */
 export interface Connection {
   /** `host:port`, for etcd also with a scheme; at least one. */
@@ -18,6 +25,9 @@ export interface Connection {
   readonly tls: PemTexts | null;
   /** True: all named endpoints use TLS, so no password is sent to a plain address that a member announces. */
   readonly requiresTls?: boolean;
+  /** True: the operator named the endpoints, so the member list reports those that could not be read. */
+  readonly isNamed?: boolean;
+  readonly scope?: Scope;
   /** True: the addresses that members tell of each other are not asked, as for one that was started on a copy. */
   readonly onlyEndpoints?: boolean;
   /** Where the leader takes its peers, when not at the address that its configuration names. */

@@ -1,4 +1,5 @@
 import { quorumOf, type LogIndex, type MemberId, type Term } from '../raft/core/types.ts';
+import type { UnreadEndpoint } from './unread-endpoints.ts';
 
 /** One member of a running cluster. */
 export interface LiveMember {
@@ -53,6 +54,8 @@ export interface MemberList {
   readonly encrypted?: true;
   /** What the members raise an alarm about, for which they may take no writes. Left out: nothing. */
   readonly alarms?: readonly string[];
+  /** Endpoints that the operator named and that could not be read. Left out: there are none. */
+  readonly unreadEndpoints?: readonly UnreadEndpoint[];
   readonly quorum: number;
   /** Voters that may still fail, those that are down already counted. */
   readonly failuresTolerated: number;

@@ -14,6 +14,7 @@ const texts = z.union([z.string().transform((text) => [text]), z.array(z.string(
 const PROFILE = z.strictObject({
   endpoint: texts.optional(),
   'cluster-kind': z.enum(['etcd', 'consul', 'nomad', 'vault', 'native']).optional(),
+  region: z.string().optional(),
   cacert: z.string().optional(),
   cert: z.string().optional(),
   key: z.string().optional(),
@@ -51,7 +52,7 @@ export async function readProfile(name: string, env: NodeJS.ProcessEnv): Promise
     const [issue] = config.error.issues;
     throw new UsageError(
       `${file}: ${[issue?.path.join('.'), issue?.message].filter(Boolean).join(': ')}`,
-      'A profile holds endpoint, cluster-kind, cacert, cert, key and token-file',
+      'A profile holds endpoint, cluster-kind, region, cacert, cert, key and token-file',
     );
   }
   const { profiles } = config.data;

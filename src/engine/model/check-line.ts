@@ -5,4 +5,6 @@ export interface CheckLine {
   name: string;
   ok: boolean | null;
   detail: string;
+  /** Set where the check is required and could not be made: the result is then not reported as a success. */
+  isUnread?: true;
 }

@@ -3,7 +3,8 @@ import type { CheckLine } from './check-line.ts';
 /** The answer of `recover verify`: the running result against its plan. */
 export interface VerifyReport {
   planId: string;
-  verdict: 'verified' | 'failed';
+  /** `unverifiable`: no check failed, but a required one could not be made. */
+  verdict: 'verified' | 'failed' | 'unverifiable';
   endpoints: string[];
   leader: string | null;
   term: number | null;

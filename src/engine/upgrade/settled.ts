@@ -76,6 +76,21 @@ export async function firstLook(
   }
 }
 
+/** What a run sees last. The member that was restarted last gets a moment to answer everywhere. Null: no answer. */
+export async function lastLook(cluster: LiveCluster, { nowMs, pause }: UpgradeTime): Promise<MemberList | null> {
+  const endsAt = nowMs() + FIRST_MS;
+  for (;;) {
+    const list = await cluster.memberList({ timeoutMs: FIRST_MS }).catch(() => null);
+    if ((list !== null && isAllWell(list)) || nowMs() >= endsAt) return list;
+    await pause(POLL_MS);
+  }
+}
+
+/** Whether every member is healthy and every named endpoint could be read. */
+export function isAllWell({ members, unreadEndpoints }: MemberList): boolean {
+  return members.every(({ healthy }) => healthy) && unreadEndpoints === undefined;
+}
+
 /** Why no member may be stopped now; null when one may. @throws {RefusedError} When the plan is for other members. */
 function troubleIn(list: MemberList, plan: UpgradePlan): string | null {
   const away = awayIn(list, plan);

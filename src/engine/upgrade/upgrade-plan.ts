@@ -160,8 +160,10 @@ export async function compareData(cluster: LiveCluster, list: MemberList, timeou
   if (cluster.stateHashes === undefined || isMixed || list.leader === null) return nothing;
   const hashes = await cluster.stateHashes(null, { timeoutMs }).catch((error: unknown) => {
     if (!(error instanceof InspectorError)) throw error;
-    return []; // not permitted, or not in time
+    return error; // not permitted, or not in time
   });
+  if (hashes instanceof InspectorError)
+    return { checks: [{ name: 'state', ok: null, detail: `not checked: ${hashes.message}` }], obstacles: [] };
   if (hashes.length < 2) return nothing;
   const { verdict, detail } = compareStates(list, hashes);
   const hint = 'Replace the member that differs from the others first: raft-inspector member replace --help';

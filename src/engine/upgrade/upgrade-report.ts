@@ -1,5 +1,6 @@
 import { type MemberList, memberOf, nameOf, toleranceOf } from '../live/member-list.ts';
 import { isUpgraded } from './run-upgrade.ts';
+import { isAllWell } from './settled.ts';
 import { restartRecord, type UpgradeEvent } from './upgrade-journal.ts';
 import { orderOf, type UpgradePlan } from './upgrade-plan.ts';
 import { wayBackOf } from './version-rules.ts';
@@ -59,8 +60,7 @@ export function reportOf(
   const gaps = members.flatMap(({ gapMs }) => gapMs ?? []);
   const isBegun = events.some(({ event }) => event === 'restart');
   const isAborted = events.findLast(({ event }) => event === 'aborted' || event === 'run')?.event === 'aborted';
-  const isVerified =
-    members.every(({ isUnverified }) => isUnverified !== true) && list.members.every(({ healthy }) => healthy);
+  const isVerified = members.every(({ isUnverified }) => isUnverified !== true) && isAllWell(list);
   const end = isVerified ? 'done' : 'unverified';
   return {
     state:

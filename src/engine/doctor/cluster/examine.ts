@@ -2,6 +2,7 @@ import { InspectorError, RefusedError, UnreachableError } from '../../errors.ts'
 import type { LiveCluster, MemberSpace } from '../../live/cluster.ts';
 import type { PemTexts } from '../../live/connection.ts';
 import { type MemberList, nameOf } from '../../live/member-list.ts';
+import { MixedClustersError } from '../../live/mixed-clusters.ts';
 import type { DoctorCheck } from '../check.ts';
 import { conditionChecks } from './conditions.ts';
 import { hostCommands } from './host-commands.ts';
@@ -18,7 +19,8 @@ import {
   stateCheck,
   versionCheck,
 } from './standing.ts';
-import { hearEach, refuseMixed, type Only } from './voices.ts';
+import { clustersIn, describeClusters } from './several-clusters.ts';
+import { hearEach, type Only } from './voices.ts';
 
 /** One thing that would help, in the order in which it is done. */
 export type Cure =
@@ -91,6 +93,8 @@ async function examineAgain(
     shownCertificates(access.endpoints, access.tls, Math.min(timeoutMs, LOOK_MS)),
     pause(first.leader === null ? ELECTION_MS : WRITE_MS),
   ]);
+  const groups = clustersIn(voices);
+  if (groups.length > 1) throw await describeClusters(groups, access.only, timeoutMs);
   const last = await cluster.memberList({ timeoutMs });
   const betweenMs = nowMs() - startedAt;
   const facts = { first, last, betweenMs, voices, majorityAnswers, vitals, certificates, nowMs: Date.now() };
@@ -108,7 +112,7 @@ async function examineAgain(
         : [leader, members, margin, ...progressChecks(facts), alarms, versionCheck(last)]
             .concat(rest, room, conditionChecks(facts))
             .flatMap((check) => check ?? []),
-    cures: curesFor(last, space),
+    cures: curesFor(last, space instanceof InspectorError ? null : space),
   };
 }
 
@@ -120,11 +124,12 @@ async function voicesOf({ endpoints, only }: ClusterAccess, timeoutMs: number) {
 
 /** Says of each endpoint why it does not answer, or which cluster it belongs to. */
 async function explain(error: unknown, access: ClusterAccess, timeoutMs: number): Promise<never> {
-  const isWorth =
-    error instanceof UnreachableError || (error instanceof RefusedError && error.rule === 'mixed-clusters');
-  if (!isWorth || access.endpoints.length < 2) throw error;
+  if (error instanceof MixedClustersError) throw await describeClusters(error.groups, access.only, timeoutMs);
+  const isMixed = error instanceof RefusedError && ['mixed-clusters', 'wrong-lineage'].includes(error.rule);
+  if (!(isMixed || error instanceof UnreachableError) || access.endpoints.length < 2) throw error;
   const voices = await hearEach(access.endpoints, access.only, timeoutMs);
-  refuseMixed(voices);
+  const groups = clustersIn(voices);
+  if (groups.length > 1) throw await describeClusters(groups, access.only, timeoutMs, isMixed ? error.rule : undefined);
   const silent = voices.flatMap((voice) => (voice.list === null ? [voice] : []));
   if (silent.length < voices.length) throw error;
   throw new UnreachableError(
@@ -158,12 +163,12 @@ async function vitalsOf({ members }: MemberList, { tls }: ClusterAccess, timeout
   return found.filter((vitals) => vitals !== null);
 }
 
-/** What cannot be seen, for want of rights or of an answer, is left out. */
-async function known<T>(asked: Promise<T> | undefined): Promise<T | null> {
+/** The answer, or why there is none. Null where the cluster has no such thing. */
+async function known<T>(asked: Promise<T> | undefined): Promise<T | InspectorError | null> {
   try {
     return (await asked) ?? null;
   } catch (error) {
-    if (error instanceof InspectorError) return null;
+    if (error instanceof InspectorError) return error;
     throw error;
   }
 }

@@ -1,11 +1,11 @@
-import type { DoctorCheck } from '../check.ts';
+import { type DoctorCheck, stateOf } from '../check.ts';
 import { cureWords } from './cure.ts';
 import type { Cure, Examination } from './examine.ts';
 
 /** What `doctor` answers. */
 export interface DoctorReport {
-  /** `well`, `ill`; `done` after what would help was done. */
-  state: 'well' | 'ill' | 'done';
+  /** `unverified`: nothing failed, but something required could not be read. `done` after what would help was done. */
+  state: 'well' | 'ill' | 'unverified' | 'done';
   kind: string;
   clusterId: string;
   checks: readonly DoctorCheck[];
@@ -14,9 +14,9 @@ export interface DoctorReport {
 }
 
 export function reportOf(kind: string, { list, checks: looked, cures }: Examination, isDone: boolean): DoctorReport {
-  const isIll = looked.some(({ ok }) => ok === false);
+  const state = stateOf(looked);
   return {
-    state: isIll ? 'ill' : isDone ? 'done' : 'well',
+    state: state === 'well' && isDone ? 'done' : state,
     kind,
     clusterId: list.clusterId,
     checks: looked,

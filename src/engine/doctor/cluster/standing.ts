@@ -1,3 +1,4 @@
+import { InspectorError } from '../../errors.ts';
 import type { MemberSpace, StateHash } from '../../live/cluster.ts';
 import { clusterChecks } from '../../live/cluster-checks.ts';
 import { compareStates } from '../../live/compare-states.ts';
@@ -8,7 +9,8 @@ import {
   OTHER_MACHINE_FIX,
   UNEQUAL_SETTINGS_FIX,
 } from '../../live/member-list.ts';
-import { type DoctorCheck, good, notKnown, warning, wrong } from '../check.ts';
+import { UNREAD_FIX, unreadChecks } from '../../live/unread-endpoints.ts';
+import { type DoctorCheck, good, notKnown, unread, warning, wrong } from '../check.ts';
 import { hostOf, isLoopback } from './host-commands.ts';
 import type { Voice } from './voices.ts';
 
@@ -52,8 +54,11 @@ function problemOf({ addresses, clientUrls = addresses, problem }: LiveMember, v
 }
 
 /** Endpoints that do not answer and belong to no member that is known: a wrong name, or an old one. */
-export function endpointCheck({ members }: MemberList, voices: readonly Voice[]): DoctorCheck[] {
+export function endpointCheck(list: MemberList, voices: readonly Voice[]): DoctorCheck[] {
   const name = 'endpoints';
+  const { members } = list;
+  if (voices.every((voice) => voice.list !== null) && list.unreadEndpoints !== undefined)
+    return unreadChecks(list).map((check) => ({ ...check, fix: UNREAD_FIX }));
   if (voices.length === 0) return [];
   const silent = voices.flatMap((voice) => (voice.list === null ? [voice] : []));
   const strange = silent.filter(
@@ -61,15 +66,14 @@ export function endpointCheck({ members }: MemberList, voices: readonly Voice[])
   );
   const answering = voices.length - silent.length;
   const [first] = strange;
+  // A learner of etcd cannot be asked alone, and was still read together with the others.
+  const mark = list.unreadEndpoints === undefined ? {} : { isUnread: true as const };
+  const count = `${answering} of ${voices.length} answer`;
   if (first === undefined)
-    return [{ name, ok: silent.length === 0 ? true : null, detail: `${answering} of ${voices.length} answer` }];
-  return [
-    warning(
-      name,
-      strange.map(({ endpoint, problem }) => `${endpoint} ${problem}`).join('; '),
-      first.hint === '' ? 'Check the address' : first.hint,
-    ),
-  ];
+    return [silent.length === 0 ? good(name, count) : { name, ok: null, detail: count, ...mark }];
+  const detail = strange.map(({ endpoint, problem }) => `${endpoint} ${problem}`).join('; ');
+  const fix = `${first.hint === '' ? 'Check the address' : first.hint}. If it belonged to a former member, leave it out`;
+  return [{ ...warning(name, detail, fix), ...mark }];
 }
 
 /** `10.0.0.11:2379` is `https://10.0.0.11:2379`, too. */
@@ -105,16 +109,18 @@ export function addressCheck(list: MemberList): DoctorCheck {
   );
 }
 
-export function stateCheck(list: MemberList, hashes: readonly StateHash[] | null): DoctorCheck[] {
+export function stateCheck(list: MemberList, hashes: readonly StateHash[] | InspectorError | null): DoctorCheck[] {
   const name = 'state';
+  if (hashes instanceof InspectorError) return list.members.length < 2 ? [] : [unread(name, hashes.message)];
   if (hashes === null || hashes.length < 2) return [];
   const { verdict, detail } = compareStates(list, hashes);
   if (verdict !== 'apart') return [verdict === 'equal' ? good(name, detail) : notKnown(name, detail)];
   return [wrong(name, detail, 'Replace the member that differs from the others: raft-inspector member replace --help')];
 }
 
-export function spaceCheck(space: readonly MemberSpace[] | null): DoctorCheck[] {
+export function spaceCheck(space: readonly MemberSpace[] | InspectorError | null): DoctorCheck[] {
   const name = 'database';
+  if (space instanceof InspectorError) return [unread(name, space.message)];
   const [fullest] = (space ?? []).toSorted((a, b) => b.fileBytes - a.fileBytes);
   if (fullest === undefined) return [];
   const { fileBytes, usedBytes, quotaBytes } = fullest;

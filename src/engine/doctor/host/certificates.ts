@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import net from 'node:net';
 import { ownerName } from '../../files/permission.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
-import { type DoctorCheck, good, notKnown, warning, wrong } from '../check.ts';
+import { type DoctorCheck, good, unread, warning, wrong } from '../check.ts';
 
 /** A certificate of a member as its files hold it. */
 export interface CertificateFiles {
@@ -128,7 +128,7 @@ function unreadable(name: string, file: string, error: unknown): DoctorCheck {
   const { code } = error as NodeJS.ErrnoException;
   if (code === 'ENOENT') return wrong(name, `${file} does not exist`, 'Correct its path in the configuration');
   return code === 'EACCES'
-    ? notKnown(name, `this user may not read ${file}`)
+    ? unread(name, `this user may not read ${file}`)
     : wrong(name, `${file} cannot be read`, 'It must be a PEM file');
 }
 

@@ -3,7 +3,7 @@ import path from 'node:path';
 import { isNotData } from '../../files/not-data.ts';
 import { ownerName } from '../../files/permission.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
-import { type DoctorCheck, good, notKnown, warning, wrong } from '../check.ts';
+import { type DoctorCheck, good, notKnown, unread, warning, wrong } from '../check.ts';
 
 /** Whose the files of a data directory are, and what their owner may do. */
 export interface OwnershipFacts {
@@ -71,7 +71,7 @@ export function judgeOwnership(
   facts: OwnershipFacts | null,
   { expected, isEtcd, account }: { expected: ExpectedOwner | null; isEtcd: boolean; account: string | null },
 ): DoctorCheck[] {
-  if (facts === null) return [notKnown('owner', 'the directory cannot be looked at'), notKnown('mode', 'see owner')];
+  if (facts === null) return [unread('owner', 'the directory cannot be looked at'), notKnown('mode', 'see owner')];
   return [judgeOwner(facts, expected, account), judgeMode(facts, isEtcd)];
 }
 
@@ -90,7 +90,7 @@ function judgeOwner(facts: OwnershipFacts, expected: ExpectedOwner | null, accou
     }[expected?.why ?? 'directory'];
     return wrong(name, `${shown}${more} to ${ownerName(foreign.owner)}, ${whose}`, chown(user));
   }
-  if (hidden > 0) return notKnown(name, 'this user may not look into all of it; run it as root');
+  if (hidden > 0) return unread(name, 'this user may not look into all of it; run it as root');
   if (expected === null && owner === 0 && account !== null)
     return warning(
       name,
@@ -114,7 +114,7 @@ function judgeMode({ mode, locked, directory, hidden }: OwnershipFacts, isEtcd: 
   if ((mode & 0o700) !== 0o700) return wrong(name, `${shown}: its owner may not use it`, `chmod 700 ${place}`);
   if (isEtcd && mode !== 0o700)
     return warning(name, `${shown}, not 0700: etcd 3.4.10 to 3.4.12 does not start on it`, `chmod 700 ${place}`);
-  return hidden > 0 ? notKnown(name, 'this user may not look into all of it; run it as root') : good(name, shown);
+  return hidden > 0 ? unread(name, 'this user may not look into all of it; run it as root') : good(name, shown);
 }
 
 function statOf(file: string): fs.Stats | null {

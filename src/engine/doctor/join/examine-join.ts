@@ -1,7 +1,8 @@
 import type { ClusterKind } from '../../live/cluster.ts';
 import { type LiveMember, type MemberList } from '../../live/member-list.ts';
+import { UNREAD_FIX, unreadChecks } from '../../live/unread-endpoints.ts';
 import { hear } from '../../live/others/hear.ts';
-import { type DoctorCheck, good, notKnown, warning } from '../check.ts';
+import { type DoctorCheck, good, notKnown, stateOf, warning } from '../check.ts';
 import { answersReads, type ClusterAccess } from '../cluster/examine.ts';
 import { isAmong } from '../cluster/standing.ts';
 import { type CertificateFiles, checkCertificate } from '../host/certificates.ts';
@@ -14,7 +15,7 @@ import { judgeVersion, versionOfProgram } from './software.ts';
 
 /** What `doctor join` answers. */
 export interface JoinReport {
-  readonly state: 'ready' | 'not-ready';
+  readonly state: 'ready' | 'not-ready' | 'unverified';
   readonly kind: ClusterKind;
   readonly clusterId: string;
   /** As it would be added. */
@@ -36,6 +37,7 @@ export interface JoinRequest {
   readonly timeoutMs: number;
 }
 
+const STATES = { well: 'ready', ill: 'not-ready', unverified: 'unverified' } as const;
 const LOOK_MS = 2000;
 /** Times of day come in whole seconds. */
 const APART_MS = 2000;
@@ -76,8 +78,13 @@ export async function examineJoin(access: ClusterAccess, request: JoinRequest): 
       ...checkOwnCertificate(request.certificate, kind === 'native' ? [] : [host], isSecure(list, address)),
       ...(isHere ? [judgeClock(aheadMs)] : []),
     ];
-    const checks = [judgeAddress(facts, list), ...membership, ...(isUp ? [] : own)];
-    const state = checks.some(({ ok }) => ok === false) ? 'not-ready' : 'ready';
+    const checks = [
+      judgeAddress(facts, list),
+      ...membership,
+      ...unreadChecks(list).map((check) => ({ ...check, fix: UNREAD_FIX })),
+      ...(isUp ? [] : own),
+    ];
+    const state = STATES[stateOf(checks)];
     return { state, kind, clusterId: list.clusterId, name, address, isHere, checks };
   } finally {
     await cluster.close();

@@ -4,7 +4,7 @@ import { readPermitted } from '../../disks/readers/permission.ts';
 import { InspectorError, PermissionError } from '../../errors.ts';
 import type { MemberList } from '../../live/member-list.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
-import { type DoctorCheck, good, notKnown, wrong } from '../check.ts';
+import { type DoctorCheck, good, notKnown, unread, wrong } from '../check.ts';
 
 /** Whose data lie in the directory that a new member is to begin with. */
 export interface OldLife {
@@ -36,7 +36,7 @@ export function oldLifeIn(directory: string): OldLife | null {
 export function judgeOldLife(directory: string | null, life: OldLife | null, list: MemberList): DoctorCheck {
   const name = 'data';
   if (directory === null) return notKnown(name, 'name the data directory of the new member with --data');
-  if (life === null) return notKnown(name, 'this user may not look into it; run it as root');
+  if (life === null) return unread(name, 'this user may not look into it; run it as root');
   if (life.names.length === 0) return good(name, 'empty or absent, as it has to be');
   const place = directory.replace(/\/+$/, '');
   const away = `mv ${shellQuote(place)} ${shellQuote(`${place}.old`)}`;

@@ -1,10 +1,11 @@
 import type { MembershipChange } from '../../raft/core/configuration.ts';
 import type { MemberId } from '../../raft/core/types.ts';
-import { InspectorError, RefusedError, UnreachableError } from '../../errors.ts';
+import { RefusedError, UnreachableError } from '../../errors.ts';
 import type {
   CallOptions,
   ChangeOptions,
   ChangeOutcome,
+  Contents,
   FeatureLevel,
   LiveCluster,
   SnapshotOffer,
@@ -12,31 +13,26 @@ import type {
 } from '../cluster.ts';
 import { hintOf } from '../failures.ts';
 import { type LiveMember, type MemberList, nameOf, withName, type LeaderView } from '../member-list.ts';
+import { MixedClustersError, refuseMixed } from '../mixed-clusters.ts';
+import type { UnreadEndpoint } from '../unread-endpoints.ts';
 import type { Connection } from '../connection.ts';
 import { callAny } from './any-endpoint.ts';
 import { parseEtcdEndpoint } from './endpoint.ts';
-import { EtcdCallError, EtcdClient } from './etcd-client.ts';
-import { isPassing, toEtcdFailure } from './etcd-failures.ts';
+import { EtcdClient } from './etcd-client.ts';
+import { toEtcdFailure } from './etcd-failures.ts';
 import { EtcdKv } from './etcd-kv.ts';
 import { featuresOf } from './features.ts';
 import { isTurnedAway } from './knock.ts';
-import {
-  type EtcdMember,
-  type EtcdStatus,
-  leaderOf,
-  mergeMembers,
-  toEtcdMember,
-  toEtcdStatus,
-} from './merge-members.ts';
+import { type EtcdMember, type EtcdStatus, leaderOf, mergeMembers, toEtcdMember } from './merge-members.ts';
 import { EtcdMaintenance } from './maintenance.ts';
 import { doneAlready, refuseBesideDead, refuseOldVersions } from './membership.ts';
 import { staleLearnerFlag } from './learner-flag.ts';
 import { type EtcdMethod, METHODS, toDecimalId, toHexId } from './methods.ts';
+import { LOOK_AGAIN, readStatuses } from './statuses.ts';
 import { readUptimeMs } from './uptime.ts';
 
 /** How long a member may take to say how it stands. */
 const STATUS_MS = 2000;
-const LOOK_AGAIN = 'Check with raft-inspector member list. You can run the same command again: nothing is done twice';
 /** Key of linearizable reads where only the answering matters. */
 const PROBE_KEY: Uint8Array = Buffer.from('raft-inspector/probe');
 const ALARMS = ['an alarm', 'no space left', 'corrupt data'];
@@ -56,6 +52,7 @@ const PROBE = {
 interface Look {
   readonly members: readonly EtcdMember[];
   readonly statuses: readonly EtcdStatus[];
+  readonly unread: readonly UnreadEndpoint[];
 }
 
 /** A running etcd cluster, over its v3 API. */
@@ -68,11 +65,15 @@ class EtcdCluster implements LiveCluster {
     private readonly onlyEndpoints: boolean,
     private readonly peerUrl: string | null,
     private readonly tls: Connection['tls'],
+    private readonly isNamed: boolean,
   ) {}
 
   async memberList(options: CallOptions): Promise<MemberList> {
-    const { members, statuses } = await this.look(options);
-    return mergeMembers(members, statuses);
+    const { members, statuses, unread } = await this.look(options);
+    return {
+      ...mergeMembers(members, statuses),
+      ...(this.isNamed && unread.length > 0 && { unreadEndpoints: unread }),
+    };
   }
 
   async leader(options: CallOptions): Promise<LeaderView> {
@@ -237,6 +238,17 @@ class EtcdCluster implements LiveCluster {
     return alarms.map(({ alarm, memberId }) => `${ALARMS[alarm] ?? `alarm ${alarm}`}${by(memberId)}`);
   }
 
+  async contents(options: CallOptions): Promise<Contents> {
+    const { statuses } = await this.look(options);
+    const all = { ...PROBE, key: Buffer.of(0), rangeEnd: Buffer.of(0), serializable: true, countOnly: true };
+    const counted = await this.any('count the keys', METHODS.range, all, options).catch(() => null);
+    return {
+      revision: Math.max(0, ...statuses.map(({ revision }) => revision)),
+      keys: counted?.count ?? null,
+      usedBytes: Math.max(0, ...statuses.map(({ usedBytes, dbBytes }) => usedBytes || dbBytes)),
+    };
+  }
+
   maintenance(): EtcdMaintenance {
     return new EtcdMaintenance(this.client, async (options) => (await this.look(options)).statuses);
   }
@@ -280,14 +292,14 @@ class EtcdCluster implements LiveCluster {
    */
   private async look({ timeoutMs }: CallOptions): Promise<Look> {
     const endsAt = performance.now() + timeoutMs;
-    const first = await this.statuses(this.endpoints, Math.min(timeoutMs, STATUS_MS));
-    const clusters = [...new Set(first.map((status) => status.clusterId))];
-    if (clusters.length > 1)
-      throw new RefusedError(
-        'mixed-clusters',
-        `the endpoints belong to different clusters: ${clusters.join(', ')}`,
-        'Name endpoints of one cluster',
-      );
+    const { statuses: first, unread } = await readStatuses(
+      this.client,
+      this.endpoints,
+      Math.min(timeoutMs, STATUS_MS),
+      true,
+    );
+    refuseMixed(first.map((status) => ({ ...status, memberIds: [], addresses: [] })));
+    const clusterId = first[0]?.clusterId ?? '';
     const { leader } = leaderOf(first);
     // A member that others have outvoted may not know who else is one: whoever knows the leader is asked first.
     const asked = [...first].sort(
@@ -303,32 +315,22 @@ class EtcdCluster implements LiveCluster {
     );
     // One of them may be an address that is not reached from here.
     const urls = silent.flatMap((member) => member.clientUrls);
-    const more =
-      silent.length === 0
-        ? []
-        : await this.statuses(urls, Math.max(1, Math.min(endsAt - performance.now(), STATUS_MS)), false);
-    const isMember = (status: EtcdStatus): boolean =>
-      status.clusterId === clusters[0] && members.some((member) => member.id === status.memberId);
-    return { members, statuses: uniqueBy([...first, ...more].filter(isMember), (status) => status.memberId) };
-  }
-
-  private async statuses(endpoints: readonly string[], timeoutMs: number, needsOne = true): Promise<EtcdStatus[]> {
-    const answers = await Promise.allSettled(
-      endpoints.map(async (endpoint) =>
-        toEtcdStatus(await this.client.call(endpoint, METHODS.status, {}, timeoutMs), endpoint),
-      ),
-    );
-    const statuses = answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []));
-    if (statuses.length > 0 || !needsOne) return statuses;
-    const reasons = answers.flatMap((answer) => (answer.status === 'rejected' ? [answer.reason as unknown] : []));
-    const failures = reasons.map((reason) => toEtcdFailure(reason, 'status', 'none', LOOK_AGAIN));
-    // One that runs says more than those that are gone.
-    const leaderless = reasons.find((reason) => reason instanceof EtcdCallError && isPassing(reason));
-    const telling =
-      failures.find((failure) => failure instanceof RefusedError) ??
-      failures.find((failure) => failure instanceof InspectorError && !(failure instanceof UnreachableError)) ??
-      (leaderless instanceof EtcdCallError ? withoutLeader(leaderless) : failures[0]);
-    throw telling ?? new UnreachableError('no member answered', 'Name endpoints with --endpoint');
+    const leftMs = Math.max(1, Math.min(endsAt - performance.now(), STATUS_MS));
+    const { statuses: more } = await readStatuses(this.client, urls, leftMs, false);
+    const isListed = (id: string): boolean => members.some((member) => member.id === id);
+    const isMember = (status: EtcdStatus): boolean => status.clusterId === clusterId && isListed(status.memberId);
+    const strangers = first.filter((status) => !isMember(status));
+    // A recovery keeps the cluster id: the former members may have elected a leader of their own.
+    const rivals = strangers.filter((status) => status.leader !== null && !isListed(status.leader));
+    const groups = [first.filter(isMember), rivals].map((own) => ({
+      name: clusterId,
+      endpoints: own.map(({ endpoint }) => endpoint),
+    }));
+    if (leader !== null && isListed(leader) && groups.every(({ endpoints }) => endpoints.length > 0))
+      throw new MixedClustersError(groups);
+    for (const { endpoint, memberId } of strangers)
+      unread.push({ endpoint, problem: `it answers as ${memberId}, which is not a member` });
+    return { members, statuses: uniqueBy([...first, ...more].filter(isMember), (status) => status.memberId), unread };
   }
 
   private async members(asked: readonly EtcdStatus[], hasLeader: boolean, endsAt: number): Promise<EtcdMember[]> {
@@ -355,14 +357,6 @@ class EtcdCluster implements LiveCluster {
   }
 }
 
-/** With users on, a member says nothing of itself until there is a leader to ask who they are. */
-function withoutLeader({ endpoint }: EtcdCallError): UnreachableError {
-  return new UnreachableError(
-    `${endpoint} runs and has no leader; without one it cannot tell who you are`,
-    'Start the other members. When too many are lost for a majority: raft-inspector recover --help',
-  );
-}
-
 /** @throws {UsageError} When an endpoint is none. */
 export async function openEtcdCluster({
   endpoints,
@@ -371,6 +365,7 @@ export async function openEtcdCluster({
   requiresTls = false,
   onlyEndpoints,
   peerUrl,
+  isNamed = false,
 }: Connection): Promise<LiveCluster> {
   for (const endpoint of endpoints) parseEtcdEndpoint(endpoint);
   return new EtcdCluster(
@@ -379,6 +374,7 @@ export async function openEtcdCluster({
     onlyEndpoints === true,
     peerUrl ?? null,
     tls,
+    isNamed,
   );
 }
 

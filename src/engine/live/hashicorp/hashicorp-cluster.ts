@@ -6,8 +6,11 @@ import type { CallOptions, ChangeOptions, ChangeOutcome, KvAccess, LiveCluster, 
 import type { Connection } from '../connection.ts';
 import { type LeaderView, type LiveMember, type MemberList, memberOf, nameOf, toleranceOf } from '../member-list.ts';
 import { hintOf } from '../failures.ts';
+import { refuseMixed } from '../mixed-clusters.ts';
+import { type UnreadEndpoint, unreadEndpoint } from '../unread-endpoints.ts';
 import { ConsulKv } from './consul-kv.ts';
 import { Contacts, isRunning } from './contacts.ts';
+import { viewOf } from './endpoint-views.ts';
 import { isLeaderless, refusalOf, silenceOf } from './failures.ts';
 import type { HttpAnswer, HttpClient, HttpRequest } from './http-client.ts';
 import { openApi } from './open-api.ts';
@@ -20,6 +23,7 @@ import {
   PRODUCTS,
   type ServerHealth,
 } from './products.ts';
+import { withScope } from './scope.ts';
 import { downloadSnapshot } from './snapshot-download.ts';
 
 /** How long one endpoint may take for a look, so that the next one gets its turn. */
@@ -42,6 +46,7 @@ export class HashicorpCluster implements LiveCluster {
     readonly kind: HashicorpKind,
     private readonly client: HttpClient,
     private readonly endpoints: readonly string[],
+    private readonly named: Pick<Connection, 'scope' | 'isNamed'> = {},
   ) {
     this.product = PRODUCTS[kind];
     this.choosesLeader = this.product.choosesLeader;
@@ -49,7 +54,7 @@ export class HashicorpCluster implements LiveCluster {
 
   async memberList(options: CallOptions): Promise<MemberList> {
     const endsAt = performance.now() + options.timeoutMs;
-    const { servers, index } = await this.configuration(options);
+    const { servers, index, unread } = await this.configuration(options);
     const left = (): CallOptions => ({ timeoutMs: Math.max(1, endsAt - performance.now()) });
     const leader = servers?.find((server) => server.leader)?.id ?? null;
     const [healths, clusterId] = await Promise.all([
@@ -89,6 +94,7 @@ export class HashicorpCluster implements LiveCluster {
       removedIds: [],
       quorum,
       failuresTolerated,
+      ...(this.named.isNamed === true && unread.length > 0 && { unreadEndpoints: unread }),
     };
   }
 
@@ -169,7 +175,8 @@ export class HashicorpCluster implements LiveCluster {
   }
 
   async takeSnapshot({ timeoutMs }: CallOptions): Promise<SnapshotOffer> {
-    const { client, product, endpoints } = this;
+    const { client, endpoints } = this;
+    const product = { ...this.product, snapshot: withScope(this.product.snapshot, this.named.scope ?? {}) };
     const list = await this.memberList({ timeoutMs });
     if (list.leader === null)
       throw new UnreachableError('take a snapshot: the cluster has no leader', 'raft-inspector member list');
@@ -200,9 +207,9 @@ export class HashicorpCluster implements LiveCluster {
    * Who is a member, from the leader; without one, as the servers that answer know it.
    * @throws {RefusedError} `mixed-clusters`.
    */
-  private async configuration({ timeoutMs }: CallOptions): Promise<Configuration> {
+  private async configuration({ timeoutMs }: CallOptions): Promise<Configuration & { unread: UnreadEndpoint[] }> {
     const what = 'member list';
-    const { configuration } = this.product;
+    const { configuration, anonymous } = this.product;
     const limit = { timeoutMs: Math.min(timeoutMs, LOOK_MS) };
     const look = async (endpoint: string): Promise<Configuration> => {
       const knowsStale = this.kind !== 'vault';
@@ -219,22 +226,29 @@ export class HashicorpCluster implements LiveCluster {
       if (answer.status !== 200) throw refusalOf(answer, what, this.product);
       return this.read(CONFIGURATION, answer, endpoint);
     };
-    const looks = await Promise.allSettled(this.endpoints.map(look));
+    const { endpoints } = this;
+    const askOpenly = (endpoint: string): Promise<HttpAnswer | null> =>
+      this.ask(endpoint, what, anonymous.path, limit, 'none').catch(() => null);
+    const [looks, open] = await Promise.all([
+      Promise.allSettled(endpoints.map(look)),
+      Promise.all(endpoints.length > 1 ? endpoints.map(askOpenly) : []),
+    ]);
     const seen = looks.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
     const [first] = seen;
     const telling = mostTelling(looks);
     // Of another product: it would get its turn when the others are busy.
     const isForeign = telling instanceof RefusedError && telling.rule === 'not-supported';
-    if (first === undefined || isForeign) throw telling;
-    const idsOf = ({ servers }: Configuration): string[] => (servers ?? []).map(({ id }) => id);
-    const known = new Set(idsOf(first));
-    if (seen.some((other) => idsOf(other).length > 0 && !idsOf(other).some((id) => known.has(id))))
-      throw new RefusedError(
-        'mixed-clusters',
-        'the endpoints belong to different clusters',
-        'Name endpoints of one cluster',
-      );
-    return seen.find(({ servers }) => servers?.some((server) => server.leader)) ?? first;
+    if (isForeign) throw telling;
+    const unread: UnreadEndpoint[] = [];
+    const views = looks.map((result, at) => {
+      const endpoint = endpoints[at] ?? '';
+      if (result.status === 'rejected') unread.push(unreadEndpoint(endpoint, result.reason));
+      else if (!result.value.servers?.length) unread.push({ endpoint, problem: 'it knows no servers' });
+      return viewOf(endpoint, result.status === 'fulfilled' ? result.value : null, open[at] ?? null, this.product);
+    });
+    refuseMixed(views);
+    if (first === undefined) throw telling;
+    return { ...(seen.find(({ servers }) => servers?.some((server) => server.leader)) ?? first), unread };
   }
 
   private async healths({ timeoutMs }: CallOptions): Promise<Map<string, ServerHealth>> {
@@ -257,6 +271,8 @@ export class HashicorpCluster implements LiveCluster {
   /** What the operator types to confirm: the datacenter, the region, or the cluster's id. */
   private async clusterId(options: CallOptions): Promise<string> {
     const { path, read } = this.product.identity;
+    // An agent names its own region, also when it passes requests on to another one.
+    if (this.named.scope?.region != null) return this.named.scope.region;
     try {
       // Vault answers with the state of the node that was asked.
       const answer = await this.any('identity', path, options, 'none', [429, 472, 473]);
@@ -318,7 +334,7 @@ export class HashicorpCluster implements LiveCluster {
     request: HttpRequest,
     effect: 'none' | 'possible',
   ): Promise<HttpAnswer> {
-    return this.client.ask(`${endpoint}${path}`, request).catch((error: unknown) => {
+    return this.client.ask(`${endpoint}${withScope(path, this.named.scope ?? {})}`, request).catch((error: unknown) => {
       throw silenceOf(error, what, endpoint, effect);
     });
   }
@@ -346,5 +362,5 @@ function mostTelling(looks: readonly PromiseSettledResult<unknown>[]): unknown {
 /** @throws {UsageError} When an endpoint is none. */
 export function openHashicorpCluster(kind: HashicorpKind, connection: Connection): HashicorpCluster {
   const { client, urls } = openApi(kind, connection);
-  return new HashicorpCluster(kind, client, urls);
+  return new HashicorpCluster(kind, client, urls, connection);
 }

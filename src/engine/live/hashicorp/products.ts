@@ -20,6 +20,8 @@ export interface Product {
   readonly probe: string;
   /** Where the cluster says what it is called, and how that is read. */
   readonly identity: { readonly path: string; readonly read: (answer: unknown) => string | null };
+  /** A call that needs no token and tells clusters apart, by their id or by the addresses of their servers. */
+  readonly anonymous: { readonly path: string; readonly tells: 'id' | 'peers' };
   readonly remove: (id: MemberId) => Call;
   readonly handOver: (to: MemberId) => Call;
   /** The first version that can hand over the leadership; older ones answer 404. */
@@ -43,6 +45,7 @@ export const PRODUCTS: Readonly<Record<HashicorpKind, Product>> = {
     snapshot: '/v1/snapshot',
     probe: '/v1/kv/raft-inspector/probe?consistent',
     identity: { path: '/v1/agent/self', read: (self) => textIn(self, 'config', 'datacenter') },
+    anonymous: { path: '/v1/status/peers?stale', tells: 'peers' },
     remove: (id) => ({ method: 'DELETE', path: byId(`${operator}/raft/peer`, id) }),
     handOver: (to) => ({ method: 'POST', path: byId(`${operator}/raft/transfer-leader`, to) }),
     handsOverSince: '1.15',
@@ -58,6 +61,7 @@ export const PRODUCTS: Readonly<Record<HashicorpKind, Product>> = {
     snapshot: `${operator}/snapshot`,
     probe: `${operator}/raft/configuration`,
     identity: { path: '/v1/agent/members', read: (members) => textIn(members, 'serverregion') },
+    anonymous: { path: '/v1/status/peers?stale', tells: 'peers' },
     remove: (id) => ({ method: 'DELETE', path: byId(`${operator}/raft/peer`, id) }),
     handOver: (to) => ({ method: 'PUT', path: byId(`${operator}/raft/transfer-leadership`, to) }),
     handsOverSince: '1.7',
@@ -73,6 +77,7 @@ export const PRODUCTS: Readonly<Record<HashicorpKind, Product>> = {
     snapshot: '/v1/sys/storage/raft/snapshot',
     probe: '/v1/sys/storage/raft/configuration',
     identity: { path: '/v1/sys/health', read: (health) => textIn(health, 'clusterid') },
+    anonymous: { path: '/v1/sys/health', tells: 'id' },
     remove: (id) => ({
       method: 'POST',
       path: '/v1/sys/storage/raft/remove-peer',

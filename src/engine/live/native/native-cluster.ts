@@ -18,6 +18,7 @@ import type {
 import { failureOf } from '../failures.ts';
 import type { LiveMember, MemberList, LeaderView } from '../member-list.ts';
 import type { Connection, PemTexts } from '../connection.ts';
+import { type UnreadEndpoint, unreadEndpoint } from '../unread-endpoints.ts';
 import { leadershipOf, leaderView, mergeStatuses } from './merge-statuses.ts';
 import { nativeKv } from './native-kv.ts';
 
@@ -30,6 +31,11 @@ const STATUS_MS = 2000;
 const PROBE_KEY: Uint8Array = Buffer.from('raft-inspector/probe');
 const LOOK_AGAIN = 'Check with raft-inspector member list. You can run the same command again: nothing is done twice';
 
+interface Survey {
+  readonly statuses: NodeStatus[];
+  readonly unread: UnreadEndpoint[];
+}
+
 /** A cluster of the embedded engine, over its own client. */
 class NativeCluster implements LiveCluster {
   readonly kind = 'native';
@@ -37,10 +43,12 @@ class NativeCluster implements LiveCluster {
   constructor(
     private readonly client: RaftClient,
     private readonly traceparent: string | undefined,
+    private readonly isNamed: boolean,
   ) {}
 
   async memberList(options: CallOptions): Promise<MemberList> {
-    return mergeStatuses(await this.statuses(options));
+    const { statuses, unread } = await this.look(options);
+    return { ...mergeStatuses(statuses), ...(this.isNamed && unread.length > 0 && { unreadEndpoints: unread }) };
   }
 
   async leader(options: CallOptions): Promise<LeaderView> {
@@ -139,7 +147,11 @@ class NativeCluster implements LiveCluster {
     return Promise.resolve();
   }
 
-  private async statuses({ timeoutMs }: CallOptions): Promise<NodeStatus[]> {
+  private async statuses(options: CallOptions): Promise<NodeStatus[]> {
+    return (await this.look(options)).statuses;
+  }
+
+  private async look({ timeoutMs }: CallOptions): Promise<Survey> {
     const endsAt = performance.now() + timeoutMs;
     let answered = await this.survey(Math.min(timeoutMs, STATUS_MS)).catch((error: unknown) => {
       // When no member was fast enough, they get the rest of the time that the caller allows.
@@ -148,14 +160,14 @@ class NativeCluster implements LiveCluster {
       if (!wasSlow || leftMs < 100) throw error;
       return this.survey(leftMs);
     });
-    const { id, status } = leadershipOf(answered);
+    const { id, status } = leadershipOf(answered.statuses);
     const leftMs = endsAt - performance.now();
     // Only the leader knows how far the others are: where it is named and was too slow, it gets the rest of the time.
     if (id !== null && status === null && leftMs > 100) answered = await this.survey(leftMs);
     return answered;
   }
 
-  private async survey(timeoutMs: number): Promise<NodeStatus[]> {
+  private async survey(timeoutMs: number): Promise<Survey> {
     const answered = await this.client.statuses({ timeoutMs });
     const statuses = answered.flatMap((answer) => (answer.status === null ? [] : [answer.status]));
     const mixed = answered.find(({ error, isGiven }) => isGiven && error?.rule === 'wrong-lineage');
@@ -165,7 +177,10 @@ class NativeCluster implements LiveCluster {
         mixed.error.message,
         'Name endpoints of one cluster; after a forced recovery, endpoints of its present members',
       );
-    if (statuses.length > 0) return statuses;
+    const unread = answered.flatMap(({ address, isGiven, error }) =>
+      isGiven && error !== null ? [unreadEndpoint(address, error)] : [],
+    );
+    if (statuses.length > 0) return { statuses, unread };
     const telling = answered.find(
       (answer) => answer.error !== null && answer.error.rule !== 'unreachable' && answer.error.rule !== 'timeout',
     );
@@ -198,6 +213,7 @@ export async function openNativeCluster(connection: Connection): Promise<LiveClu
         token: connection.currentToken,
       }),
       connection.traceparent,
+      connection.isNamed === true,
     );
   } catch (cause) {
     throw new UsageError(

@@ -39,6 +39,10 @@ export async function lookAtState(
     revision: null,
     compactRevision: null,
   });
+  const unread = (detail: string): StateLook => ({
+    ...without(null, detail),
+    check: { name: NAME, ok: null, detail, isUnread: true },
+  });
   if (cluster.stateHashes === undefined || list.leader === null)
     return without(
       null,
@@ -61,12 +65,12 @@ export async function lookAtState(
     if (error instanceof RefusedError && error.rule === 'future-revision')
       return without(false, `revision ${revision} is missing: writes are lost`);
     if (error instanceof RefusedError && error.rule === 'not-authorized')
-      return without(null, 'state hash: not compared, this needs a user with the root role (ETCDCTL_USER)');
-    if (error instanceof InspectorError) return without(null, `state hash: ${error.message}`);
+      return unread('state hash: not compared, this needs a user with the root role (ETCDCTL_USER)');
+    if (error instanceof InspectorError) return unread(`state hash: ${error.message}`);
     throw error;
   }
   const [first] = hashes;
-  if (first === undefined) return without(null, 'state hash: no member reported one');
+  if (first === undefined) return unread('state hash: no member reported one');
   const compactRevision = first.compactRevision ?? null;
   return {
     check: {

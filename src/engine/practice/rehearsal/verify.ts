@@ -7,6 +7,7 @@ import { type MemberList, toleranceOf } from '../../live/member-list.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import { bumpedRevision, type RecoveryPlan, shortPlanId } from '../../model/plan.ts';
 import type { VerifyReport } from '../../model/verify-report.ts';
+import { checkEndpoints } from './endpoint-check.ts';
 import { operatorCheck } from './operator-check.ts';
 import { lookAtState, type RehearsedState } from './state-check.ts';
 
@@ -70,6 +71,7 @@ export async function verifyRecovery(
     ),
     await guarded('fences', () => fencesCheck(plan, list, cluster, left)),
     await guarded('alarms', () => alarmsCheck(cluster, options.dataDir ?? null, left)),
+    ...(await checkEndpoints(plan, list)),
   ];
   for (const command of [...plan.checks, ...(options.checks ?? [])])
     checks.push(
@@ -78,7 +80,7 @@ export async function verifyRecovery(
   const { voters, failuresTolerated } = toleranceOf(list.members);
   return {
     planId: plan.planId,
-    verdict: checks.some((check) => check.ok === false) ? 'failed' : 'verified',
+    verdict: verdictOf(checks),
     endpoints: [...options.endpoints],
     leader: list.leader,
     term: list.term,
@@ -90,6 +92,11 @@ export async function verifyRecovery(
     revision: state.revision,
     compactRevision: state.compactRevision,
   };
+}
+
+function verdictOf(checks: readonly CheckLine[]): VerifyReport['verdict'] {
+  if (checks.some(({ ok }) => ok === false)) return 'failed';
+  return checks.some(({ isUnread }) => isUnread === true) ? 'unverifiable' : 'verified';
 }
 
 /** What can be said of a running cluster that this tool cannot query: whether the operator's own checks pass. */
@@ -322,6 +329,7 @@ async function guarded(name: string, check: () => Promise<CheckLine>): Promise<C
         name,
         ok: null,
         detail: `${name}: not checked, this needs a user (ETCDCTL_USER=<name>:<password>) or a token (--token-file)`,
+        isUnread: true,
       };
     if (error instanceof InspectorError) return { name, ok: false, detail: `${name}: ${error.message}` };
     throw error;

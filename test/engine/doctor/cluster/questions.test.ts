@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
-import { standingOf } from '../../../../src/engine/doctor/check.ts';
+import { UnreachableError } from '../../../../src/engine/errors.ts';
+import { standingOf, stateOf } from '../../../../src/engine/doctor/check.ts';
 import { conditionChecks } from '../../../../src/engine/doctor/cluster/conditions.ts';
 import type { ClusterFacts } from '../../../../src/engine/doctor/cluster/facts.ts';
 import { hostCommands } from '../../../../src/engine/doctor/cluster/host-commands.ts';
@@ -8,7 +9,8 @@ import { nextOnHosts } from '../../../../src/engine/doctor/cluster/next-steps.ts
 import { progressChecks } from '../../../../src/engine/doctor/cluster/progress.ts';
 import { addressCheck, endpointCheck, standing, stateCheck } from '../../../../src/engine/doctor/cluster/standing.ts';
 import { type Vitals, vitalsIn } from '../../../../src/engine/doctor/cluster/vitals.ts';
-import { refuseMixed, type Voice } from '../../../../src/engine/doctor/cluster/voices.ts';
+import { clustersIn } from '../../../../src/engine/doctor/cluster/several-clusters.ts';
+import type { Voice } from '../../../../src/engine/doctor/cluster/voices.ts';
 import { down, listOf, member } from '../../../helpers/fake-live-cluster.ts';
 
 const DAY_MS = 86_400_000;
@@ -181,14 +183,24 @@ describe('what doctor asks a cluster', () => {
     assert.match(judged(hash('n1', 1, 9), hash('n2', 2, 8))?.detail ?? '', /^not known/);
   });
 
-  it('endpoints of two clusters are refused, and the odd one is named', () => {
-    const other = { ...healthy, clusterId: 'ff' };
+  it('tells the endpoints of two clusters apart, and not those of one whose name could not be read', () => {
     const voices = ['a:1', 'b:1'].map((endpoint): Voice => ({ endpoint, list: healthy }));
-    assert.throws(() => refuseMixed([...voices, { endpoint: 'c:1', list: other }]), {
-      rule: 'mixed-clusters',
-      hint: /^Leave out .+ perhaps c:1\./,
-    });
-    refuseMixed(voices);
+    const groups = (clusterId: string) =>
+      clustersIn([...voices, { endpoint: 'c:1', list: { ...healthy, clusterId } }]).map(({ endpoints }) =>
+        endpoints.join(),
+      );
+    assert.deepEqual(groups('ff').toSorted(), ['a:1,b:1', 'c:1']);
+    assert.deepEqual(groups('consul'), ['a:1,b:1,c:1']);
+  });
+
+  it('is not well while an endpoint or the state of the members cannot be read', () => {
+    const unread = { endpoint: 'c:1', problem: 'permission denied' };
+    const voices: Voice[] = [
+      { endpoint: 'a:1', list: healthy },
+      { ...unread, list: null, hint: '' },
+    ];
+    assert.equal(stateOf(endpointCheck({ ...healthy, unreadEndpoints: [unread] }, voices)), 'unverified');
+    assert.equal(stateOf(stateCheck(healthy, new UnreachableError('no answer in time', ''))), 'unverified');
   });
 
   it('names the hosts to look at, and addresses that lead nowhere', () => {

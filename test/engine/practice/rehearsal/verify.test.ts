@@ -174,13 +174,13 @@ describe('recover verify: what is asked of the running result', () => {
       });
   });
 
-  it('fails nothing for who may not ask', async () => {
+  it('is unverifiable, not failed, for a user who may not ask', async () => {
     const cluster = result();
     cluster.kv = () => {
       throw new RefusedError('not-authorized', 'write: etcdserver: user name is empty', '');
     };
     const report = await verify(cluster);
     const line = report.checks.find((check) => check.name === 'write');
-    assert.deepEqual([report.verdict, line?.ok], ['verified', null], line?.detail);
+    assert.deepEqual([report.verdict, line?.ok], ['unverifiable', null], line?.detail);
   });
 });

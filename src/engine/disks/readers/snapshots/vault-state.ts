@@ -34,7 +34,6 @@ export function verifyVaultState(source: FileSource, target: string): Verified {
       term: state?.term ?? null,
       index: state?.index ?? null,
       confState: servers && { voters: votersOf(servers), learners: learnersOf(servers) },
-      takenAt: new Date(source.mtimeMs).toISOString(),
     },
     list,
   );

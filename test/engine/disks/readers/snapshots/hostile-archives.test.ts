@@ -280,6 +280,19 @@ describe('hostile and broken snapshot archives', () => {
     assert.equal((await judge(zlib.gzipSync(tarOf(consulFiles(state))))).report?.verdict, 'bad');
   });
 
+  it('lists the sealed sums of Vault as not checked, and calls them damaged when they are empty or cut short', async () => {
+    const state = Buffer.concat(Array.from({ length: 5 }, () => Buffer.from([6, 0x0a, 1, 0x6b, 0x12, 1, 0x76])));
+    const sealed = Buffer.concat([Buffer.from([0x0a, 0xb4, 0x01]), Buffer.alloc(180, 9)]);
+    const found = [];
+    for (const body of [sealed, sealed.subarray(0, 100), Buffer.alloc(183), Buffer.alloc(0)]) {
+      const { report } = await judge(
+        zlib.gzipSync(tarOf([...consulFiles(state), { name: 'SHA256SUMS.sealed', body }])),
+      );
+      found.push(`${report?.verdict} ${report?.checks.find(({ name }) => name === 'sealed')?.ok}`);
+    }
+    assert.deepEqual(found, ['verified null', 'bad false', 'bad false', 'bad false']);
+  });
+
   it('refuses a FIFO and a missing file with a reason, and an empty directory', async () => {
     await assert.rejects(verifySnapshotPath(path.join(directory, 'missing.snap')), /no such file/);
     const fifo = path.join(directory, 'pipe.snap');

@@ -1,0 +1,36 @@
+import type { CheckLine } from '../model/check-line.ts';
+import { finding, type Finding } from '../model/finding.ts';
+
+/** An endpoint that the operator named and that said nothing about the cluster. Another cluster may be behind it. */
+export interface UnreadEndpoint {
+  readonly endpoint: string;
+  readonly problem: string;
+}
+
+interface WithUnread {
+  readonly unreadEndpoints?: readonly UnreadEndpoint[];
+}
+
+export const UNREAD_FIX = 'If it belonged to a former member, leave it out. Otherwise find out why it cannot be read';
+
+/** The reason without what was asked for, and without the endpoint, which is shown beside it. */
+export function unreadEndpoint(endpoint: string, error: unknown): UnreadEndpoint {
+  const message = error instanceof Error ? error.message : String(error);
+  const text = message.replace(/^(?:status|member list|no member answered): /, '');
+  const at = [`${endpoint} `, `${endpoint}: `].find((start) => text.startsWith(start));
+  return { endpoint, problem: text.slice(at?.length ?? 0) };
+}
+
+export function showUnread({ endpoint, problem }: UnreadEndpoint): string {
+  return `${endpoint} could not be read: ${problem}`;
+}
+
+export function unreadFindings({ unreadEndpoints = [] }: WithUnread): Finding[] {
+  return unreadEndpoints.map((unread) => finding('endpoint-unread', 'warn', showUnread(unread), { fix: UNREAD_FIX }));
+}
+
+/** One check for all of them; none where every endpoint was read. */
+export function unreadChecks({ unreadEndpoints = [] }: WithUnread): CheckLine[] {
+  const detail = unreadEndpoints.map(showUnread).join('; ');
+  return unreadEndpoints.length === 0 ? [] : [{ name: 'endpoints', ok: null, detail, isUnread: true }];
+}
