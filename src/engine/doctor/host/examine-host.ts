@@ -5,7 +5,7 @@ import { listDirectory } from '../../disks/readers/file-source.ts';
 import { detectReader } from '../../disks/readers/index.ts';
 import { readPermitted } from '../../disks/readers/permission.ts';
 import { PermissionError } from '../../errors.ts';
-import { type DoctorCheck, good, notKnown, warning } from '../check.ts';
+import { type DoctorCheck, good, notKnown, stateOf, unread, warning } from '../check.ts';
 import { type CertificateFiles, checkCertificate } from './certificates.ts';
 import { type Ask, clockFacts, judgeClock } from './clock.ts';
 import { type FileSystemFacts, fileSystemOf, judgeFileSystem } from './disk.ts';
@@ -21,8 +21,8 @@ import { type ServerKind, timingOf } from './timing.ts';
 
 /** What `doctor host` answers. */
 export interface HostReport {
-  /** `ill`: a check failed. */
-  readonly state: 'well' | 'ill';
+  /** `ill`: a check failed. `unverified`: none did, but this user may not read something that is required. */
+  readonly state: 'well' | 'ill' | 'unverified';
   /** Null where no member was found: then only the host itself was examined. */
   readonly dataDir: string | null;
   readonly kind: ServerKind | null;
@@ -66,16 +66,13 @@ export async function examineHost(options: HostOptions): Promise<HostReport> {
       checkCertificate(files, { hosts: secureHosts(told.settings, files.name), uid, nowMs: Date.now() }),
     ),
   ];
-  return { state: checks.some(({ ok }) => ok === false) ? 'ill' : 'well', dataDir, kind, pid, checks };
+  return { state: stateOf(checks), dataDir, kind, pid, checks };
 }
 
 function notFound({ unseen }: HostServer): DoctorCheck {
-  return notKnown(
-    'data',
-    unseen === undefined
-      ? 'no member found on this host; name its data directory'
-      : `${unseen} runs here as another user; run this as root`,
-  );
+  return unseen === undefined
+    ? notKnown('data', 'no member found on this host; name its data directory')
+    : unread('data', `${unseen} runs here as another user; run this as root`);
 }
 
 async function checkData(
@@ -97,7 +94,7 @@ async function checkData(
   return [
     judgeContent(kind, dataDir, foundingOf(told)),
     judgeSyncs(await syncTimes(logDir, disk, measures), timingOf(kind, told.settings)),
-    ...(disk === null ? [notKnown('disk-space', 'the directory cannot be looked at')] : judgeFileSystem(disk, logDir)),
+    ...(disk === null ? [unread('disk-space', 'the directory cannot be looked at')] : judgeFileSystem(disk, logDir)),
     ...ownership,
   ];
 }
@@ -113,7 +110,7 @@ function judgeContent(kind: ServerKind | null, dataDir: string, founding: Foundi
       ? good(name, 'empty, as for a new member')
       : warning(name, 'no Raft data', 'If a member should have its data here, check the path');
   } catch (error) {
-    if (error instanceof PermissionError) return notKnown(name, HIDDEN);
+    if (error instanceof PermissionError) return unread(name, HIDDEN);
     throw error;
   }
 }
@@ -167,7 +164,7 @@ function checkPorts({ kind, pid, told, hidden }: HostServer, proc: string): Doct
   const listeners = listenersOn(new Set(ports.ports.map(({ port }) => port)), pid, proc);
   // Its own server may be one of those that this user cannot see.
   if (pid === null && hidden > 0 && listeners?.some((listener) => listener.pid === null) === true)
-    return notKnown('ports', `${listeners[0]?.port} is in use, and only root can see by whom`);
+    return unread('ports', `${listeners[0]?.port} is in use, and only root can see by whom`);
   return judgePorts(ports, listeners, pid);
 }
 

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import net from 'node:net';
 import { RefusedError } from '../../../../src/engine/errors.ts';
 import type { StateHash } from '../../../../src/engine/live/cluster.ts';
 import type { RehearsedState } from '../../../../src/engine/practice/rehearsal/state-check.ts';
@@ -59,6 +60,25 @@ describe('recover verify: what is asked of the running result', () => {
     const cluster = result();
     const report = await verify(cluster);
     assert.deepEqual([report.verdict, wrong(report), cluster.writes], ['verified', [], 1]);
+  });
+
+  it('expects former members to be silent, and is unverifiable while another endpoint cannot be read', async () => {
+    const server = net.createServer((socket) => socket.destroy());
+    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+    const endpoint = `http://127.0.0.1:${(server.address() as net.AddressInfo).port}`;
+    const verdict = async (formerHost: string): Promise<string> => {
+      const former = { id: 'b2', name: 'n2', addresses: [`http://${formerHost}:2380`], role: 'voter' as const };
+      const cluster = result({ unreadEndpoints: [{ endpoint, problem: 'no answer' }] });
+      const moved = { ...plan, cluster: { ...plan.cluster, members: [former] } };
+      return (await verifyRecovery(moved, cluster, { timeoutMs: 30_000, endpoints: [endpoint], ...cluster.time }))
+        .verdict;
+    };
+    const whileListening = await verdict('127.0.0.1');
+    await new Promise((resolve) => server.close(resolve));
+    assert.deepEqual(
+      [whileListening, await verdict('127.0.0.1'), await verdict('elsewhere')],
+      ['unverifiable', 'verified', 'unverifiable'],
+    );
   });
 
   it('waits for a leader, and until it has committed what the plan holds', async () => {
