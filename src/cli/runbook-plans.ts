@@ -6,6 +6,8 @@ import { checkPeerAddress, startCommand } from '../engine/live/join-settings.ts'
 import { type LiveMember, memberNamed, type MemberList, nameOf } from '../engine/live/member-list.ts';
 import { type MembershipRequest, planMembership } from '../engine/live/membership-plan.ts';
 import { canBeAsked, ownApi, type RecoveryPlan } from '../engine/model/plan.ts';
+import { withoutCredentials } from '../engine/model/secrets.ts';
+import { refuseCredentials } from './endpoints.ts';
 import { recoveryRunbook } from '../engine/runbook/recovery-runbook.ts';
 import { replaceRunbook } from '../engine/runbook/replace-runbook.ts';
 import { type Blank, blank, type Runbook } from '../engine/runbook/runbook.ts';
@@ -50,6 +52,7 @@ export async function runbookOfUpgrade(
   file: string,
   flags: LiveFlagValues,
 ): Promise<{ planId: string; runbook: Runbook }> {
+  for (const endpoint of flags.endpoint ?? []) refuseCredentials(endpoint);
   const plan = await readUpgradePlan(file);
   const given = respell(liveFlags, flags).length === 0 ? (plan.connection as LiveFlagValues) : flags;
   const endpoint = given.endpoint === undefined ? undefined : [[given.endpoint].flat().join(',')];
@@ -69,6 +72,7 @@ export function runbookOfRecovery(
   flags: LiveFlagValues,
   start: string | undefined,
 ): Runbook {
+  for (const endpoint of flags.endpoint ?? []) refuseCredentials(endpoint);
   const typed = respell(liveFlags, flags);
   const reached = typed.length > 0 ? typed : reachedBy(plan);
   const isLab = reached?.[0] === '--lab';
@@ -103,7 +107,7 @@ function reachedBy(plan: RecoveryPlan): string[] | null {
     return reachedWith(plan) ?? ['--endpoint', endpointOf(plan).shown];
   const flag = (name: string, value: string | null): string[] => (value === null ? [] : [name, value]);
   return [
-    ...connection.endpoints.flatMap((endpoint) => ['--endpoint', endpoint]),
+    ...connection.endpoints.flatMap((endpoint) => ['--endpoint', withoutCredentials(endpoint)]),
     ...flag('--cacert', connection.cacert),
     ...flag('--cert', connection.cert),
     ...flag('--key', connection.key),

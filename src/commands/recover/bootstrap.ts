@@ -2,7 +2,7 @@ import { afterApplyLines, resultFindings, verifyCommand } from '../../cli/after-
 import type { Answer } from '../../cli/answer.ts';
 import { isLabMember, refusalFindings, severeReason } from '../../cli/apply-consent.ts';
 import { CaseCommand, namingWords, planInCase } from '../../cli/case-command.ts';
-import { askingWorld } from '../../cli/asking-others.ts';
+import { askingWorld, othersFlags } from '../../cli/asking-others.ts';
 import { backupFlags, caseFlags } from '../../cli/case-flags.ts';
 import { changeFlags, consentTo, shortId } from '../../cli/consent.ts';
 import { factFlags } from '../../cli/fact-flags.ts';
@@ -62,6 +62,7 @@ After an interruption, recover apply continues with the plan that was written. r
     ...placeFlags,
     ...changeFlags,
     ...connectionFlags,
+    'token-file': othersFlags['token-file'],
     ...factFlags,
   };
 
@@ -108,7 +109,7 @@ After an interruption, recover apply continues with the plan that was written. r
     const begun = await planInCase(caseDir, made.planId);
     const plan = begun?.plan ?? made;
     const options = { backupDir: flags['backup-dir'], caseDir, overrides: [...lifted], progress: this.progress };
-    const world = await askingWorld(plan, {});
+    const world = await askingWorld(plan, { given: flags });
     const prepared = await prepareApply(plan, options, world);
     const { preview } = prepared;
     // Without a cluster id, the server's id is confirmed: that of the plan would differ in the next run.
@@ -146,7 +147,10 @@ After an interruption, recover apply continues with the plan that was written. r
     const planFile = begun?.file ?? newPlanFile(caseDir);
     if (begun === null) writeNewFile(planFile, planText(plan));
     const confirmed = isLab ? [] : ['--confirm', shortId(plan.cluster.clusterId ?? plan.planId)];
-    this.changing(toolCommand('recover apply', planFile, ...respell(backupFlags, flags), '--execute', ...confirmed));
+    const kept = APPLY_OVERRIDES.filter((rule) => lifted.has(rule)).flatMap((rule) => ['--override', rule]);
+    this.changing(
+      toolCommand('recover apply', planFile, ...respell(backupFlags, flags), ...kept, '--execute', ...confirmed),
+    );
     const apply = await prepared.run(this.showSteps(['backup', 'build', 'check', 'swap']));
     const verify = verifyCommand(plan, namingWords(planFile, caseDir, flags.case));
     return {

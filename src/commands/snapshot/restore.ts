@@ -2,6 +2,7 @@ import path from 'node:path';
 import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { ChangeCommand } from '../../cli/change-command.ts';
+import { refuseCredentials } from '../../cli/endpoints.ts';
 import { telling } from '../../cli/failure.ts';
 import { overridesOf } from '../../cli/live-command.ts';
 import { BUMP_SUMMARY } from '../../cli/plan-flags.ts';
@@ -57,6 +58,7 @@ Kubernetes data gets a revision bump, and a NOSPACE alarm is cleared. The output
     const { args, flags } = await this.parse(SnapshotRestore);
     const overrides = overridesOf(this.globals.override, [UNVERIFIED]);
     const addresses = flags.address ?? [];
+    for (const address of addresses) refuseCredentials(address);
     const typed = (lifted: Iterable<string>, ...more: string[]): string =>
       toolCommand(
         'snapshot restore',
