@@ -24,8 +24,8 @@ const TIMEOUT_MS = 30_000;
 
 export default class RecoverVerify extends CaseCommand<VerifyReport> {
   static override summary = 'Check the running cluster against the plan';
-  static override description = `Waits for a leader (--timeout, default 30s), compares the state with the plan or the
-rehearsal, then writes a key under raft-inspector/verify/, reads it back and deletes it.
+  static override description = `Waits 30s for a leader; --timeout changes that, and limits the whole run. Compares the
+state with the plan or the rehearsal, then writes a key under raft-inspector/verify/, reads it back and deletes it.
 
 Connects as the plan says, or to --endpoint. --check runs a shell command of yours, with RAFT_INSPECTOR_ENDPOINTS set.
 Whatever could not be checked is shown with a dash and does not count as a failure. Exit 3 when a check failed,

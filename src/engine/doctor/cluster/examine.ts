@@ -127,7 +127,7 @@ async function explain(error: unknown, access: ClusterAccess, timeoutMs: number)
   if (error instanceof MixedClustersError) throw await describeClusters(error.groups, access.only, timeoutMs);
   const isMixed = error instanceof RefusedError && ['mixed-clusters', 'wrong-lineage'].includes(error.rule);
   if (!(isMixed || error instanceof UnreachableError) || access.endpoints.length < 2) throw error;
-  const voices = await hearEach(access.endpoints, access.only, timeoutMs);
+  const voices = await hearEach(access.endpoints, access.only, Math.min(timeoutMs, LOOK_MS));
   const groups = clustersIn(voices);
   if (groups.length > 1) throw await describeClusters(groups, access.only, timeoutMs, isMixed ? error.rule : undefined);
   const silent = voices.flatMap((voice) => (voice.list === null ? [voice] : []));

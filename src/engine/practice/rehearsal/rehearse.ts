@@ -1,8 +1,9 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { DriftError, InspectorError, RefusedError, UsageError } from '../../errors.ts';
+import { DriftError, InspectorError, RefusedError, UnreachableError, UsageError } from '../../errors.ts';
 import { showSize } from '../../model/measure-words.ts';
+import { isTimeUp } from '../../files/time-limit.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import type { RecoveryPlan } from '../../model/plan.ts';
 import type { Progress } from '../../model/reading.ts';
@@ -184,6 +185,9 @@ class Rehearsal {
       if (isSystemError(error) || error instanceof PhaseFailed) return end(false, error.message);
       if (error instanceof DriftError || error instanceof UsageError || !(error instanceof InspectorError)) throw error;
       if (name !== 'verify' && error instanceof RefusedError) throw error;
+      // Running out of time before the server starts says nothing about the plan.
+      if (this.server === null && isTimeUp())
+        throw new UnreachableError(`the rehearsal was ${error.message}`, 'Run it again with a longer --timeout');
       return end(false, error.message);
     }
   }
