@@ -7,9 +7,11 @@ import path from 'node:path';
 import type { MemberList } from '../../src/engine/live/member-list.ts';
 import type { UpgradeReport } from '../../src/engine/upgrade/upgrade-report.ts';
 import { BIN, BUILT_PROGRAM, ensureBuilt, type Envelope } from '../helpers/cli.ts';
+import { etcdBinariesMissing } from '../helpers/etcd-binaries.ts';
+import { EtcdTrio } from '../helpers/etcd-trio.ts';
 import { hashicorpBinary, HashicorpServers } from '../helpers/hashicorp-servers.ts';
 import { RestartAgent } from '../helpers/restart-agent.ts';
-import { skipSaying } from '../helpers/skip-without.ts';
+import { skipSaying, skipWithout } from '../helpers/skip-without.ts';
 
 describe('live: a rolling restart', function () {
   this.timeout(240_000);
@@ -47,6 +49,36 @@ describe('live: a rolling restart', function () {
       assertRestarted(await run<UpgradeReport>(['upgrade', 'run', 'up.json', '--execute']));
     } finally {
       await run(['lab', 'down', '--dir', 'lab']);
+    }
+  });
+
+  it('of etcd with certificates: a member that was only paused is not taken for restarted', async function () {
+    skipWithout(this, etcdBinariesMissing());
+    const trio = await EtcdTrio.startSecured('3.5');
+    let isPausedOnly = true;
+    const agent = await RestartAgent.start(async (name) => {
+      const server = trio.server(name);
+      assert.ok(server);
+      if (isPausedOnly) {
+        process.kill(server.pid, 'SIGSTOP');
+        setTimeout(() => process.kill(server.pid, 'SIGCONT'), 5000);
+        return;
+      }
+      await server.stop();
+      await trio.run(name, '3.5', { awaitLeader: false });
+    });
+    try {
+      const to = (await run<MemberList>(['member', 'list', ...trio.words])).data.members[0]?.version ?? '';
+      await run(['upgrade', 'plan', '--to', to, ...trio.words, '--hook-restart', agent.hook(), '-o', 'up.yaml']);
+      const paused = await run<UpgradeReport>(['upgrade', 'run', 'up.yaml', '--execute']);
+      assert.equal(paused.exit.code, 8);
+      assert.match(paused.findings[0]?.message ?? '', /was not restarted/);
+      isPausedOnly = false;
+      assertRestarted(await run<UpgradeReport>(['upgrade', 'run', 'up.yaml', '--execute']));
+      assert.equal(agent.restarts.length, 4);
+    } finally {
+      agent.end();
+      await trio.end();
     }
   });
 

@@ -94,6 +94,14 @@ describe("live: a drill on the operator's own etcd", function () {
     assert.match(next.join(), /^raft-inspector drill run drill.yaml /);
   });
 
+  it('does not pass when the stop command only pauses the member', async () => {
+    const pids = trio.names.map((name) => `${name}) pid=${trio.server(name)?.pid};;`).join(' ');
+    const signal = (name: string): string => `case $RAFT_INSPECTOR_MEMBER in ${pids} esac; kill -${name} $pid`;
+    const { data, exit } = await drill(clusterId, '--hook-stop', signal('STOP'), '--hook-start', signal('CONT')).ended;
+    assert.deepEqual([exit.code, data.verdict], [11, 'could-not-run']);
+    assert.match(data.problem ?? '', /^the stop command for n\d ended with 0, but its process was not stopped$/);
+  });
+
   it('killed while the leader is down: the same command starts it first, and then asks whether to go on', async () => {
     const { child, ended } = drill(clusterId);
     await until('the leader to be stopped', () => asked.length === 1, 60_000);

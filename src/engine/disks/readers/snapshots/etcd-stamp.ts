@@ -3,7 +3,7 @@ import type { FileSource } from '../file-source.ts';
 
 /**
  * An etcd snapshot does not say when it was taken, so `snapshot save` writes the time into bytes that bbolt leaves
- * unused: its first page holds 80 bytes of data and is otherwise zero. See docs/decisions/etcd-snapshot-time.md.
+ * unused: its first page holds 80 bytes of data and is otherwise zero. See docs/decisions/0013-etcd-snapshot-time.md.
  */
 const STAMP_OFFSET = 256;
 const STAMP_BYTES = 64;
