@@ -75,6 +75,24 @@ describe('library: requests that must not end a member', () => {
     assert.deepEqual(members.failures, []);
   });
 
+  it('lists jobs after an id that is longer than any key of the store', async () => {
+    const config = await members.founder({ machine: 'jobs' });
+    await members.start(config);
+    const client = await members.client('operator', [config]);
+    const jobs = new JsonClient(client);
+    for (const job of ['a', 'z']) await jobs.do({ op: 'add', job }, CALL);
+    // It moves the rows from memory into the store.
+    await client.takeSnapshot(CALL);
+    for (const length of [1100, 2000, 60_000]) {
+      const answer = await jobs.ask({ op: 'list', after: 'm'.repeat(length) }, LINEARIZABLE);
+      assert.deepEqual(
+        (answer['jobs'] as { id: string }[]).map(({ id }) => id),
+        ['z'],
+      );
+    }
+    assert.deepEqual(members.failures, []);
+  });
+
   it('answers or refuses odd operator calls and oversized names', async () => {
     const config = await members.founder({ machine: 'config' });
     await members.start(config);

@@ -1,6 +1,13 @@
 import { KV_MAX_KEY_BYTES, KV_MAX_VALUE_BYTES } from '../../native/kv-command.ts';
 import type { KvEvent } from '../../native/kv-query.ts';
-import { afterPrefix, compareBytes, type KvRecord, PLAIN_KEY_BYTES, startsWith } from '../../native/kv-record.ts';
+import {
+  afterPrefix,
+  compareBytes,
+  type KvRecord,
+  MAX_PLACE_BYTES,
+  PLAIN_KEY_BYTES,
+  startsWith,
+} from '../../native/kv-record.ts';
 import type { KvStateHash } from '../../native/kv-state-hash.ts';
 import { pooledCopy } from '../../native/pooled-bytes.ts';
 import type { LayeredState } from './layered-state.ts';
@@ -36,7 +43,8 @@ export class OpenTable implements Table {
 
   *range(prefix: Uint8Array, from: Uint8Array | null = null): Generator<readonly [Uint8Array, KvRecord]> {
     const start = prefix.subarray(0, PLAIN_KEY_BYTES);
-    const begin = from !== null && compareBytes(from, start) > 0 ? from : start;
+    // LMDB throws on a bound that is longer than its keys. One byte beyond the longest place selects the same rows.
+    const begin = from !== null && compareBytes(from, start) > 0 ? from.subarray(0, MAX_PLACE_BYTES + 1) : start;
     for (const found of this.state.range(begin, afterPrefix(start))) if (startsWith(found[1].key, prefix)) yield found; // a long prefix ends beyond what places tell apart
   }
 
