@@ -4,7 +4,7 @@ import { EXIT, InspectorError, RefusedError } from '../engine/errors.ts';
 import { hostOf, isLoopback } from '../engine/doctor/cluster/host-commands.ts';
 import { waitForMember } from '../engine/live/caught-up.ts';
 import { ASSIGNS_IDS, type ClusterKind, JOINS_BY_ITSELF, type LiveCluster } from '../engine/live/cluster.ts';
-import { joinSettings, startCommand } from '../engine/live/join-settings.ts';
+import { joinSettings, type Reached, startCommand } from '../engine/live/join-settings.ts';
 import { memberNamed, type MemberList } from '../engine/live/member-list.ts';
 import type { MemberDiff } from '../engine/live/membership-effect.ts';
 import { type MembershipPlan, type MembershipRequest, planMembership } from '../engine/live/membership-plan.ts';
@@ -17,8 +17,10 @@ import { ChangeCommand } from './change-command.ts';
 import { changeFlags, consentTo, shortId } from './consent.ts';
 import { changedNothing, overridesOf, REAL_TIME, withCluster } from './live-command.ts';
 import { liveFlags, type OpenedCluster } from './live-flags.ts';
+import { hostAdviceLines, thirdVoterCommands } from './growth-advice.ts';
 import { escapeControl } from './escape.ts';
 import { writeError } from './output.ts';
+import { manner } from './manner.ts';
 import { showDuration } from './measure.ts';
 import { commandLine, toolCommand } from './quote.ts';
 import { type ChangeState, membershipChangeLines } from './render/cluster.ts';
@@ -99,7 +101,7 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
       const { severe } = plan;
       const confirming = severe !== null && !isLab ? ['--confirm', shortId(clusterId)] : [];
       const again = commandLine('raft-inspector', ...use.words, ...opened.words, '--execute', ...confirming);
-      const settings = isLab ? [] : settingsFor(request, list, cluster.kind);
+      const settings = isLab ? [] : settingsFor(request, list, cluster.kind, opened);
       const planned = { opened, plan, settings, machine: list.machine, again, isAsked: flags.execute };
       if (plan.steps.every((step) => step.isDone)) {
         const [first] = plan.steps;
@@ -132,7 +134,8 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
     const start = newcomer === '' ? [] : startCommand(cluster.kind, settings, newcomer, planned.machine);
     if (start.length > 0) {
       const what = `Start ${newcomer} now; this command waits up to ${showDuration(timeoutMs)} until it has caught up:`;
-      writeError([what, '', ...start.map((line) => `  ${line}`), '', ''].map(escapeControl).join('\n'));
+      const advice = hostAdviceLines(plan, cluster.kind, settings, manner().errorStyle);
+      writeError([what, '', ...start.map((line) => `  ${line}`), '', ...advice, '', ''].map(escapeControl).join('\n'));
     }
     const options = { timeoutMs, journal: journal ?? NO_JOURNAL, ...REAL_TIME };
     const run = await runMembership(cluster, plan, options).finally(() => journal?.close());
@@ -143,7 +146,10 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
     const wait = isAwaited && use.awaits !== null ? await caughtUp(cluster, use.awaits, leftMs) : null;
     const failure = run.failure ?? wait?.failure ?? null;
     const whole = { ...run, steps: [...run.steps, ...(wait?.steps ?? [])], failure };
-    if (failure === null) return answerOf(planned, 'done', nextCommands(use, opened, run.given), whole, journal?.file);
+    if (failure === null) {
+      const third = use.awaits === null && !opened.isLab ? thirdVoterCommands(plan, opened.words) : [];
+      return answerOf(planned, 'done', [...nextCommands(use, opened, run.given), ...third], whole, journal?.file);
+    }
     const resume = run.failure === null ? toolCommand('member wait', use.awaits ?? '', ...opened.words) : again;
     const answer = answerOf(planned, 'partial', [resume], whole, journal?.file);
     const fix = failure instanceof InspectorError ? failure.hint : '';
@@ -210,7 +216,10 @@ function answerOf(
     findingsDecide: state !== 'partial',
     exits: state === 'partial' ? [EXIT.partial] : [],
     next,
-    screen: (style) => membershipChangeLines({ plan, state, kind, run, needsConfirm, start, findings }, style),
+    *screen(style) {
+      yield* membershipChangeLines({ plan, state, kind, run, needsConfirm, start, findings }, style);
+      if (!opened.isLab) yield* hostAdviceLines(plan, kind, start.length === 0 ? [] : settings, style);
+    },
   };
 }
 
@@ -231,14 +240,19 @@ function hasChanged(plan: MembershipPlan, steps: readonly StepReport[]): boolean
 }
 
 /** What the newcomer of a request is started with; nothing where none joins. */
-export function settingsFor(request: MembershipRequest, list: MemberList, kind: ClusterKind): string[] {
+export function settingsFor(
+  request: MembershipRequest,
+  list: MemberList,
+  kind: ClusterKind,
+  reached?: Reached,
+): string[] {
   if (request.kind !== 'add' && request.kind !== 'replace') return [];
   const { id, name, address } = request;
   const old = request.kind === 'replace' ? memberNamed(list, request.old) : undefined;
   // A member that is down leaves before the newcomer starts: then it is no longer in the list that etcd compares.
   const members =
     old !== undefined && !old.healthy ? list.members.filter((member) => member.id !== old.id) : list.members;
-  return joinSettings(kind, { ...list, members }, { id, name, address });
+  return joinSettings(kind, { ...list, members }, { id, name, address }, reached);
 }
 
 /**

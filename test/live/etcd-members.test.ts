@@ -4,7 +4,7 @@ import type { MembershipChangeReport } from '../../src/cli/membership-command.ts
 import type { MemberList } from '../../src/engine/live/member-list.ts';
 import { openEtcdCluster } from '../../src/engine/live/etcd/etcd-cluster.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
-import { BUILT_PROGRAM, ensureBuilt, type Envelope, type Ran, runJson } from '../helpers/cli.ts';
+import { BUILT_PROGRAM, ensureBuilt, type Envelope, type Ran, runCli, runJson } from '../helpers/cli.ts';
 import { etcdBinaries, etcdBinariesMissing } from '../helpers/etcd-binaries.ts';
 import { etcdctl } from '../helpers/etcd-server.ts';
 import { EtcdTrio } from '../helpers/etcd-trio.ts';
@@ -42,11 +42,15 @@ describe('live: members of etcd that died, came back empty or moved', function (
       preview.steps.map(({ id }) => id.replace(/ [0-9a-f]{13,16}$/, ' <id>')),
       ['remove <id>', 'add-learner n3', 'wait n3', 'promote n3'],
     );
+    const screen = runCli(['member', 'replace', 'n3', 'n3', url, ...trio.words], { members: 'own' }).stdout;
+    assert.match(screen, /Start it on the host of n3:\n.*Keep it from starting/);
+    assert.match(screen, /^ +--initial-cluster=n\d=.*n3=http\S+\n +--initial-cluster-state=existing\n.*/m);
+    assert.match(screen.replaceAll(/\s+/g, ' '), /paths, file names and client ports are guesses/);
     // The server is started as soon as the cluster takes it.
     const starting = (async (): Promise<void> => {
-      const has = (): number => member<MemberList>('list').envelope.data.members.length;
-      while (has() !== 2) await new Promise((resolve) => setTimeout(resolve, 50));
-      while (has() !== 3) await new Promise((resolve) => setTimeout(resolve, 50));
+      const hasLearner = (): boolean =>
+        member<MemberList>('list').envelope.data.members.some(({ role }) => role === 'learner');
+      while (!hasLearner()) await new Promise((resolve) => setTimeout(resolve, 50));
       await trio.run('n3', '3.5', { state: 'existing', awaitLeader: false });
     })();
     const words = ['member', 'replace', 'n3', 'n3', url, '--endpoint', trio.endpoints[0] ?? '', ...confirmed()];

@@ -111,6 +111,20 @@ describe('live: what a restored or recovered etcd member starts with', function 
     await recovered.put('key', 'accepted');
   });
 
+  it('applies a later plan without an override, once the server has run on the result of an earlier one', async () => {
+    await backUp('key');
+    const recover = (by: string) => {
+      const preview = runJson(['recover', 'bootstrap', 'old', '--bump-revision', by], { cwd: root });
+      return preview.code === 0 ? runJson(preview.envelope.next[0]?.split(' ').slice(1) ?? [], { cwd: root }) : preview;
+    };
+    assert.equal(recover('100').code, 0);
+    assert.ok(recover('200').envelope.findings.some(({ rule }) => rule === 'other-plan'));
+    await (await start('old')).put('since', 'written');
+    await server?.stop();
+    assert.equal(recover('1000').code, 0);
+    assert.deepEqual(await (await start('old')).count(), { keys: 2, revision: 1103 });
+  });
+
   it('prints a start command that works with an https address', async () => {
     await backUp('key');
     const [peer, client] = await freePorts(2);

@@ -9,7 +9,7 @@ export function* manualLines(heading: string, steps: readonly ManualStep[], styl
   yield* hang(style, '  ', heading);
   for (const { text, command } of steps) {
     yield* hang(style, '    - ', text);
-    if (command !== undefined) yield `      ${command}`;
+    for (const line of command?.split('\n') ?? []) yield `      ${line}`;
   }
 }
 

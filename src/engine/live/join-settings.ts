@@ -2,6 +2,8 @@ import fs from 'node:fs';
 import type { MemberId } from '../raft/core/types.ts';
 import { isBuiltIn } from '../raft/native/machine-names.ts';
 import { RefusedError, UsageError } from '../errors.ts';
+import { isNotData } from '../files/not-data.ts';
+import { isLoopback } from '../raft/node/config-schema.ts';
 import type { ClusterKind } from './cluster.ts';
 import { shellQuote } from '../model/shell-quote.ts';
 import { yamlText } from '../model/yaml-text.ts';
@@ -14,14 +16,21 @@ interface Newcomer {
   readonly address: string;
 }
 
+/** How this tool has reached the cluster. */
+export interface Reached {
+  readonly endpoints: readonly string[];
+  /** `ca`: the authority that it was told to trust; null for those of the system. */
+  readonly tls: { readonly ca?: string | null } | null;
+}
+
 /**
  * What a joining member is started with, one setting a line, as its own software spells them: flags quoted for a shell,
  * or lines of a configuration in YAML. etcd compares the list with what the cluster holds: every member, with exactly
  * the stored peer URLs.
  */
-export function joinSettings(kind: ClusterKind, list: MemberList, newcomer: Newcomer): string[] {
+export function joinSettings(kind: ClusterKind, list: MemberList, newcomer: Newcomer, reached?: Reached): string[] {
   if (kind === 'etcd') return etcdSettings(list, newcomer);
-  return kind === 'native' ? nativeSettings(list, newcomer) : hashicorpSettings(kind, list, newcomer);
+  return kind === 'native' ? nativeSettings(list, newcomer) : hashicorpSettings(kind, list, newcomer, reached);
 }
 
 /**
@@ -116,20 +125,32 @@ function nativeSettings(list: MemberList, { id, name, address }: Newcomer): stri
 }
 
 /** They find each other by gossip, from any server that is up; a node of Vault asks the active one, and is unsealed. */
-function hashicorpSettings(kind: ClusterKind, list: MemberList, { name, address }: Newcomer): string[] {
+function hashicorpSettings(
+  kind: ClusterKind,
+  list: MemberList,
+  { name, address }: Newcomer,
+  reached?: Reached,
+): string[] {
   const others = list.members.filter((member) => member.healthy && !member.addresses.includes(address));
   const hosts = [...new Set(others.flatMap((other) => other.addresses.map((known) => known.replace(/:\d+$/, ''))))];
-  if (kind === 'vault')
-    return [
-      `vault operator raft join ${shellQuote(`https://${hosts[0] ?? 'localhost'}:8200`)}`,
-      'vault operator unseal',
-    ];
+  if (kind === 'vault') return [vaultJoin(hosts[0] ?? 'localhost', reached), 'vault operator unseal'];
   return [
     `-node ${shellQuote(name)}`,
     `-data-dir ${shellQuote(`${name}.data`)}`,
     `-bind ${shellQuote(address.replace(/:\d+$/, ''))}`,
     ...hosts.map((host) => `-retry-join ${shellQuote(host)}`),
   ];
+}
+
+/** Joins through the endpoint that this tool has reached, unless that leads to a member only from this host. */
+function vaultJoin(memberHost: string, reached: Reached | undefined): string {
+  const [endpoint = `https://${memberHost}:8200`] = reached?.endpoints ?? [];
+  const url = new URL(
+    endpoint.includes('://') ? endpoint : `${reached?.tls === null ? 'http' : 'https'}://${endpoint}`,
+  );
+  if (isLoopback(`${url.hostname}:1`) && !isLoopback(`${memberHost}:1`)) url.hostname = memberHost;
+  const authority = url.protocol === 'https:' && reached?.tls?.ca != null ? '-leader-ca-cert=@ca.crt ' : '';
+  return `vault operator raft join ${authority}${shellQuote(url.origin)}`;
 }
 
 /** Peers are named by URL in etcd, by host:port elsewhere. @throws {UsageError} For the other spelling. */
@@ -152,7 +173,7 @@ export function checkPeerAddress(kind: ClusterKind, address: string): string {
 export function refuseUsedDirectory(directory: string): void {
   let names: string[];
   try {
-    names = fs.readdirSync(directory);
+    names = fs.readdirSync(directory).filter((name) => !isNotData(name));
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return;
     throw new UsageError(
@@ -165,6 +186,6 @@ export function refuseUsedDirectory(directory: string): void {
     throw new RefusedError(
       'not-empty',
       `${directory} is not empty (${names.slice(0, 3).join(', ')}${names.length > 3 ? ', ...' : ''})`,
-      'Move its files away first: a new member begins with an empty directory',
+      'Stop its server and move its files to another directory: a new member begins with an empty one',
     );
 }

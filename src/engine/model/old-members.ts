@@ -72,6 +72,22 @@ export function joinCaution(product: string | null): string {
 }
 
 /**
+ * A shell command that moves the contents of a data directory to `<directory>.<suffix>`, and fails if that exists.
+ * @param directory Quoted for a shell.
+ * @param parts The names to move; null: all.
+ */
+export function setAsideCommand(directory: string, suffix: string, parts: readonly string[] | null = null): string {
+  // Inside of double quotes that end the word, so that the result reads as one path.
+  const extended = (tail: string): string => directory.replace(/"?$/, (quote) => tail + quote);
+  const aside = extended(`.${suffix}`);
+  const move =
+    parts === null
+      ? `find ${extended('/')} -mindepth 1 -maxdepth 1 ! -name lost+found -exec mv -t ${aside} {} +`
+      : `mv ${parts.map((part) => extended(`/${part}`)).join(' ')} ${aside}`;
+  return `mkdir -m 700 ${aside} && ${move}`;
+}
+
+/**
  * What to do on the host of each former member, in order. The data directory stays, with its owner and mode, so the
  * steps also work on a mount point.
  * @param suffix Ends the name of the directory that receives the data.
@@ -80,18 +96,13 @@ export function joinCaution(product: string | null): string {
 export function retireSteps(product: string | null, suffix: string, directory: string | null = null): ManualStep[] {
   const { stop, usualDirectory, parts } = adviceFor(product);
   const guess = directory ?? usualDirectory;
-  const aside = `"$DIR.${suffix}"`;
-  const move =
-    parts === null
-      ? `find "$DIR/" -mindepth 1 -maxdepth 1 ! -name lost+found -exec mv -t ${aside} {} +`
-      : `mv ${parts.map((part) => `"$DIR/${part}"`).join(' ')} ${aside}`;
   return [
     { text: `Keep the server from starting: ${stop}.` },
     {
       text:
         'When it has stopped, set its data aside as root, and keep it until the cluster is healthy again. ' +
         (guess === null ? 'Fill in its data directory:' : 'The directory is a guess, so check it:'),
-      command: `DIR=${shellQuote(guess ?? '<its data directory>')}; mkdir -m 700 ${aside} && ${move}`,
+      command: `DIR=${shellQuote(guess ?? '<its data directory>')}; ${setAsideCommand('"$DIR"', suffix, parts)}`,
     },
     { text: `${joinCaution(product)}.` },
   ];

@@ -3,6 +3,7 @@ import { listDirectory } from '../../disks/readers/file-source.ts';
 import { readPermitted } from '../../disks/readers/permission.ts';
 import { InspectorError, PermissionError } from '../../errors.ts';
 import type { MemberList } from '../../live/member-list.ts';
+import { setAsideCommand } from '../../model/old-members.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import { type DoctorCheck, good, notKnown, unread, wrong } from '../check.ts';
 
@@ -39,7 +40,7 @@ export function judgeOldLife(directory: string | null, life: OldLife | null, lis
   if (life === null) return unread(name, 'this user may not look into it; run it as root');
   if (life.names.length === 0) return good(name, 'empty or absent, as it has to be');
   const place = directory.replace(/\/+$/, '');
-  const away = `mv ${shellQuote(place)} ${shellQuote(`${place}.old`)}`;
+  const away = setAsideCommand(shellQuote(place), 'old');
   const { member } = life;
   if (member === null) return wrong(name, `not empty: ${life.names.slice(0, 3).join(', ')}`, away);
   const called = member.name ?? member.id ?? 'a member';

@@ -69,7 +69,7 @@ export function checkFence(dataDir: string): void {
   throw new RefusedError(
     'fenced',
     `${dataDir} must not be started: ${why}`,
-    `Wipe it and let its member join under a new id; only when the recovery was undone, remove ${file}`,
+    `Set its contents aside and let its member join the recovered cluster under a new id. Only when the recovery was undone, remove ${file}`,
   );
 }
 

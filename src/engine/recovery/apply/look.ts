@@ -202,19 +202,23 @@ function acceptedLoss({ plan, lifted }: Job): Found {
   );
 }
 
-function noOtherPlan({ plan, lifted }: Job, journal: Journal): Found {
+/** An earlier recovery that the server has run on is history: undoing it would throw away every write since. */
+async function noOtherPlan({ plan, lifted, dataDir, ops }: Job, journal: Journal): Promise<Found> {
   const other = journal.otherThan(plan.planId);
   if (other === null) return 'no other plan is active here';
   const name = shortPlanId(other);
   const isDone = other.state === 'applied';
+  const { result } = journal.stateOf(other.planId);
+  if (isDone && (result === null || !(await holds(dataDir, result, ops))))
+    return `plan ${name} was applied here earlier, and the data has changed since`;
   if (isDone && lifted.has('other-plan')) return `after plan ${name}, as --override other-plan says`;
   throw new RefusedError(
     'other-plan',
     isDone
-      ? `plan ${name} was applied to this directory`
+      ? `plan ${name} was applied to this directory, and no server has run on the result`
       : `plan ${name} was begun on this directory and is not finished (${other.state})`,
     isDone
-      ? 'Undo it first; or, for a second recovery of what has grown since, --override other-plan'
+      ? 'Undo it first, which loses nothing; or apply this plan on top of it with --override other-plan'
       : 'Finish it or undo it first. This cannot be overridden',
     { next: [undoCommand({ named: [name] }, ...(isDone ? [] : ['--execute']))] },
   );

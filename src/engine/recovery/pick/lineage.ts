@@ -115,7 +115,7 @@ function noteReplaced(members: readonly Evidence[], foreign: Map<string, string>
     findings.push(
       finding('older-generation', 'error', `${report.label} ${reason}`, {
         member: report.label,
-        fix: 'Leave this disk out; to use its member again, wipe it and let it join under a new id',
+        fix: 'Leave this disk out; to use its member again, set its data aside and let it join the recovered cluster under a new id',
       }),
     );
   }

@@ -119,7 +119,10 @@ describe('what doctor join makes of a new member', () => {
       assert.equal(judged(empty).ok, true);
       assert.equal(judged(path.join(empty, 'none')).ok, true);
       assert.match(judged(old).detail, /^data of n1, of another cluster/);
-      assert.equal(judged(old).fix, `mv ${old} ${old}.old`);
+      assert.equal(
+        judged(old).fix,
+        `mkdir -m 700 ${old}.old && find ${old}/ -mindepth 1 -maxdepth 1 ! -name lost+found -exec mv -t ${old}.old {} +`,
+      );
       const life = oldLifeIn(old)?.member;
       const same = { ...three, clusterId: life?.clusterId ?? '' };
       assert.match(judged(old, same).detail, /^data of an earlier life of n1, which was removed/);

@@ -243,6 +243,11 @@ describe('members of clusters that give the ids', () => {
       ),
     );
     assert.ok(settings.includes('--initial-cluster-state existing') && settings.includes('--name n4'));
+    const reached = { endpoints: ['https://vault.example:8443'], tls: { ca: 'PEM' } };
+    assert.equal(
+      joinSettings('vault', list, { id: 'v2', name: 'v2', address: 'h4:8201' }, reached)[0],
+      'vault operator raft join -leader-ca-cert=@ca.crt https://vault.example:8443',
+    );
     const native = joinSettings(
       'native',
       { ...three, generation: 2 },

@@ -117,14 +117,17 @@ function freeCount(source: FileSource, { current, pageSize }: BoltFile): number 
  * Bolt never gives free pages back, so a log that was long once keeps its size forever. Where the free pages are not
  * listed (Vault's way), what the entries take tells it.
  */
-export function grownFinding(file: LogFile, { log, first }: ScannedLog): Finding[] {
+export function grownFinding(file: LogFile, { log, first }: ScannedLog, voters = 0): Finding[] {
   const isAllCounted = first === null || first.index === log.firstIndex;
   const inUse = 2 * (log.bytes + log.entries * ENTRY_FRAME_BYTES); // pages are about half full
   const free = file.freeBytes ?? (isAllCounted ? file.size - inUse : 0);
   if (file.size < GROWN_BYTES || free < GROWN_SHARE * file.size) return [];
   const message = `${file.name} takes ${showSize(file.size)}, and ${showSize(free)} of it are free pages, which it never gives back`;
+  const compact =
+    `On its host, stop the server and run in its data directory: bbolt compact -o compact.db ${file.name}. ` +
+    'Set the original aside, and put the result in its place with the same owner';
+  // With fewer than three voters, the others have no majority to give the data back.
   const fix =
-    `Stop the server, then: bbolt compact -o compact.db ${file.name}, and put the ` +
-    'result in its place. Or wipe the server and let it join again';
+    voters < 3 ? compact : `${compact}. Or, while all other voters are healthy: raft-inspector member replace --help`;
   return [finding('store-grown', 'warn', message, { file: file.name, fix })];
 }

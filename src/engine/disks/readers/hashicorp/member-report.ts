@@ -51,7 +51,8 @@ export function readMember(
   adviseWithoutLog(findings, layout, usable);
   if (parts.isLogGone) findings.push(logMissing(layout, usable, parts.opening?.starts === false));
   else if (parts.log !== null) findings.push(...logFindings(scan, parts.log, fit.base, findings));
-  if (parts.logFile !== null) findings.push(...grownFinding(parts.logFile, scan));
+  const voters = configuration?.servers.filter(({ suffrage }) => suffrage === 0).length;
+  if (parts.logFile !== null) findings.push(...grownFinding(parts.logFile, scan, voters));
   findings.push(...fit.findings, ...configurationFindings(configuration), ...otherStore(layout));
   const hardState = toHardState(parts.stable, layout.stable, findings);
   findings.push(...termBehindLog(parts.stable, hardState, lastEntry, layout.stable));

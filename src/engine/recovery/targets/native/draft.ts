@@ -231,7 +231,7 @@ function fencesOf(
       addresses: [...member.addresses],
       action:
         `keep it off: its disk is of generation ${old.generation}, and generation ${generation} refuses it; ` +
-        'before anything starts there, recover fence <its data directory>, or wipe it and let it join under a new id',
+        'before anything starts there, recover fence <its data directory>, or set its data aside and let it join under a new id',
     }));
 }
 

@@ -39,4 +39,11 @@ describe('a log file that has grown', () => {
         isTold ? ['store-grown'] : [],
       );
     });
+
+  it('offers a replacement only where the other voters have a majority', () => {
+    const offers = [1, 2, 3].map((voters) =>
+      grownFinding(file, logOf(1, 2), voters)[0]?.fix.includes('member replace'),
+    );
+    assert.deepEqual(offers, [false, false, true]);
+  });
 });
