@@ -2,12 +2,14 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import type { Suite } from 'mocha';
 import { REAL_FILES } from '../../src/engine/files/file-ops.ts';
 import type { RecoveryPlan, Swap } from '../../src/engine/model/plan.ts';
 import { applyPlan } from '../../src/engine/recovery/apply/apply.ts';
 import { undoPlan } from '../../src/engine/recovery/apply/undo.ts';
 import { type ApplyWorld, OFFLINE_WORLD } from '../../src/engine/recovery/apply/world.ts';
 import { FAKE_CHANGES, FAKE_FILES, FAKE_OPTIONS, fakePlan, fakeTarget, plantFake } from '../helpers/fake-recovery.ts';
+import { describeWithMounts, Mounts } from '../helpers/mounts.ts';
 import { KilledChildren, LONG, tree } from './killed.ts';
 
 const STRIDE = LONG ? 1 : 20;
@@ -27,6 +29,7 @@ function contents(root: string): Record<string, string> {
   return Object.fromEntries(
     files
       .map((file) => path.join(file.parentPath, file.name))
+      .filter((file) => !file.includes('/.raft-inspector/'))
       .map((file) => [path.relative(root, file), fs.readFileSync(file, 'latin1')]),
   );
 }
@@ -38,7 +41,18 @@ for (const change of FAKE_CHANGES) {
 }
 
 describe('crash consistency, real files and SIGKILL', function () {
-  this.timeout(LONG ? 3_600_000 : 180_000);
+  killEverywhere(this, null);
+});
+
+describeWithMounts('crash consistency, a mount point and SIGKILL', import.meta.filename, function () {
+  killEverywhere(this, new Mounts());
+});
+
+/** @param mounts Makes each data directory a mount point; null leaves it an ordinary directory. */
+function killEverywhere(suite: Suite, mounts: Mounts | null): void {
+  suite.timeout(LONG ? 3_600_000 : 180_000);
+  const isMountPoint = mounts !== null;
+  const workOf = (dataDir: string): string => (isMountPoint ? path.join(dataDir, '.raft-inspector') : `${dataDir}.ri`);
   let scratch: string;
   let children: KilledChildren;
   before(async () => {
@@ -46,6 +60,7 @@ describe('crash consistency, real files and SIGKILL', function () {
     children = await KilledChildren.make();
   });
   after(() => {
+    mounts?.unmountAll();
     fs.rmSync(scratch, { recursive: true, force: true });
     children.remove();
   });
@@ -67,10 +82,13 @@ describe('crash consistency, real files and SIGKILL', function () {
     const dataDir = path.join(root, 'data');
     fs.mkdirSync(root);
     plantFake(REAL_FILES, dataDir);
+    // A Kubernetes volume is a bind mount, which has the device number of the directory above it.
+    if (swap.kind === 'directory' && swap.path === '') mounts?.bind(dataDir);
+    else mounts?.disk(dataDir);
     const plan = await fakePlan(REAL_FILES, swap, {}, dataDir);
     const file = path.join(root, 'plan.json');
     fs.writeFileSync(file, JSON.stringify(plan));
-    return { root, dataDir, plan, file, original: tree(dataDir) };
+    return { root, dataDir, plan, file, original: tree(dataDir, isMountPoint) };
   }
 
   for (const [name, swap] of Object.entries(SWAPS)) {
@@ -90,25 +108,26 @@ describe('crash consistency, real files and SIGKILL', function () {
           const report = await applyPlan(plan, FAKE_OPTIONS, WORLD);
           assert.ok(['applied', 'resumed', 'already-applied'].includes(report.state));
           assert.deepEqual(contents(dataDir), NEW, `${ordinal} ${moment}`);
-          assert.deepEqual(fs.readdirSync(root).sort(), ['data', 'data.ri', 'plan.json']);
+          assert.deepEqual(fs.readdirSync(root).sort(), ['data', ...(isMountPoint ? [] : ['data.ri']), 'plan.json']);
           assert.deepEqual(
-            fs.readdirSync(`${dataDir}.ri`).sort(),
+            fs.readdirSync(workOf(dataDir)).sort(),
             ['5c2e91', 'journal.ndjson'],
             `${ordinal} ${moment}`,
           );
           // The undo is killed as well, somewhere else each time.
           run('undo', file, 1 + ((ordinal * 7) % 60), moment);
           await undoPlan(plan, FAKE_OPTIONS, WORLD);
-          assert.deepEqual(tree(dataDir), original, `${ordinal} ${moment}: undone`);
+          assert.deepEqual(tree(dataDir, isMountPoint), original, `${ordinal} ${moment}: undone`);
           assert.deepEqual(
-            fs.readdirSync(`${dataDir}.ri`).sort(),
+            fs.readdirSync(workOf(dataDir)).sort(),
             ['5c2e91', 'journal.ndjson'],
             `${ordinal} ${moment}: undone`,
           );
+          mounts?.unmountAll();
           fs.rmSync(root, { recursive: true });
         }
       }
       assert.ok(kills >= (2 * calls) / STRIDE - 2);
     });
   }
-});
+}

@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import type { Suite } from 'mocha';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
 import { applyPlan } from '../../src/engine/recovery/apply/apply.ts';
 import { undoPlan } from '../../src/engine/recovery/apply/undo.ts';
@@ -11,6 +12,7 @@ import { restoreSnapshot } from '../../src/engine/recovery/restore/restore.ts';
 import { unpackCase, unpackMember } from '../helpers/corpus.ts';
 import { FAKE_OPTIONS } from '../helpers/fake-recovery.ts';
 import { ensureBuilt, ROOT, runCli } from '../helpers/cli.ts';
+import { describeWithMounts, Mounts } from '../helpers/mounts.ts';
 import { KilledChildren, LONG, tree } from './killed.ts';
 
 /** One of each kind of store and of exchange. */
@@ -32,7 +34,17 @@ const CASES: readonly { name: string; from: () => string; words: string[] }[] = 
 const WORLD: ApplyWorld = { ...OFFLINE_WORLD, useOf: () => ({ users: [], hidden: 0 }) };
 
 describe('crash consistency, captured directories and SIGKILL', function () {
-  this.timeout(LONG ? 3_600_000 : 240_000);
+  killEverywhere(this, null);
+});
+
+describeWithMounts('crash consistency, captured directories on a mount point', import.meta.filename, function () {
+  killEverywhere(this, new Mounts());
+});
+
+/** @param mounts Makes each data directory a mount point; null leaves it an ordinary directory. */
+function killEverywhere(suite: Suite, mounts: Mounts | null): void {
+  suite.timeout(LONG ? 3_600_000 : 240_000);
+  const isMountPoint = mounts !== null;
   let scratch: string;
   let children: KilledChildren;
   before(async () => {
@@ -41,6 +53,7 @@ describe('crash consistency, captured directories and SIGKILL', function () {
     children = await KilledChildren.make();
   });
   after(() => {
+    mounts?.unmountAll();
     fs.rmSync(scratch, { recursive: true, force: true });
     children.remove();
   });
@@ -51,9 +64,12 @@ describe('crash consistency, captured directories and SIGKILL', function () {
       const dataDir = path.join(root, 'data');
       const pristine = path.join(root, 'pristine');
       execFileSync('cp', ['-a', '--sparse=always', sample.from(), pristine]);
+      const work = isMountPoint ? path.join(dataDir, '.raft-inspector') : `${dataDir}.ri`;
       const reset = (): void => {
+        mounts?.unmountAll();
         for (const name of [dataDir, `${dataDir}.ri`]) fs.rmSync(name, { recursive: true, force: true });
         execFileSync('cp', ['-a', '--sparse=always', pristine, dataDir]);
+        mounts?.disk(dataDir);
       };
       reset();
       const planned = runCli([
@@ -68,9 +84,9 @@ describe('crash consistency, captured directories and SIGKILL', function () {
       assert.equal(planned.code, 0, planned.stderr);
       const file = path.join(root, 'case', 'plan.json');
       const plan = JSON.parse(fs.readFileSync(file, 'utf8')) as RecoveryPlan;
-      const original = tree(dataDir);
+      const original = tree(dataDir, isMountPoint);
       const { calls } = children.run({ verb: 'apply', plan: file, kill: 0, moment: 'before' });
-      const applied = contentOf(dataDir);
+      const applied = contentOf(dataDir, isMountPoint);
       const stride = LONG ? 1 : Math.ceil(calls / 3);
       for (let kill = Math.ceil(stride / 2); kill <= calls; kill += stride) {
         reset();
@@ -79,15 +95,16 @@ describe('crash consistency, captured directories and SIGKILL', function () {
           `call ${kill} of ${calls}`,
         );
         await applyPlan(plan, FAKE_OPTIONS, WORLD);
-        assert.deepEqual(contentOf(dataDir), applied, `killed at ${kill} of ${calls}`);
+        assert.deepEqual(contentOf(dataDir, isMountPoint), applied, `killed at ${kill} of ${calls}`);
         children.run({ verb: 'undo', plan: file, kill: 1 + (kill % 40), moment: 'after' });
         await undoPlan(plan, FAKE_OPTIONS, WORLD);
-        assert.deepEqual(tree(dataDir), original, `killed at ${kill} of ${calls}, undone`);
-        assert.deepEqual(fs.readdirSync(`${dataDir}.ri`).length, 2);
+        assert.deepEqual(tree(dataDir, isMountPoint), original, `killed at ${kill} of ${calls}, undone`);
+        assert.deepEqual(fs.readdirSync(work).length, 2);
       }
     });
   }
 
+  if (isMountPoint) return;
   it('snapshot restore: absent or complete, and nothing beside it', async () => {
     const file = path.join(unpackCase('etcd/snapshot-files-34'), 'good.snap.db');
     const home = path.join(scratch, 'restore');
@@ -123,9 +140,9 @@ describe('crash consistency, captured directories and SIGKILL', function () {
     }
     assert.ok(counts.absent > 0 && counts.complete > 0, JSON.stringify(counts));
   });
-});
+}
 
 /** Names and content. */
-function contentOf(root: string): string[] {
-  return tree(root).map((line) => `${line.split(' ')[0]} ${line.split(' ').at(-1)}`);
+function contentOf(root: string, isMountPoint = false): string[] {
+  return tree(root, isMountPoint).map((line) => `${line.split(' ')[0]} ${line.split(' ').at(-1)}`);
 }

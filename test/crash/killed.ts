@@ -45,9 +45,11 @@ export class KilledChildren {
 }
 
 /** Names, modes, owners, times of change and content: what an undo has to bring back. */
-export function tree(root: string): string[] {
-  const names = fs.readdirSync(root, { recursive: true, encoding: 'utf8' }).sort();
-  return ['.', ...names].map((name) => {
+export function tree(root: string, isMountPoint = false): string[] {
+  const all = fs.readdirSync(root, { recursive: true, encoding: 'utf8' }).sort();
+  // The work directory is created in a mount point, and that changes the time of the mount point.
+  const names = isMountPoint ? all.filter((name) => !name.startsWith('.raft-inspector')) : ['.', ...all];
+  return names.map((name) => {
     const file = path.join(root, name);
     const stat = fs.lstatSync(file, { bigint: true });
     return `${name} ${stat.mode.toString(8)} ${stat.uid}:${stat.gid} ${stat.mtimeNs} ${stat.isFile() ? digest(file) : ''}`;

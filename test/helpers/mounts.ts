@@ -51,6 +51,7 @@ export class Mounts {
     fs.mkdirSync(directory);
     this.mount(['-t', 'tmpfs', '-o', `size=${size}`, 'tmpfs'], directory);
     fs.mkdirSync(path.join(directory, 'lost+found'), { mode: 0o700 });
+    fs.utimesSync(path.join(directory, 'lost+found'), 0, 0);
     execFileSync('cp', ['-a', '--sparse=always', `${before}/.`, directory]);
     fs.rmSync(before, { recursive: true });
   }

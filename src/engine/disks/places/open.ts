@@ -10,8 +10,9 @@ import { readPermitted } from '../readers/permission.ts';
 import { unpackArchive } from './archive.ts';
 import { looksLikeEvidence, openEvidence } from './evidence-file.ts';
 import { findMember } from './find-member.ts';
+import { refuseHalfSwapped } from './half-swapped.ts';
 import { labelsOf } from './label.ts';
-import { type Place, parsePlace } from './place.ts';
+import { localPlace, type Place, parsePlace } from './place.ts';
 import { scratchDirectory } from './scratch.ts';
 import { fetchRemote } from './ssh.ts';
 
@@ -49,7 +50,7 @@ type Content = { own: string | null } & (
  */
 export async function openPlaces(args: readonly string[], options: OpenOptions = {}): Promise<OpenedMember[]> {
   const wanted: { place: Place; walDir: string | undefined }[] = args.map((word) => ({
-    place: parsePlace(word),
+    place: preferLocal(parsePlace(word)),
     walDir: options.walDir,
   }));
   if (options.from !== undefined) {
@@ -66,6 +67,12 @@ export async function openPlaces(args: readonly string[], options: OpenOptions =
     opened.map(({ place, content }) => ({ given: place.label, own: content.own, path: place.path })),
   );
   return opened.map(({ place, content }, at) => toMember(content, labels[at] ?? place.path, place.path));
+}
+
+/** A name such as `backup-05:51:25` is local if it exists here. `host:/path` always means the host. */
+function preferLocal(place: Place): Place {
+  const isLocal = place.kind === 'remote' && !place.directory.startsWith('/') && fs.existsSync(place.path);
+  return isLocal ? localPlace(place.label, place.path) : place;
 }
 
 function toMember(content: Content, label: string, shown: string): OpenedMember {
@@ -116,7 +123,12 @@ async function openArchive(file: string, shown: string, read: ReadOptions): Prom
 }
 
 function readMember(directory: string, shown: string, read: ReadOptions): Content {
-  const reading = readPermitted(() => readerFor(directory, shown, read).read(directory, read));
+  let reading: MemberReading | undefined;
+  try {
+    reading = readPermitted(() => readerFor(directory, shown, read).read(directory, read));
+  } finally {
+    if (reading?.report.health !== 'ok') refuseHalfSwapped(directory, shown);
+  }
   return { kind: 'reading', reading, own: reading.report.name, directory, isOriginal: directory === shown };
 }
 

@@ -39,6 +39,11 @@ export function parsePlace(word: string): Place {
       host: (remote[2] ?? '').replace(/^\[|\]$/g, ''),
       directory: remote[3] ?? '',
     };
+  return localPlace(label, path);
+}
+
+/** A path on this machine, whatever its name looks like. */
+export function localPlace(label: string | null, path: string): Place {
   return { kind: ARCHIVE.test(path) ? 'archive' : 'local', label, path };
 }
 

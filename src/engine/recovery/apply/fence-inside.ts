@@ -3,7 +3,7 @@ import { keepOwner } from '../../files/copy.ts';
 import { makeDirectories, removeTree, renameDurably, syncPath } from '../../files/durable.ts';
 import { isNotData } from '../../files/not-data.ts';
 import { moveByCopy, removeStaging, type Site } from './staged.ts';
-import { blockStart, isBlocked, keepAndBlock } from './start-blocker.ts';
+import { blockStart, isBlocked, keepAndBlock } from './block-start.ts';
 import { isBelow } from './volumes.ts';
 import { isNearWork, STAGING, workFor } from './workplace.ts';
 

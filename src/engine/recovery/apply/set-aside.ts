@@ -7,7 +7,7 @@ import { type Backup, linked, restoreFrom } from './backup.ts';
 import { filesNow, syncTree } from './build.ts';
 import { notInUse } from './place-checks.ts';
 import { bringNear, copyVerified } from './staged.ts';
-import { isBlocked, keepAndBlock } from './start-blocker.ts';
+import { isBlocked, keepAndBlock } from './block-start.ts';
 import { makeRoom, swapFiles } from './swap.ts';
 import type { Job } from './world.ts';
 

@@ -9,7 +9,7 @@ import { MAX_PLAN_BYTES, parsePlan } from '../../model/plan-schema.ts';
 import { plansOfEach } from '../plan/copies.ts';
 import { CASE_JOURNAL, planFiles, planIn } from '../case/case-files.ts';
 import { backupOf, Journal, jsonOf, type JournalLine, type JournalState } from './journal.ts';
-import { isBlocked } from './start-blocker.ts';
+import { isBlocked } from './block-start.ts';
 import { swapState } from './swap.ts';
 import { THIS_MACHINE } from './volumes.ts';
 import { type ApplyOptions, workplaceAt } from './workplace.ts';

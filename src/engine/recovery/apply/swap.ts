@@ -3,13 +3,14 @@ import { PartialError } from '../../errors.ts';
 import { keepOwner } from '../../files/copy.ts';
 import { makeDirectories, renameDurably, syncPath } from '../../files/durable.ts';
 import type { FileOps } from '../../files/file-ops.ts';
+import { START_BLOCKER_SHA256 } from '../../files/start-blocker.ts';
 import { differences, hashFile, type TreeFile } from '../../files/tree.ts';
 import type { FileChange } from '../../model/plan.ts';
 import { emptiedBy, filesNow, holds } from './build.ts';
 import type { UndoManner } from './journal.ts';
 import { notInUse } from './place-checks.ts';
 import { bringNear, findStaged, type Site } from './staged.ts';
-import { BLOCKER_SHA256, blockStart, isBlocked } from './start-blocker.ts';
+import { blockStart, isBlocked } from './block-start.ts';
 import { movedOn, someOf, undoCommand } from './workplace.ts';
 import type { Job, Placed } from './world.ts';
 
@@ -86,7 +87,7 @@ export async function swapFiles(job: Job, swap: FileSwap): Promise<void> {
 async function fileState(job: Job, file: string, swap: FileSwap): Promise<'before' | 'after' | 'other'> {
   const now = await digestOf(path.join(job.dataDir, file), job.ops);
   if (now === digestIn(swap.after, file)) return 'after';
-  if (now !== digestIn(swap.before, file) && !(file === swap.mainFile && now === BLOCKER_SHA256)) return 'other';
+  if (now !== digestIn(swap.before, file) && !(file === swap.mainFile && now === START_BLOCKER_SHA256)) return 'other';
   await checkStaged(job, file, swap);
   return 'before';
 }

@@ -13,7 +13,7 @@ import { notInUse } from './place-checks.ts';
 import { asOnlyRun, Checks, type Found, type Prepared, refuse, Run, stepOf } from './run-steps.ts';
 import { restoreAndSetAside } from './set-aside.ts';
 import { removeOtherStaging, removeStaging } from './staged.ts';
-import { isBlocked } from './start-blocker.ts';
+import { isBlocked } from './block-start.ts';
 import { swapDirectory, swapFiles, swapState } from './swap.ts';
 import { type ApplyOptions, filesOf, freeName, MOVED_ON, movedOn, someOf, undoCommand } from './workplace.ts';
 import { type Job, jobOf, type LocalWorld, REAL_WORLD } from './world.ts';

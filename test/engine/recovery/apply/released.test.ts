@@ -13,6 +13,7 @@ import {
   fakeWorld,
   plantFake,
 } from '../../../helpers/fake-recovery.ts';
+import { mountedWorld } from '../../../helpers/mounts.ts';
 import { SimulatedFiles } from '../../../helpers/simulated-files.ts';
 
 /** What 0.1.0 left on the disk when it was killed before its last rename: the data, its plan, journal and backup. */
@@ -57,6 +58,25 @@ describe('a recovery that an earlier release was killed in', () => {
       assert.deepEqual(contents(ops), contents(original));
       assert.deepEqual(ops.dump(FAKE_DATA), original.dump(FAKE_DATA));
     });
+
+    it(`${cutOffIn} of ${swap}: undo works after the disk was moved`, async () => {
+      const ops = start();
+      ops.rename(path.dirname(FAKE_DATA), '/moved');
+      await undoPlan(await plan, { ...FAKE_OPTIONS, dataDir: '/moved/data' }, fakeWorld(ops));
+      const original = new SimulatedFiles();
+      plantFake(original);
+      assert.deepEqual(ops.dump('/moved/data'), original.dump(FAKE_DATA));
+      assert.deepEqual(ops.list('/'), ['moved']);
+    });
+
+    if (swap === 'files')
+      it(`${cutOffIn} of ${swap}: undo works after the data directory became a mount point`, async () => {
+        const ops = start();
+        await undoPlan(await plan, FAKE_OPTIONS, mountedWorld(ops, [FAKE_DATA]));
+        const original = new SimulatedFiles();
+        plantFake(original);
+        assert.deepEqual(ops.dump(FAKE_DATA), original.dump(FAKE_DATA));
+      });
 
     if (cutOffIn === 'apply')
       it(`apply of ${swap}: the same command finishes it`, async () => {

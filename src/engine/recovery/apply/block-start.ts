@@ -1,28 +1,13 @@
-import crypto from 'node:crypto';
 import path from 'node:path';
-import { makeDirectories, readSmallFile, renameDurably, replaceDurably, syncPath } from '../../files/durable.ts';
+import { makeDirectories, renameDurably, replaceDurably, syncPath } from '../../files/durable.ts';
+import { isStartBlocker, START_BLOCKER } from '../../files/start-blocker.ts';
 import { linked } from './backup.ts';
 import { copyVerified, type Site } from './staged.ts';
 import { freeName, STAGING, workFor } from './workplace.ts';
 
-/**
- * Takes the place of the server's main database file while several files are swapped that only work together. A server
- * that is started meanwhile cannot open it and exits, instead of founding a cluster on what it finds. A later version
- * must recognise this text, so it never changes.
- */
-const BLOCKER =
-  'raft-inspector is replacing the files of this data directory, and this file keeps the server from starting.\n' +
-  'Do not delete it. Run the interrupted raft-inspector command again to finish.\n';
-
-export const BLOCKER_SHA256 = crypto.createHash('sha256').update(BLOCKER).digest('hex');
-
 /** Whether the start blocker is in the place of `mainFile`, a path below the data directory. */
 export function isBlocked({ dataDir, ops }: Site, mainFile: string | null): boolean {
-  if (mainFile === null) return false;
-  const file = path.join(dataDir, mainFile);
-  const facts = ops.facts(file);
-  if (facts?.kind !== 'file' || facts.bytes !== BLOCKER.length) return false;
-  return readSmallFile(ops, file, BLOCKER.length)?.toString('utf8') === BLOCKER;
+  return mainFile !== null && isStartBlocker(path.join(dataDir, mainFile), ops);
 }
 
 /** Saves the main file under the same path below `keptIn`, and then blocks the start. */
@@ -48,6 +33,6 @@ export function blockStart(site: Site, mainFile: string): void {
   if (isBlocked(site, mainFile)) return syncPath(ops, path.dirname(live));
   const blocker = path.join(workFor(site, mainFile), STAGING, '.start-blocker');
   makeDirectories(ops, path.dirname(blocker), 0o700);
-  replaceDurably(ops, blocker, BLOCKER, 0o644);
+  replaceDurably(ops, blocker, START_BLOCKER, 0o644);
   renameDurably(ops, blocker, live);
 }

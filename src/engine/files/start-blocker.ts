@@ -1,0 +1,20 @@
+import crypto from 'node:crypto';
+import { readSmallFile } from './durable.ts';
+import type { FileOps } from './file-ops.ts';
+
+/**
+ * Takes the place of the server's main database file while several files are swapped that only work together. A server
+ * that is started meanwhile cannot open it and exits, instead of founding a cluster on what it finds. A later version
+ * must recognise this text, so it never changes.
+ */
+export const START_BLOCKER =
+  'raft-inspector is replacing the files of this data directory, and this file keeps the server from starting.\n' +
+  'Do not delete it. Run the interrupted raft-inspector command again to finish.\n';
+
+export const START_BLOCKER_SHA256 = crypto.createHash('sha256').update(START_BLOCKER).digest('hex');
+
+export function isStartBlocker(file: string, ops: FileOps): boolean {
+  const facts = ops.facts(file);
+  if (facts?.kind !== 'file' || facts.bytes !== START_BLOCKER.length) return false;
+  return readSmallFile(ops, file, START_BLOCKER.length)?.toString('utf8') === START_BLOCKER;
+}
