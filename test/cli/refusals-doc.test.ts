@@ -48,6 +48,8 @@ const INDIRECT: readonly { file: string; expression: string; rulesIn: (text: str
         ...firstGroups(sources.get('engine/upgrade/upgrade-plan.ts') ?? '', /rule: '([a-z-]+)'/g),
       ],
     })),
+    // Doctor adds facts to a refusal that is built elsewhere.
+    { file: 'engine/doctor/cluster/several-clusters.ts', expression: 'rule', rulesIn: () => [] },
     // The supervisor's refusals are passed on: they are built elsewhere.
     { file: 'engine/practice/lab/control.ts', expression: 'rule', rulesIn: () => [] },
   ];
@@ -80,8 +82,11 @@ function rulesOf(sources: Sources): { rules: Set<string>; unknown: string[] } {
   const rules = new Set<string>();
   const unknown: string[] = [];
   for (const [file, text] of sources) {
-    for (const [, subclass] of text.matchAll(/class (\w+) extends (?:RefusedError|DriftError)\b/g))
-      unknown.push(`${file}: class ${subclass}`);
+    for (const { 1: subclass, index } of text.matchAll(/class (\w+) extends (?:RefusedError|DriftError)\b/g)) {
+      const rule = /super\(\s*'([a-z-]+)'/.exec(text.slice(index))?.[1];
+      if (rule === undefined) unknown.push(`${file}: class ${subclass}`);
+      else rules.add(rule);
+    }
     for (const [, argument = ''] of text.matchAll(/new (?:RefusedError|DriftError)\(\s*([^,]+?)\s*,/g)) {
       const indirect = INDIRECT.find((value) => value.file === file && value.expression === argument);
       const literal =
