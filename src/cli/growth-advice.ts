@@ -34,7 +34,7 @@ export function* hostAdviceLines(
 function startSteps(kind: ClusterKind, settings: readonly string[]): ManualStep[] {
   const changes = settings.filter((setting) => INITIAL_CLUSTER.test(setting)).map((flag) => flag.replace(' ', '='));
   return [
-    { text: `If that host had a member before: ${retireWords(kind, 'it')}.` },
+    { text: `${retireWords(kind, 'any earlier member there')}.` },
     changes.length === 0
       ? { text: `${joinCaution(kind)}.` }
       : {

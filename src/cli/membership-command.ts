@@ -114,7 +114,14 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
         preview.findings.push(finding('change-pending', 'warn', what, { fix: 'Wait for it: one change at a time' }));
       }
       const { execute, confirm } = flags;
-      const consent = await consentTo({ execute, confirm, clusterId, isLab, severe, preview: preview.screen });
+      const consent = await consentTo({
+        execute,
+        confirm,
+        clusterId,
+        isLab,
+        severe,
+        preview: (style) => preview.screen(style),
+      });
       return consent === 'preview' ? preview : this.execution(planned, use, flags.case);
     });
   }

@@ -33,7 +33,17 @@ describe('snapshot restore, as typed', function () {
     assert.ok(!fs.existsSync(path.join(root, 'new')));
     const done = run(...words, '--execute', '--json');
     const { data, next } = JSON.parse(done.stdout) as { data: RestoreReport; next: string[] };
-    assert.deepEqual([data.state, data.member.name, next], ['restored', 'n1', ['raft-inspector inspect member new']]);
+    assert.deepEqual(
+      [data.state, data.member.name, next],
+      [
+        'restored',
+        'n1',
+        [
+          'raft-inspector inspect member new',
+          'raft-inspector member add n2 http://127.0.0.1:23231 --endpoint http://127.0.0.1:2379',
+        ],
+      ],
+    );
     const again = run(...words, '--execute');
     assert.equal(again.code, 4);
     assert.match(again.stderr, /^REFUSED {2}not-empty: .* exists already and holds member/);

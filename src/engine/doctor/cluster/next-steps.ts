@@ -4,6 +4,8 @@ import { type LiveMember, type MemberList, toleranceOf } from '../../live/member
 import { nextName } from '../join/membership.ts';
 import { hostCommands, hostOf } from './host-commands.ts';
 
+const GUESSED = '# on its host; the name, the paths and the client port are guesses';
+
 /**
  * The commands that help next: members that are down are examined on their hosts, all of them while there is no leader.
  * One that was added and never ran has nothing to examine: it is started.
@@ -27,7 +29,7 @@ function startsOf(fresh: readonly LiveMember[], list: MemberList, kind: ClusterK
     if (address === undefined) return [];
     const name = nextName(taken, hostOf(address));
     taken.members.push({ ...member, name });
-    return [[kind, ...joinSettings(kind, list, { id: member.id, name, address })].join(' ')];
+    return [[kind, ...joinSettings(kind, list, { id: member.id, name, address }), GUESSED].join(' ')];
   });
 }
 

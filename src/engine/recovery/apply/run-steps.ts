@@ -166,7 +166,9 @@ export class Run<World extends LocalWorld = LocalWorld> {
       result = await buildResult(job, staging, unchanged).catch((error: unknown) => {
         throw (error as NodeJS.ErrnoException).code === 'EXDEV' ? otherFilesystem(job.dataDir) : error;
       });
-      return { detail: `${job.plan.changes.length} of ${result.length} files differ` };
+      const removed = job.plan.changes.filter(({ kind }) => kind === 'remove').length;
+      const differ = `${job.plan.changes.length - removed} of ${result.length} files differ`;
+      return { detail: removed === 0 ? differ : `${differ}, ${removed} removed` };
     });
     await this.step('check', async () => {
       return { detail: await checkResult(job, staging, result), noted: { result } };

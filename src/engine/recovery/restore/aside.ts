@@ -124,6 +124,7 @@ function taken(target: string, ops: FileOps): RefusedError {
   return new RefusedError(
     'not-empty',
     `${target} exists already${names.length === 0 ? '' : ` and holds ${names.slice(0, 3).join(', ')}`}`,
-    'Name a directory that is empty or does not exist: nothing is ever overwritten',
+    'Name a directory that is empty or does not exist: nothing is ever overwritten. ' +
+      'To use this one, keep its server from starting, and then move its contents to another directory',
   );
 }
