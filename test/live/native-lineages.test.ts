@@ -102,13 +102,15 @@ describe('live: two recoveries or restores that lead to the same generation', fu
       ...names.map((name) => `${name}=${members.path(name)}`),
       '--json',
     ]);
-    return { code, ...(JSON.parse(stdout) as { data: T; findings: { rule: string }[] }) };
+    return { code, ...(JSON.parse(stdout) as { data: T; findings: { rule: string }[]; next: string[] }) };
   }
 
   function assertToldApart(...names: string[]): void {
     const picked = look<PickReport>('pick', ...names);
     assert.deepEqual([picked.code, picked.data.source], [9, null]);
     assert.ok(picked.findings.some(({ rule }) => rule === 'lineage-conflict'));
+    const offered = picked.next.map((line) => runCli(line.split(' ').slice(1)).code);
+    assert.deepEqual(offered, [0, 0], 'each side can be picked by itself');
     const compared = look<CompareReport>('compare', ...names);
     assert.equal(compared.code, 3);
     assert.equal(compared.data.invariants.find(({ name }) => name === 'one-cluster')?.holds, false);
@@ -211,7 +213,11 @@ describe('live: two recoveries or restores that lead to the same generation', fu
 
   it('lets a member join with the printed lineage id, and refuses it with another', async () => {
     await runFirstGeneration();
-    const one = await restore('one');
+    const restoring = ['snapshot', 'restore', members.path('backup.snap'), '--into', members.path('one'), '--execute'];
+    const { stdout } = runCli(restoring);
+    assert.match(stdout, /member +n1-g2, alone, cluster shop, generation 2,/);
+    assert.match(stdout, /member: \{id: n1-g2\}, generation: 2/);
+    const one = await configFor('one');
     await members.start(one);
     const client = await members.client('operator', [one]);
     await put(client, 'first');

@@ -49,7 +49,7 @@ describe('live: a member with another state machine', function () {
     assert.match(doctor.stdout, /mayCall differs/);
   });
 
-  it('gets no entry as a learner, and is not promoted', async () => {
+  it('gets no entry as a learner, is not promoted, and can be replaced', async () => {
     const [config, other] = [await members.founder(), await members.config('n2', { join: true })];
     await members.start(config, { machine: echo() });
     const learner = await members.start(other);
@@ -62,6 +62,14 @@ describe('live: a member with another state machine', function () {
     const { code, stdout } = await cli('member', 'promote', 'n2', '--execute', '--confirm', 'shop', ...words, '--json');
     assert.equal(code, 4);
     assert.match(stdout, /other-machine/);
+
+    const successor = await members.config('n3', { join: true });
+    await members.start(successor, { machine: echo() });
+    const replacing = ['member', 'replace', 'n2', 'n3', successor.listen, '--execute', '--confirm', 'shop'];
+    const replaced = await cli(...replacing, '--case', members.path('case'), ...words);
+    assert.equal(replaced.code, 0, replaced.stderr);
+    const listed = (await client.status(CALL)).members.map(({ id, role }) => `${id} ${role}`);
+    assert.deepEqual(listed, ['n1 voter', 'n3 voter']);
   });
 
   it("is never what member add tells a service to start; the printed steps start one with the service's", async () => {

@@ -63,6 +63,11 @@ Exit 0 when a source was found, 9 when there is none, 10 when the loss is worse 
     const { report } = outcome;
     const wrong = wrongPlaces(opened);
     const named = [...places, ...respell(placeFlags, flags)];
+    // Where no flag can choose, the operator names the data directories of one side.
+    const sides = [
+      ...outcome.histories.map(({ members }) => members),
+      ...outcome.clusters.flatMap(({ lineage, labels }) => (lineage === undefined ? [] : [labels])),
+    ];
     const exits: ExitCode[] = [];
     if (report.source === null) exits.push(EXIT['no-candidate']);
     else if (
@@ -76,8 +81,8 @@ Exit 0 when a source was found, 9 when there is none, 10 when the loss is worse 
       next:
         wrong !== null
           ? [...new Set(wrong.flatMap((error) => error.next))]
-          : outcome.histories.length > 0
-            ? outcome.histories.map(({ members }) => {
+          : sides.length > 0
+            ? sides.map((members) => {
                 // Places come in the order in which they were named; a server's configuration names one more.
                 const disks = opened.flatMap((member, at) =>
                   members.includes(member.label) ? [places[at] ?? member.path] : [],

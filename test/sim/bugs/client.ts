@@ -15,7 +15,7 @@ export const CLIENT_BUGS: PlantedBugs = {
   },
   'forgets-what-it-saw': {
     what: 'keeps no token: its reads may go back',
-    edits: [edit(CLIENT, 'index > (this.token?.index ?? 0)) this.token', 'index < 0) this.token')],
+    edits: [edit(CLIENT, 'index <= (this.token?.index ?? 0)) return;', 'index >= 0) return;')],
   },
   'forgets-its-doubts': {
     what: 'a change that may have been made is reported as failed',
