@@ -1,8 +1,7 @@
-import type { MemberReading, Progress } from '../engine/model/reading.ts';
+import type { Progress } from '../engine/model/reading.ts';
 import type { OpenedMember } from '../engine/disks/places/open.ts';
-import { comparePairs } from '../engine/recovery/pick/divergence.ts';
 import type { OperatorFacts } from '../engine/recovery/pick/facts.ts';
-import { surveyDisks, type SurveyedDisk } from '../engine/recovery/pick/open-survey.ts';
+import { compareDisks, surveyDisks, type SurveyedDisk } from '../engine/recovery/pick/open-survey.ts';
 import { examine } from '../engine/recovery/pick/pick.ts';
 import type { PickOutcome } from '../engine/recovery/pick/pick-outcome.ts';
 import { NoSourceError } from '../engine/recovery/plan/refusals.ts';
@@ -38,11 +37,8 @@ export async function surveyAndPick(
     opened.map((member) => member.label),
   );
   const disks = await surveyDisks(opened, { tool, ...(redact === 'all' ? { showKey: hashKey } : {}) });
-  const readings = new Map<unknown, MemberReading | undefined>(
-    disks.map((disk) => [disk.evidence, disk.reading ?? undefined]),
-  );
   const evidences = disks.map((disk) => disk.evidence);
-  const pairs = comparePairs(evidences, (evidence) => readings.get(evidence));
+  const pairs = compareDisks(disks);
   return {
     opened,
     disks,

@@ -6,21 +6,28 @@ import type { CompareReport } from '../../engine/recovery/pick/invariants.ts';
 import { checks, findingLines, head, mark, paragraphs, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { padTo } from './text.ts';
-import { counted, nameOf, rangeOf } from './words.ts';
+import { counted, listOf, nameOf, rangeOf } from './words.ts';
 
 const CELL_WIDTH = 40;
 /** Of the longest name of a rule, behind its mark. */
 const RULE_WIDTH = 29;
 
-/** The screen of `inspect fsck`: a row a check, a column a member. */
-export function* fsckLines(report: FsckReport, findings: readonly Finding[], context: string, style: Style): Lines {
-  const { members, conflicts, compared } = report;
+/** The screen of `inspect fsck`: a row a check, a column a member. `isIncomplete`: a named member was not read. */
+export function* fsckLines(
+  report: FsckReport,
+  findings: readonly Finding[],
+  context: string,
+  style: Style,
+  isIncomplete = false,
+): Lines {
+  const { members, conflicts, compared, notChecked } = report;
   const count = (severity: Finding['severity']): number =>
     findings.filter((finding) => finding.severity === severity).length;
   const entries = members.reduce((sum, member) => sum + member.entries, 0);
   const wrong = `${counted(count('error'), 'error')}, ${counted(count('warn'), 'warning')}`;
   // Sound data that a server would not go on with: what lies beside it has to be put right first.
-  const verdict = count('error') > 0 ? 'FAIL' : members.every((member) => member.fault === null) ? 'OK' : 'NOT READY';
+  const isReady = members.every((member) => member.fault === null);
+  const verdict = count('error') > 0 ? 'FAIL' : !isReady ? 'NOT READY' : isIncomplete ? 'INCOMPLETE' : 'OK';
   yield* head(style, verdict, `${wrong}, ${counted(entries, 'entry', 'entries')}`, context);
   const results = members.map((member) => ({
     header: member.label,
@@ -33,6 +40,11 @@ export function* fsckLines(report: FsckReport, findings: readonly Finding[], con
   const detail = `${compared} indexes compared, ${conflicts.length} with the same term and other content`;
   if (members.length > 1) yield* checks(style, [{ ok: conflicts.length === 0, detail }]);
   yield* findingLines(findings, style);
+  yield* notCheckedLines(notChecked, style);
+}
+
+export function notCheckedLines(notChecked: readonly string[], style: Style): string[] {
+  return paragraphs(style, [['Not checked', notChecked, style.caution]], 'Not checked'.length + 1);
 }
 
 /** The screen of `inspect membership`. */
@@ -70,13 +82,28 @@ export function* membershipLines(view: MembershipView, context: string, withHist
   ]);
 }
 
+/** What limits a comparison. */
+export interface CompareDoubts {
+  /** Members that could not be read in full. */
+  incomplete: readonly string[];
+  findings: readonly Finding[];
+  notChecked: readonly string[];
+}
+
 /** `recover compare`: how the logs relate pair by pair, then the properties that must hold across them. */
-export function* compareScreen({ pairs, invariants }: CompareReport, labels: readonly string[], style: Style): Lines {
+export function* compareScreen(
+  { pairs, invariants }: CompareReport,
+  labels: readonly string[],
+  style: Style,
+  { incomplete = [], findings = [], notChecked = [] }: Partial<CompareDoubts> = {},
+): Lines {
   const broken = invariants.filter((rule) => rule.holds === false).map((rule) => rule.name);
   const parted = pairs.filter((pair) => pair.divergesAt !== null).length;
   const words = parted === 0 ? 'no logs part' : `${parted} of ${pairs.length} pairs part`;
-  if (broken.length === 0) yield* head(style, 'CONSISTENT', `${labels.length} members, ${words}`);
-  else yield* head(style, 'BROKEN', `${broken.join(', ')}  ${words}`);
+  if (broken.length > 0) yield* head(style, 'BROKEN', `${broken.join(', ')}  ${words}`);
+  else if (incomplete.length > 0)
+    yield* head(style, 'INCOMPLETE', `${listOf(incomplete)} could not be read in full; ${words}`);
+  else yield* head(style, 'CONSISTENT', `${labels.length} members, ${words}`);
   if (pairs.length > 0)
     yield* table(style, pairs, [
       { header: 'PAIR', cell: (pair) => `${pair.a}, ${pair.b}` },
@@ -90,4 +117,6 @@ export function* compareScreen({ pairs, invariants }: CompareReport, labels: rea
     ({ name, holds, where }) => [`${padTo(mark(style, holds), 4)}  ${name}`, where] as const,
   );
   yield* paragraphs(style, rules, RULE_WIDTH);
+  yield* findingLines(findings, style);
+  yield* notCheckedLines(notChecked, style);
 }

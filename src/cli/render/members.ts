@@ -70,6 +70,8 @@ function verdictOf(members: readonly ShownMember[], findings: readonly Finding[]
   const all = counted(members.length, 'member');
   const torn = members.filter((member) => member.health === 'torn-tail').length;
   const locked = members.filter((member) => member.health === 'encrypted').length;
+  if (sick.length === 0 && findings.some(({ severity }) => severity === 'error'))
+    return ['CONFLICT', `${all} that are intact, and contradict each other`];
   if (sick.length === 0 && locked > 0) return ['ENCRYPTED', `${locked} of ${all}: checksums hold, content not read`];
   if (sick.length === 0) return ['OK', `${all}${torn > 0 ? `, ${torn} with a torn tail (harmless)` : ''}`];
   const states = new Set(sick.map((member) => (member.health === 'encrypted' ? 'ok' : member.health)));

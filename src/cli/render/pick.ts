@@ -48,11 +48,13 @@ export function* pickScreen(screen: PickScreen, style: Style): Lines {
   const live = isLive ? 'preliminary: a surveyed member is running. Stop it and ask again' : null;
   const meaning = source !== undefined && (isCertain || !explain) ? loss.statement : null;
   const fault = source && !explain && present === undefined ? faultInShort(source) : null;
+  const unread = findings.filter(({ rule }) => rule === 'state-not-read').map(({ message }) => message);
   const salvage = outcome.resort?.salvage;
   const list: Paragraph[] = [
     ['Refused', source ? null : (refused ?? ''), style.bad],
     ['You said', facts.map(({ message, fix }) => (fix === null ? message : `${message}. ${fix}`)), style.caution],
     ['Running', source ? live : null, style.caution],
+    ['Unread', unread, style.caution],
     ['Means', meaning, isCertain ? style.bad : undefined],
     ['Start', fault && `not as it is: ${fault}`, style.caution],
     ['Rebuilt', source && salvage ? `from ${salvageWords(salvage)}, as the last resort` : null],

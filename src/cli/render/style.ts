@@ -12,9 +12,9 @@ const STATES = {
     '+ ok ready pass passed verified healthy up leader done already applied already-applied built already-built undone already-undone ' +
     'fenced already-fenced not-fenced lifted restored consistent equal nothing-to-recover loss-none',
   caution:
-    '~ preview partly-done cut-off let-go could-not-run unverifiable unverified degraded fragile due different applying undoing now ' +
+    '~ preview incomplete partly-done cut-off let-go could-not-run unverifiable unverified degraded fragile due different applying undoing now ' +
     'catching-up starting paused killed stopped torn-tail encrypted worse loss-possible loss-unknown',
-  bad: '- fail failed bad none damaged unreadable not-ready broken down silent no-leader no-source refused drift loss-certain',
+  bad: '- fail conflict failed bad none damaged unreadable not-ready broken down silent no-leader no-source refused drift loss-certain',
 };
 
 /**

@@ -1,4 +1,5 @@
 import { Flags } from '@oclif/core';
+import { compareOpened } from '../../cli/agreement.ts';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { placeArg } from '../../cli/flags.ts';
@@ -6,11 +7,15 @@ import { lockedExits, openNamed, placeFindings, placeFlags } from '../../cli/pla
 import { toolCommand } from '../../cli/quote.ts';
 import { fsckLines } from '../../cli/render/agreement.ts';
 import { contextOf } from '../../cli/render/words.ts';
+import { EXIT } from '../../engine/errors.ts';
 import { fsck, type FsckReport } from '../../engine/disks/inspect/fsck.ts';
 import type { EntryDecoder, MemberReading } from '../../engine/model/reading.ts';
 import { decoderFor } from '../../engine/disks/readers/decoders.ts';
 import { respell } from '../../cli/respell.ts';
 import { encryptionFlags } from '../../cli/encryption-flags.ts';
+
+/** The walk over the entries reports this conflict itself, with every entry that differs. */
+const SAME_FINDING: Readonly<Record<string, string>> = { 'content-differs': 'same-position-other-content' };
 
 export default class InspectFsck extends BaseCommand<FsckReport> {
   static override summary = 'Check logs and snapshots, and compare the members';
@@ -42,18 +47,31 @@ export default class InspectFsck extends BaseCommand<FsckReport> {
     const decoders = new Map<MemberReading, EntryDecoder>();
     for (const reading of readings) decoders.set(reading, await decoderFor(reading.report, flags.decode));
     const { report, findings } = fsck(readings, { decoderOf: (reading) => decoders.get(reading) ?? null });
-    const all = [...findings, ...placeFindings(opened.filter((member) => member.kind !== 'reading'))];
+    const { strangers, conflicts, notChecked } = await compareOpened(opened, this.config.version);
+    const told = new Set(findings.map(({ rule }) => SAME_FINDING[rule] ?? rule));
+    const all = [
+      ...findings,
+      ...placeFindings(opened.filter((member) => member.kind !== 'reading')),
+      ...strangers,
+      ...conflicts.filter(({ rule }) => !told.has(rule)),
+    ];
+    const unchecked = opened.flatMap(({ kind, label }) =>
+      kind === 'evidence' ? [`the entries of ${label} were not checked: an evidence file holds none`] : [],
+    );
+    report.notChecked.push(...unchecked, ...notChecked);
+    const incomplete = [...lockedExits(opened), ...unchecked.map(() => EXIT.unverifiable)];
     return {
       data: report,
       findings: all,
       next: [toolCommand('inspect member', ...places, ...respell(encryptionFlags, flags))],
       exits: [
-        ...lockedExits(opened),
+        ...incomplete,
         ...opened.flatMap((member) => (member.kind === 'unreadable' ? [member.error.exitCode] : [])),
         ...(report.members.some((member) => member.fault !== null) ? [3 as const] : []),
         ...(flags['fail-on'] === 'warn' && all.some((finding) => finding.severity === 'warn') ? [3 as const] : []),
       ],
-      screen: (style) => fsckLines(report, all, contextOf(readings.map((reading) => reading.report)), style),
+      screen: (style) =>
+        fsckLines(report, all, contextOf(readings.map((reading) => reading.report)), style, incomplete.length > 0),
     };
   }
 }

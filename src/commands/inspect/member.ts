@@ -1,3 +1,4 @@
+import { compareOpened, findingsToShow } from '../../cli/agreement.ts';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { placeArg } from '../../cli/flags.ts';
@@ -36,7 +37,8 @@ while a server runs. A damaged member is shown as far as it can be read. Exit 3 
           : unreadableMember(member.label, member.path, member.error),
     );
     const fits = opened.flatMap((member) => (member.kind === 'unreadable' ? [] : fitFindings(readOf(member))));
-    const findings = [...placeFindings(opened), ...fits];
+    const agreement = await compareOpened(opened, this.config.version);
+    const findings = [...placeFindings(opened), ...fits, ...findingsToShow(agreement)];
     const usedBy = (label: string): string | null => {
       const member = opened.find((member) => member.label === label);
       return member?.kind === 'reading' && member.isOriginal ? openIn(member.reading.report) : null;

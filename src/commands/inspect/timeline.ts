@@ -1,3 +1,4 @@
+import { compareOpened, findingsToShow } from '../../cli/agreement.ts';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { placeArg } from '../../cli/flags.ts';
@@ -6,7 +7,6 @@ import { toolCommand } from '../../cli/quote.ts';
 import { contextOf } from '../../cli/render/words.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { timelineLines } from '../../cli/render/timeline.ts';
-import { unreadableFinding } from '../../engine/disks/places/unreadable.ts';
 import { type Timeline, type TimelineSource, timelineOf } from '../../engine/disks/inspect/timeline.ts';
 
 export default class InspectTimeline extends BaseCommand<Timeline> {
@@ -43,9 +43,10 @@ where it happened. Also marks membership changes and damage.`;
       ];
     });
     const data = timelineOf(sources);
+    const across = findingsToShow(await compareOpened(opened, this.config.version));
     return {
       data,
-      findings: placeFindings(opened),
+      findings: [...placeFindings(opened), ...across],
       next: [
         places.length > 1
           ? toolCommand('recover pick', ...places, '--explain')
@@ -55,9 +56,7 @@ where it happened. Also marks membership changes and damage.`;
       *screen(style) {
         yield* timelineLines(data, contextOf(sources.map((source) => source.report)), style);
         yield* findingLines(
-          opened.flatMap((member) =>
-            member.kind === 'unreadable' ? [unreadableFinding(member.label, member.error)] : [],
-          ),
+          [...placeFindings(opened).filter(({ severity }) => severity === 'error'), ...across],
           style,
         );
       },

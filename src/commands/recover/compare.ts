@@ -6,12 +6,13 @@ import { refuseUnpermitted } from '../../cli/places.ts';
 import { commandLine } from '../../cli/quote.ts';
 import { compareScreen } from '../../cli/render/agreement.ts';
 import { finding } from '../../engine/model/finding.ts';
-import { UsageError } from '../../engine/errors.ts';
+import { EXIT, UsageError } from '../../engine/errors.ts';
 import { openPlaces } from '../../engine/disks/places/open.ts';
-import { comparePairs } from '../../engine/recovery/pick/divergence.ts';
+import { isStateDamaged } from '../../engine/disks/inspect/verdict.ts';
+import { checkAgreement, withAgreement } from '../../engine/recovery/pick/agreement.ts';
 import { compareMembers } from '../../engine/recovery/pick/invariants.ts';
 import type { CompareReport } from '../../engine/recovery/pick/invariants.ts';
-import { surveyDisks } from '../../engine/recovery/pick/open-survey.ts';
+import { compareDisks, surveyDisks } from '../../engine/recovery/pick/open-survey.ts';
 import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
 
 export default class RecoverCompare extends BaseCommand<CompareReport> {
@@ -44,29 +45,33 @@ only one of them holds. Also checks the rules that hold in every Raft cluster. E
     });
     refuseUnpermitted(opened);
     const disks = await surveyDisks(opened, { tool: this.config.version });
-    const readings = new Map(disks.map((disk) => [disk.evidence, disk.reading ?? undefined]));
     const evidences = disks.map((disk) => disk.evidence);
-    const data = compareMembers(
-      evidences,
-      comparePairs(evidences, (evidence) => readings.get(evidence)),
-    );
+    const pairs = compareDisks(disks);
+    const agreement = checkAgreement(evidences, pairs);
+    const data = withAgreement(compareMembers(evidences, pairs), agreement, pairs);
+    const own = evidences.flatMap((evidence) => evidence.findings);
+    const incomplete = evidences
+      .filter((evidence) => ['damaged', 'unreadable'].includes(evidence.report.health) || isStateDamaged(evidence))
+      .map(({ report }) => report.label);
     const broken = data.invariants.filter((invariant) => invariant.holds === false);
     return {
       data,
       findings: [
-        ...evidences.flatMap((evidence) => evidence.findings),
+        ...own,
         ...broken.map((invariant) =>
           finding('invariant-broken', 'error', `${invariant.name}: ${invariant.where}`, {
             fix: 'Do not combine these members; recover pick says which one to trust',
           }),
         ),
       ],
+      exits: incomplete.length > 0 ? [EXIT.findings] : [],
       next: [commandLine('raft-inspector', 'recover', 'pick', ...places, '--explain')],
       screen: (style) =>
         compareScreen(
           data,
           opened.map((member) => member.label),
           style,
+          { incomplete, findings: own.filter(({ severity }) => severity !== 'info'), notChecked: agreement.notChecked },
         ),
     };
   }

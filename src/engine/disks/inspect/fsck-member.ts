@@ -1,6 +1,7 @@
 import type { LogIndex, Term } from '../../raft/core/types.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import type { EntryDecoder, LogEntry, MemberReading } from '../../model/reading.ts';
+import { isStateDamaged } from './verdict.ts';
 
 export const CHECKS = ['indexes', 'terms', 'checksums', 'hard state', 'vote', 'snapshots', 'state', 'content'] as const;
 export type CheckName = (typeof CHECKS)[number];
@@ -201,14 +202,20 @@ export function checksOf(
     },
     {
       name: 'state',
-      ok: bad(/^(?:applied-beyond|db-)/)
-        ? false
-        : report.state === null && report.appliedIndex === null
-          ? null
-          : report.health === 'damaged' && report.damage.length === 0 && !bad(/^server-does-not-start$/)
-            ? false
-            : true,
-      detail: report.appliedIndex === null ? 'stores no applied index' : `applied ${report.appliedIndex}`,
+      ok:
+        bad(/^(?:applied-beyond|db-)/) || isStateDamaged(reading)
+          ? false
+          : report.state === null && report.appliedIndex === null
+            ? null
+            : report.health === 'damaged' && report.damage.length === 0 && !bad(/^server-does-not-start$/)
+              ? false
+              : true,
+      detail:
+        report.appliedIndex !== null
+          ? `applied ${report.appliedIndex}`
+          : isStateDamaged(reading)
+            ? 'cannot be read'
+            : 'stores no applied index',
     },
     report.health === 'encrypted'
       ? { name: 'content', ok: null, detail: 'encrypted' }

@@ -1,10 +1,10 @@
-import { quorumOf, type LogIndex } from '../../raft/core/types.ts';
+import type { LogIndex } from '../../raft/core/types.ts';
 import { firstComparedIndex } from '../../model/comparison-rules.ts';
 import { type Finding, finding } from '../../model/finding.ts';
-import type { MemberReport } from '../../model/member-report.ts';
 import type { EntryDecoder, LogEntry, MemberReading } from '../../model/reading.ts';
 import { type Check, checksOf, fitFindings, LogWatch } from './fsck-member.ts';
 import { faultOf } from './verdict.ts';
+import { lineageKey, voteFindings } from './votes.ts';
 
 export interface FsckMember {
   label: string;
@@ -20,6 +20,8 @@ export interface FsckReport {
   /** Over all members: indexes compared on two or more. */
   compared: number;
   conflicts: { index: LogIndex; term: number; members: string[] }[];
+  /** The checks that could not be made, each as a sentence. */
+  notChecked: string[];
 }
 
 export interface FsckOptions {
@@ -67,7 +69,7 @@ export function fsck(
     for (const lane of here) advance(lane);
   }
   const own = lanes.flatMap((lane) => [...lane.reading.findings, ...lane.watch.findings, ...fitFindings(lane.reading)]);
-  const findings = [...own, ...across.findings, ...voteFindings(readings)];
+  const findings = [...own, ...across.findings, ...voteFindings(readings.map(({ report }) => report))];
   const members = lanes.map(({ reading, watch, decode }) => {
     const { report } = reading;
     const mine = findings.filter((finding) => finding.member === report.label);
@@ -79,7 +81,10 @@ export function fsck(
       checks: checksOf(reading, watch, mine, decode !== null),
     };
   });
-  return { report: { members, compared: across.compared, conflicts: across.conflicts }, findings };
+  const notChecked = readings
+    .filter(({ report }) => report.health === 'encrypted')
+    .map(({ report }) => `the content of ${report.label} was not read: it is encrypted, and the key was not given`);
+  return { report: { members, compared: across.compared, conflicts: across.conflicts, notChecked }, findings };
 }
 
 interface Placed {
@@ -151,11 +156,6 @@ function isForeign(a: MemberReading, b: MemberReading): boolean {
   return a.report.clusterId !== null && b.report.clusterId !== null && lineageKey(a.report) !== lineageKey(b.report);
 }
 
-/** A forced recovery counts terms anew in a new generation. */
-function lineageKey({ clusterId, generation }: MemberReport): string {
-  return `${clusterId}/${generation ?? ''}`;
-}
-
 function sameServers(a: MemberReading, b: MemberReading, index: LogIndex): boolean {
   const at = (reading: MemberReading): string | null => {
     const found = reading.configurations.find(
@@ -165,56 +165,4 @@ function sameServers(a: MemberReading, b: MemberReading, index: LogIndex): boole
   };
   const left = at(a);
   return left !== null && left === at(b);
-}
-
-/** A member votes once in a term, and a term has one winner (Raft §5.2). */
-function voteFindings(readings: readonly MemberReading[]): Finding[] {
-  const found: Finding[] = [];
-  const ballots = readings.flatMap(({ report }) =>
-    report.hardState.votedFor === null
-      ? []
-      : [{ report, term: report.hardState.currentTerm, vote: report.hardState.votedFor }],
-  );
-  ballots.forEach((a, at) => {
-    for (const b of ballots.slice(at + 1)) {
-      const isSame =
-        a.report.memberId !== null &&
-        a.report.memberId === b.report.memberId &&
-        lineageKey(a.report) === lineageKey(b.report);
-      if (!isSame || a.term !== b.term || a.vote === b.vote) continue;
-      found.push(
-        finding(
-          'two-votes-in-term',
-          'error',
-          `member ${a.report.memberId} voted for ${a.vote} and for ${b.vote} in term ${a.term} ` +
-            `(${a.report.label}, ${b.report.label})`,
-          { fix: 'One of the two copies continued from an older state: keep only one of them' },
-        ),
-      );
-    }
-  });
-  const winners = new Map<string, Set<string>>();
-  for (const { report, term } of ballots) {
-    const key = `${lineageKey(report)} ${term}`;
-    const same = ballots.filter((ballot) => ballot.term === term && lineageKey(ballot.report) === lineageKey(report));
-    for (const vote of new Set(same.map((ballot) => ballot.vote))) {
-      const votes = new Set(
-        same.filter((ballot) => ballot.vote === vote).map((ballot) => ballot.report.memberId ?? ballot.report.label),
-      ).size;
-      if (report.confState !== null && votes >= quorumOf(report.confState.voters.length))
-        winners.set(key, (winners.get(key) ?? new Set()).add(vote));
-    }
-  }
-  for (const [key, votes] of winners) {
-    if (votes.size > 1)
-      found.push(
-        finding(
-          'two-leaders-in-term',
-          'error',
-          `term ${key.slice(key.lastIndexOf(' ') + 1)} has two winners: ${[...votes].join(', ')}`,
-          { fix: 'The members belong to different clusters, or their hard states were edited' },
-        ),
-      );
-  }
-  return found;
 }

@@ -13,3 +13,8 @@ export function faultOf(report: MemberReport, findings: readonly Finding[]): str
     return null;
   return assess({ ...report, startable: { ok: true } }, findings).whyNotWhole;
 }
+
+/** Whether the file with the state is missing or damaged, even if the server can build it again. */
+export function isStateDamaged({ report, findings }: { report: MemberReport; findings: readonly Finding[] }): boolean {
+  return assess(report, findings).isStateLost || findings.some(({ rule }) => rule === 'state-damaged');
+}

@@ -200,6 +200,11 @@ function whyOf(proof: ProofReport['proof'], question: LossQuestion): string {
         'That is the usual case, but damage to an acknowledged record looks the same'
       );
     case 'conditional':
+      if (question.proof.unopened !== undefined)
+        return (
+          `${counted(question)}, which is enough for the proof, but ${listOf(question.proof.unopened)} ` +
+          'could not be read. Fix that, or leave it out if its data is gone'
+        );
       if (question.proof.outvoted !== undefined)
         return (
           `${counted(question)}, so no committed entry can be missing; this holds for the ` +
@@ -259,6 +264,11 @@ function statementOf(
           : `; ${doubt} is kept, though it may never have been acknowledged.`)
       );
     case 'conditional':
+      if (question.proof.unopened !== undefined)
+        return (
+          `No acknowledged write is missing from ${label}, provided that ${listOf(question.proof.unopened)} did not go on ` +
+          'as a cluster of its own. It could not be read: fix that, or leave it out if its data is gone.'
+        );
       if (question.proof.outvoted !== undefined)
         return `No acknowledged write is missing from ${label}, provided that ${question.proof.outvoted}.`;
       return (

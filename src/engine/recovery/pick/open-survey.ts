@@ -3,6 +3,7 @@ import type { MemberReading } from '../../model/reading.ts';
 import type { OpenedMember, PlaceFiles } from '../../disks/places/open.ts';
 import { unreadableFinding, unreadableMember } from '../../disks/places/unreadable.ts';
 import { collectEvidence, type CollectOptions } from './collect.ts';
+import { comparePairs, type PairComparison } from './divergence.ts';
 import { decoderFor } from '../../disks/readers/decoders.ts';
 
 /** A surveyed disk: its evidence, and the reading when there is more behind it than an evidence file. */
@@ -34,6 +35,12 @@ export async function surveyDisks(
     }
   }
   return disks;
+}
+
+/** Every pair of logs, compared entry by entry where both can be read again. */
+export function compareDisks(disks: readonly SurveyedDisk[]): PairComparison[] {
+  const readings = new Map(disks.map((disk) => [disk.evidence, disk.reading ?? undefined]));
+  return comparePairs([...readings.keys()], (evidence) => readings.get(evidence));
 }
 
 /** The same evidence under the name it has here; its digest stays that of the file. */

@@ -2,6 +2,7 @@ import type { Evidence } from '../../model/evidence.ts';
 import { finding, type Finding } from '../../model/finding.ts';
 import { nameOf } from '../../model/member-report.ts';
 import type { CommittedHistory, LossReport, PickReport } from '../../model/pick-report.ts';
+import { voteFindings } from '../../disks/inspect/votes.ts';
 import { adviceFor } from './advice.ts';
 import { comparePairs, type PairComparison } from './divergence.ts';
 import { asServersSpell, type OperatorFacts } from './facts.ts';
@@ -19,7 +20,7 @@ import { type ProofReport, proveFrom } from './proof.ts';
 import { rankMembers, type Ranking, type SeenPosition } from './rank.ts';
 import { rankingOf } from './ranking-rows.ts';
 import { discountRestored } from './restored.ts';
-import { compareStates } from './states.ts';
+import { compareStates, type StateComparison } from './states.ts';
 import { countCopiesOnce, surveyOf, type Survey } from './survey.ts';
 
 export interface PickOptions {
@@ -53,8 +54,11 @@ export function examine(
   const kin = surveys.filter((survey) => !lineage.foreign.has(survey.member.label));
   const seen = seenBy(facts);
   const isMixed = lineage.conflict !== null;
-  const states = isMixed ? { findings: [], unclear: null, outvoted: null } : compareStates(kin);
-  findings.push(...states.findings);
+  const states: StateComparison = isMixed ? { findings: [], unclear: null, outvoted: null } : compareStates(kin);
+  const votes = isMixed ? [] : voteFindings(kin.map(({ evidence }) => evidence.report));
+  // Two leaders of one term were elected by two clusters, and no proof covers both.
+  states.unclear ??= votes.find(({ rule }) => rule === 'two-leaders-in-term')?.message ?? null;
+  findings.push(...states.findings, ...votes);
   if (!isMixed) discountRestored(kin);
   noteForcedAlone(kin);
   const members = kin.map((survey) => survey.member);

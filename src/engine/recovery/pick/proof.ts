@@ -34,7 +34,11 @@ export interface ProofReport {
   unclear?: string;
   /** Set when most disks agree against others, which makes what is proven conditional; completes "this holds if ". */
   outvoted?: string;
+  /** Places that were named and could not be opened, which makes what is proven conditional. */
+  unopened?: string[];
 }
+
+const UNOPENED_RULES = new Set(['place-unreachable', 'place-unreadable', 'place-corrupt', 'unknown-store']);
 
 /** What can be proven of one disk as the source, its state machine included. */
 export function proveFrom(
@@ -52,7 +56,14 @@ export function proveFrom(
   const { unclear, outvoted } = known.states;
   if (unclear !== null) return { ...proof, proof: 'best-effort', attestable: false, missing: null, unclear };
   const isProven = proof.proof === 'proven' || proof.proof === 'proven-if-torn';
-  return outvoted !== null && isProven ? { ...proof, proof: 'conditional', outvoted } : proof;
+  if (outvoted !== null && isProven) return { ...proof, proof: 'conditional', outvoted };
+  const unopened = kin.filter(isUnopened).map(({ member }) => member.label);
+  return unopened.length > 0 && isProven ? { ...proof, proof: 'conditional', unopened } : proof;
+}
+
+/** Nothing is known of such a place: it may hold a member that was recovered alone and has gone on since. */
+function isUnopened({ evidence }: Survey): boolean {
+  return evidence.findings.some(({ rule }) => UNOPENED_RULES.has(rule));
 }
 
 /**
