@@ -26,6 +26,8 @@ interface Judged {
   assessment: Assessment;
 }
 
+const STRANGER_RULES = ['foreign-cluster', 'older-generation'];
+
 const pathOf = (place: string): string => place.slice(place.indexOf('=') + 1);
 const labelOf = (place: string): string => place.slice(0, place.indexOf('='));
 const errorsOf = (findings: readonly Finding[], label: string): string[] =>
@@ -74,7 +76,9 @@ describe('one verdict on a disk', function () {
       it('inspect fsck finds what inspect member finds', async () => {
         const { answer } = await answerOf(InspectFsck, places);
         for (const [label, { findings }] of judged) {
-          const fsck = errorsOf(answer?.findings ?? [], label);
+          // Where members are only shown, that one belongs to another cluster is a warning.
+          const own = (answer?.findings ?? []).filter(({ rule }) => !STRANGER_RULES.includes(rule));
+          const fsck = errorsOf(own, label);
           for (const error of errorsOf(findings, label))
             assert.ok(fsck.includes(error), `${label}: fsck misses "${error}"`);
           if (errorsOf(findings, label).length === 0) assert.deepEqual(fsck, [], label);
