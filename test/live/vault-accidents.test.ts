@@ -99,13 +99,13 @@ describe('live: accidents on the disk of a Vault server, which is the judge', fu
     return at(name);
   }
 
-  function recover(directory: string): string {
+  function recover(directory: string, ...flags: string[]): string {
     const [file, into] = [at('plan.json'), at('recovered')];
     for (const old of [file, into]) fs.rmSync(old, { recursive: true, force: true });
-    const planned = runCli(['recover', 'plan', directory, '--id', 'm=v1', '-o', file], { cwd: root });
+    const planned = runCli(['recover', 'plan', directory, '--id', 'm=v1', '-o', file, ...flags], { cwd: root });
     assert.equal(planned.code, 0, planned.stderr);
     const { planId } = JSON.parse(fs.readFileSync(file, 'utf8')) as { planId: string };
-    const words = ['recover', 'apply', file, '--into', into, '--execute', '--yes', '--confirm', planId];
+    const words = ['recover', 'apply', file, '--into', into, '--execute', '--yes', '--confirm', planId, ...flags];
     const applied = runCli(words, { cwd: root });
     assert.equal(applied.code, 0, applied.stderr);
     return into;
@@ -178,13 +178,11 @@ describe('live: accidents on the disk of a Vault server, which is the judge', fu
     });
   }
 
-  it('goes on from vault.db when the log cannot be opened and is moved away, as advised', async () => {
+  it('goes on from vault.db when the log cannot be opened', async () => {
     const directory = copy(at('base'), 'm');
-    const log = path.join(directory, 'raft/raft.db');
-    for (const page of [0, 4096]) zeroPage(log, page);
-    assert.match(pickOf(directory).advice.join('\n'), /move raft\/raft\.db out of the directory/);
-    fs.renameSync(log, at('raft.db'));
-    assert.equal(await servesEverySecret(recover(directory)), true);
+    for (const page of [0, 4096]) zeroPage(path.join(directory, 'raft/raft.db'), page);
+    assert.equal(pickOf(directory).loss.verdict, 'certain');
+    assert.equal(await servesEverySecret(recover(directory, '--override', 'certain-loss')), true);
   });
 
   it('advises a restore when the log is incomplete; the restore works, and its result is sound', async () => {

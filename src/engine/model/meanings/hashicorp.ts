@@ -11,7 +11,5 @@ export const HASHICORP_MEANINGS: Meanings = {
   'vault-state-damaged': { isStateLost: true, namesWayOut: true },
   'vault-state-differs': { isStateLost: true, namesWayOut: true },
   'vault-state-older': { isStateLost: true, namesWayOut: true },
-  'log-value-zeroed': { namesWayOut: true },
-  'store-unreadable': { namesWayOut: true },
   'node-id-missing': { isNotWhole: true },
 };

@@ -74,10 +74,11 @@ function resortOf({ member, evidence: { report } }: Survey, facts: OperatorFacts
   if (member.role === 'none' && facts.allowRemoved !== true) return null;
   const [{ label }, { salvage }, why] = [member, report, report.startable.reason];
   if (salvage !== undefined) return { label, last: salvage.lastEntry, why, salvage };
-  // Vault's state is in a file of its own, which has moved on with the log.
-  if (!report.store.startsWith('raft-') || report.software?.name === 'vault') return null;
+  if (!report.store.startsWith('raft-')) return null;
   const newest = report.snapshots.find(({ status }) => status !== 'bad');
-  if (newest?.status !== 'verified') return null;
+  // A state file that stands in for the snapshot has no checksum. It counts when all of its keys were read.
+  const isCheckedState = report.state?.keys != null && report.appliedIndex === newest?.index;
+  if (newest === undefined || (newest.status !== 'verified' && !isCheckedState)) return null;
   return { label, last: { term: newest.term, index: newest.index }, why, salvage: null };
 }
 

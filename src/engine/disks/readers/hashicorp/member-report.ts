@@ -27,7 +27,7 @@ import { startFindings } from './start-findings.ts';
 import { whyNotStartable, type StartFacts } from './startable.ts';
 import { easeFindings, fitTogether, type Fit } from './snapshot-fit.ts';
 import { digestOfStore } from './store-digest.ts';
-import { adviseWithoutLog, fromRecovery, logMissing, otherStore } from './store-findings.ts';
+import { fromRecovery, logMissing, otherStore } from './store-findings.ts';
 import { readVaultFile } from './vault-file.ts';
 import { waitingPeers } from './waiting-peers.ts';
 
@@ -48,7 +48,6 @@ export function readMember(
   const fit = fitTogether(layout, snapshots, scan);
   const { usable, configuration, lastEntry } = fit;
   easeFindings(findings, fit.spare);
-  adviseWithoutLog(findings, layout, usable);
   if (parts.isLogGone) findings.push(logMissing(layout, usable, parts.opening?.starts === false));
   else if (parts.log !== null) findings.push(...logFindings(scan, parts.log, fit.base, findings));
   const voters = configuration?.servers.filter(({ suffrage }) => suffrage === 0).length;

@@ -31,18 +31,6 @@ export function logMissing(
   });
 }
 
-/** A log file that cannot be opened keeps the server down. Without the file, the snapshot can still be recovered. */
-export function adviseWithoutLog(findings: Finding[], layout: RaftLayout, usable: FileSnapshot | undefined): void {
-  const at = findings.findIndex(({ rule, file }) => rule === 'store-unreadable' && file === layout.log);
-  const found = findings[at];
-  // Only the known programs are recognised without their log.
-  if (found === undefined || usable === undefined || layout.program === 'hashicorp/raft') return;
-  const fix =
-    `Recover from another member, or restore a backup. If there is neither, move ${layout.log} out of the directory ` +
-    `and keep it: recover plan then continues from ${usable.file}, and what came after entry ${usable.index} is lost`;
-  findings[at] = { ...found, fix };
-}
-
 /** Most likely a disk is not mounted, and nothing is lost. */
 function logElsewhere(link: Pick<RaftLayout, 'program' | 'log'> & { target: string; hasNoPlace: boolean }): Finding {
   const name = PROGRAM_NAMES[link.program];

@@ -150,7 +150,7 @@ function zeroedFindings({ zeroed }: VaultReplay, isNeeded: boolean): Finding[] {
   const { index, file, byteOffset } = zeroed;
   const message = `a value in entry ${index} is partly overwritten with zeros`;
   const fix = isNeeded
-    ? FROM_ELSEWHERE
+    ? 'Do not start Vault on it. Recover from another member if there is one'
     : 'This member has applied the entry already. Replace it before a new member copies its log';
   return [finding('log-value-zeroed', isNeeded ? 'error' : 'warn', message, { file, byteOffset, fix })];
 }

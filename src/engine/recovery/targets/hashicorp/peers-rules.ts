@@ -51,8 +51,10 @@ export function peersRule(layout: RaftLayout): PeersRule | null {
  * like Consul's, Vault's cannot read commands in chunks. Vault never gets that far without a sound vault.db.
  */
 export function recoversItself({ dataDir, reading }: SourceDirectory, layout: RaftLayout): boolean {
-  const { hardState, lastEntry } = reading.report;
+  const { hardState, lastEntry, startable } = reading.report;
   if (peersRule(layout) === null || hardState.currentTerm < lastEntry.term || isStateLost(reading)) return false;
+  // It would read the part of the log that a recovery from the snapshot has to cut off.
+  if (!startable.ok) return false;
   if (layout.store === 'raft-boltdb' && !isSound(path.join(dataDir, layout.log), layout.log)) return false;
   return layout.program !== 'vault' || !hasChunksBehind(reading, baseSnapshot(reading.report)?.index ?? 0);
 }

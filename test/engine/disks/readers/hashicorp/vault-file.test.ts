@@ -125,6 +125,15 @@ describe('vault.db is checked (made disks)', () => {
     assert.equal(read(disk({ applied: 20, first: 30 })).report.startable.ok, false);
   });
 
+  it('goes on from an older copy that the log does not join only when the loss is accepted', () => {
+    const directory = disk({ voters: 1, applied: 20, first: 30 });
+    const { loss, nothingToRecover } = runJson<PickReport>(['recover', 'pick', directory]).envelope.data;
+    assert.deepEqual([loss.verdict, loss.missing, nothingToRecover], ['certain', { from: 21, to: 60 }, undefined]);
+    assert.equal(runCli(['recover', 'plan', directory], { cwd: root }).code, 4);
+    const planned = runCli(['recover', 'plan', directory, '--override', 'certain-loss'], { cwd: root });
+    assert.equal(planned.code, 0, planned.stderr);
+  });
+
   it('does not rebuild a file whose disk may only be unmounted', () => {
     const directory = disk(ALONE);
     fs.rmSync(stateFile(directory));
