@@ -73,9 +73,11 @@ describe('corpus: the command line', () => {
         inProcess.filter((line) => !told.has(line)),
         [],
       );
+      // A member of another cluster may be shown beside the others, but it fails a comparison with them.
+      const hasStranger = envelope.findings.some(({ rule }) => rule === 'foreign-cluster');
       assert.equal(
         runCli(['inspect', 'fsck', ...placesOf(name)]).code,
-        hasErrors ? 3 : 0,
+        hasErrors || hasStranger ? 3 : 0,
         'fsck agrees with inspect member',
       );
     });

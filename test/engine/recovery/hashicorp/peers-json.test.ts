@@ -149,7 +149,11 @@ describe('peers.json by the rules of each program', () => {
       undefined,
       UUID_SERVERS,
     );
-    await assert.rejects(draftOf(directory), { rule: 'not-startable', message: /41\.\.49/ });
+    const source = sourceAt(directory);
+    await assert.rejects(targetFor(source).draft(source, decisionFor(source)), {
+      rule: 'not-startable',
+      message: /41\.\.49/,
+    });
     const both = nomad();
     fs.mkdirSync(path.join(both, 'server/raft/wal'));
     fs.writeFileSync(path.join(both, 'server/raft/wal/wal-meta.db'), '');
