@@ -2,7 +2,10 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { NEWEST_FEATURE_LEVEL, type Configuration } from '../core/configuration.ts';
 import { InspectorError, RefusedError } from '../../errors.ts';
+import { REAL_FILES } from '../../files/file-ops.ts';
 import { syncDirectory } from '../../files/new-file.ts';
+import { isNotData, WORK_DIRECTORY } from '../../files/not-data.ts';
+import { settle, waitingIn } from '../../files/settle.ts';
 import { FOUNDERS_FILE, RAFT_DIRECTORY, SNAPSHOT_DIRECTORY, STATE_DIRECTORY } from '../native/layout.ts';
 import type { Identity } from '../ports/storage.ts';
 import { initialise } from '../storage/initialise.ts';
@@ -21,18 +24,27 @@ export interface Initialised {
   readonly ballast: ReturnType<typeof keepBallast>;
 }
 
+/** The start of the name of the directory where a member is made, inside an empty data directory. */
+const WORKSHOP = `${WORK_DIRECTORY}-init-`;
+
 /**
- * Makes the data directory of a member, once: beside its place, then renamed, so that it is whole or not there.
+ * Makes the data directory of a member, once: beside its place, then renamed, so that it is whole or not there. An
+ * empty directory may be a mount point, so it is filled from inside, the log last.
  * @throws {RefusedError} `not-empty` when something lies there.
  */
 export async function initMember(config: NodeConfig): Promise<Initialised> {
   const { dataDir, member, clusterId, machine } = config;
+  const target = path.resolve(dataDir);
+  finishEarlier(target);
   refuseTaken(dataDir);
   const keys = keysOf(config);
-  const aside = `${dataDir}.new-${process.pid}`;
+  const isThere = fs.existsSync(dataDir);
+  const home = isThere ? path.join(target, `${WORKSHOP}${process.pid}`) : `${target}.new-${process.pid}`;
+  const aside = isThere ? path.join(home, 'new') : home;
   try {
     fs.mkdirSync(path.dirname(dataDir), { recursive: true });
-    fs.rmSync(aside, { recursive: true, force: true });
+    fs.rmSync(home, { recursive: true, force: true });
+    if (isThere) fs.mkdirSync(home, { mode: 0o700 });
     for (const name of ['', RAFT_DIRECTORY, SNAPSHOT_DIRECTORY, STATE_DIRECTORY])
       fs.mkdirSync(path.join(aside, name), { mode: 0o700 });
     const identity: Identity = {
@@ -55,14 +67,29 @@ export async function initMember(config: NodeConfig): Promise<Initialised> {
     const ballast = keepBallast(aside, config.ballastBytes);
     for (const directory of [path.join(aside, RAFT_DIRECTORY), aside]) syncDirectory(directory);
     refuseTaken(dataDir);
-    fs.renameSync(aside, dataDir);
-    syncDirectory(path.dirname(dataDir));
+    settle(REAL_FILES, home, aside, target);
     return { dataDir, identity, members: configuration?.members ?? null, ballast };
   } catch (error) {
     throw toInitError(error, config);
   } finally {
-    fs.rmSync(aside, { recursive: true, force: true });
+    fs.rmSync(home, { recursive: true, force: true });
   }
+}
+
+/** Finishes a run that was killed while it moved a complete member into an empty directory. */
+function finishEarlier(dataDir: string): void {
+  let names: string[];
+  try {
+    names = fs.readdirSync(dataDir);
+  } catch {
+    return; // `refuseTaken` reports it
+  }
+  if (names.includes(RAFT_DIRECTORY) || names.every(isNotData)) return;
+  const homes = names.filter((name) => name.startsWith(WORKSHOP)).map((name) => path.join(dataDir, name));
+  const home = homes.find((place) => waitingIn(REAL_FILES, place) !== null);
+  if (home === undefined) return;
+  settle(REAL_FILES, home, waitingIn(REAL_FILES, home) ?? home, dataDir);
+  fs.rmSync(home, { recursive: true, force: true });
 }
 
 /** What the file system objects to, with the place in the configuration it comes from. */
@@ -100,15 +127,8 @@ function refuseTaken(dataDir: string): void {
       { cause: error },
     );
   }
-  // A file system of its own brings this directory with it.
-  const taken = names.filter((name) => name !== 'lost+found');
-  if (taken.length === 0 && names.length === 0) return;
-  if (taken.length === 0)
-    throw new RefusedError(
-      'not-empty',
-      `${dataDir} is the root of a file system`,
-      'Name a directory below it: it is put in its place by a rename',
-    );
+  const taken = names.filter((name) => !isNotData(name));
+  if (taken.length === 0) return;
   const isMember = taken.includes(RAFT_DIRECTORY);
   throw new RefusedError(
     'not-empty',
