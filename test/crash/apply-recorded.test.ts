@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import path from 'node:path';
+import { START_BLOCKER } from '../../src/engine/files/start-blocker.ts';
 import type { RecoveryPlan, Swap } from '../../src/engine/model/plan.ts';
 import { applyPlan } from '../../src/engine/recovery/apply/apply.ts';
 import { verifyBackup } from '../../src/engine/recovery/apply/backup.ts';
@@ -60,12 +61,9 @@ function legal(swap: Swap): Record<string, string>[] {
 function assertLegal(ops: SimulatedFiles, swap: Swap, where: string): void {
   const found = contents(ops);
   if (legal(swap).some((record) => isEqual(record, found))) return;
-  const gap =
-    swap.kind === 'directory' &&
-    ops.facts(path.join(FAKE_DATA, swap.path)) === null &&
-    ops.facts(`${FAKE_DATA}.ri/old`) !== null &&
-    ops.facts(path.join(`${FAKE_DATA}.ri/new`, swap.path)) !== null;
-  assert.ok(gap, `${where}: neither old nor new: ${JSON.stringify(found)}`);
+  // Between the two, the start blocker is in the place of the database, and no server starts.
+  const isBlocked = swap.kind === 'directory' && found['member/snap/db'] === START_BLOCKER;
+  assert.ok(isBlocked, `${where}: neither old nor new: ${JSON.stringify(found)}`);
 }
 
 function isEqual(a: Record<string, string>, b: Record<string, string>): boolean {

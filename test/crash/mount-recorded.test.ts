@@ -12,14 +12,19 @@ import { SimulatedFiles } from '../helpers/simulated-files.ts';
 import { crashEverywhere } from './recorded.ts';
 
 const LONG = process.env['RAFT_INSPECTOR_CRASH'] === 'long';
-const DEPTH = LONG ? { subsets: 8, everySecond: 1 } : { subsets: 1, everySecond: 100 };
+const DEPTH = LONG ? { subsets: 8, everySecond: 1 } : { subsets: 0, everySecond: 200 };
 const MEMBER: Swap = { kind: 'directory', path: 'member' };
 const DB = 'member/snap/db';
 
-/** `mounts` and `work` are paths below the data directory. */
+/** `mounts` and `work` are paths below the data directory. Only the long campaign tries more than the first swap. */
 const LAYOUTS: readonly { name: string; mounts: string[]; work: string; swaps: Swap[] }[] = [
-  { name: 'the data directory', mounts: [''], work: '.raft-inspector', swaps: [{ kind: 'files' }, MEMBER] },
-  { name: 'a directory in it', mounts: ['member'], work: 'member/.raft-inspector-member', swaps: [MEMBER] },
+  { name: 'the data directory', mounts: [''], work: '.raft-inspector', swaps: [MEMBER, { kind: 'files' }] },
+  {
+    name: 'a directory in it',
+    mounts: ['member'],
+    work: 'member/.raft-inspector-member',
+    swaps: [{ kind: 'files' }, MEMBER],
+  },
   {
     name: 'the data directory, and the log on another one',
     mounts: ['', 'member/wal'],
@@ -76,7 +81,7 @@ for (const layout of LAYOUTS) {
     assert.deepEqual(ops.list(work), ['5c2e91', 'journal.ndjson', ...more], where);
   };
 
-  for (const swap of layout.swaps)
+  for (const swap of layout.swaps.slice(0, LONG ? undefined : 1))
     describe(`crash consistency, recorded: a mount point at ${layout.name}, swap of ${swap.kind}`, function () {
       this.timeout(LONG ? 3_600_000 : 240_000);
       const whole = swap.kind === 'files' ? STATES : [OLD, NEW];

@@ -69,6 +69,11 @@ export class Mounts {
     this.places[this.places.indexOf(from)] = to;
   }
 
+  /** Mounts that the test made by other means, to be unmounted with the rest. */
+  adopt(...places: string[]): void {
+    this.places.push(...places);
+  }
+
   unmountAll(): void {
     for (const place of this.places.splice(0).toReversed()) execFileSync('umount', ['--lazy', place]);
   }

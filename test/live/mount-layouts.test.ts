@@ -47,7 +47,14 @@ describeWithMounts('recover, on a data directory that is a mount point', import.
   async function recoverAndUndo(named: string, planWords: string[] = [], applyWords: string[] = []): Promise<string> {
     const original = await fingerprintTree(dataDir);
     const plan = run<RecoveryPlan>('recover', 'plan', named, ...planWords).data;
-    const { state, backup } = run<ApplyReport>('recover', 'apply', '--data', named, ...applyWords, ...confirmed(plan)).data;
+    const { state, backup } = run<ApplyReport>(
+      'recover',
+      'apply',
+      '--data',
+      named,
+      ...applyWords,
+      ...confirmed(plan),
+    ).data;
     assert.equal(state, 'applied');
     assert.notDeepEqual(await fingerprintTree(dataDir), original);
     run('recover', 'undo', '--data', named, ...confirmed(plan));
@@ -82,6 +89,20 @@ describeWithMounts('recover, on a data directory that is a mount point', import.
     assert.equal(run<FenceReport>('recover', 'fence', dataDir, '--lift', '--execute').data.state, 'lifted');
   });
 
+  it('node init fills an empty mount point, and node rekey works where raft/ is one too', () => {
+    mounts.disk(dataDir);
+    const config = { clusterId: 'c1', member: { id: 'n1' }, dataDir, listen: '127.0.0.1:1', join: true };
+    const [file, keyFile] = [path.join(root, 'n1.json'), path.join(root, 'keys')];
+    fs.writeFileSync(file, JSON.stringify({ ...config, insecureLoopback: true, ballastBytes: 0 }));
+    run('node', 'init', '--config', file);
+    assert.deepEqual(fs.readdirSync(dataDir).sort(), ['lost+found', 'raft', 'snapshots', 'state']);
+    mounts.disk(path.join(dataDir, 'raft'));
+    fs.writeFileSync(keyFile, `${Buffer.alloc(32, 7).toString('base64')}\n`, { mode: 0o600 });
+    fs.writeFileSync(file, JSON.stringify({ ...config, insecureLoopback: true, encryption: { keyFile } }));
+    assert.deepEqual(run<{ files: string[] }>('node', 'rekey', '--config', file).data.files, ['raft/data.mdb']);
+    assert.deepEqual(run<{ files: string[] }>('node', 'rekey', '--config', file).data.files, []);
+  });
+
   for (const isMountPoint of [true, false])
     it(`as the owner of ${isMountPoint ? 'a mount point' : 'a directory'} in a directory of root`, async function () {
       plant();
@@ -103,7 +124,15 @@ describeWithMounts('recover, on a data directory that is a mount point', import.
     // An archive of the whole mount point holds the backup as well, and still one member.
     execFileSync('tar', ['-cSf', path.join(root, 'all.tar'), '-C', path.dirname(dataDir), 'data']);
     run('inspect', 'member', path.join(root, 'all.tar'));
-    const again = run<RecoveryPlan>('recover', 'plan', dataDir, '--new-cluster-id', 'new').data;
+    const again = run<RecoveryPlan>(
+      'recover',
+      'plan',
+      dataDir,
+      '--new-cluster-id',
+      'new',
+      '--override',
+      'quorum-present',
+    ).data;
     assert.deepEqual(
       again.files.filter((file) => !file.path.startsWith('member/')),
       [],

@@ -93,19 +93,21 @@ describeWithMounts('live: etcd on a recovered mount point', import.meta.filename
     });
 
   it('with the log on a second disk, and the backup on a third', async () => {
-    const both = path.join(root, 'both');
-    fs.mkdirSync(both);
-    const [data, wal, backups] = [path.join(both, 'data'), path.join(both, 'wal'), path.join(root, 'backups')];
-    fs.renameSync(survivor(), data);
+    const [data, wal, backups] = [survivor(), path.join(root, 'wal'), path.join(root, 'backups')];
     fs.renameSync(path.join(data, 'member/wal'), wal);
     for (const directory of [data, wal, backups]) mounts.disk(directory);
+    const hint = runJson(['recover', 'plan', data, '--wal-dir', wal], { cwd: root }).envelope.error?.hint ?? '';
+    const advice = hint.split('\n').at(-1) ?? '';
+    execFileSync('sh', ['-c', advice.replace('<data directory>', data).replace('<WAL directory>', wal)], { cwd: root });
+    const both = path.join(root, 'both');
+    mounts.adopt(path.join(both, 'data'), path.join(both, 'wal'));
     const original = await fingerprintTree(both);
     const plan = run<RecoveryPlan>('recover', 'plan', both, '--new-cluster-id', 'new').data;
     run('recover', 'apply', '--backup-dir', backups, ...confirmed(plan));
     const server = await start(data, ['--wal-dir', wal]);
     assert.equal(await server.get('kept'), 'before the loss');
+    assert.match(runJson(['recover', 'undo', '--data', both], { cwd: root }).stdout, /process-running/);
     await server.stop();
-    fs.rmSync(`${data}.log`);
     run('recover', 'undo', '--data', both, '--override', MOVED_ON, ...confirmed(plan));
     assert.deepEqual(await fingerprintTree(both), original);
   });

@@ -47,7 +47,7 @@ export type Backup = Readonly<Awaited<ReturnType<typeof verifyBackup>>>;
 
 /**
  * Whether the backup may hold a hard link to a file instead of a copy: only if no server can write to it after the swap
- * has begun. One file or one directory is swapped in a single step, or behind the start blocker. With several files, a
+ * has begun. One file is swapped in a single step, and a directory behind the start blocker. With several files, a
  * run that is cut off leaves some old ones in use, and a server started then would write into the backup.
  */
 export function mayLink(plan: Pick<RecoveryPlan, 'changes' | 'swap'>, file: string): boolean {

@@ -189,7 +189,7 @@ async function lookAt({ dataDir, plan: given, planIs, lift }: FenceRequest, worl
   const file = path.join(site.dataDir, FENCE_FILE);
   const isFenced = moved !== null || (isNative && ops.facts(file) !== null);
   const isDue = lift === isFenced || (moved?.unfinished ?? null) !== null;
-  const name = site.canRenameDirectories ? `${site.dataDir}.fenced` : path.join(site.work, 'fenced');
+  const name = site.canBeRenamed ? `${site.dataDir}.fenced` : path.join(site.work, 'fenced');
   const report: FenceReport = {
     state: isDue ? 'preview' : lift ? 'not-fenced' : 'already-fenced',
     dataDir: site.dataDir,

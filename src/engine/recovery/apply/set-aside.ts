@@ -12,8 +12,8 @@ import { makeRoom, swapFiles } from './swap.ts';
 import type { Job } from './world.ts';
 
 /**
- * Restores the backup file by file, where the data directory cannot be renamed, and keeps the present data as a
- * complete data directory in `setAside`. The start blocker is in place from before that copy is complete until the last
+ * Restores the backup file by file, and keeps the present data as a complete data directory in `setAside`.
+ * The start blocker is in place from before that copy is complete until the last
  * file is restored, so the copy misses no write. The next run finishes one that was cut off.
  */
 export async function restoreAndSetAside(job: Job, backup: Backup, setAside: string): Promise<void> {

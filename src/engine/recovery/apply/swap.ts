@@ -113,7 +113,7 @@ export function makeRoom(job: Site, below: string): void {
   const { dataDir, staging, ops } = job;
   const directory = path.join(dataDir, below);
   if (ops.facts(directory) !== null) return;
-  makeRoom(job, path.dirname(below));
+  if (below !== '.') makeRoom(job, path.dirname(below));
   makeDirectories(ops, directory, 0o700);
   const built = ops.facts(path.join(staging, below));
   if (built !== null) keepOwner(directory, built, ops);
@@ -142,8 +142,8 @@ function directoryState(
 }
 
 /**
- * Swaps a whole directory for the one that was built, by two renames. After a crash between them there is no data
- * directory, and this is the first thing to finish.
+ * Finishes a swap that an earlier version began: a whole directory for the one that was built, by two renames. After a
+ * crash between them there is no data directory, and this is the first thing to finish.
  * @throws {RefusedError} `process-running`, before the first one.
  * @throws {DriftError} `data-moved-on` when another directory has appeared in its place.
  */
@@ -209,7 +209,8 @@ export async function refuseMovedOn(job: Job): Promise<void> {
   const { plan, swap, shortId, dataDir } = job;
   // With the old directory away there is nothing left that a server could have written to.
   if (swap.kind === 'directory' && directoryState(job, swap) !== 'before') return;
-  const changing = new Set(swap.kind === 'files' ? plan.changes.map((change) => change.path) : []);
+  const isUntouched = plan.swap.kind === 'directory' && swapState(job) === 'before';
+  const changing = new Set(isUntouched ? [] : plan.changes.map((change) => change.path));
   const odd = differences(plan.files, await filesNow(job))
     .map((row) => row.path)
     .filter((file) => !changing.has(file) && !(file === job.blocked && isBlocked(job, file)));

@@ -4,7 +4,6 @@ import { makeDirectories, removeTree, syncPath } from '../../files/durable.ts';
 import { differences, type TreeFile } from '../../files/tree.ts';
 import type { UndoReport } from '../../model/apply-report.ts';
 import { type RecoveryPlan, shortPlanId } from '../../model/plan.ts';
-import { memberPart } from '../plan/scope.ts';
 import { type Backup, dressTree, restoreFrom, verifyBackup } from './backup.ts';
 import { filesNow, holds } from './build.ts';
 import { Journal, type JournalState, type UndoManner, type UndoStepId } from './journal.ts';
@@ -130,6 +129,7 @@ class UndoRun extends Run<LocalWorld> {
     await swapFiles(this.job, { changes, before, after: plan.files, directories, mainFile: blocked });
   }
 
+  /** Finishes an undo that an earlier version began. */
   private async restoreDirectory(backup: Backup, manner: UndoManner, found: readonly TreeFile[]): Promise<void> {
     const { dataDir, away, ops } = this.job;
     const { path: part, setAside } = manner;
@@ -232,10 +232,7 @@ async function wayBack(job: Job, begun: JournalState): Promise<Way> {
   const { plan, shortId, dataDir, work, options, world, ops } = job;
   const isLifted = options.overrides.includes(MOVED_ON);
   const setAside = freeName(path.join(work, `set-aside-${shortId}`), ops);
-  const byFile: UndoManner = { kind: 'files', path: '', setAside: null };
-  const aside: UndoManner = job.canRenameDirectories
-    ? { kind: 'directory', path: memberPart(plan), setAside }
-    : { ...byFile, setAside };
+  const aside: UndoManner = { kind: 'files', path: '', setAside };
   const kept = `what is there now is kept in ${setAside}`;
   if (begun.undo !== null) {
     const { manner, from: found } = begun.undo;
@@ -246,7 +243,7 @@ async function wayBack(job: Job, begun: JournalState): Promise<Way> {
   const swapped = begun.state === 'applying' ? swapState(job) : 'after';
   if (!begun.swapStarted || (swapped === 'before' && ops.facts(dataDir)?.kind === 'directory'))
     return lookUntouched(job);
-  const manner: UndoManner = job.canRenameDirectories ? { path: '', ...job.swap, setAside: null } : byFile;
+  const manner: UndoManner = { kind: 'files', path: '', setAside: null };
   if (swapped === 'gap')
     return { detail: 'the exchange of the apply was cut off half-way: it is finished first, then undone', manner };
   const found = await filesNow(job);

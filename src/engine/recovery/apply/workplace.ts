@@ -83,8 +83,8 @@ export function workplaceAt(dataDir: string, known: Known = {}, machine: Machine
     mounts,
     /** The directory that holds the work directory, below the data directory; null if it is beside the data. */
     home,
-    /** Whether whole directories can be swapped by renames to and from the work directory. */
-    canRenameDirectories: home === null && mounts.length === 0,
+    /** Whether the data directory can be given another name, with all of the data in it. */
+    canBeRenamed: home === null && mounts.length === 0,
     mainFile,
     work,
     journal: path.join(work, JOURNAL),

@@ -90,13 +90,13 @@ export type Placed = Readonly<ReturnType<typeof placePlan>>;
 export function placePlan(plan: RecoveryPlan, options: Pick<ApplyOptions, 'dataDir' | 'named'>, machine: Machine) {
   const at = workplaceOf(plan, options, machine);
   const begun = Journal.read(at.journal, machine.ops).stateOf(plan.planId);
-  // A swap that has begun goes on in the same way, however the disk is mounted now.
-  const byFile = begun.swapStarted && begun.state !== 'undone' ? begun.byFile : !at.canRenameDirectories;
-  const swap: Swap = byFile ? { kind: 'files' } : plan.swap;
+  // Earlier versions swapped a directory by two renames. Such a swap is finished the way it was begun.
+  const isOfEarlier = begun.state === 'applying' && begun.swapStarted && !begun.byFile;
+  const swap: Swap = isOfEarlier ? plan.swap : { kind: 'files' };
   return {
     ...at,
     plan,
-    /** That of the plan, or file by file where its directory cannot be renamed. */
+    /** File by file, unless an earlier version has begun to swap a directory. */
     swap,
     /** The file that the start blocker replaces during a swap of files that only work together; otherwise null. */
     blocked: plan.swap.kind === 'directory' ? at.mainFile : null,

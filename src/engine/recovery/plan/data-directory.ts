@@ -20,8 +20,10 @@ export function dataDirectoryOf(report: Pick<MemberReport, 'store' | 'path' | 'l
     throw new RefusedError(
       'no-data-directory',
       `${report.path} is a part of a member's data, not a data directory`,
-      'Name the directory the server is started with. If its WAL is elsewhere, copy both into one ' +
-        'directory, as data/ and wal/, and name that',
+      'Name the directory the server is started with. If its WAL is elsewhere, name one directory that has both, as ' +
+        'data/ and wal/. Copies work; to recover the originals in place, use bind mounts:\n' +
+        'mkdir -p both/data both/wal && mount --bind <data directory> both/data && ' +
+        'mount --bind <WAL directory> both/wal',
     );
   }
   return fs.realpathSync(root);

@@ -20,11 +20,3 @@ export function memberScope(dataDir: string): string[] | null {
 export function memberOps({ scope }: Pick<RecoveryPlan, 'scope'>, dataDir: string, ops: FileOps = REAL_FILES): FileOps {
   return scope === undefined ? ops : withinScope(ops, dataDir, scope);
 }
-
-/**
- * The directory that is exchanged when all of a member is: the one that holds every change, where there is more beside
- * it.
- */
-export function memberPart({ scope, changes }: Pick<RecoveryPlan, 'scope' | 'changes'>): string {
-  return (scope ?? []).find((directory) => changes.every((change) => change.path.startsWith(`${directory}/`))) ?? '';
-}

@@ -232,7 +232,7 @@ describe('recover apply refuses', () => {
           name ===
           (swap.kind === 'files'
             ? 'unlink /srv/data/member/snap/0.snap'
-            : 'rename /srv/data.ri/new/member /srv/data/member'),
+            : 'rename /srv/data.ri/new/member/snap/db /srv/data/member/snap/db'),
       );
       ops = ops.afterPowerLoss({ kind: 'all' });
       ops.stopAfter(last + 1);

@@ -47,7 +47,7 @@ describe('undo after a server was started on the result', () => {
     const done = await undoPlan(plan, OPTIONS);
     assert.equal(done.state, 'undone');
     assert.deepEqual(content(), before);
-    assert.ok(fs.readFileSync(path.join(done.setAside ?? '', 'raft.db')).equals(left));
+    assert.ok(fs.readFileSync(path.join(done.setAside ?? '', 'raft/raft.db')).equals(left));
   });
 
   it('one that took writes: refused, as they would be gone', async () => {

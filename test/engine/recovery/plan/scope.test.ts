@@ -4,7 +4,7 @@ import path from 'node:path';
 import { REAL_FILES } from '../../../../src/engine/files/file-ops.ts';
 import { withinScope } from '../../../../src/engine/files/scope.ts';
 import { listFiles } from '../../../../src/engine/files/tree.ts';
-import { memberOps, memberPart, memberScope } from '../../../../src/engine/recovery/plan/scope.ts';
+import { memberOps, memberScope } from '../../../../src/engine/recovery/plan/scope.ts';
 import { removeDisks, writeDisk } from '../made-disks.ts';
 
 const DISK = { runs: [[2, 1, 9]] as [number, number, number][], currentTerm: 2 };
@@ -42,19 +42,5 @@ describe('what of a data directory is the member', () => {
     const ops = withinScope(REAL_FILES, directory, ['raft']);
     assert.deepEqual(ops.list(directory), ['raft']);
     assert.deepEqual(ops.list(path.dirname(directory)), ['node-1']);
-  });
-
-  it('is exchanged as the directory that holds every change', () => {
-    const change = (file: string) => ({
-      path: file,
-      kind: 'create' as const,
-      bytesBefore: null,
-      bytesAfter: 1,
-      lines: [],
-    });
-    const scope = ['raft', 'node-id'];
-    assert.equal(memberPart({ scope, changes: [change('raft/peers.json')] }), 'raft');
-    assert.equal(memberPart({ scope, changes: [change('raft/peers.json'), change('node-id')] }), '');
-    assert.equal(memberPart({ changes: [change('raft/peers.json')] }), '');
   });
 });
