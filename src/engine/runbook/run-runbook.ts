@@ -4,6 +4,7 @@ import { lastWordsIn, lastWordsOf, runOnce, standingOf } from '../steps/command-
 import { tryCommand } from '../steps/try-command.ts';
 import type { FileStep, RunbookFile } from './runbook-file.ts';
 import { digestOf, isOver, keyOf, type RunbookEvent, type RunbookJournal } from './runbook-journal.ts';
+import { waitCommand } from './words.ts';
 
 /** How one run of a runbook goes. */
 export interface RunbookRun {
@@ -183,7 +184,7 @@ async function waitFor(step: FileStep, wait: string, run: RunbookRun): Promise<v
   for (;;) {
     const leftMs = Math.max(1, endsAt - performance.now());
     const { code, output } = await tryCommand({
-      command,
+      command: waitCommand(command),
       env: { ...run.env, ...run.values },
       cwd: run.directory,
       timeoutMs: leftMs,

@@ -2,6 +2,7 @@ import { plainText } from '../model/markdown-text.ts';
 import { parseDuration } from '../model/measure-words.ts';
 import { shellQuote } from '../model/shell-quote.ts';
 import { blanksIn, introOf, type Runbook, type RunbookStep, stepsToRun } from './runbook.ts';
+import { waitCommand } from './words.ts';
 
 const WAIT = '10m';
 
@@ -120,7 +121,9 @@ function stepLines(step: RunbookStep, n: number): string[] {
     `if step ${n} ${shellQuote(plainText(title))}; then`,
     ...(hints.length === 0 ? [] : [`  say ${hints.map(shellQuote).join(' \\\n    ')}`]),
     ...commands.map((command) => `  ${command}`),
-    ...(wait === undefined ? [] : [`  await ${Math.ceil(parseDuration(timeout) / 1000)} ${shellQuote(wait)}`]),
+    ...(wait === undefined
+      ? []
+      : [`  await ${Math.ceil(parseDuration(timeout) / 1000)} ${shellQuote(waitCommand(wait))}`]),
     ...(question === undefined ? [] : [`  ask ${shellQuote(plainText(question))}`]),
     'fi',
   ];

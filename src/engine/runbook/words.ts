@@ -1,3 +1,4 @@
+import { EXIT } from '../errors.ts';
 import { type RecoveryPlan, shortPlanId } from '../model/plan.ts';
 import type { Blank, RunbookStep } from './runbook.ts';
 
@@ -18,6 +19,16 @@ export interface LiveWords {
 /** A command on the running cluster as it is typed: `liveCommand('member list', words)`. */
 export function liveCommand(typed: string, { connection }: LiveWords): string {
   return `raft-inspector ${typed} ${connection}`.trimEnd();
+}
+
+/**
+ * The command of a `wait` as it is tried. The endpoints of a runbook may include that of the member which it removes.
+ * `member list` then exits with 11 once all members are up, and that ends the wait as well.
+ */
+export function waitCommand(wait: string): string {
+  return /^raft-inspector member list(?: [^;&|#\n]*)?$/.test(wait)
+    ? `${wait} || test $? -eq ${EXIT.unverifiable}`
+    : wait;
 }
 
 /** When a runbook was made, as file names have it: `20261224-112313`. */
