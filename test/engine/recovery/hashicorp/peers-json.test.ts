@@ -159,7 +159,8 @@ describe('peers.json by the rules of each program', () => {
     fs.writeFileSync(path.join(both, 'server/raft/wal/wal-meta.db'), '');
     assert.ok(await draftOf(both), 'by default Nomad opens raft.db and never looks at wal/');
     fs.writeFileSync(path.join(both, 'server/raft/.migration-in-progress'), '');
-    await assert.rejects(draftOf(both), { rule: 'two-stores' });
+    const moving = sourceAt(both);
+    await assert.rejects(targetFor(moving).draft(moving, decisionFor(moving)), { rule: 'two-stores' });
   });
 });
 

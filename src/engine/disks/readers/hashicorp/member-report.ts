@@ -16,6 +16,7 @@ import {
   type FileSnapshot,
 } from './file-snapshots.ts';
 import { gossipFiles } from './gossip-files.ts';
+import { keystoreFiles } from './keystore-files.ts';
 import type { RaftLayout } from './layout.ts';
 import { configurationFindings, logFindings } from './log-findings.ts';
 import { scanLog } from './log-scan.ts';
@@ -95,9 +96,16 @@ function ownerOf(
   const memberId = isOnlyServer ? (known[0] ?? null) : nodeId.id;
   const peers = waitingPeers(layout, { memberId, servers, hasChunks: scan.lastChunk > base });
   const gossip = gossipFiles(layout);
-  findings.push(...nodeId.findings, ...gossip.findings, ...peers.findings);
+  const keystore = keystoreFiles(layout);
+  findings.push(...nodeId.findings, ...gossip.findings, ...keystore.findings, ...peers.findings);
   if (!idsAreAddresses(servers)) findings.push(...strangerFinding(layout, nodeId.id, servers));
-  return { memberId, servers, beforeRaft: nodeId.start ?? gossip.start, peers: peers.start, nodeIdText: nodeId.id };
+  return {
+    memberId,
+    servers,
+    beforeRaft: nodeId.start ?? gossip.start ?? keystore.start,
+    peers: peers.start,
+    nodeIdText: nodeId.id,
+  };
 }
 
 function assemble(facts: Facts, memberId: string | null): MemberReport {

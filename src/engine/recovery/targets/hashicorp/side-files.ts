@@ -6,6 +6,7 @@ import type { FileChange } from '../../../model/plan.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import { isFile, listDirectory } from '../../../disks/readers/file-source.ts';
 import { gossipFiles } from '../../../disks/readers/hashicorp/gossip-files.ts';
+import { keystoreFiles } from '../../../disks/readers/hashicorp/keystore-files.ts';
 import type { RaftLayout } from '../../../disks/readers/hashicorp/layout.ts';
 import { writeSynced } from '../../../disks/writers/hashicorp/snapshot-files.ts';
 import { baseSnapshot } from './kept-log.ts';
@@ -66,11 +67,13 @@ function removals(dataDir: string, snapshot: string): FileChange[] {
 /**
  * What lies beside the log, stays as it is, and would keep the result from starting. A `peers.json` is read before
  * anything else, by whichever program reads one at all.
- * @throws {RefusedError} `peers-json-present`; `gossip-files-refused`.
+ * @throws {RefusedError} `peers-json-present`; `gossip-files-refused`; `keystore-refused`.
  */
 export function refuseObstacles(dataDir: string, layout: RaftLayout): void {
   const [gossip] = gossipFiles({ ...layout, root: dataDir }).findings;
   if (gossip !== undefined) throw new RefusedError(gossip.rule, gossip.message, gossip.fix);
+  const [key] = keystoreFiles({ ...layout, root: dataDir }).findings;
+  if (key !== undefined) throw new RefusedError('keystore-refused', key.message, key.fix);
   const { raft } = layout;
   const names = [raft === '' ? 'peers.json' : `${raft}/peers.json`, 'raft/peers.json'];
   const found = names.find((name) => isFile(path.join(dataDir, name)));
