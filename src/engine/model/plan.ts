@@ -51,8 +51,8 @@ export interface FileChange {
 
 /**
  * How the result takes the place of the original. `files`: the changed files are renamed over, in the order of
- * `changes`; after each rename the directory is one a server may start from. `directory`: a whole directory is
- * exchanged, by two renames.
+ * `changes`; after each rename the directory is one a server may start from. `directory`: the files of that
+ * directory only work together, so the server is kept from starting until all of them are swapped.
  */
 export type Swap =
   | { kind: 'files' }
