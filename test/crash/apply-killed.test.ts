@@ -12,7 +12,6 @@ import { FAKE_CHANGES, FAKE_FILES, FAKE_OPTIONS, fakePlan, fakeTarget, plantFake
 import { describeWithMounts, Mounts } from '../helpers/mounts.ts';
 import { KilledChildren, LONG, tree } from './killed.ts';
 
-const STRIDE = LONG ? 1 : 20;
 const SWAPS: Record<string, Swap> = {
   files: { kind: 'files' },
   'a directory in it': { kind: 'directory', path: 'member' },
@@ -52,6 +51,7 @@ describeWithMounts('crash consistency, a mount point and SIGKILL', import.meta.f
 function killEverywhere(suite: Suite, mounts: Mounts | null): void {
   suite.timeout(LONG ? 3_600_000 : 180_000);
   const isMountPoint = mounts !== null;
+  const stride = LONG ? 1 : isMountPoint ? 35 : 20;
   const workOf = (dataDir: string): string => (isMountPoint ? path.join(dataDir, '.raft-inspector') : `${dataDir}.ri`);
   let scratch: string;
   let children: KilledChildren;
@@ -97,7 +97,7 @@ function killEverywhere(suite: Suite, mounts: Mounts | null): void {
       const { calls } = run('apply', trial.file, 0, 'before');
       assert.ok(calls > 80, String(calls));
       let kills = 0;
-      for (let ordinal = 1; ordinal <= calls; ordinal += STRIDE) {
+      for (let ordinal = 1; ordinal <= calls; ordinal += stride) {
         for (const moment of ['before', 'after'] as const) {
           const { root, dataDir, plan, file, original } = await planted(
             `${Object.keys(SWAPS).indexOf(name)}-${ordinal}-${moment}`,
@@ -127,7 +127,7 @@ function killEverywhere(suite: Suite, mounts: Mounts | null): void {
           fs.rmSync(root, { recursive: true });
         }
       }
-      assert.ok(kills >= (2 * calls) / STRIDE - 2);
+      assert.ok(kills >= (2 * calls) / stride - 2);
     });
   }
 }

@@ -161,13 +161,15 @@ describeWithMounts('recover, on a data directory that is a mount point', import.
   it('a fenced mount point counts as empty for snapshot restore and recover apply --into', () => {
     plant();
     mounts.disk(dataDir);
+    const link = path.join(root, 'link');
+    fs.symlinkSync(dataDir, link);
     run('recover', 'fence', dataDir, '--execute');
     const snapshot = path.join(unpackCase('etcd/snapshot-files-34'), 'good.snap.db');
-    run('snapshot', 'restore', snapshot, '--into', dataDir, '--execute');
+    run('snapshot', 'restore', snapshot, '--into', link, '--execute');
     const { fence } = run<FenceReport>('recover', 'fence', dataDir, '--execute').data;
     assert.equal(fence, path.join(dataDir, '.raft-inspector/fenced-2'));
     const plan = run<RecoveryPlan>('recover', 'plan', unpackMember('etcd/quorum-loss-3516', 'n1')).data;
-    run('recover', 'apply', '--into', dataDir, ...confirmed(plan));
+    run('recover', 'apply', '--into', link, ...confirmed(plan));
     assert.deepEqual(fs.readdirSync(dataDir).sort(), ['.raft-inspector', 'lost+found', 'member']);
   });
 });

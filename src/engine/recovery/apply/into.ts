@@ -6,11 +6,13 @@ import { keepOwner } from '../../files/copy.ts';
 import { removeTree, syncPath } from '../../files/durable.ts';
 import { REAL_FILES } from '../../files/file-ops.ts';
 import { linkNew } from '../../files/new-file.ts';
+import { isNotData } from '../../files/not-data.ts';
 import { homesOf, namesIn, settle, waitingIn } from '../../files/settle.ts';
 import { differences, fingerprintTree } from '../../files/tree.ts';
 import type { ApplyReport } from '../../model/apply-report.ts';
 import { buildResult, resultOf } from './build.ts';
 import { asOnlyRun, type Found, type OnStep, Run, systemFailure } from './run-steps.ts';
+import { unlessDenied } from './volumes.ts';
 import { isArchive, isInside } from './workplace.ts';
 import type { Job } from './world.ts';
 
@@ -88,8 +90,9 @@ function isFree(job: Job, target: string): boolean {
 }
 
 /**
- * Where a result for another place is built: beside it, or inside if it is a mount point. `names`: what the directory
- * holds already; null if it is not a directory, or the result is an archive.
+ * Where a result for another place is built: beside it, or inside if a rename cannot replace it, as with a mount
+ * point. `names`: what the directory holds already;
+ * null if it is not a directory, or the result is an archive.
  */
 export function placeFor(target: string, { shortId, ops, world }: Job): { home: string; names: string[] | null } {
   const suffix = `.ri-${shortId}`;
@@ -97,7 +100,9 @@ export function placeFor(target: string, { shortId, ops, world }: Job): { home: 
   const facts = ops.facts(target);
   if (facts?.kind !== 'directory') return { home: beside, names: null };
   const isMount = facts.device !== ops.facts(path.dirname(target))?.device || world.mountsIn(target).length > 0;
-  return { home: isMount ? inside : beside, names: isArchive(target) ? null : namesIn(ops, target, suffix) };
+  const mayRename = (): boolean => (world.checkWritable(path.dirname(target)), !ops.list(target).some(isNotData));
+  const isFilled = isMount || !unlessDenied(mayRename, false);
+  return { home: isFilled ? inside : beside, names: isArchive(target) ? null : namesIn(ops, target, suffix) };
 }
 
 function taken(target: string): UsageError {

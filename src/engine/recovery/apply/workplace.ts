@@ -98,7 +98,7 @@ export function workplaceAt(dataDir: string, known: Known = {}, machine: Machine
 }
 
 /** A data directory that is a symbolic link stands for the directory that it leads to, as it does in a plan. */
-function followLink(dataDir: string): string {
+export function followLink(dataDir: string): string {
   return unlessDenied(() => (fs.lstatSync(dataDir).isSymbolicLink() ? fs.realpathSync(dataDir) : dataDir), dataDir);
 }
 

@@ -15,7 +15,7 @@ import { targetOfKind } from '../targets/index.ts';
 import { useOf } from '../../disks/places/directory-use.ts';
 import { Journal } from './journal.ts';
 import { type Machine, THIS_MACHINE } from './volumes.ts';
-import { type ApplyOptions, workplaceOf } from './workplace.ts';
+import { type ApplyOptions, followLink, workplaceOf } from './workplace.ts';
 
 /** This machine, which is all that an undo needs. Tests put their own in its place. */
 export type LocalWorld = Readonly<typeof REAL_WORLD>;
@@ -110,7 +110,7 @@ export function jobOf<World extends LocalWorld>(plan: RecoveryPlan, options: App
     ...placePlan(plan, options, world),
     /** Of the plan, as messages and directories name it. */
     shortId: shortPlanId(plan),
-    options,
+    options: options.into === undefined ? options : { ...options, into: followLink(options.into) },
     world,
     /** Rules that were lifted, now or for the plan. */
     lifted: new Set([...options.overrides, ...plan.overrides.map((override) => override.rule)]),

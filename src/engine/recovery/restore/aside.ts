@@ -6,6 +6,7 @@ import { type FileOps, REAL_FILES } from '../../files/file-ops.ts';
 import { homeFor, homesOf, namesIn, resume, settle, standingOf, waitingIn } from '../../files/settle.ts';
 import { listTree } from '../../files/tree.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
+import { followLink } from '../apply/workplace.ts';
 
 /** Ends the name of the directory where it is built: a run that was killed leaves only that. */
 const SUFFIX = '.restore';
@@ -22,7 +23,7 @@ export async function buildWhole<T>(
   check: (directory: string, built: T) => Promise<void>,
   ops: FileOps = REAL_FILES,
 ): Promise<T> {
-  const target = path.resolve(into);
+  const target = followLink(path.resolve(into));
   removeAside(target, ops);
   makeDirectories(ops, path.dirname(target), 0o755);
   const isThere = ops.facts(target) !== null;
@@ -54,7 +55,7 @@ export async function buildWhole<T>(
  * @throws {RefusedError} `not-empty`, also when it was finished just now.
  */
 export function removeAside(into: string, ops: FileOps = REAL_FILES): void {
-  const target = path.resolve(into);
+  const target = followLink(path.resolve(into));
   for (const home of homesOf(target, SUFFIX)) {
     if (ops.facts(home) === null) continue;
     const release = soleRun(home, ops);
@@ -116,7 +117,7 @@ function soleRun(home: string, ops: FileOps): () => void {
 
 /** @throws {RefusedError} `not-empty` for all but an empty directory, and nothing. */
 export function refuseTaken(target: string, ops: FileOps = REAL_FILES): void {
-  if (standingOf(ops, target, SUFFIX) === 'taken') throw taken(target, ops);
+  if (standingOf(ops, followLink(target), SUFFIX) === 'taken') throw taken(target, ops);
 }
 
 function taken(target: string, ops: FileOps): RefusedError {
