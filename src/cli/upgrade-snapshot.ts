@@ -89,7 +89,7 @@ async function checkOrigin(
     if (!(error instanceof InspectorError)) throw error;
     return null; // compacted since, or not permitted
   });
-  if (sameness === 'other') return other('its members have the same ids, but its content is that of another cluster');
+  if (sameness === 'other') return other('member ids match, but its content is that of another cluster');
   if (sameness === 'same') return { ok: true, detail: 'its members and its content are those of this cluster' };
   if (origin.vaultMarks === undefined) return { ok: true, detail: 'its members are those of this cluster' };
   // Operators name the nodes of a Vault themselves, often alike in every cluster.
