@@ -94,6 +94,6 @@ function statesNotCompared(kin: readonly Evidence[]): string[] {
     ...(unread.length === 0 ? [] : [`the state of ${names(unread)} was not read`]),
     ...(alone.length === 0
       ? []
-      : [`the state of ${names(alone)} was not compared: no other state that was read is at the same entry`]),
+      : [`the state of ${names(alone)} was not compared: no other state is known to be at the same entry`]),
   ];
 }

@@ -6,6 +6,7 @@ import type { StateReport } from '../../../model/member-report.ts';
 import type { ReadOptions } from '../../../model/reading.ts';
 import type { BoltProblem } from '../bbolt/check.ts';
 import { BoltFile } from '../bbolt/file.ts';
+import type { BoltBucket } from '../bbolt/types.ts';
 import { FileSource, isFile } from '../file-source.ts';
 import { ProtobufError } from '../protobuf.ts';
 import { lostMetaFindings } from './bolt-findings.ts';
@@ -100,6 +101,7 @@ function readContent(
   const pages = checkVaultPages(bolt, file, options.progress);
   const replay = replayLog(parts, applied);
   const differing = pages.problems.length === 0 && snapshot !== null ? differingKeys(bolt, snapshot, replay) : [];
+  const isExact = pages.problems.length === 0 && !mayBeAhead(bolt, applied, replay);
   const state = { revision: null, keys: null, hash: null, bytes: source.size };
   const sound = { ...SOUND, snapshot, appliedIndex: snapshot?.index ?? null, state };
   // A running server reuses pages while they are read, which looks like damage.
@@ -117,12 +119,10 @@ function readContent(
     return lost(file, emptiness(file, 'holds no data'), replay, null);
   const lag = snapshot && vaultLag(snapshot, replay);
   if (lag?.isFault && replay.whyIncomplete === null) return lost(file, older(file, lag), replay, applied);
-  // Vault can store an applied index that is lower than its data, so only the index at the end of the log is exact.
-  const hash = replay.behind.commands > 0 ? null : pages.hash;
   const isNeeded = replay.zeroed !== null && replay.zeroed.index > applied;
   return {
     ...sound,
-    state: { ...state, keys: pages.keys, hash },
+    state: { ...state, keys: pages.keys, hash: isExact ? pages.hash : null },
     ...((isNeeded || lag?.isFault) && { start: { starts: null, says: null } }),
     ...(isNeeded && {
       whyNotStartable: `entry ${replay.zeroed?.index} is damaged, and ${file} has not applied it yet`,
@@ -139,10 +139,24 @@ function differingKeys(bolt: BoltFile, applied: FileSnapshot, { writes, termAt }
   const differing: number[] = [];
   for (const [key, { index, crc }] of writes) {
     if (index > applied.index) continue;
-    const value = bucket?.get(Buffer.from(key, 'latin1')) ?? null;
-    if ((value && zlib.crc32(value)) !== crc) differing.push(index);
+    if (storedCrc(bucket, key) !== crc) differing.push(index);
   }
   return differing.sort((a, b) => a - b);
+}
+
+/**
+ * When it takes a snapshot, Vault stores the index at which the snapshot began, and may have applied more by then. Such
+ * a state cannot be compared with that of another member.
+ */
+function mayBeAhead(bolt: BoltFile, applied: number, { writes }: VaultReplay): boolean {
+  const bucket = bolt.bucket(DATA_BUCKET);
+  for (const [key, { index, crc }] of writes) if (index > applied && storedCrc(bucket, key) === crc) return true;
+  return false;
+}
+
+function storedCrc(bucket: BoltBucket | null, key: string): number | null {
+  const value = bucket?.get(Buffer.from(key, 'latin1')) ?? null;
+  return value && zlib.crc32(value);
 }
 
 function zeroedFindings({ zeroed }: VaultReplay, isNeeded: boolean): Finding[] {

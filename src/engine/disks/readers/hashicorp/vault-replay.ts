@@ -32,7 +32,8 @@ export class VaultCommands {
     }
     const parts = this.pending.get(chunk.operation) ?? new Map<number, Buffer>();
     this.pending.set(chunk.operation, parts.set(chunk.part, Buffer.from(entry.data)));
-    if (parts.size < chunk.parts) return [];
+    // The last part completes the command, also when the first ones are no longer in the log.
+    if (parts.size < chunk.parts) return chunk.part === chunk.parts ? null : [];
     this.pending.delete(chunk.operation);
     const command = Buffer.concat([...parts].sort(([a], [b]) => a - b).map(([, data]) => data));
     this.pendingBytes -= command.length;

@@ -60,6 +60,16 @@ describe('vault.db is checked (made disks)', () => {
     assert.notEqual(read(disk({ ...ALONE, cluster: 'b' }, 'other')).report.state?.hash, reading.report.state?.hash);
   });
 
+  it('gives no hash for a state that holds a write from after its applied index', () => {
+    const edit: MadeVault['edit'] = (pairs) => pairs.set('logical/key-56', sealedValue('a 56', 200));
+    const [exact, ahead] = [
+      read(disk({ last: 58, applied: 55 })),
+      read(disk({ last: 58, applied: 55, edit }, 'ahead')),
+    ];
+    assert.deepEqual([faultsOf(exact), typeof exact.report.state?.hash], [[], 'string']);
+    assert.deepEqual([faultsOf(ahead), ahead.report.state?.hash], [[], null]);
+  });
+
   for (const [name, happen] of Object.entries(ACCIDENTS)) {
     it(`is rebuilt from a complete log when ${name}`, async () => {
       const directory = disk(ALONE);
@@ -171,7 +181,8 @@ describe('vault.db is checked (made disks)', () => {
       extensions: Buffer.concat([varintField(1, 7), varintField(2, sequence), varintField(3, 2)]),
     });
     const commands = new VaultCommands();
-    assert.deepEqual([commands.writesOf(part(2, 0)), commands.writesOf(part(3, 1))], [[], []]);
-    assert.deepEqual(commands.writesOf(part(3, 0)), [{ key: 'key', value: Buffer.from('value') }]);
+    assert.deepEqual([commands.writesOf(part(2, 0)), commands.writesOf(part(3, 1))], [[], null]);
+    assert.deepEqual(commands.writesOf(part(4, 0)), []);
+    assert.deepEqual(commands.writesOf(part(4, 1)), [{ key: 'key', value: Buffer.from('value') }]);
   });
 });
