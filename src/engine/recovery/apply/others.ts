@@ -1,3 +1,4 @@
+import { z } from 'zod';
 import { followMembership } from '../../disks/readers/etcd/membership.ts';
 import { readParts } from '../../disks/readers/etcd/reader.ts';
 import { membershipSources } from '../../disks/readers/etcd/store-rules.ts';
@@ -36,6 +37,7 @@ export async function othersAreDown(job: Job<ApplyWorld>, stage: 'before' | 'beg
     job,
     voters.map((voter) => ({ ...voter, clientAddresses: known?.get(voter.id) ?? [] })),
   );
+  if (usesNewAddresses(plan, onDisk)) return 'the running voters already use the new addresses of this plan';
   const changed = changedVoters(onDisk);
   const configurations = changed === undefined ? [onDisk] : [onDisk, await ask(job, changed)];
   for (const asked of configurations) refuseLivingMajority(job, asked, stage);
@@ -65,6 +67,23 @@ async function ask({ plan, world }: Job<ApplyWorld>, voters: readonly OtherVoter
     timeoutMs: ASK_MS,
   });
   return answers.map((answer) => ({ ...answer, name: voters.find(({ id }) => id === answer.id)?.name ?? answer.id }));
+}
+
+/** The new address of each server, by id, in the parameters of a plan that keeps the voters. */
+const MOVES = z.record(z.string(), z.string());
+
+/**
+ * Whether the running cluster already has the addresses that this plan gives. The plan was then applied on the other
+ * hosts first, and this member needs the same change to find them.
+ */
+function usesNewAddresses(plan: RecoveryPlan, onDisk: readonly Asked[]): boolean {
+  if (!keepsVoters(plan)) return false;
+  const moves = MOVES.safeParse(plan.parameters['moves']).data ?? {};
+  const isAtNewAddress = ({ id, addresses }: OtherVoter): boolean => addresses.includes(moves[id] ?? '');
+  const hasMoved = ({ id }: OtherVoter): boolean =>
+    plan.cluster.members.some((member) => member.id === id && !member.addresses.includes(moves[id] ?? ''));
+  const views = onDisk.map(({ voters = [] }) => voters).filter((voters) => voters.length > 0);
+  return views.length > 0 && views.every((voters) => voters.every(isAtNewAddress) && voters.some(hasMoved));
 }
 
 /** The voters that a running member has, if they are not those of the disk: a majority of them may be serving. */

@@ -132,6 +132,34 @@ describe('recover apply and the other voters', () => {
     assert.deepEqual(await rulesOf(plan, answering({ n2: unidentified, n3: unidentified })), ['others-unidentified']);
   });
 
+  describe('with a plan for new addresses, on the last host', () => {
+    const [old, moved] = ['http://n3:2380', '10.1.0.3:8300'];
+    const moves = { a1: '10.1.0.1:8300', b2: 'http://n2:2380', b3: moved };
+    const rulesWhile = async (addresses: Record<string, string>, target = 'raft-addresses') => {
+      const plan = await planOf(3);
+      const voters = Object.entries(addresses).map(([id, at]) => ({
+        id,
+        name: id,
+        addresses: [at],
+        clientAddresses: [],
+      }));
+      const moving = { ...plan, target, parameters: { ...plan.parameters, moves } } as RecoveryPlan;
+      return rulesOf(moving, answering({ n2: { ...lives, voters }, n3: { ...lives, voters } }));
+    };
+
+    it('goes ahead when the running voters already use these addresses', async () => {
+      assert.deepEqual(await rulesWhile(moves), []);
+      assert.deepEqual(await rulesWhile({ b2: moves.b2, b3: moved }), [], 'the cluster has dropped the last host');
+    });
+
+    it('is refused when they serve with other addresses, or show no sign of the plan', async () => {
+      assert.deepEqual(await rulesWhile({ ...moves, b3: old }), ['others-alive']);
+      assert.deepEqual(await rulesWhile({ b2: moves.b2 }), ['others-alive']);
+      assert.deepEqual(await rulesWhile({}), ['others-alive']);
+      assert.deepEqual(await rulesWhile(moves, 'raft-append'), ['others-alive']);
+    });
+  });
+
   it('who came back while the result was built is seen before the exchange, in every run', async () => {
     const plan = await planOf(3);
     const before = ops.facts(`${FAKE_DATA}/member/wal/1.wal`)?.inode;
