@@ -1,4 +1,4 @@
-import { hideSecrets } from '../engine/model/secrets.ts';
+import { hideCredentials, hideSecrets } from '../engine/model/secrets.ts';
 import { endsLikeKey } from '../engine/raft/node/key-source.ts';
 
 const KEY_COMMAND = '--encryption-key-command';
@@ -12,6 +12,8 @@ export function withoutSecrets(words: readonly string[], values: readonly unknow
   return words.map((word, at) => {
     const [, flag, value] = /^(--[\w-]+)=(.*)$/s.exec(word) ?? [];
     if (flag === KEY_COMMAND || (flag !== undefined && values.includes(value))) return `${flag}=<hidden>`;
+    if (flag === '--endpoint') return `${flag}=${hideCredentials(value ?? '')}`;
+    if (words[at - 1] === '--endpoint') return hideCredentials(word);
     const isKey = `${words[at - 1]} ${word}`.includes('--encryption-key-file') && endsLikeKey(word);
     return words[at - 1] === KEY_COMMAND || isKey || values.includes(word) ? '<hidden>' : hideSecrets(word);
   });

@@ -3,15 +3,20 @@ const HIDDEN = '<hidden>';
 /** A quoted or bare shell word. One that begins with `$` only names a variable, and stays. */
 const VALUE = String.raw`(?:"(?![$\x60])[^"]*"|'[^']*'|(?![$\x60"'<-])[^\s"';&|]+)`;
 
+const USER_FLAG = String.raw`(?:(?:^|\s)(?:--user(?:=| {1,16})|-u {0,16})|ETCDCTL_USER=)`;
+const USER = String.raw`[^\s:"']{1,64}:`;
+
 /** Each pattern captures the text that stays, and ends with the secret. */
 const SECRETS: readonly RegExp[] = [
   // The password of a URL. It may contain `@` and `/`, so it ends at the last `@` of the word.
   /(:\/\/[^\s/:@]*:)(?!\$|\d{1,5}[/,])\S{1,1024}(?=@)/g,
   // The same without a scheme: `root:password@host:2379`.
   /((?:^|[\s"'=,])[\w.-]{1,64}:)(?![$/]|\d{1,5},)[^\s,]{1,1024}(?=@[\w.[\]:-]{1,255}:\d)/g,
-  // `etcdctl --user root:password` and `curl -u root:password`.
-  /((?:(?:^|\s)(?:--user[= ]|-u ?)|ETCDCTL_USER=)["']?[^\s:"']{1,64}:)(?!\$)[^\s"';&|]+/g,
-  new RegExp(String.raw`((?:^|\s)--?(?:password|token)[= ])${VALUE}`, 'g'),
+  // `etcdctl --user root:password` and `curl -u root:password`, with quotes around both or around the password.
+  new RegExp(String.raw`(${USER_FLAG}'${USER})[^']+`, 'g'),
+  new RegExp(String.raw`(${USER_FLAG}"${USER})(?![$\x60])[^"]+`, 'g'),
+  new RegExp(String.raw`(${USER_FLAG}${USER})(?:${VALUE}|-[^\s"';&|]*)`, 'g'),
+  new RegExp(String.raw`((?:^|\s)--?(?:password|token)(?:=| {1,16}))${VALUE}`, 'g'),
   new RegExp(String.raw`((?:TOKEN|PASSWORD|SECRET|UNSEAL_KEY)=)${VALUE}`, 'g'),
   new RegExp(String.raw`(operator unseal (?:-\S{1,255} ){0,8})${VALUE}`, 'g'),
   /((?:X-\w{1,16}-Token:|Authorization: ?(?:Bearer|Basic)) ?)(?![$ ])[^\s"']+/gi,
@@ -31,6 +36,11 @@ export function hideSecretsIn<T>(value: T): T {
   if (Array.isArray(value)) return value.map(hideSecretsIn) as T;
   if (value === null || typeof value !== 'object') return value;
   return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, hideSecretsIn(field)])) as T;
+}
+
+/** Hides the password of an endpoint, whatever characters it has, or a token that stands in place of the user. */
+export function hideCredentials(endpoint: string): string {
+  return endpoint.startsWith('unix:') ? endpoint : endpoint.replace(/^([a-z]+:\/\/)?([^:@]*:)?.*@/is, `$1$2${HIDDEN}@`);
 }
 
 /** Removes `user:password@` from an endpoint. */

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { withoutSecrets } from '../../../src/cli/recorded-words.ts';
 import { hideSecrets, withoutCredentials } from '../../../src/engine/model/secrets.ts';
 
 describe('secrets in text that is kept', () => {
@@ -8,6 +9,12 @@ describe('secrets in text that is kept', () => {
     ['"root:pw@etcd-1:2379" is not an address', '"root:<hidden>@etcd-1:2379" is not an address'],
     ['etcdctl --user root:pw get x', 'etcdctl --user root:<hidden> get x'],
     ["curl -u 'ops:pw' https://a", "curl -u 'ops:<hidden>' https://a"],
+    ["etcdctl --user root:'pa$$ word' get x", 'etcdctl --user root:<hidden> get x'],
+    ['etcdctl --user=root:"pw" get x', 'etcdctl --user=root:<hidden> get x'],
+    ["etcdctl --user 'root:$ecret word' get x", "etcdctl --user 'root:<hidden>' get x"],
+    ['curl -u "ops:two;words" https://a', 'curl -u "ops:<hidden>" https://a'],
+    ['etcdctl --user root:-pw get x', 'etcdctl --user root:<hidden> get x'],
+    ['etcdctl --password  pw get x', 'etcdctl --password  <hidden> get x'],
     ['ETCDCTL_USER=root:pw etcdctl get x', 'ETCDCTL_USER=root:<hidden> etcdctl get x'],
     ["etcdctl --password 'two words' get x", 'etcdctl --password <hidden> get x'],
     ['consul members -token=abc; true', 'consul members -token=<hidden>; true'],
@@ -29,9 +36,26 @@ describe('secrets in text that is kept', () => {
       'https://a:8200/v1/ops@example.org',
       '--token-file /etc/token',
       'VAULT_TOKEN="$(cat token)" vault status -token=$TOKEN',
+      'etcdctl --user "root:$PASSWORD" --user root:$PASSWORD --user root:"$PASSWORD"',
       'ssh -u ops; journalctl -u etcd',
     ])
       assert.equal(hideSecrets(text), text);
+  });
+
+  it('hides the credentials of a recorded --endpoint, whatever characters they have', () => {
+    for (const [typed, kept] of [
+      ['https://root:$ecret@etcd-1:2379', 'https://root:<hidden>@etcd-1:2379'],
+      ['https://root:1234/5@etcd-1:2379', 'https://root:<hidden>@etcd-1:2379'],
+      ['root:pw@etcd-1', 'root:<hidden>@etcd-1'],
+      ['https://made-up-token@vault-1', 'https://<hidden>@vault-1'],
+      ['unix:///run/etcd@1.sock', 'unix:///run/etcd@1.sock'],
+      ['https://a:2379,https://b:2379', 'https://a:2379,https://b:2379'],
+    ] as const)
+      assert.deepEqual(withoutSecrets(['--endpoint', typed, `--endpoint=${typed}`]), [
+        '--endpoint',
+        kept,
+        `--endpoint=${kept}`,
+      ]);
   });
 
   it('removes credentials from an endpoint', () => {
