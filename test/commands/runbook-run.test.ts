@@ -2,6 +2,8 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import { setTimeout } from 'node:timers/promises';
+import { thisHost } from '../../src/engine/raft/adapters/host-facts.ts';
 import type { RunbookStanding } from '../../src/engine/runbook/runbook-report.ts';
 import { ensureBuilt, type Ran, runCli, runJson } from '../helpers/cli.ts';
 
@@ -58,6 +60,18 @@ describe('runbook run', function () {
     );
     assert.match(envelope.findings[0]?.fix ?? '', /^Call Ann\. Then run the runbook again/);
     assert.equal(run('--execute', '--skip', 'move').code, 0);
+  });
+
+  it('ends a check that is still running when the run is cut off', async () => {
+    // The check interrupts the tool, which then exits as it does for --timeout.
+    write(`${HEAD}steps: [{ id: move, before: 'echo $$ >pid; kill -INT $PPID; exec sleep 50', run: 'true' }]\n`);
+    assert.equal(run('--execute').code, 8);
+    const pid = Number(fs.readFileSync(path.join(work, 'pid'), 'utf8'));
+    const endsAt = performance.now() + 20_000;
+    while (thisHost.startTicksOf(pid) !== null) {
+      assert.ok(performance.now() < endsAt, 'the check is still running');
+      await setTimeout(50);
+    }
   });
 
   it('the command to go on with still leaves out what was done by hand', () => {

@@ -27,7 +27,10 @@ export async function tryCommand({ command, env, cwd, timeoutMs }: TriedCommand)
   let output = '';
   for (const stream of [child.stdout, child.stderr])
     stream.on('data', (piece: Buffer) => (output = `${output}${piece.toString()}`.slice(-MAX_OUTPUT)));
-  const timer = setTimeout(() => end(child.pid), timeoutMs);
+  const stop = (): void => end(child.pid);
+  const timer = setTimeout(stop, timeoutMs);
+  // It has a process group of its own, and would outlive a run that Ctrl-C or --timeout ends.
+  process.once('exit', stop);
   try {
     const closed = new Promise((resolve) => child.once('close', resolve));
     const code = await new Promise<number | null>((resolve, reject) => {
@@ -39,6 +42,7 @@ export async function tryCommand({ command, env, cwd, timeoutMs }: TriedCommand)
     return { code, output };
   } finally {
     clearTimeout(timer);
+    process.off('exit', stop);
     child.stdout.destroy();
     child.stderr.destroy();
   }
