@@ -16,6 +16,8 @@ import {
 import { isLoopback } from '../engine/raft/node/config-schema.ts';
 import { etcdClientAddresses } from '../engine/recovery/apply/others.ts';
 import { isArchive } from '../engine/recovery/apply/workplace.ts';
+import { earlierBumpFindings } from '../engine/recovery/targets/etcd/earlier-bump.ts';
+import { separateLogFlags } from '../engine/recovery/targets/etcd/layout.ts';
 import { isLabMember } from './apply-consent.ts';
 import { isNamedIn } from './client-environment.ts';
 import { quote, toolCommand } from './quote.ts';
@@ -76,7 +78,9 @@ export function startWords(plan: RecoveryPlan, into: string | null = null): stri
     return [toolCommand('lab start', path.basename(plan.dataDir), '--dir', lab)];
   const [how] = startHints(plan);
   if (into === null) return how === undefined ? [] : [how];
-  const where = isArchive(into) ? 'on that directory' : `with ${dataWords(plan)} ${quote(into)}`;
+  const flags = separateLogFlags(plan.files, isArchive(into) ? '<that directory>' : into);
+  const usual = isArchive(into) ? 'on that directory' : `with ${dataWords(plan)} ${quote(into)}`;
+  const where = flags === null ? usual : `with ${flags.map((word) => quote(word)).join(' ')}`;
   return [
     ...(isArchive(into) ? [`unpack ${quote(into)} into a new directory`] : []),
     how === undefined ? `start it ${where}` : `${how}; this time ${where}`,
@@ -84,8 +88,8 @@ export function startWords(plan: RecoveryPlan, into: string | null = null): stri
 }
 
 /** What the operator must not miss about the result of a plan. */
-export function resultFindings({ kubernetes, alarms }: RecoveryPlan): Finding[] {
-  return [...kubernetesFindings(kubernetes), ...keptAlarmFindings(alarms)];
+export function resultFindings(plan: RecoveryPlan): Finding[] {
+  return [...earlierBumpFindings(plan), ...kubernetesFindings(plan.kubernetes), ...keptAlarmFindings(plan.alarms)];
 }
 
 /** What is left to do by hand when a plan was applied, and on which hosts. */

@@ -19,6 +19,7 @@ import { disksOf } from '../../cli/disks-of-plan.ts';
 import { overridesOf } from '../../cli/live-command.ts';
 import { toolCommand } from '../../cli/quote.ts';
 import { applyLines } from '../../cli/render/apply.ts';
+import { warningLines } from '../../cli/render/manual-steps.ts';
 import { listOf } from '../../cli/render/words.ts';
 import { respell } from '../../cli/respell.ts';
 import { EXIT, type InspectorError } from '../../engine/errors.ts';
@@ -100,7 +101,14 @@ the original.`;
       showSteps: (names) => this.showSteps(names),
       changing: (resume, soFar) => this.changing(resume, soFar),
     });
-    if (preview !== null) return preview;
+    if (preview !== null) {
+      const warnings = resultFindings(plan).filter(({ severity }) => severity !== 'info');
+      return {
+        ...preview,
+        findings: [...preview.findings, ...warnings],
+        screen: (style) => [...preview.screen(style), ...warningLines(warnings, style)],
+      };
+    }
     const { answer } = changes;
     const next = this.isForPeople()
       ? [

@@ -9,6 +9,7 @@ import { withCluster } from '../../cli/live-command.ts';
 import { type LiveFlagValues, liveFlags } from '../../cli/live-flags.ts';
 import { commandLine, toolCommand } from '../../cli/quote.ts';
 import { verifyLines } from '../../cli/render/apply.ts';
+import { warningLines } from '../../cli/render/manual-steps.ts';
 import { respell } from '../../cli/respell.ts';
 import { EXIT, UsageError } from '../../engine/errors.ts';
 import { type MemberList, nameOf } from '../../engine/live/member-list.ts';
@@ -17,6 +18,7 @@ import { kubernetesFindings } from '../../engine/model/kubernetes.ts';
 import { canBeAsked, liveKind, ownApi, type RecoveryPlan } from '../../engine/model/plan.ts';
 import type { VerifyReport } from '../../engine/model/verify-report.ts';
 import { keepResult, passedRehearsal, VERIFICATION_FILE } from '../../engine/recovery/case/case-results.ts';
+import { earlierBumpFindings } from '../../engine/recovery/targets/etcd/earlier-bump.ts';
 import { nextJoin } from '../../engine/practice/rehearsal/next-join.ts';
 import { verifyByChecks, verifyRecovery } from '../../engine/practice/rehearsal/verify.ts';
 
@@ -87,13 +89,21 @@ are expected to be silent.`;
       const list = await cluster.memberList({ timeoutMs: this.globals.timeout ?? TIMEOUT_MS });
       return {
         data: report,
-        findings: [...failures(report, plan, words), ...kubernetesFindings(plan.kubernetes)],
+        findings: [
+          ...failures(report, plan, words),
+          ...earlierBumpFindings(plan),
+          ...kubernetesFindings(plan.kubernetes),
+        ],
         exits: report.verdict === 'unverifiable' ? [EXIT.unverifiable] : [],
         next:
           report.verdict !== 'failed'
             ? growth(plan, list, flags.lab, again, words)
             : [commandLine('raft-inspector', 'member', 'list', ...again)],
-        screen: (style) => [...verifyLines(report, plan, style), ...kubernetesLines(plan, style)],
+        screen: (style) => [
+          ...verifyLines(report, plan, style),
+          ...warningLines(earlierBumpFindings(plan), style),
+          ...kubernetesLines(plan, style),
+        ],
       };
     });
   }
