@@ -144,6 +144,9 @@ APPLIED  plan 5c2e91 in 1.9 s: n1 is a cluster of one  back: recover undo 5c2e91
     - When it has stopped, set its data aside as root, and keep it until the
       cluster is healthy again. The directory is a guess, so check it:
       DIR=/var/lib/etcd; mkdir -m 700 "$DIR.before-5c2e91" && mv "$DIR/member" "$DIR.before-5c2e91"
+    - If it has a separate --wal-dir, set that aside too, or etcd starts on it
+      as the old member:
+      WAL='<its WAL directory>'; mkdir -m 700 "$WAL.before-5c2e91" && find "$WAL/" -mindepth 1 -maxdepth 1 ! -name lost+found -exec mv -t "$WAL.before-5c2e91" {} +
     - Before it starts again, add it with "member add", and give it the
       --initial-cluster and --initial-cluster-state=existing that this prints.
       With its old settings, a member without data founds a new, empty cluster.

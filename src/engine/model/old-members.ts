@@ -15,6 +15,8 @@ interface HostAdvice {
   readonly usualDirectory: string | null;
   /** The member's part of that directory; null: all of it. Certificates and jobs beside it stay in place. */
   readonly parts: readonly string[] | null;
+  /** What to say where the log can have a directory of its own. */
+  readonly separateLog?: string;
   /** What has to change before it starts without data, and why. */
   readonly join: string;
 }
@@ -35,6 +37,7 @@ const ADVICE: Readonly<Record<string, HostAdvice>> = {
     stop: 'move its static pod manifest out of /etc/kubernetes/manifests, or stop and disable its unit',
     usualDirectory: '/var/lib/etcd',
     parts: ['member'],
+    separateLog: 'If it has a separate --wal-dir, set that aside too, or etcd starts on it as the old member:',
     join:
       'add it with "member add", and give it the --initial-cluster and --initial-cluster-state=existing that this ' +
       'prints. With its old settings, a member without data founds a new, empty cluster',
@@ -94,8 +97,9 @@ export function setAsideCommand(directory: string, suffix: string, parts: readon
  * @param directory The likely data directory there; null: the usual one of the product.
  */
 export function retireSteps(product: string | null, suffix: string, directory: string | null = null): ManualStep[] {
-  const { stop, usualDirectory, parts } = adviceFor(product);
+  const { stop, usualDirectory, parts, separateLog } = adviceFor(product);
   const guess = directory ?? usualDirectory;
+  const logCommand = `WAL='<its WAL directory>'; ${setAsideCommand('"$WAL"', suffix)}`;
   return [
     { text: `Keep the server from starting: ${stop}.` },
     {
@@ -104,6 +108,7 @@ export function retireSteps(product: string | null, suffix: string, directory: s
         (guess === null ? 'Fill in its data directory:' : 'The directory is a guess, so check it:'),
       command: `DIR=${shellQuote(guess ?? '<its data directory>')}; ${setAsideCommand('"$DIR"', suffix, parts)}`,
     },
+    ...(separateLog === undefined ? [] : [{ text: separateLog, command: logCommand }]),
     { text: `${joinCaution(product)}.` },
   ];
 }
@@ -114,7 +119,10 @@ export function oldMembersOf(plan: RecoveryPlan): { names: string[]; steps: Manu
   const names = fences.map(({ member }) => calledIn(plan)(member)).sort();
   if (names.length === 0) return { names, steps: [] };
   const own = plan.cluster.members.find(({ id }) => id === plan.outcome.memberId)?.name ?? source;
+  const { parts } = adviceFor(product ?? store);
+  // A directory that was put together for the recovery, such as one with data/ and wal/, exists only on this host.
+  const isServersOwn = parts === null || plan.files.some(({ path }) => parts.includes(path.split('/')[0] ?? ''));
   // A path with the source's name in it is not the path of any other member.
-  const shared = dataDir === null || dataDir.includes(own) ? null : dataDir;
+  const shared = dataDir === null || dataDir.includes(own) || !isServersOwn ? null : dataDir;
   return { names, steps: retireSteps(product ?? store, `before-${shortPlanId(plan)}`, shared) };
 }

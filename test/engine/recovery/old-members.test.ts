@@ -30,7 +30,8 @@ describe('the steps on the host of a former member', () => {
 
   for (const [product, moved, kept] of LAYOUTS)
     it(`${product}: stop the supervisor, then set the data aside and leave the directory itself`, () => {
-      const [stop, aside, join] = retireSteps(product, 'old', directory);
+      const steps = retireSteps(product, 'old', directory);
+      const [stop, aside, join] = [steps[0], steps[1], steps.at(-1)];
       assert.match(stop?.text ?? '', /^Keep the server from starting/);
       assert.match(aside?.text ?? '', /is a guess/);
       assert.match(join?.text ?? '', /founds? a new, empty cluster/);

@@ -9,6 +9,7 @@ import type { StoreName } from '../../model/member-report.ts';
 import { type RecoveryPlan, shortPlanId } from '../../model/plan.ts';
 import { encodeFence } from '../../raft/native/fence-record.ts';
 import { FENCE_FILE } from '../../raft/native/layout.ts';
+import { refuseFenceWithoutLog } from '../plan/data-directory.ts';
 import { memberScope } from '../plan/scope.ts';
 import { findMainFile } from '../targets/main-file.ts';
 import { holdsData, type InnerFence, isHalfMovedOut, moveBack, moveOut } from './fence-inside.ts';
@@ -50,7 +51,7 @@ export interface FenceRequest {
  * Keeps the data of a member that must not come back from being started: not a byte of it is changed, and the fence can
  * be lifted. Where the data is moved away, an empty data directory with the same owner and mode stays for a new member.
  * The next run finishes one that was cut off.
- * @throws {RefusedError} `process-running`, `fence-source`, `other-cluster`, `not-empty`.
+ * @throws {RefusedError} `process-running`, `fence-source`, `other-cluster`, `not-empty`, `no-data-directory`.
  */
 export async function fence(request: FenceRequest, world: LocalWorld = REAL_WORLD): Promise<FenceReport> {
   const { lift } = request;
@@ -200,6 +201,7 @@ async function lookAt({ dataDir, plan: given, planIs, lift }: FenceRequest, worl
     planId: plan?.planId ?? null,
   };
   if (isDue) {
+    if (!lift && moved === null && memberId === null) refuseFenceWithoutLog(site.dataDir);
     if (plan !== null && !lift) refuseSurvivor(plan, site, report);
     for (const place of [site.dataDir, ...(moved === null ? [] : [moved.to])]) notInUse(place, world);
   }

@@ -8,6 +8,9 @@ import { isDirectory } from '../../disks/readers/file-source.ts';
 import { findLayout } from '../../disks/readers/hashicorp/layout.ts';
 import { findNativeDir } from '../../disks/readers/native/data-dir.ts';
 
+const MOUNT_BOTH =
+  'mkdir -p both/data both/wal && mount --bind <data directory> both/data && mount --bind <WAL directory> both/wal';
+
 /**
  * The directory a server is started with, absolute and free of links: all a recovery touches lies below it. A place may
  * name a part of it (`member/`, `raft/`); of a server with a WAL directory of its own it is the directory that holds
@@ -21,12 +24,25 @@ export function dataDirectoryOf(report: Pick<MemberReport, 'store' | 'path' | 'l
       'no-data-directory',
       `${report.path} is a part of a member's data, not a data directory`,
       'Name the directory the server is started with. If its WAL is elsewhere, name one directory that has both, as ' +
-        'data/ and wal/. Copies work; to recover the originals in place, use bind mounts:\n' +
-        'mkdir -p both/data both/wal && mount --bind <data directory> both/data && ' +
-        'mount --bind <WAL directory> both/wal',
+        `data/ and wal/. Copies work; to recover the originals in place, use bind mounts:\n${MOUNT_BOTH}`,
     );
   }
   return fs.realpathSync(root);
+}
+
+/**
+ * etcd decides by its WAL alone whether it is a member already, so a fence that leaves the WAL behind does not hold.
+ * @throws {RefusedError} `no-data-directory` for the data of an etcd member that has no WAL directory in it.
+ */
+export function refuseFenceWithoutLog(dataDir: string): void {
+  const found = findDataDir(dataDir);
+  if (found?.snapDir == null || found.segments.length > 0) return;
+  if (isDirectory(path.join(found.snapDir, '..', 'wal'))) return;
+  throw new RefusedError(
+    'no-data-directory',
+    `${dataDir} has no write-ahead log: with a separate --wal-dir, etcd would still start as the old member`,
+    'If the log is lost, move the data away by hand. Otherwise fence one directory that has both parts:\n' + MOUNT_BOTH,
+  );
 }
 
 function rootOf({ store }: Pick<MemberReport, 'store'>, place: string): string | null {

@@ -14,6 +14,8 @@ const CLIENT_PORT = 2379;
 const SELF_SIGNED =
   'The snapshot does not say where its certificates are, so the start command below makes a self-signed one with ' +
   '--peer-auto-tls. Other members will not trust it: start it with its usual unit or manifest before you add them';
+const SEPARATE_WAL =
+  'The new log is in member/wal. If this member had a separate --wal-dir, remove that setting: etcd would use the old log';
 const NOSPACE_CLEARED =
   'The snapshot was taken while the alarm NOSPACE was raised. The restore clears the alarm, but etcd raises it again ' +
   'if the database is still over its quota: then compact and defragment it, or raise --quota-backend-bytes';
@@ -53,6 +55,7 @@ export function etcdRecipe(
     start: startCommand(name, peerUrls, into),
     notes: [
       'Start it WITHOUT --force-new-cluster; its client URLs and certificates as before',
+      SEPARATE_WAL,
       ...(addresses.length === 0
         ? [`Members on other hosts cannot reach it at ${peerUrls.join(', ')}: name its own address with --address`]
         : []),
