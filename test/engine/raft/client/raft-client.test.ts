@@ -260,7 +260,9 @@ describe('client', () => {
 
   it('tells the status whole, of the leader or of each', async () => {
     const client = clientOf([b]);
-    assert.deepEqual(await client.status({ timeoutMs: 2_000 }), a.status());
+    const { uptimeMs, ...status } = await client.status({ timeoutMs: 2_000 });
+    assert.deepEqual(status, a.status());
+    assert.equal(typeof uptimeMs, 'number');
     await c.stop();
     const all = await client.statuses({ timeoutMs: 1_000 });
     const said = Object.fromEntries(

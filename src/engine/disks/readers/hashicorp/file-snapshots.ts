@@ -168,7 +168,7 @@ function withoutMeta(id: string, file: string, problem: string, findings: Findin
   const [, term, index] = SNAPSHOT_NAME.exec(id) ?? [];
   if (term === undefined || index === undefined) {
     findings.push(finding('snapshot-stray', 'info', `${file} is not a snapshot; raft skips it`, { file }));
-    return null; // lost+found, or a file put there by hand
+    return null;
   }
   findings.push(
     finding('snapshot-without-meta', 'warn', `raft does not list the snapshot ${file}: ${problem}`, {

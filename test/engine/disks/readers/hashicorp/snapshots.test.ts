@@ -59,10 +59,11 @@ describe('the snapshots of each program', () => {
     );
   });
 
-  it('what is no snapshot is a note: lost+found, a file, an unfinished one, a copy', () => {
+  it('what is no snapshot is a note: another directory, a file, an unfinished one, a copy', () => {
     lay('2-70-1700000000001', { 'state.bin': 'x' });
     fs.cpSync(path.join(top, '2-70-1700000000001'), path.join(top, '2-70-1700000000001.bak'), { recursive: true });
     fs.mkdirSync(path.join(top, 'lost+found'), { mode: 0o700 });
+    fs.mkdirSync(path.join(top, 'kept'));
     fs.mkdirSync(path.join(top, '2-71-1700000000002.tmp'));
     fs.writeFileSync(path.join(top, 'notes'), '');
     const result = read('checked');

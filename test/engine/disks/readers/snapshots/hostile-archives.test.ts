@@ -214,8 +214,7 @@ describe('hostile and broken snapshot archives', () => {
     });
   }
 
-  it('stops at a decompression bomb with little memory', async function () {
-    this.timeout(30_000);
+  it('stops at a decompression bomb with little memory', async () => {
     const layer = zlib.gzipSync(Buffer.alloc(64 << 20));
     const before = process.memoryUsage.rss();
     const { report, said } = await judge(
