@@ -3,6 +3,8 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { evidenceText } from '../../../src/engine/model/evidence.ts';
 import { parseEvidence } from '../../../src/engine/model/parse-evidence.ts';
+import { checkAgreement } from '../../../src/engine/recovery/pick/agreement.ts';
+import { comparePairs } from '../../../src/engine/recovery/pick/divergence.ts';
 import { examine, pick } from '../../../src/engine/recovery/pick/pick.ts';
 import { raftAppendTarget } from '../../../src/engine/recovery/targets/hashicorp/raft-append.ts';
 import { decisionFor, failed, recover, removeAll, sourceAt } from './hashicorp/recover-directory.ts';
@@ -70,6 +72,28 @@ describe('picking among the disks of hashicorp/raft', () => {
         findings.find((finding) => finding.rule === 'log-contradicts-snapshot')?.message ?? '',
         /entries 57\.\.60 .*term 2/,
       );
+    });
+
+    it('is no conflict with the other members, unless the logs also differ behind the snapshot', () => {
+      const conflicts = (made: MadeDisk): string[] => {
+        const committed = { ...current, snapshots: [{ term: 4, index: 58 }] };
+        const evidences = [evidenceOf('node-1', made), evidenceOf('node-3', committed)];
+        return checkAgreement(evidences, comparePairs(evidences)).conflicts.map(({ severity }) => severity);
+      };
+      /** It has caught up in `term`, and the entries of the old branch are left before a gap. */
+      const caughtUp = (term: number): MadeDisk => ({
+        runs: [
+          [1, 1, 1],
+          [2, 2, 50],
+          [2, 51, 53, 'stale'],
+          [term, 55, 59],
+        ],
+        currentTerm: term,
+        snapshots: [{ term, index: 59 }],
+      });
+      assert.deepEqual(conflicts(stale), []);
+      assert.deepEqual(conflicts(caughtUp(4)), []);
+      assert.ok(conflicts(caughtUp(5)).includes('error'));
     });
 
     it('counts no configuration of that branch', () => {

@@ -1,5 +1,6 @@
-import type { LogIndex } from '../../raft/core/types.ts';
+import type { LogIndex, Term } from '../../raft/core/types.ts';
 import type { Evidence } from '../../model/evidence.ts';
+import type { MemberReport } from '../../model/member-report.ts';
 import type { IndexRange } from '../../model/pick-report.ts';
 import type { PairComparison } from './divergence.ts';
 import { describeRivals, rivalLineages } from './rival-lineages.ts';
@@ -95,11 +96,35 @@ function logMatching(pairs: readonly PairComparison[]): Invariant {
 
 /** Where logs part, at most one side can know its entry committed (Raft §5.4.3). */
 function committedAgree(evidences: readonly Evidence[], pairs: readonly PairComparison[]): Invariant {
-  const floors = new Map(evidences.map((evidence) => [evidence.report.label, evidence.report.commitFloor]));
+  const reports = new Map(evidences.map(({ report }) => [report.label, report]));
   const broken = pairs
-    .filter(({ a, b, splitsAt }) => splitsAt !== null && Math.min(floors.get(a) ?? 0, floors.get(b) ?? 0) >= splitsAt)
+    .filter(({ a, b, splitsAt }) => {
+      const [own, other] = [reports.get(a), reports.get(b)];
+      if (splitsAt === null || own === undefined || other === undefined) return false;
+      const from = Math.max(firstOfOwnBranch(own), firstOfOwnBranch(other));
+      const floor = Math.min(own.commitFloor, other.commitFloor);
+      if (splitsAt >= from) return splitsAt <= floor;
+      // They part among leftover entries, so what counts is whether they agree behind those.
+      return floor >= from && termAt(own, floor) !== termAt(other, floor);
+    })
     .map(({ a, b, splitsAt }) => `${a} and ${b} both know different entries committed from ${splitsAt} on`);
   return verdict('committed-entries-agree', broken, 'no two members know different entries committed');
+}
+
+/**
+ * hashicorp/raft keeps the old log when it installs a leader's snapshot. Entries before a gap, or up to a snapshot that
+ * the log does not lead to, may be those of a deposed leader, and the snapshot does not prove them committed.
+ */
+function firstOfOwnBranch(report: MemberReport): LogIndex {
+  if (report.hardState.commitIndex !== null) return 0;
+  const installed = report.snapshots.filter(
+    ({ index, term, status }) => status !== 'bad' && termAt(report, index) !== term,
+  );
+  return Math.max(report.log.firstIndex, ...installed.map(({ index }) => index + 1));
+}
+
+function termAt({ log }: MemberReport, index: LogIndex): Term | undefined {
+  return log.termRuns.find(({ first, last }) => first <= index && index <= last)?.term;
 }
 
 function contiguous(evidences: readonly Evidence[]): Invariant {
