@@ -35,6 +35,8 @@ export interface MadeVault {
   valueBytes?: number;
   /** The entry that writes new unseal keys. */
   rekeyAt?: number;
+  /** The entry that writes the root key again, as a rotation of the encryption key does. */
+  rotateAt?: number;
   /** From this entry on the term is 3. */
   nextTermAt?: number;
   /** Changes the pairs before they are written to vault.db. */
@@ -50,10 +52,11 @@ export function sealedValue(seed: string, bytes: number): Buffer {
 /** Entry 3 writes the keyring, entry 4 names the voters, and every tenth entry deletes the key of the one before. */
 function operationAt(
   index: number,
-  { cluster = 'a', valueBytes = 200, rekeyAt }: MadeVault,
+  { cluster = 'a', valueBytes = 200, rekeyAt, rotateAt }: MadeVault,
 ): [string, Buffer | null] | null {
   if (index < 3 || index === 4) return null;
   if (index === rekeyAt) return ['core/shamir-kek', sealedValue('new keys', 60)];
+  if (index === rotateAt) return ['core/master', sealedValue('rotated', 60)];
   if (index % 10 === 0) return [`logical/key-${index - 1}`, null];
   return [index === 3 ? 'core/keyring' : `logical/key-${index}`, sealedValue(`${cluster} ${index}`, valueBytes)];
 }

@@ -1,8 +1,11 @@
 import type { FileSnapshot } from './file-snapshots.ts';
 import type { VaultReplay } from './vault-replay.ts';
 
-/** Vault reads these from vault.db to unseal, before it applies any entry. A rekey replaces them. */
-const UNSEAL_KEYS = ['core/master', 'core/shamir-kek', 'core/seal-config', 'core/hsm/barrier-unseal-keys'];
+/**
+ * Vault reads these from vault.db to unseal, before it applies any entry. A rekey replaces them. `core/master` is not one
+ * of them: it is written with every change of the keyring, and Vault unseals with an older one.
+ */
+const UNSEAL_KEYS = ['core/shamir-kek', 'core/seal-config', 'core/hsm/barrier-unseal-keys'];
 /** A server that becomes active applies its whole log, and then writes more than a few entries one after the other. */
 const COMMANDS_OF_AN_ACTIVE_SERVER = 8;
 /** Far more than Vault lets wait at a time (physical.DefaultParallelOperations is 128). */

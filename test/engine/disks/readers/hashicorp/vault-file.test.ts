@@ -128,6 +128,7 @@ describe('vault.db is checked (made disks)', () => {
   it('tells an older copy from a member that was stopped at work', () => {
     const faults = (made: MadeVault): string[] => faultsOf(read(disk({ applied: 40, ...made })));
     assert.deepEqual(faults({ applied: 55 }), []);
+    assert.deepEqual(faults({ rotateAt: 45 }), []);
     assert.deepEqual(faults({ nextTermAt: 45 }), ['warn vault-state-behind']);
     assert.deepEqual(faults({ nextTermAt: 45, voters: 1 }), ['error vault-state-older']);
     assert.deepEqual(faults({ rekeyAt: 45 }), ['error vault-state-older']);
