@@ -6,6 +6,8 @@ import { type ErrorBody, errorBody } from './envelope.ts';
 export interface Failure {
   exit: ExitCode;
   body: ErrorBody;
+  /** What a screen shows in place of the message. */
+  lines?: readonly string[] | undefined;
   /** Only for failures of the tool itself, and only shown with `--verbose`. */
   stack?: string;
   /** The answer as far as the command had got, where there is one. */
@@ -35,7 +37,7 @@ export function telling<E extends Error>(error: E, answer: Told): E {
 export function toFailure(thrown: unknown, command: string): Failure {
   if (thrown instanceof InspectorError) {
     const { data, next } = TOLD.get(thrown) ?? { data: null, next: thrown.next };
-    return { exit: thrown.exitCode, body: plainBody(errorBody(thrown)), data, next };
+    return { exit: thrown.exitCode, body: plainBody(errorBody(thrown)), lines: thrown.lines, data, next };
   }
   if (isComplaint(thrown)) {
     const usage = usageError(thrown, command);

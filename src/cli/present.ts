@@ -181,8 +181,10 @@ export function showFailure(failure: Failure, { errorStyle, errorColour, verbose
   const { terminal, width, bad, dim } = errorStyle;
   const fit = (head: string, text: string): string[] =>
     wrapAfter(head, escapeControl(text), terminal ? width : Number.POSITIVE_INFINITY);
+  const [message = body.message, ...listed] = failure.lines ?? [];
   const lines = [
-    ...fit(`${bad(exit === EXIT.refused ? 'REFUSED' : 'ERROR')}  `, body.message),
+    ...fit(`${bad(exit === EXIT.refused ? 'REFUSED' : 'ERROR')}  `, message),
+    ...listed.flatMap((line) => fit(' '.repeat(4 + line.length - line.trimStart().length), line.trimStart())),
     ...(body.hint === '' ? [] : body.hint.split('\n').flatMap((line) => fit('  ', line).map(dim))),
     ...(verbose ? (stack?.split('\n') ?? []) : []),
   ];

@@ -38,6 +38,8 @@ export function byPrecedence(a: ExitCode, b: ExitCode): number {
 export interface InspectorErrorOptions extends ErrorOptions {
   /** The commands to type next, whole and shell-quoted; the hint need not repeat them. */
   readonly next?: readonly string[];
+  /** The message as several lines for a screen, where it holds a list. */
+  readonly lines?: readonly string[];
 }
 
 /** Every error the tool raises on purpose: a stable code, an exit code, what to do in words, and the commands to type next. */
@@ -45,15 +47,17 @@ export abstract class InspectorError extends Error {
   abstract readonly code: string;
   abstract readonly exitCode: ExitCode;
   readonly next: readonly string[];
+  readonly lines: readonly string[] | undefined;
 
   constructor(
     message: string,
     readonly hint: string,
-    { next = [], ...options }: InspectorErrorOptions = {},
+    { next = [], lines, ...options }: InspectorErrorOptions = {},
   ) {
     super(message, options);
     this.name = new.target.name;
     this.next = next;
+    this.lines = lines;
   }
 }
 

@@ -8,7 +8,7 @@ import type { MemberList } from '../../src/engine/live/member-list.ts';
 import type { CheckLine } from '../../src/engine/model/check-line.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import type { UpgradePlan } from '../../src/engine/upgrade/upgrade-plan.ts';
-import { ensureBuilt, runJson } from '../helpers/cli.ts';
+import { ensureBuilt, runCli, runJson } from '../helpers/cli.ts';
 import { etcdBinaries, etcdBinariesMissing } from '../helpers/etcd-binaries.ts';
 import { etcdctl, LoneEtcd } from '../helpers/etcd-server.ts';
 import { EtcdTrio } from '../helpers/etcd-trio.ts';
@@ -150,6 +150,13 @@ describe('live: two clusters that look alike', function () {
       const message = assertMixed([...empty.endpoints, ...full.endpoints]);
       assert.match(message, /\(members n1 n2 n3, leader n\d, index \d+, revision 1, 0 keys, /);
       assert.match(message, /\(member restored, leader restored, index \d+, revision 2, 1 key, /);
+      const screen = (...command: string[]): string =>
+        runCli([...command, '--endpoint', [...empty.endpoints, ...full.endpoints].join(',')], {
+          cwd: root,
+          members: 'own',
+        }).stderr;
+      assert.match(screen('doctor'), /different clusters\n(?: {4}\w+ at http.*\n {6}members? .*\n){2} {2}Decide/);
+      assert.match(screen('member', 'list'), /different clusters\n(?: {4}\w+ at http.*\n){2} {2}Name/);
 
       const [port] = await freePorts(1);
       const words = ['--endpoint', [...empty.endpoints, `http://127.0.0.1:${port}`].join(',')];

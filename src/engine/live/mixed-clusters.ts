@@ -1,5 +1,7 @@
 import { RefusedError } from '../errors.ts';
 
+export const MIXED_CLUSTERS = 'the endpoints belong to different clusters';
+
 /** What one endpoint says about its cluster. Whatever it does not say is null or empty. */
 export interface ClusterView {
   readonly endpoint: string;
@@ -22,8 +24,9 @@ export class MixedClustersError extends RefusedError {
   constructor(readonly groups: readonly EndpointGroup[]) {
     super(
       'mixed-clusters',
-      `the endpoints belong to different clusters: ${groups.map(showGroup).join('; ')}`,
+      `${MIXED_CLUSTERS}: ${groups.map(showGroup).join('; ')}`,
       'Name endpoints of one cluster. raft-inspector doctor with the same endpoints shows what each cluster holds',
+      { lines: [`mixed-clusters: ${MIXED_CLUSTERS}`, ...groups.map(showGroup)] },
     );
   }
 }

@@ -1,6 +1,6 @@
 import { InspectorError, RefusedError } from '../../errors.ts';
 import { nameOf } from '../../live/member-list.ts';
-import { type EndpointGroup, groupByCluster, showGroup } from '../../live/mixed-clusters.ts';
+import { type EndpointGroup, groupByCluster, MIXED_CLUSTERS, showGroup } from '../../live/mixed-clusters.ts';
 import { CLUSTER_KINDS } from '../../live/registry.ts';
 import { showSize } from '../../model/measure-words.ts';
 import type { Only, Voice } from './voices.ts';
@@ -31,13 +31,14 @@ export async function describeClusters(
   rule = 'mixed-clusters',
 ): Promise<RefusedError> {
   const shown = await Promise.all(
-    groups.map(async (group) => `${showGroup(group)} (${await readFacts(group, only, timeoutMs)})`),
+    groups.map(async (group) => ({ name: showGroup(group), facts: await readFacts(group, only, timeoutMs) })),
   );
   return new RefusedError(
     rule,
-    `the endpoints belong to different clusters: ${shown.join('; ')}`,
+    `${MIXED_CLUSTERS}: ${shown.map(({ name, facts }) => `${name} (${facts})`).join('; ')}`,
     'Decide by what each cluster holds, not by its number of members: members that start without data can form a new, ' +
-      'empty cluster. Save a snapshot of each cluster before you stop anything. Then name the endpoints of one cluster',
+      'empty cluster.\nSave a snapshot of each cluster before you stop anything. Then name the endpoints of one cluster',
+    { lines: [`${rule}: ${MIXED_CLUSTERS}`, ...shown.flatMap(({ name, facts }) => [name, `  ${facts}`])] },
   );
 }
 
