@@ -1,4 +1,4 @@
-import { InspectorError } from '../../errors.ts';
+import { InspectorError, RefusedError } from '../../errors.ts';
 import type { MemberSpace, StateHash } from '../../live/cluster.ts';
 import { clusterChecks } from '../../live/cluster-checks.ts';
 import { compareStates } from '../../live/compare-states.ts';
@@ -111,11 +111,16 @@ export function addressCheck(list: MemberList): DoctorCheck {
 
 export function stateCheck(list: MemberList, hashes: readonly StateHash[] | InspectorError | null): DoctorCheck[] {
   const name = 'state';
-  if (hashes instanceof InspectorError) return list.members.length < 2 ? [] : [unread(name, hashes.message)];
+  if (hashes instanceof InspectorError) return list.members.length < 2 ? [] : [unread(name, whyNoHashes(hashes))];
   if (hashes === null || hashes.length < 2) return [];
   const { verdict, detail } = compareStates(list, hashes);
   if (verdict !== 'apart') return [verdict === 'equal' ? good(name, detail) : notKnown(name, detail)];
   return [wrong(name, detail, 'Replace the member that differs from the others: raft-inspector member replace --help')];
+}
+
+function whyNoHashes(error: InspectorError): string {
+  const isDenied = error instanceof RefusedError && error.rule === 'not-authorized';
+  return isDenied ? `${error.message}. This needs a user with the root role in ETCDCTL_USER` : error.message;
 }
 
 export function spaceCheck(space: readonly MemberSpace[] | InspectorError | null): DoctorCheck[] {

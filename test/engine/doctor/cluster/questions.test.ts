@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { UnreachableError } from '../../../../src/engine/errors.ts';
+import { RefusedError, UnreachableError } from '../../../../src/engine/errors.ts';
 import { standingOf, stateOf } from '../../../../src/engine/doctor/check.ts';
 import { conditionChecks } from '../../../../src/engine/doctor/cluster/conditions.ts';
 import type { ClusterFacts } from '../../../../src/engine/doctor/cluster/facts.ts';
@@ -201,6 +201,8 @@ describe('what doctor asks a cluster', () => {
     ];
     assert.equal(stateOf(endpointCheck({ ...healthy, unreadEndpoints: [unread] }, voices)), 'unverified');
     assert.equal(stateOf(stateCheck(healthy, new UnreachableError('no answer in time', ''))), 'unverified');
+    const [denied] = stateCheck(healthy, new RefusedError('not-authorized', 'permission denied', ''));
+    assert.match(denied?.detail ?? '', /permission denied\. .* root role in ETCDCTL_USER$/);
   });
 
   it('names the hosts to look at, and addresses that lead nowhere', () => {
