@@ -137,7 +137,7 @@ class Rehearsal {
       });
       if (isUp && started.result !== null)
         verdict = (await this.verify(started.result))
-          ? ['pass', `${starter.software} started on the result, and every check held`]
+          ? verdictWithoutFailures(starter.software, this.checks)
           : ['fail', `${starter.software} started on the result, and a check failed`];
     } finally {
       await this.stop(started.result);
@@ -158,7 +158,8 @@ class Rehearsal {
       const failed = done.checks.filter((check) => check.ok === false);
       isVerified = failed.length === 0;
       if (!isVerified) throw new PhaseFailed(failed.map((line) => `${line.name}: ${line.detail}`).join('; '));
-      return `${done.checks.length} checks`;
+      const made = done.checks.filter((check) => check.ok !== null).length;
+      return made === done.checks.length ? `${made} checks` : `${made} of ${done.checks.length} checks`;
     });
     return isVerified;
   }
@@ -206,4 +207,14 @@ class Rehearsal {
       durationMs: Math.round(performance.now() - this.startedAt),
     };
   }
+}
+
+/** As in `recover verify`, a required check that could not be made leaves the result unverifiable. */
+function verdictWithoutFailures(server: string, checks: readonly CheckLine[]): [RehearsalReport['verdict'], string] {
+  const notMade = checks.filter(({ ok }) => ok === null);
+  if (notMade.length === 0) return ['pass', `${server} started on the result, and every check held`];
+  return [
+    notMade.some(({ isUnread }) => isUnread === true) ? 'unverifiable' : 'pass',
+    `${server} started on the result, and no check failed. Not checked: ${notMade.map(({ name }) => name).join(', ')}`,
+  ];
 }

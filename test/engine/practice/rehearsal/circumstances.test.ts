@@ -50,9 +50,11 @@ describe('rehearsal under the circumstances of the operator', function () {
     const unnamed = rehearse('m1', { ETCDCTL_USER: '' });
     assert.deepEqual(
       [unnamed.data.verdict, of(unnamed, false), of(unnamed, null)],
-      ['pass', [], ['state hash', 'write']],
+      ['unverifiable', [], ['state hash', 'write']],
       JSON.stringify(unnamed.data),
     );
+    assert.equal(unnamed.exit.code, 11);
+    assert.match(unnamed.data.detail, /no check failed\. Not checked: state hash, write$/);
     fs.rmSync(path.join(work, 'c'), { recursive: true });
     const named = rehearse('m1', { ETCDCTL_USER: 'root:pw' });
     assert.deepEqual([named.data.verdict, of(named, false), of(named, null)], ['pass', [], []]);
