@@ -90,10 +90,15 @@ describe('a [user@]host:path where a local path is needed', () => {
     try {
       // A stand-in for ssh, which runs its last argument on this machine.
       const env = { RAFT_INSPECTOR_SSH: path.join(host, 'ssh') };
-      fs.writeFileSync(env.RAFT_INSPECTOR_SSH, '#!/bin/sh\nfor last; do :; done\nexec sh -c "$last"\n', { mode: 0o755 });
+      fs.writeFileSync(env.RAFT_INSPECTOR_SSH, '#!/bin/sh\nfor last; do :; done\nexec sh -c "$last"\n', {
+        mode: 0o755,
+      });
       fs.mkdirSync(path.join(host, 'offsite'));
       for (const name of ['a.snap', 'b.snap'])
-        fs.copyFileSync(path.join(unpackCase('etcd/snapshot-files-34'), 'good.snap.db'), path.join(host, 'offsite', name));
+        fs.copyFileSync(
+          path.join(unpackCase('etcd/snapshot-files-34'), 'good.snap.db'),
+          path.join(host, 'offsite', name),
+        );
       assert.match(assertRefused(['snapshot', 'list', `h.invalid:${host}/offsite`], env), /scp -rp h.invalid:/);
       const member = `h.invalid:${unpackMember('etcd/quorum-loss-3516', 'n1')}`;
       const { code, stderr } = runCli(['snapshot', 'list', member], { cwd, env });

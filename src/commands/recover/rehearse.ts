@@ -28,8 +28,7 @@ Members of the embedded engine run from this program. etcd data needs an etcd bi
 --binary, ETCD_BINARY or PATH.
 
 Exit 0 passed, 3 failed, 7 the source has changed since the plan was made, 11 no server here can run the result (the
-offline checks passed) or a required check could not be made. The result is kept in the case directory, where recover
-apply and recover verify use it.`;
+offline checks passed). The result is kept in the case directory, where recover apply and recover verify use it.`;
   static override examples = [
     '<%= config.bin %> recover rehearse',
     '<%= config.bin %> recover rehearse plan.json --scratch /mnt/big',

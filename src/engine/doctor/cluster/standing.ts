@@ -111,16 +111,19 @@ export function addressCheck(list: MemberList): DoctorCheck {
 
 export function stateCheck(list: MemberList, hashes: readonly StateHash[] | InspectorError | null): DoctorCheck[] {
   const name = 'state';
-  if (hashes instanceof InspectorError) return list.members.length < 2 ? [] : [unread(name, whyNoHashes(hashes))];
+  if (hashes instanceof InspectorError) return list.members.length < 2 ? [] : [withoutHashes(name, hashes)];
   if (hashes === null || hashes.length < 2) return [];
   const { verdict, detail } = compareStates(list, hashes);
   if (verdict !== 'apart') return [verdict === 'equal' ? good(name, detail) : notKnown(name, detail)];
   return [wrong(name, detail, 'Replace the member that differs from the others: raft-inspector member replace --help')];
 }
 
-function whyNoHashes(error: InspectorError): string {
+/** A user with narrow rights is not meant to compare states, so for that user the check is listed and not required. */
+function withoutHashes(name: string, error: InspectorError): DoctorCheck {
   const isDenied = error instanceof RefusedError && error.rule === 'not-authorized';
-  return isDenied ? `${error.message}. This needs a user with the root role in ETCDCTL_USER` : error.message;
+  return isDenied
+    ? notKnown(name, `${error.message}. This needs a user with the root role in ETCDCTL_USER`)
+    : unread(name, error.message);
 }
 
 export function spaceCheck(space: readonly MemberSpace[] | InspectorError | null): DoctorCheck[] {

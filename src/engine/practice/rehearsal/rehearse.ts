@@ -137,7 +137,7 @@ class Rehearsal {
       });
       if (isUp && started.result !== null)
         verdict = (await this.verify(started.result))
-          ? verdictWithoutFailures(starter.software, this.checks)
+          ? ['pass', describePass(starter.software, this.checks)]
           : ['fail', `${starter.software} started on the result, and a check failed`];
     } finally {
       await this.stop(started.result);
@@ -209,12 +209,9 @@ class Rehearsal {
   }
 }
 
-/** As in `recover verify`, a required check that could not be made leaves the result unverifiable. */
-function verdictWithoutFailures(server: string, checks: readonly CheckLine[]): [RehearsalReport['verdict'], string] {
-  const notMade = checks.filter(({ ok }) => ok === null);
-  if (notMade.length === 0) return ['pass', `${server} started on the result, and every check held`];
-  return [
-    notMade.some(({ isUnread }) => isUnread === true) ? 'unverifiable' : 'pass',
-    `${server} started on the result, and no check failed. Not checked: ${notMade.map(({ name }) => name).join(', ')}`,
-  ];
+function describePass(server: string, checks: readonly CheckLine[]): string {
+  const notMade = checks.filter(({ ok }) => ok === null).map(({ name }) => name);
+  return notMade.length === 0
+    ? `${server} started on the result, and every check held`
+    : `${server} started on the result, and no check failed. Not checked: ${notMade.join(', ')}`;
 }

@@ -203,7 +203,7 @@ function overCluster(plan: RecoveryPlan, server: StartedServer, cluster: LiveClu
 function withoutUser(error: unknown): ResultChecks {
   if (!(error instanceof RefusedError) || error.rule !== 'not-authorized') throw error;
   const detail = 'it serves; nothing else could be checked without a user (ETCDCTL_USER=<name>:<password>)';
-  return { checks: [{ name: 'user', ok: null, detail, isUnread: true }], stateHash: null, revision: null };
+  return { checks: [{ name: 'user', ok: null, detail }], stateHash: null, revision: null };
 }
 
 /** The version that wrote the data; null where it does not say. */

@@ -203,6 +203,7 @@ describe('what doctor asks a cluster', () => {
     assert.equal(stateOf(stateCheck(healthy, new UnreachableError('no answer in time', ''))), 'unverified');
     const [denied] = stateCheck(healthy, new RefusedError('not-authorized', 'permission denied', ''));
     assert.match(denied?.detail ?? '', /permission denied\. .* root role in ETCDCTL_USER$/);
+    assert.deepEqual([denied?.ok, denied?.isUnread], [null, undefined]);
   });
 
   it('names the hosts to look at, and addresses that lead nowhere', () => {
