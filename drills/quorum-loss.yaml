@@ -1,5 +1,5 @@
 # The quarterly drill: three members lose their majority permanently, and come back from the survivor's disk.
-# Run it with: raft-inspector drill run drills/quorum-loss.yaml --out results
+# Run it with: raft-inspector drill run drills/quorum-loss.yaml --output results
 version: 1
 scenario: quorum-loss-3
 title: Loss of the majority, three members

@@ -59,7 +59,7 @@ say(
   'Every acknowledged write is read back.',
 );
 const drill = path.join(root, 'drills', 'demo.yaml');
-const { command, code } = await run(place, ['drill', 'run', drill, '--out', 'report']);
+const { command, code } = await run(place, ['drill', 'run', drill, '--output', 'report']);
 const results = path.join(place, 'report');
 const record = readRecord(path.join(results, 'record.json'));
 const wrong = record?.checks.filter((check) => check.ok === false) ?? [];

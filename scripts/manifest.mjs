@@ -48,6 +48,7 @@ export function factsOf(flag) {
     summary.replace(/([^.])$/, '$1.'),
     flag.options?.length > 0 && !isSpelled ? `One of ${flag.options.join(', ')}.` : '',
     hasDefault ? `Default ${flag.default}.` : '',
+    ...(flag.aliases ?? []).map((alias) => `Also spelled --${alias}.`),
     flag.multiple ? 'May be repeated.' : '',
     flag.required ? 'Required.' : '',
   ].filter(Boolean);

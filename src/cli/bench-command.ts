@@ -37,8 +37,8 @@ export const benchFlags = {
   }),
 };
 
-export const nodesFlag = (options: readonly string[], standard: string) =>
-  Flags.string({ options: [...options], default: standard, summary: 'Number of members' });
+export const membersFlag = (options: readonly string[], standard: string) =>
+  Flags.string({ options: [...options], aliases: ['nodes'], default: standard, summary: 'Number of members' });
 
 export const runsFlag = (standard: number, summary: string) =>
   Flags.integer({ min: 1, max: 1000, default: standard, helpValue: '<n>', summary });
@@ -49,7 +49,7 @@ export const againstFlag = Flags.option({ options: ['etcd'] as const })({
 
 /** What `bench write` and `bench read` take besides. */
 export const loadFlags = {
-  nodes: nodesFlag(['1', '3', '5', '7'], '3'),
+  members: membersFlag(['1', '3', '5', '7'], '3'),
   size: sizeFlag({ summary: 'Size of a value (default 256 bytes)' }),
   clients: Flags.integer({ min: 1, max: 1000, helpValue: '<n>', summary: 'Calls in flight at most (default 64)' }),
   rate: Flags.integer({ min: 1, helpValue: '<n>', summary: 'Calls a second' }),
@@ -73,7 +73,7 @@ export function loadOf(flags: Values<typeof loadFlags>) {
     throw new UsageError(`a round of ${durationMs} ms measures nothing`, 'Use --duration 100ms or more');
   const perSecond = flags['min-rate'] ?? (rate === null ? undefined : KEPT_RATE * rate);
   return {
-    settings: { nodes: Number(flags.nodes), runs, sizeBytes, clients, rate, durationMs },
+    settings: { nodes: Number(flags.members), runs, sizeBytes, clients, rate, durationMs },
     limits: { perSecond, p99Ms: flags['max-p99'], failed: 0 },
   };
 }

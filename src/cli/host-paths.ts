@@ -26,7 +26,7 @@ const PATH_ARGUMENTS = [
 ];
 
 /** What is written here and can be copied afterwards. */
-const OUTPUTS = ['--output', '--out', '--log-file'];
+const OUTPUTS = ['--output', '--log-file'];
 /** What the command has to find, or change, on the host itself. */
 const ON_HOST = [
   '--into',

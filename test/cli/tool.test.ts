@@ -9,6 +9,7 @@ import { programMissing, skipWithout } from '../helpers/skip-without.ts';
 interface ManifestFlag {
   name: string;
   char?: string;
+  aliases?: string[];
   type: string;
   options?: string[];
   multiple?: boolean;
@@ -58,7 +59,7 @@ function contract(): unknown {
           {
             args: Object.entries(command?.args ?? {}).map(([name, arg]) => (arg.required ? name : `[${name}]`)),
             flags: Object.values(command?.flags ?? {})
-              .map(flagLine)
+              .flatMap((flag) => [flag.name, ...(flag.aliases ?? [])].map((name) => flagLine({ ...flag, name })))
               .sort(),
           },
         ];

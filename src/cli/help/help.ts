@@ -81,10 +81,11 @@ function flagRows(command: Command.Loadable | undefined, group: string | undefin
   const flags = Object.values(command?.flags ?? {}).filter((flag) => flag.hidden !== true && flag.helpGroup === group);
   return flags.map((flag): Row => {
     const name = `${flag.char === undefined ? '' : `-${flag.char}, `}--${flag.name}`;
-    if (flag.type === 'boolean') return [name, flag.summary ?? ''];
+    const also = (flag.aliases ?? []).map((alias) => ` (also --${alias})`).join('');
+    if (flag.type === 'boolean') return [name, `${flag.summary ?? ''}${also}`];
     const value = String(flag.helpValue ?? flag.options?.join('|') ?? '<value>');
     const usual = flag.default === undefined ? '' : ` (default ${String(flag.default)})`;
-    return [`${name} ${value}`, `${flag.summary ?? ''}${usual}`];
+    return [`${name} ${value}`, `${flag.summary ?? ''}${usual}${also}`];
   });
 }
 

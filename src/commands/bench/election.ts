@@ -1,5 +1,5 @@
 import type { Answer } from '../../cli/answer.ts';
-import { againstFlag, BenchCommand, benchFlags, nodesFlag, runsFlag } from '../../cli/bench-command.ts';
+import { againstFlag, BenchCommand, benchFlags, membersFlag, runsFlag } from '../../cli/bench-command.ts';
 import { durationFlag } from '../../cli/flags.ts';
 import type { BenchRecord } from '../../engine/model/bench-record.ts';
 
@@ -7,9 +7,9 @@ export default class BenchElection extends BenchCommand {
   static override summary = 'Measure how long writes pause when the leader is killed';
   static override description = `Kills the leader with SIGKILL, waits for the next acknowledged write, and starts the
 member again. etcd runs with the election timeouts of the embedded engine, 150 to 300 ms.`;
-  static override examples = ['<%= config.bin %> <%= command.id %> --nodes 5 --runs 100'];
+  static override examples = ['<%= config.bin %> <%= command.id %> --members 5 --runs 100'];
   static override flags = {
-    nodes: nodesFlag(['3', '5', '7'], '3'),
+    members: membersFlag(['3', '5', '7'], '3'),
     runs: runsFlag(20, 'Kills'),
     against: againstFlag,
     'max-gap': durationFlag({ summary: 'Exit 10 when any pause is longer (default 1s)' }),
@@ -20,6 +20,6 @@ member again. etcd runs with the election timeouts of the embedded engine, 150 t
   protected async execute(): Promise<Answer<BenchRecord>> {
     const { flags } = await this.parse(BenchElection);
     const limits = { p98Ms: flags['max-p98'] ?? 300, maxMs: flags['max-gap'] ?? 1000 };
-    return await this.measure({ kind: 'election', nodes: Number(flags.nodes), runs: flags.runs }, limits, flags);
+    return await this.measure({ kind: 'election', nodes: Number(flags.members), runs: flags.runs }, limits, flags);
   }
 }

@@ -1,5 +1,5 @@
 import type { Answer } from '../../cli/answer.ts';
-import { BenchCommand, benchFlags, nodesFlag, runsFlag } from '../../cli/bench-command.ts';
+import { BenchCommand, benchFlags, membersFlag, runsFlag } from '../../cli/bench-command.ts';
 import { durationFlag, sizeFlag } from '../../cli/flags.ts';
 import type { BenchRecord } from '../../engine/model/bench-record.ts';
 
@@ -8,7 +8,7 @@ export default class BenchSnapshot extends BenchCommand {
   static override description = `Fills the state with values of 16 KiB. Each member needs five times --size on disk.`;
   static override examples = ['<%= config.bin %> <%= command.id %> --size 1GB --scratch /var/lib'];
   static override flags = {
-    nodes: nodesFlag(['1', '3', '5', '7'], '1'),
+    members: membersFlag(['1', '3', '5', '7'], '1'),
     size: sizeFlag({ summary: 'Size of the state (default 100MB)' }),
     runs: runsFlag(3, 'Rounds, each on a new cluster'),
     'max-time': durationFlag({ summary: 'Exit 10 when it takes longer (default 10s)' }),
@@ -19,7 +19,7 @@ export default class BenchSnapshot extends BenchCommand {
   protected async execute(): Promise<Answer<BenchRecord>> {
     const { flags } = await this.parse(BenchSnapshot);
     const settings = {
-      nodes: Number(flags.nodes),
+      nodes: Number(flags.members),
       runs: flags.runs,
       sizeBytes: Math.max(1, flags.size ?? 100_000_000),
     };

@@ -11,7 +11,7 @@ export default class BenchWrite extends BenchCommand {
 With --clients or --rate it measures that load instead, and only the limits that you give count. With --clients alone,
 each client writes as fast as it can.`;
   static override examples = [
-    '<%= config.bin %> <%= command.id %> --size 256 --nodes 3',
+    '<%= config.bin %> <%= command.id %> --size 256 --members 3',
     '<%= config.bin %> <%= command.id %> --clients 256 --against etcd',
     '<%= config.bin %> <%= command.id %> --clients 64 --baseline before.json',
   ];

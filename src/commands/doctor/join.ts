@@ -1,4 +1,4 @@
-import { Args } from '@oclif/core';
+import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { checkExits, checkFindings } from '../../cli/doctor-answer.ts';
@@ -36,7 +36,11 @@ It connects to the endpoints that you name and to the address itself, and to not
   static override flags = {
     name: text('<name>', 'Its name (default: the next in the row of the others)'),
     data: text('<dir>', 'Its data directory, which has to be empty or absent'),
-    program: text('<file>', 'Server program to take the version from (default: the one on PATH, on the new host)'),
+    binary: Flags.string({
+      aliases: ['program'],
+      helpValue: '<file>',
+      summary: 'Server binary to take the version from (default: the one on PATH, on the new host)',
+    }),
     'peer-cert': text('<file>', 'Its certificate for the other members (PEM)'),
     'peer-key': text('<file>', 'Private key for --peer-cert (PEM)'),
     ...liveFlags,
@@ -44,7 +48,7 @@ It connects to the endpoints that you name and to the address itself, and to not
 
   protected async execute(): Promise<Answer<JoinReport>> {
     const { args, flags } = await this.parse(DoctorJoin);
-    const { name = null, data = null, program = null, 'peer-cert': certificate, 'peer-key': key = null } = flags;
+    const { name = null, data = null, binary = null, 'peer-cert': certificate, 'peer-key': key = null } = flags;
     if (certificate === undefined && key !== null)
       throw new UsageError('--peer-key belongs to a certificate', 'Name it as well: --peer-cert <file>');
     const address = checkAddress(args.address);
@@ -53,7 +57,7 @@ It connects to the endpoints that you name and to the address itself, and to not
         address,
         name,
         dataDir: data,
-        program,
+        program: binary,
         certificate: certificate === undefined ? null : { certificate, key, ca: null },
         timeoutMs: this.globals.timeout ?? TIMEOUT_MS,
       });

@@ -19,7 +19,7 @@ Runs of different drills are shown, but not judged.`;
   static override args = {
     a: Args.string({
       required: true,
-      description: 'Earlier run: an id, a record, or the directory that drill run --out wrote',
+      description: 'Earlier run: an id, a record, or the directory that drill run --output wrote',
     }),
     b: Args.string({ required: true, description: 'Later run' }),
   };

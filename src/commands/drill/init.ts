@@ -31,12 +31,13 @@ every field explained, on stdout or in the file that -o names.`;
   static override examples = [
     '<%= config.bin %> drill init',
     '<%= config.bin %> drill init quorum-loss-3 -o drills/quorum-loss.yaml',
-    '<%= config.bin %> drill init quorum-loss-3 --engine consul -o drills/consul.yaml',
+    '<%= config.bin %> drill init quorum-loss-3 --cluster-kind consul -o drills/consul.yaml',
   ];
   static override args = { scenario: Args.string({ description: 'Name of a drill' }) };
   static override flags = {
     output: Flags.string({ char: 'o', helpValue: '<file>', summary: 'File to create' }),
-    engine: Flags.option({
+    'cluster-kind': Flags.option({
+      aliases: ['engine'],
       options: ENGINES,
       default: 'native' as const,
       summary: 'Servers that the drill runs on; its limits fit them',
@@ -65,7 +66,7 @@ every field explained, on stdout or in the file that -o names.`;
         data: { text: null, file: null, scenarios },
         findings: [],
         next: [
-          commandLine('raft-inspector', 'drill', 'run', 'quorum-loss-3', '--out', 'results'),
+          commandLine('raft-inspector', 'drill', 'run', 'quorum-loss-3', '--output', 'results'),
           commandLine('raft-inspector', 'drill', 'init', 'quorum-loss-3', '-o', 'drills/quorum-loss.yaml'),
         ],
         screen: (style) =>
@@ -87,13 +88,13 @@ every field explained, on stdout or in the file that -o names.`;
           ),
       };
     }
-    const text = drillTemplate(args.scenario, flags.engine);
+    const text = drillTemplate(args.scenario, flags['cluster-kind']);
     if (flags.output !== undefined)
       (await import('../../engine/recovery/case/case-directory.ts')).writeNewFile(flags.output, text);
     return {
       data: { text, file: flags.output ?? null, scenarios },
       findings: [],
-      next: [commandLine('raft-inspector', 'drill', 'run', flags.output ?? args.scenario, '--out', 'results')],
+      next: [commandLine('raft-inspector', 'drill', 'run', flags.output ?? args.scenario, '--output', 'results')],
       screen: (style) =>
         flags.output === undefined ? text.trimEnd().split('\n') : [`${style.good('WRITTEN')}  ${flags.output}`],
     };

@@ -14,7 +14,7 @@ const FORMATS = ['table', 'md', 'html', 'json', 'junit', 'yaml'] as const;
 
 export default class DrillReport extends BaseCommand<DrillRecord> {
   static override summary = 'Print or write the report of a drill';
-  static override description = `Takes what drill run --out wrote, or a file of the history. HTML is one file without
+  static override description = `Takes what drill run --output wrote, or a file of the history. HTML is one file without
 scripts, for screen and paper, with the trend over past runs.`;
   static override examples = [
     '<%= config.bin %> drill report results --format html -o report.html',
@@ -23,7 +23,7 @@ scripts, for screen and paper, with the trend over past runs.`;
   static override args = {
     record: Args.string({
       required: true,
-      description: 'Record of a drill, or the directory that drill run --out wrote',
+      description: 'Record of a drill, or the directory that drill run --output wrote',
     }),
   };
   static override flags = {

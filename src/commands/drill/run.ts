@@ -61,8 +61,8 @@ nothing at all to Nomad and Vault.
 Other clusters are not touched. Ctrl-C undoes whatever was done: processes end, your members start again. Exit 0 passed,
 3 a check failed, 8 a member of yours is still down, 10 an objective was missed, 11 the drill could not run.`;
   static override examples = [
-    '<%= config.bin %> drill run quorum-loss-3 --out results',
-    '<%= config.bin %> drill run drills/quorum-loss.yaml --out results --history drills/history',
+    '<%= config.bin %> drill run quorum-loss-3 --output results',
+    '<%= config.bin %> drill run drills/quorum-loss.yaml --output results --history drills/history',
     '<%= config.bin %> drill run partition-3-2 --seed 4711 --json',
     '<%= config.bin %> drill run failover --endpoint 10.0.0.11:2379 --hook-stop ./stop.sh --hook-start ./start.sh',
   ];
@@ -72,8 +72,9 @@ Other clusters are not touched. Ctrl-C undoes whatever was done: processes end, 
     }),
   };
   static override flags = {
-    out: Flags.string({
+    output: Flags.string({
       char: 'o',
+      aliases: ['out'],
       helpValue: '<dir>',
       summary: 'Directory for the record and the report (HTML, Markdown, JUnit)',
     }),
@@ -103,14 +104,14 @@ Other clusters are not touched. Ctrl-C undoes whatever was done: processes end, 
     const source = openDrill(args.scenario ?? 'failover', flags.seed);
     const past = readHistory(flags.history);
     makeDirectory(flags.history, '--history');
-    if (flags.out !== undefined) prepareResults(flags.out);
+    if (flags.output !== undefined) prepareResults(flags.output);
     const last = past.records.findLast((record) => record.scenario === source.file.scenario);
     const run = (drill: DrillSource, staging?: Staging): Promise<DrillRecord> =>
-      this.carryOut(drill, staging, { out: flags.out, past: past.records, last });
+      this.carryOut(drill, staging, { out: flags.output, past: past.records, last });
     const command = toolCommand(
       'drill run',
       args.scenario,
-      ...respell(DrillRun.flags, { ...flags, out: undefined, confirm: undefined }),
+      ...respell(DrillRun.flags, { ...flags, output: undefined, confirm: undefined }),
     );
     const record = isOwnCluster
       ? await onStagingCluster(source, run, {
@@ -142,9 +143,9 @@ Other clusters are not touched. Ctrl-C undoes whatever was done: processes end, 
     const nextOf = ({ verdict }: DrillRecord): string[] => {
       if (down.length > 0) return down.map(({ line }) => line);
       if (verdict === 'could-not-run') return [command];
-      return flags.out === undefined
+      return flags.output === undefined
         ? [commandLine('raft-inspector', 'drill', 'report', kept, '-o', 'report.html')]
-        : [commandLine('open', path.join(flags.out, 'report.html'))];
+        : [commandLine('open', path.join(flags.output, 'report.html'))];
     };
     return {
       data: record,

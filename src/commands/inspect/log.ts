@@ -8,6 +8,7 @@ import { decodedFields, logLines, type LogRow } from '../../cli/render/log.ts';
 import { head } from '../../cli/render/screen.ts';
 import type { Style } from '../../cli/render/style.ts';
 import { type LogSelection, rangeOf, selectRecords } from '../../engine/disks/inspect/log-rows.ts';
+import { UsageError } from '../../engine/errors.ts';
 import type { EntryDecoder, MemberReading } from '../../engine/model/reading.ts';
 import { decoderFor } from '../../engine/disks/readers/decoders.ts';
 import { respell } from '../../cli/respell.ts';
@@ -38,7 +39,8 @@ the log. The store decides which decoder is used, unless you add --decode.`;
       helpValue: '<offset>',
       summary: 'Show the record that holds this byte of its file',
     }),
-    to: Flags.integer({ ...counter, helpValue: '<index>', summary: 'Last index to show' }),
+    'from-index': Flags.integer({ ...counter, helpValue: '<index>', summary: 'First index to show' }),
+    'to-index': Flags.integer({ ...counter, aliases: ['to'], helpValue: '<index>', summary: 'Last index to show' }),
     around: Flags.integer({ min: 1, helpValue: '<index>', summary: 'Show this index and the entries around it' }),
     term: Flags.integer({ ...counter, helpValue: '<n>', summary: 'Show only entries of this term' }),
     kind: Flags.string({ options: ['command', 'noop', 'conf-change'], summary: 'Show only entries of this kind' }),
@@ -48,8 +50,9 @@ the log. The store decides which decoder is used, unless you add --decode.`;
       summary: 'Decoder: etcd, consul, sider, or a program that reads an entry and prints a line of JSON',
     }),
     from: Flags.string({
-      helpValue: '<index>',
-      summary: 'First index to show; or a manifest, unit or configuration file that names the directory',
+      helpValue: '<index|file>',
+      summary:
+        'Take the directory from a static pod manifest, systemd unit or server configuration; a number means --from-index',
     }),
   };
 
@@ -57,6 +60,9 @@ the log. The store decides which decoder is used, unless you add --decode.`;
     const { args, flags } = await this.parse(InspectLog);
     // `--from` of this command is an index first; a word that is none names a manifest, as everywhere else.
     const index = flags.from !== undefined && /^\d+$/.test(flags.from) ? Number(flags.from) : undefined;
+    if (index !== undefined && flags['from-index'] !== undefined)
+      throw new UsageError(`--from ${index} and --from-index both name the first index`, 'Leave out --from');
+    const firstIndex = flags['from-index'] ?? index;
     const place = args.place === undefined ? [] : [args.place];
     const reading = oneReading(
       await openNamed(
@@ -66,8 +72,8 @@ the log. The store decides which decoder is used, unless you add --decode.`;
       ),
     );
     const selection: LogSelection = {
-      ...(index === undefined ? {} : { from: index }),
-      ...(flags.to === undefined ? {} : { to: flags.to }),
+      ...(firstIndex === undefined ? {} : { from: firstIndex }),
+      ...(flags['to-index'] === undefined ? {} : { to: flags['to-index'] }),
       ...(flags.around === undefined ? {} : { around: flags.around }),
       ...(flags['at-byte'] === undefined ? {} : { atByte: flags['at-byte'] }),
       ...(flags.term === undefined ? {} : { term: flags.term }),

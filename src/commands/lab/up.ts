@@ -33,13 +33,16 @@ export default class LabUp extends BaseCommand<LabUpReport> {
 processes, and returns when the cluster accepts a write. An existing lab is started again with its data. Everything
 stops by itself after --lifetime.`;
   static override examples = [
-    '<%= config.bin %> lab up --dir ./lab --nodes 3',
-    '<%= config.bin %> lab up --dir ./lab --nodes 5 --timing calm --lifetime 1h',
+    '<%= config.bin %> lab up --dir ./lab --members 3',
+    '<%= config.bin %> lab up --dir ./lab --members 5 --timing calm --lifetime 1h',
   ];
   static override flags = {
     dir: labDirFlag,
-    nodes: Flags.option({ options: ['1', '3', '5', '7'] as const })({ summary: 'Number of members (default 3)' }),
-    sm: Flags.option({ options: MACHINE_NAMES })({ summary: 'State machine (default kv)' }),
+    members: Flags.option({ options: ['1', '3', '5', '7'] as const })({
+      aliases: ['nodes'],
+      summary: 'Number of members (default 3)',
+    }),
+    machine: Flags.option({ options: MACHINE_NAMES })({ aliases: ['sm'], summary: 'State machine (default kv)' }),
     timing: Flags.option({ options: ['fast', 'calm'] as const })({
       summary: 'fast: elections take 150 to 300 ms; calm: ten times as long',
     }),
@@ -61,8 +64,8 @@ stops by itself after --lifetime.`;
       lifetimeMs: flags.lifetime ?? LAB_LIFETIME_MS,
       timeoutMs: this.globals.timeout ?? TIMEOUT_MS,
       onProgress: phaseLines(this.globals.quiet),
-      ...(flags.nodes === undefined ? {} : { nodes: Number(flags.nodes) }),
-      ...(flags.sm === undefined ? {} : { machine: flags.sm }),
+      ...(flags.members === undefined ? {} : { nodes: Number(flags.members) }),
+      ...(flags.machine === undefined ? {} : { machine: flags.machine }),
       ...(flags.timing === undefined ? {} : { timing: flags.timing }),
       ...(flags['snapshot-entries'] === undefined ? {} : { snapshotEntries: flags['snapshot-entries'] }),
     });

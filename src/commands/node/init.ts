@@ -59,7 +59,11 @@ configuration or with --generation, instead of initialMembers.`;
       helpValue: '<n>',
       summary: 'Generation of the cluster to join, as shown by member list (default: from the configuration, else 1)',
     }),
-    sm: Flags.string({ options: [...MACHINE_NAMES], summary: 'State machine; must match the configuration' }),
+    machine: Flags.string({
+      aliases: ['sm'],
+      options: [...MACHINE_NAMES],
+      summary: 'State machine; must match the configuration',
+    }),
   };
 
   protected async execute(): Promise<Answer<NodeInitReport>> {
@@ -80,9 +84,9 @@ configuration or with --generation, instead of initialMembers.`;
         `--generation ${config.generation} with initialMembers in ${flags.config}`,
         'Replace initialMembers in the configuration with generation: such a member joins a running cluster',
       );
-    if (flags.sm !== undefined && flags.sm !== config.machine)
+    if (flags.machine !== undefined && flags.machine !== config.machine)
       throw new UsageError(
-        `--sm ${flags.sm} and machine: ${config.machine} of ${flags.config} differ`,
+        `--machine ${flags.machine} and machine: ${config.machine} of ${flags.config} differ`,
         'The member uses the configuration: correct it there',
       );
     const { identity, members, ballast } = await initMember(config);

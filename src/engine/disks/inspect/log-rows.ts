@@ -21,7 +21,10 @@ export function rangeOf(selection: LogSelection, reading: MemberReading): EntryR
   const { around, tail, atByte } = selection;
   const ends = selection.from !== undefined || selection.to !== undefined;
   if ([around !== undefined, tail !== undefined, atByte !== undefined, ends].filter(Boolean).length > 1) {
-    throw new UsageError('--around, --at-byte, --tail, and --from with --to cannot be combined', 'Give one of them');
+    throw new UsageError(
+      '--around, --at-byte, --tail, and --from-index with --to-index cannot be combined',
+      'Give one of them',
+    );
   }
   const whole = reading.report.damage.reduce(
     (last, range) => Math.max(last, range.tail?.index ?? range.toIndex ?? 0),

@@ -30,7 +30,7 @@ export function versionOfProgram(kind: ClusterKind, program: string = kind): Pro
 export function judgeVersion(kind: ClusterKind, version: string | null, { members }: MemberList): DoctorCheck {
   const name = 'version';
   const [oldest] = members.flatMap((member) => member.version ?? []).toSorted(compareVersions);
-  if (version === null) return notKnown(name, 'name the server program of the new member with --program');
+  if (version === null) return notKnown(name, 'name the server binary of the new member with --binary');
   if (oldest === undefined) return notKnown(name, 'the members do not tell theirs');
   const take = `Install ${oldest}, as the cluster runs`;
   if (minorOf(version) === minorOf(oldest)) return good(name, `${version}; the cluster runs ${oldest}`);

@@ -164,6 +164,6 @@ async function patiently<T>(what: string, look: () => Promise<T | null>): Promis
   }
   throw new UnreachableError(
     `the cluster ${what} after ${START_MS / 1000} s`,
-    'Run it on a quieter machine, or with fewer --nodes',
+    'Run it on a quieter machine, or with fewer --members',
   );
 }

@@ -14,12 +14,12 @@ const RECORD_FILE = 'record.json';
 
 /** Makes sure that results can be written, before an hour's work is done. @throws {UsageError} */
 export function prepareResults(directory: string): void {
-  makeDirectory(directory, '--out');
+  makeDirectory(directory, '--output');
   const taken = fs.readdirSync(directory);
   if (taken.includes(RECORD_FILE))
     throw new UsageError(
       `${directory} holds the results of an earlier drill`,
-      'Name a new directory with --out: nothing is overwritten',
+      'Name a new directory with --output: nothing is overwritten',
     );
 }
 

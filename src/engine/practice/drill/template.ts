@@ -61,7 +61,7 @@ export function drillTemplate(name: string, engine: Engine = 'native', timing?: 
       : [];
   return [
     `# ${scenario.title}.`,
-    `# Run it with: raft-inspector drill run <this file> --out results`,
+    `# Run it with: raft-inspector drill run <this file> --output results`,
     'version: 1',
     `scenario: ${scenario.name}`,
     '# What the report calls it.',
@@ -70,7 +70,7 @@ export function drillTemplate(name: string, engine: Engine = 'native', timing?: 
       ? ['# Real processes of the embedded engine, started for the drill and ended with it.']
       : [
           '# native: the embedded engine. etcd, consul: real servers, from PATH, ETCD_BINARY or CONSUL_BINARY.',
-          '# Either way they are started for the drill and ended with it. Limits differ: drill init has --engine.',
+          '# Either way they are started for the drill and ended with it. Limits differ: drill init has --cluster-kind.',
         ]),
     `engine: ${engine}`,
     ...(engine === 'native' ? [`# machine: kv    # one of: ${(scenario.machines ?? MACHINE_NAMES).join(', ')}`] : []),

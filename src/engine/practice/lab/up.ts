@@ -105,8 +105,8 @@ function refuseLeftovers(dir: string): void {
 
 function checkSame(options: UpOptions, nodes: number, machine: string, timing: string): void {
   const differs = [
-    { flag: '--nodes', asked: options.nodes, is: nodes },
-    { flag: '--sm', asked: options.machine, is: machine },
+    { flag: '--members', asked: options.nodes, is: nodes },
+    { flag: '--machine', asked: options.machine, is: machine },
     { flag: '--timing', asked: options.timing, is: timing },
   ].find(({ asked, is }) => asked !== undefined && asked !== is);
   if (differs !== undefined)

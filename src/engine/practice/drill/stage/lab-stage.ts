@@ -131,7 +131,7 @@ export class LabStage extends DrillStage {
     const { signal, snapshotEntries } = options;
     const times = { lifetimeMs: LIFETIME_MS, timeoutMs: UP_MS };
     await this.recorder.step(
-      `raft-inspector lab up --dir lab --nodes ${nodes} --timing ${timing} --sm ${machine}`,
+      `raft-inspector lab up --dir lab --members ${nodes} --timing ${timing} --machine ${machine}`,
       () => labUp({ ...options.tool, ...times, dir, nodes, timing, machine, signal, snapshotEntries, clusterId }),
     );
     if (clusterId !== undefined) await this.end(['n1'], 'SIGTERM');
