@@ -1,4 +1,5 @@
-# A nightly snapshot of the etcd of a kubeadm control plane, kept on its host. The image is yours: Node and `npm install -g raft-inspector`.
+# A nightly snapshot of the etcd of a kubeadm control plane, kept on its host.
+# Build the image yourself: Node, and `npm install -g ./raft-inspector-<version>.tgz` with the file that `npm pack` makes (docs/install.md).
 apiVersion: batch/v1
 kind: CronJob
 metadata:

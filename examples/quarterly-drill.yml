@@ -9,8 +9,9 @@ jobs:
     steps:
       - uses: actions/setup-node@v4
         with: { node-version: 22 }
-      - run: npm install -g raft-inspector
-      - run: raft-inspector drill run quorum-loss-3 --out results
+      # Replace this address with that of your copy of the raft-inspector repository. docs/install.md has other ways to install it.
+      - run: npm install -g git+https://git.example.com/raft-inspector.git
+      - run: raft-inspector drill run quorum-loss-3 --output results
       - uses: actions/upload-artifact@v4
         if: always()
         with: { name: drill, path: results }

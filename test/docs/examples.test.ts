@@ -31,6 +31,11 @@ describe('examples', () => {
     assert.ok(seen >= 8, `only ${seen} commands were found`);
   });
 
+  it('do not install the tool by its bare name, which is not on the npm registry', () => {
+    for (const name of files)
+      assert.doesNotMatch(read(name), /npm (?:install|i) (?:-g |--global )?raft-inspector(?![\w./-])/, name);
+  });
+
   it('are sound files of their kind', () => {
     for (const name of files.filter((name) => /\.ya?ml$/.test(name))) assert.ok(loadAll(read(name)).length > 0, name);
     for (const name of files.filter((name) => name.endsWith('.sh')))
