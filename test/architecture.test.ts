@@ -116,6 +116,38 @@ function cyclesIn(targets: ReadonlyMap<string, readonly string[]>): string[] {
   return cycles;
 }
 
+/** The names under which the code holds a sentence that is meant for people. */
+const SENTENCE = String.raw`(?:message|detail|fix|hint|problem|reason|alarm|complaint|explanation|why)`;
+
+/** Ways to decide by the wording of a sentence, or to take one apart. Shortening one with `slice(0, n)` is not. */
+const READS_WORDING = [
+  String.raw`\b${SENTENCE}\)?\??\.(?:startsWith|endsWith|includes|indexOf|match|search|replace)\(`,
+  String.raw`\b${SENTENCE}\.slice\((?!0,)`,
+  String.raw`\.(?:test|exec)\([\w.?]*\b${SENTENCE}\)`,
+  String.raw`\b${SENTENCE} [!=]== '[^']* `,
+  String.raw`\bString\((?:error|cause)\)\.(?:startsWith|endsWith|includes|match)\(`,
+].map((pattern) => new RegExp(pattern));
+
+/** The files that may do so, with the number of such lines in each. */
+const WORDING_READERS: Readonly<Record<string, number>> = {
+  // These read the text of another program or library that gives no code.
+  'cli/failure.ts': 1, // oclif
+  'engine/live/detect.ts': 2, // etcd and grpc-js
+  'engine/live/etcd/etcd-client.ts': 4,
+  'engine/live/etcd/etcd-failures.ts': 3,
+  'engine/live/hashicorp/consul-kv.ts': 1,
+  'engine/model/plan-schema.ts': 1, // JSON.parse
+  'engine/raft/adapters/lmdb-kv-store.ts': 1,
+  // These look for a value (a file, a member, a quotation) in a message, so that a screen does not show it twice.
+  'cli/render/drill.ts': 1,
+  'cli/render/screen.ts': 2,
+  'engine/disks/readers/hashicorp/start-findings.ts': 1,
+};
+
+function countWordingReads(text: string): number {
+  return text.split('\n').filter((line) => READS_WORDING.some((pattern) => pattern.test(line))).length;
+}
+
 describe('architecture', () => {
   const all = sources();
 
@@ -189,6 +221,25 @@ describe('architecture', () => {
       .filter(({ file, text }) => /^engine\/(disks\/readers|model|raft\/core)\//.test(file) && writes.test(text))
       .map(({ file }) => file);
     assert.deepEqual(wrong, []);
+  });
+
+  it('decides by typed facts, and not by the wording of its own messages', () => {
+    const found = all
+      .map(({ file, text }) => [file, countWordingReads(text)] as const)
+      .filter(([, count]) => count > 0);
+    assert.deepEqual(Object.fromEntries(found), WORDING_READERS, 'return the fact in a field beside the sentence');
+  });
+
+  it('recognises the usual ways to read the wording of a message', () => {
+    const lines = [
+      "if (check.detail.startsWith('not known')) count++;",
+      "const reason = error.message.replace(/^[a-z-]+: /, '');",
+      'const reason = error.message.slice(error.rule.length + 2);',
+      'return /^[a-z]/.test(fix);',
+      "return problem === 'no such file';",
+    ];
+    assert.deepEqual(lines.map(countWordingReads), [1, 1, 1, 1, 1]);
+    assert.equal(countWordingReads('const shown = error.message.slice(0, 120);'), 0);
   });
 
   it(`has no file past ${MAX_LINES} lines`, () => {

@@ -14,3 +14,8 @@ export function checkFindings(checks: readonly DoctorCheck[]): Finding[] {
       finding(`doctor-${name}`, ok === false ? 'error' : 'warn', `${name}: ${detail}`, { fix }),
     );
 }
+
+/** A report as `--json` prints it, without the fields of its checks that only steer the screen and the next commands. */
+export function publicReport<Report extends { readonly checks: readonly DoctorCheck[] }>(report: Report): Report {
+  return { ...report, checks: report.checks.map(({ fixCommand: _command, isUnknown: _unknown, ...check }) => check) };
+}

@@ -117,25 +117,44 @@ export class UsageError extends InspectorError {
   readonly exitCode = EXIT.usage;
 }
 
-/** A safety rule stands in the way; `rule` is its id. */
+/** A safety rule stands in the way. `rule` is its id, and `reason` is the message without that id in front. */
 export class RefusedError extends InspectorError {
   readonly code = 'REFUSED';
   readonly exitCode = EXIT.refused;
 
   constructor(
     readonly rule: string,
-    message: string,
+    readonly reason: string,
     hint: string,
     options?: InspectorErrorOptions,
   ) {
-    super(`${rule}: ${message}`, hint, options);
+    super(`${rule}: ${reason}`, hint, options);
   }
+}
+
+export interface UnreachableOptions extends InspectorErrorOptions {
+  readonly problem?: string;
+  readonly isSilent?: boolean;
 }
 
 /** A host or command did not answer, or not in time. */
 export class UnreachableError extends InspectorError {
   readonly code = 'UNREACHABLE';
   readonly exitCode = EXIT.unreachable;
+  /** What went wrong, without the call and the endpoint that the message may begin with. */
+  readonly problem: string;
+  /** Whether the time ran out without any sign of life from the endpoint. */
+  readonly isSilent: boolean;
+
+  constructor(
+    message: string,
+    hint: string,
+    { problem = message, isSilent = false, ...options }: UnreachableOptions = {},
+  ) {
+    super(message, hint, options);
+    this.problem = problem;
+    this.isSilent = isSilent;
+  }
 }
 
 /** The operator stopped or declined before anything was changed. */

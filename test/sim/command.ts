@@ -80,7 +80,7 @@ async function plantedBugs(): Promise<number> {
 
 function check(file: string): number {
   const history = parseHistory(fs.readFileSync(file, 'utf8'));
-  const [byLog, bySearch] = [checkLogOrder(history), checkBySearch(history)];
+  const [byLog, bySearch] = [checkLogOrder(history), checkBySearch(history).map(({ message }) => message)];
   for (const [name, complaints] of [
     ['log order', byLog],
     ['search', bySearch],

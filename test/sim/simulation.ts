@@ -349,7 +349,7 @@ export class Simulation {
       for (const index of places) this.history.add({ t: 'applied', index, id });
     }
     const byLog = checkLogOrder(this.history);
-    const bySearch = checkBySearch(this.history);
+    const bySearch = checkBySearch(this.history).map(({ message }) => message);
     for (const complaint of byLog) truth.violate('history-by-log', 'cluster', complaint);
     for (const complaint of bySearch) truth.violate('history-by-search', 'cluster', complaint);
   }

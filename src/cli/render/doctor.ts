@@ -39,7 +39,7 @@ function verdict(checks: readonly DoctorCheck[]): string {
   const wrong = count('wrong');
   const unread = checks.filter(({ isUnread }) => isUnread === true).length;
   const unknown = checks.filter(
-    ({ detail, isUnread }) => detail.startsWith('not known') && (wrong > 0 || isUnread !== true),
+    ({ isUnknown, isUnread }) => isUnknown === true && (wrong > 0 || isUnread !== true),
   ).length;
   return [
     wrong === 0
@@ -65,15 +65,10 @@ const MARKS = {
 export function* checkRows(checks: readonly DoctorCheck[], style: Style): Lines {
   const width = Math.max(0, ...checks.map(({ name }) => name.length));
   for (const check of checks) {
-    const { name, detail, fix } = check;
+    const { name, detail, fix, fixCommand } = check;
     const mark = MARKS[standingOf(check)](style);
     yield* hang(style, `  ${padTo(mark, 4)}  ${padTo(name, width)}  `, detail);
     if (fix !== undefined)
-      yield* hang(style, ' '.repeat(width + 10), isCommand(fix) ? style.command(fix) : style.dim(fix));
+      yield* hang(style, ' '.repeat(width + 10), fixCommand === undefined ? style.dim(fix) : style.command(fix));
   }
-}
-
-/** Sentences begin with a capital. */
-export function isCommand(fix: string): boolean {
-  return /^[a-z]/.test(fix);
 }

@@ -7,6 +7,7 @@ import { showDuration } from '../measure.ts';
 import { capitals, checks, grid, head, paragraphs, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { counted } from './words.ts';
+import { IN_DOUBT_CHECK, isGrowPhase, NO_REDUNDANCY, NO_SERVICE } from '../../engine/model/drill-names.ts';
 
 const BAR_CELLS = 42;
 const SHOWN_RUNS = 8;
@@ -70,8 +71,7 @@ function measureOf({ rpo, ...record }: DrillRecord, name: Measure): number | nul
 
 function meaning({ rpo, objectives, checks: made }: DrillRecord, name: Measure): string {
   if (name === 'rpoLost') return `of ${rpo.acknowledged} acknowledged${rpo.lost === 0 ? ', all read back' : ''}`;
-  if (name === 'rpoDuplicated')
-    return made.find((check) => check.name === 'writes in doubt are explained')?.detail ?? '';
+  if (name === 'rpoDuplicated') return made.find((check) => check.name === IN_DOUBT_CHECK)?.detail ?? '';
   const rto = objectives.find((objective) => objective.name === 'rtoMs');
   return rto === undefined || name !== 'rtoMs' || rto.measured === null ? '' : `${rto.from} -> ${rto.to}`;
 }
@@ -91,8 +91,8 @@ function bars({ timeline: { fromMs, toMs, brackets, phases } }: DrillRecord, sty
     return `${cells.join('')}  ${totalMs === 0 ? never : why}`;
   };
   return paragraphs(style, [
-    ['service', bar('no service', ['never down', 'down'], (phase) => RESCUE.includes(phase))],
-    ['redundancy', bar('no redundancy', ['never lost', 'none'], (phase) => phase.startsWith('grow '))],
+    ['service', bar(NO_SERVICE, ['never down', 'down'], (phase) => RESCUE.includes(phase))],
+    ['redundancy', bar(NO_REDUNDANCY, ['never lost', 'none'], isGrowPhase)],
   ]);
 }
 

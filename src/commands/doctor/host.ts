@@ -1,10 +1,10 @@
 import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { checkExits, checkFindings } from '../../cli/doctor-answer.ts';
+import { checkExits, checkFindings, publicReport } from '../../cli/doctor-answer.ts';
 import { flagsIn } from '../../cli/flags.ts';
 import { toolCommand } from '../../cli/quote.ts';
-import { hostLines, isCommand } from '../../cli/render/doctor.ts';
+import { hostLines } from '../../cli/render/doctor.ts';
 import { examineHost, type HostReport } from '../../engine/doctor/host/examine-host.ts';
 import { UsageError } from '../../engine/errors.ts';
 
@@ -50,12 +50,12 @@ the data directory. The file is removed in any case. Nothing else is changed; --
       measures: !flags['no-write'],
       ...(cert === undefined ? {} : { certificate: { certificate: cert, key: key ?? null, ca: cacert ?? null } }),
     });
-    const fixes = report.checks.flatMap(({ ok, fix }) =>
-      ok === false && fix !== undefined && isCommand(fix) ? [fix] : [],
+    const fixes = report.checks.flatMap(({ ok, fix, fixCommand }) =>
+      ok === false && fix !== undefined && fixCommand !== undefined ? [fix] : [],
     );
     const look = report.dataDir === null || report.kind === null ? [] : [toolCommand('inspect member', report.dataDir)];
     return {
-      data: report,
+      data: publicReport(report),
       findings: checkFindings(report.checks),
       exits: checkExits(report.checks),
       next: report.state === 'ill' ? fixes : look,

@@ -1,7 +1,7 @@
 import type { Answer } from '../../cli/answer.ts';
 import { ChangeCommand } from '../../cli/change-command.ts';
 import { changeFlags, consentTo } from '../../cli/consent.ts';
-import { checkExits, checkFindings } from '../../cli/doctor-answer.ts';
+import { checkExits, checkFindings, publicReport } from '../../cli/doctor-answer.ts';
 import { durationFlag } from '../../cli/flags.ts';
 import { REAL_TIME, withCluster } from '../../cli/live-command.ts';
 import { liveFlags, type OpenedCluster } from '../../cli/live-flags.ts';
@@ -80,7 +80,7 @@ function nextCommands({ list }: Examination, kind: ClusterKind, lab: string | un
 
 function answerOf(report: DoctorReport, next: string[]): Answer<DoctorReport> {
   return {
-    data: report,
+    data: publicReport(report),
     findings: checkFindings(report.checks),
     exits: checkExits(report.checks),
     next,

@@ -1,13 +1,13 @@
 import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { checkExits, checkFindings } from '../../cli/doctor-answer.ts';
+import { checkExits, checkFindings, publicReport } from '../../cli/doctor-answer.ts';
 import { flagsIn } from '../../cli/flags.ts';
 import { withCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { checkAddress } from '../../cli/member-args.ts';
 import { commandLine, toolCommand } from '../../cli/quote.ts';
-import { isCommand, joinLines } from '../../cli/render/doctor.ts';
+import { joinLines } from '../../cli/render/doctor.ts';
 import type { DoctorCheck } from '../../engine/doctor/check.ts';
 import { examineJoin, type JoinReport } from '../../engine/doctor/join/examine-join.ts';
 import { UsageError } from '../../engine/errors.ts';
@@ -63,7 +63,7 @@ It connects to the endpoints that you name and to the address itself, and to not
       });
       const own = report.isHere && data !== null ? ['--data', data] : [];
       return {
-        data: report,
+        data: publicReport(report),
         findings: checkFindings(report.checks),
         exits: checkExits(report.checks),
         next: nextOf(report, own, opened.words),
@@ -79,15 +79,15 @@ function nextOf(
   own: readonly string[],
   words: readonly string[],
 ): string[] {
-  const fixOf = ({ name, fix = '' }: DoctorCheck): string => (name === 'cluster' ? 'raft-inspector doctor' : fix);
+  const commands = ({ name, fix, fixCommand }: DoctorCheck): string[] => {
+    if (name === 'cluster') return [`${toolCommand('doctor')} ${commandLine(...words)}`];
+    if (fix === undefined || fixCommand === undefined) return [];
+    return [fixCommand === 'tool' ? `${fix} ${commandLine(...words)}` : fix];
+  };
   if (state !== 'not-ready') {
     // Where the cluster cannot take it as a learner, its own tool adds it.
-    const other = checks.find((check) => check.name === 'membership' && isCommand(check.fix ?? ''))?.fix;
+    const other = checks.find((check) => check.name === 'membership' && check.fixCommand !== undefined)?.fix;
     return [other ?? toolCommand('member add', name, address, ...own, ...words)];
   }
-  return checks
-    .filter(({ ok }) => ok === false)
-    .map(fixOf)
-    .filter(isCommand)
-    .map((fix) => (fix.startsWith('raft-inspector ') ? `${fix} ${commandLine(...words)}` : fix));
+  return checks.filter(({ ok }) => ok === false).flatMap(commands);
 }

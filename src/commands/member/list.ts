@@ -174,12 +174,13 @@ export function findingsOf(list: List): Finding[] {
         fix: 'Bring up a majority of the voters, and check that they reach each other',
       }),
     );
-  for (const alarm of list.alarms ?? [])
+  for (const [at, alarm] of (list.alarms ?? []).entries())
     findings.push(
       finding('alarm', 'error', `alarm: ${alarm}`, {
-        fix: alarm.startsWith('no space')
-          ? 'Writes are refused. To free space and end the alarm: raft-inspector doctor'
-          : 'Writes are refused. Compare the members before anything else: raft-inspector inspect fsck',
+        fix:
+          list.alarmKinds?.[at] === 'no-space'
+            ? 'Writes are refused. To free space and end the alarm: raft-inspector doctor'
+            : 'Writes are refused. Compare the members before anything else: raft-inspector inspect fsck',
       }),
     );
   for (const member of list.members.filter((member) => !member.healthy))

@@ -7,22 +7,44 @@ import type { CheckLine } from '../model/check-line.ts';
 export interface DoctorCheck extends CheckLine {
   /** What helps: a sentence, or a command to type. */
   readonly fix?: string;
+  /** Set where `fix` is a command: one of this tool, which takes the connection flags, or any other. */
+  readonly fixCommand?: FixCommand['program'];
+  /** Set where the check could not find its answer, as opposed to having nothing to judge. */
+  readonly isUnknown?: true;
+}
+
+/** A fix that the operator can type as it is. */
+export interface FixCommand {
+  readonly program: 'tool' | 'other';
+  readonly line: string;
+}
+
+export function toolFix(line: string): FixCommand {
+  return { program: 'tool', line };
+}
+
+export function shellFix(line: string): FixCommand {
+  return { program: 'other', line };
+}
+
+function fixFields(fix: string | FixCommand): Pick<DoctorCheck, 'fix' | 'fixCommand'> {
+  return typeof fix === 'string' ? { fix } : { fix: fix.line, fixCommand: fix.program };
 }
 
 export function good(name: string, detail: string): DoctorCheck {
   return { name, ok: true, detail };
 }
 
-export function wrong(name: string, detail: string, fix: string): DoctorCheck {
-  return { name, ok: false, detail, fix };
+export function wrong(name: string, detail: string, fix: string | FixCommand): DoctorCheck {
+  return { name, ok: false, detail, ...fixFields(fix) };
 }
 
-export function warning(name: string, detail: string, fix: string): DoctorCheck {
-  return { name, ok: null, detail, fix };
+export function warning(name: string, detail: string, fix: string | FixCommand): DoctorCheck {
+  return { name, ok: null, detail, ...fixFields(fix) };
 }
 
 export function notKnown(name: string, why: string): DoctorCheck {
-  return { name, ok: null, detail: `not known: ${why}` };
+  return { name, ok: null, detail: `not known: ${why}`, isUnknown: true };
 }
 
 /** A check that is required and could not be made: the answer is then neither well nor ill. */

@@ -77,10 +77,11 @@ export function toFailure(error: CallError, what: string, howToFindOut: string |
     return new RefusedError(error.rule, `${what}: ${error.message}${leader}`, HINTS[error.rule] ?? '', options);
   if (error.rule === 'bad-request' || error.rule === 'too-large')
     return new UsageError(`${what}: ${error.message}`, LIMITS, options);
+  const ending = `${leader}${howToFindOut === null ? '' : '; it did not take effect'}`;
   return new UnreachableError(
-    `${what}: ${error.message}${leader}${howToFindOut === null ? '' : '; it did not take effect'}`,
+    `${what}: ${error.message}${ending}`,
     error.check ?? 'A majority of the voters has to answer. See which do: raft-inspector member list',
-    options,
+    { ...options, problem: `${error.problem}${ending}`, isSilent: error.isSilent },
   );
 }
 
@@ -91,9 +92,14 @@ export function failureOf(error: unknown, what: string, howToFindOut: string | n
   if (error instanceof CallError) return toFailure(error, what, howToFindOut);
   if (error instanceof InspectorError) return error;
   if (error instanceof RangeError) return new UsageError(`${what}: ${error.message}`, LIMITS, { cause: error });
-  return new UnreachableError(
-    `${what}: ${error instanceof Error ? error.message : String(error)}`,
-    'See which members answer: raft-inspector member list',
-    { cause: error },
-  );
+  return toUnreachable(error, what);
+}
+
+/** A call that failed with an error that no client has classified. */
+export function toUnreachable(cause: unknown, what: string): UnreachableError {
+  const problem = cause instanceof Error ? cause.message : String(cause);
+  return new UnreachableError(`${what}: ${problem}`, 'See which members answer: raft-inspector member list', {
+    cause,
+    problem,
+  });
 }

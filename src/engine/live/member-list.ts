@@ -54,6 +54,8 @@ export interface MemberList {
   readonly encrypted?: true;
   /** What the members raise an alarm about, for which they may take no writes. Left out: nothing. */
   readonly alarms?: readonly string[];
+  /** The kind of each of the `alarms`, in the same order. */
+  readonly alarmKinds?: readonly AlarmKind[];
   /** Endpoints that the operator named and that could not be read. Left out: there are none. */
   readonly unreadEndpoints?: readonly UnreadEndpoint[];
   readonly quorum: number;
@@ -126,3 +128,5 @@ export function withName(view: LeaderView, members: readonly Pick<LiveMember, 'i
   const name = view.leader === null ? null : nameOf({ members }, view.leader);
   return name === null || name === view.leader ? view : { ...view, name };
 }
+
+export type AlarmKind = 'no-space' | 'corrupt' | 'other';

@@ -1,5 +1,7 @@
 import type { CheckLine } from '../model/check-line.ts';
 import { finding, type Finding } from '../model/finding.ts';
+import { UnreachableError } from '../errors.ts';
+import { CallError } from '../raft/ports/node-api.ts';
 
 /** An endpoint that the operator named and that said nothing about the cluster. Another cluster may be behind it. */
 export interface UnreadEndpoint {
@@ -15,10 +17,8 @@ export const UNREAD_FIX = 'If it belonged to a former member, leave it out. Othe
 
 /** The reason without what was asked for, and without the endpoint, which is shown beside it. */
 export function unreadEndpoint(endpoint: string, error: unknown): UnreadEndpoint {
-  const message = error instanceof Error ? error.message : String(error);
-  const text = message.replace(/^(?:status|member list|no member answered): /, '');
-  const at = [`${endpoint} `, `${endpoint}: `].find((start) => text.startsWith(start));
-  return { endpoint, problem: text.slice(at?.length ?? 0) };
+  if (error instanceof UnreachableError || error instanceof CallError) return { endpoint, problem: error.problem };
+  return { endpoint, problem: error instanceof Error ? error.message : String(error) };
 }
 
 export function showUnread({ endpoint, problem }: UnreadEndpoint): string {

@@ -2,6 +2,7 @@ import type { DrillTimeline, LaneState } from '../model/drill-record.ts';
 import { capped } from './html-blocks.ts';
 import { type Markup, markup, round, when } from './markup.ts';
 import { offsetWords, secondsWords, writesWords } from './words.ts';
+import { NO_SERVICE } from '../model/drill-names.ts';
 
 /** The picture in units of its view box: names stand left of the time line. Text can be read at 178 mm on paper. */
 const [WIDTH, LEFT, RIGHT] = [960, 180, 948];
@@ -51,7 +52,7 @@ function lengthOf({ fromMs, toMs }: { fromMs: number; toMs: number }): number {
 function lanesOf({ brackets, phases, lanes }: DrillTimeline): Lane[] {
   const outages = [...new Set(brackets.map((bracket) => bracket.name))].map((name) => {
     const all = brackets.filter((bracket) => bracket.name === name);
-    const look = name === 'no service' ? 'outage' : 'bracket';
+    const look = name === NO_SERVICE ? 'outage' : 'bracket';
     return {
       name: `${name} ${secondsWords(all.reduce((sum, bracket) => sum + lengthOf(bracket), 0))}`,
       bars: all.map((bar) => ({ ...bar, look, height: 16, word: `${bar.fromEvent} → ${bar.toEvent}` })),

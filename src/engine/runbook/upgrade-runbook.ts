@@ -1,6 +1,6 @@
 import { mdBlock, mdCode, mdTable, mdText } from '../model/markdown-text.ts';
 import type { UpgradePlan } from '../upgrade/upgrade-plan.ts';
-import { wayBackOf } from '../upgrade/version-rules.ts';
+import { judgeWayBack } from '../upgrade/version-rules.ts';
 import type { Runbook, RunbookStep } from './runbook.ts';
 import { liveCommand, saveStep, type LiveWords } from './words.ts';
 
@@ -19,7 +19,7 @@ export function upgradeRunbook(plan: UpgradePlan, words: LiveWords & { file: str
   const what = isRestart ? `restart ${kind} ${to}` : `upgrade ${kind} from ${from} to ${to}`;
   const run = (...more: string[]): string => ['raft-inspector upgrade run', words.file, ...more].join(' ');
   const confirm = members.filter(({ role }) => role === 'voter').length < 3 ? ['--confirm', words.confirm] : [];
-  const closes = wayBackOf(kind, from, to, members.length, members.length);
+  const atEnd = judgeWayBack(kind, from, to, members.length, members.length);
   const steps = members.map((member, at): RunbookStep => {
     const count = `${at + 1} of ${members.length}`;
     return {
@@ -39,7 +39,7 @@ export function upgradeRunbook(plan: UpgradePlan, words: LiveWords & { file: str
   const noReturn: RunbookStep = {
     id: 'no-return',
     title: 'The point of no return',
-    text: [`Once the last member is upgraded, the way back is ${mdText(closes)}.`],
+    text: [`Once the last member is upgraded, the way back is ${mdText(atEnd.explanation)}.`],
     gate: 'Do two people agree to go on? Which two?',
   };
   return {
@@ -77,7 +77,7 @@ export function upgradeRunbook(plan: UpgradePlan, words: LiveWords & { file: str
         otherwise: 'plan again: `raft-inspector upgrade plan`',
       },
       ...steps.slice(0, -1),
-      ...(closes.startsWith('closed') ? [noReturn] : []),
+      ...(atEnd.isClosed ? [noReturn] : []),
       ...steps.slice(-1),
       {
         id: 'done',

@@ -45,7 +45,7 @@ export class RunJournal<Event extends RunEvent> {
       if (fs.fstatSync(this.fd).size > 0) fs.writeSync(this.fd, '\n');
       syncDirectory(this.directory);
     } catch (cause) {
-      if (cause instanceof RefusedError) throw inUse(cause.message.replace(/^[a-z-]+: /, ''));
+      if (cause instanceof RefusedError) throw inUse(cause.reason);
       throw notWritable(this.directory, cause);
     }
   }

@@ -11,7 +11,7 @@ import { restartRecord, type UpgradeEvent } from './upgrade-journal.ts';
 import { settled, STABLE_MS } from './settled.ts';
 import type { UpgradeRun, UpgradeTime } from './upgrade-run.ts';
 import { orderOf, preflight, type UpgradePlan } from './upgrade-plan.ts';
-import { isWanted, wayBackOf } from './version-rules.ts';
+import { isWanted, judgeWayBack } from './version-rules.ts';
 import { writeArrives } from './write-arrives.ts';
 
 const ASK_MS = 5000;
@@ -57,8 +57,8 @@ export async function runUpgrade(cluster: LiveCluster, plan: UpgradePlan, run: U
     if (next === undefined || list.members.length - rest.length >= mostMembers) return;
     if (!isJudged) await refuseStep(cluster, plan, list);
     isJudged = true;
-    const closed = wayBackOf(plan.kind, plan.from, plan.to, list.members.length, list.members.length);
-    if (rest.length === 1 && closed.startsWith('closed')) {
+    const atEnd = judgeWayBack(plan.kind, plan.from, plan.to, list.members.length, list.members.length);
+    if (rest.length === 1 && atEnd.isClosed) {
       const askedAt = run.nowMs();
       if (!(await run.passNoReturn(nameOf(list, next.id))))
         throw new DeclinedError(

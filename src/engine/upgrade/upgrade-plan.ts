@@ -13,7 +13,7 @@ import {
   type Obstacle,
   tellsRootOnly,
   versionOf,
-  wayBackOf,
+  judgeWayBack,
   WHOLE_VERSION,
 } from './version-rules.ts';
 
@@ -218,7 +218,7 @@ export function planUpgrade(list: MemberList, { planId, createdAt, tool, kind, t
       role,
       address: addresses[0] ?? '',
     })),
-    wayBack: wayBackOf(kind, from, to, 0, list.members.length),
+    wayBack: judgeWayBack(kind, from, to, 0, list.members.length).explanation,
     ...facts,
   };
 }

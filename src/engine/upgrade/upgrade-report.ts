@@ -3,7 +3,7 @@ import { isUpgraded } from './run-upgrade.ts';
 import { isAllWell } from './settled.ts';
 import { restartRecord, type UpgradeEvent } from './upgrade-journal.ts';
 import { orderOf, type UpgradePlan } from './upgrade-plan.ts';
-import { wayBackOf } from './version-rules.ts';
+import { judgeWayBack } from './version-rules.ts';
 
 export interface UpgradedMember {
   readonly name: string;
@@ -67,7 +67,7 @@ export function reportOf(
       state ?? (isAborted ? 'aborted' : done === members.length ? end : done === 0 && !isBegun ? 'preview' : 'partial'),
     members,
     longestGapMs: gaps.length === 0 ? null : Math.max(...gaps),
-    wayBack: wayBackOf(plan.kind, plan.from, plan.to, done, members.length),
+    wayBack: judgeWayBack(plan.kind, plan.from, plan.to, done, members.length).explanation,
     safeToStop: safetyOf(list, plan, done),
   };
 }

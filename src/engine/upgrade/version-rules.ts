@@ -147,23 +147,34 @@ export function judgeStep(kind: ClusterKind, from: string, to: string, worksAs: 
   return found;
 }
 
-/** Until when the old version can be installed again. `clusterVersion`: what the members have agreed on; null: unknown. */
-export function wayBackOf(kind: ClusterKind, from: string, to: string, upgraded: number, members: number): string {
-  if (from === to) return 'not needed: the version stays the same';
-  if (compareVersions(to, from) < 0) return `open: upgrade to ${from} again, at any time`;
+/** Whether the old version can be installed again, and how. */
+export interface WayBack {
+  /** True when only a snapshot from before the upgrade brings the old version back. */
+  readonly isClosed: boolean;
+  readonly explanation: string;
+}
+
+/** The way back to the old version once `upgraded` of the `members` run the new one. */
+export function judgeWayBack(kind: ClusterKind, from: string, to: string, upgraded: number, members: number): WayBack {
+  const open = (explanation: string): WayBack => ({ isClosed: false, explanation });
+  const closed = (explanation: string): WayBack => ({ isClosed: true, explanation });
+  if (from === to) return open('not needed: the version stays the same');
+  if (compareVersions(to, from) < 0) return open(`open: upgrade to ${from} again, at any time`);
   if (kind === 'native' || (kind === 'etcd' && minorOf(from) === minorOf(to)))
-    return `open: install ${from} again and restart, at any time`;
+    return open(`open: install ${from} again and restart, at any time`);
   if (canStepBack(kind, to, from))
     return upgraded < members
-      ? `open: install ${from} again and restart`
-      : `open: etcdctl downgrade enable ${minorOf(from)}, then upgrade plan --to ${from}`;
+      ? open(`open: install ${from} again and restart`)
+      : open(`open: etcdctl downgrade enable ${minorOf(from)}, then upgrade plan --to ${from}`);
   if (kind === 'etcd')
     return upgraded < members
-      ? `open until every member runs ${minorOf(to)}: install ${from} again and restart`
-      : `closed: the cluster runs ${minorOf(to)}; only a snapshot from before brings ${minorOf(from)} back`;
+      ? open(`open until every member runs ${minorOf(to)}: install ${from} again and restart`)
+      : closed(`closed: the cluster runs ${minorOf(to)}; only a snapshot from before brings ${minorOf(from)} back`);
   if (kind === 'vault')
     return upgraded === 0
-      ? `open until an upgraded node is active: install ${from} again and restart`
-      : 'closed once an upgraded node was active: then only a snapshot from before helps';
-  return upgraded === 0 ? 'open: nothing was upgraded yet' : 'not promised by the product: keep a snapshot from before';
+      ? open(`open until an upgraded node is active: install ${from} again and restart`)
+      : closed('closed once an upgraded node was active: then only a snapshot from before helps');
+  return open(
+    upgraded === 0 ? 'open: nothing was upgraded yet' : 'not promised by the product: keep a snapshot from before',
+  );
 }

@@ -175,7 +175,7 @@ async function known<T>(asked: Promise<T> | undefined): Promise<T | InspectorErr
 
 /** History goes first, then the files are made anew, the leader's last; only then does the alarm end. */
 function curesFor(list: MemberList, space: readonly MemberSpace[] | null): Cure[] {
-  const isFull = list.alarms?.some((alarm) => alarm.startsWith('no space')) === true;
+  const isFull = list.alarmKinds?.includes('no-space') === true;
   const isHollow = ({ fileBytes, usedBytes }: MemberSpace): boolean =>
     fileBytes > WORTH_BYTES && usedBytes < fileBytes / 2;
   if (space === null || list.leader === null || !(isFull || space.some(isHollow))) return [];

@@ -1,4 +1,4 @@
-import { InspectorError } from '../../errors.ts';
+import { InspectorError, UnreachableError } from '../../errors.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
 import type { MemberList } from '../../live/member-list.ts';
 import { unreadEndpoint } from '../../live/unread-endpoints.ts';
@@ -22,7 +22,7 @@ export async function hearEach(endpoints: readonly string[], only: Only, timeout
       } catch (error) {
         if (!(error instanceof InspectorError)) throw error;
         const { problem } = unreadEndpoint(endpoint, error);
-        const isOpen = problem.endsWith('in time') && (await takesConnections(endpoint));
+        const isOpen = error instanceof UnreachableError && error.isSilent && (await takesConnections(endpoint));
         return isOpen ? { endpoint, list: null, ...HANGS } : { endpoint, list: null, problem, hint: error.hint };
       } finally {
         await cluster.close();

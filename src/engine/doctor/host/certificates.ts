@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import net from 'node:net';
 import { ownerName } from '../../files/permission.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
-import { type DoctorCheck, good, unread, warning, wrong } from '../check.ts';
+import { type DoctorCheck, good, unread, warning, wrong, shellFix } from '../check.ts';
 
 /** A certificate of a member as its files hold it. */
 export interface CertificateFiles {
@@ -117,11 +117,11 @@ function judgeKey(name: string, leaf: X509Certificate, key: string, uid: number 
     return wrong(
       name,
       `${key} belongs to ${ownerName(stat.uid)}, and the server runs as ${ownerName(uid)}`,
-      `chown ${ownerName(uid)} ${shellQuote(key)}`,
+      shellFix(`chown ${ownerName(uid)} ${shellQuote(key)}`),
     );
   return (mode & 0o004) === 0
     ? null
-    : warning(name, `every user of this host can read ${key}`, `chmod 600 ${shellQuote(key)}`);
+    : warning(name, `every user of this host can read ${key}`, shellFix(`chmod 600 ${shellQuote(key)}`));
 }
 
 function unreadable(name: string, file: string, error: unknown): DoctorCheck {

@@ -3,7 +3,7 @@ import path from 'node:path';
 import { isNotData } from '../../files/not-data.ts';
 import { ownerName } from '../../files/permission.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
-import { type DoctorCheck, good, notKnown, unread, warning, wrong } from '../check.ts';
+import { type DoctorCheck, good, notKnown, unread, warning, wrong, type FixCommand, shellFix } from '../check.ts';
 
 /** Whose the files of a data directory are, and what their owner may do. */
 export interface OwnershipFacts {
@@ -79,7 +79,7 @@ function judgeOwner(facts: OwnershipFacts, expected: ExpectedOwner | null, accou
   const name = 'owner';
   const { directory, foreign, hidden, owner } = facts;
   const user = ownerName(expected?.uid ?? owner);
-  const chown = (to: string): string => `chown -R ${to}: ${shellQuote(directory)}`;
+  const chown = (to: string): FixCommand => shellFix(`chown -R ${to}: ${shellQuote(directory)}`);
   if (foreign !== null) {
     const shown = foreign.example === directory ? 'the directory' : path.relative(directory, foreign.example);
     const more = foreign.count > 1 ? ` and ${foreign.count - 1} more belong` : ' belongs';
@@ -95,7 +95,7 @@ function judgeOwner(facts: OwnershipFacts, expected: ExpectedOwner | null, accou
     return warning(
       name,
       `all belongs to root, and there is a user ${account}: running as that, the server cannot open it`,
-      `If it runs as ${account}: ${chown(account)}`,
+      `If it runs as ${account}: ${chown(account).line}`,
     );
   return good(name, `all belongs to ${user}`);
 }
@@ -109,11 +109,16 @@ function judgeMode({ mode, locked, directory, hidden }: OwnershipFacts, isEtcd: 
       name,
       `${path.relative(directory, locked.example)}${locked.count > 1 ? ` and ${locked.count - 1} more` : ''}: ` +
         'its owner may not read and write it',
-      `chmod -R u+rwX ${place}`,
+      shellFix(`chmod -R u+rwX ${place}`),
     );
-  if ((mode & 0o700) !== 0o700) return wrong(name, `${shown}: its owner may not use it`, `chmod 700 ${place}`);
+  if ((mode & 0o700) !== 0o700)
+    return wrong(name, `${shown}: its owner may not use it`, shellFix(`chmod 700 ${place}`));
   if (isEtcd && mode !== 0o700)
-    return warning(name, `${shown}, not 0700: etcd 3.4.10 to 3.4.12 does not start on it`, `chmod 700 ${place}`);
+    return warning(
+      name,
+      `${shown}, not 0700: etcd 3.4.10 to 3.4.12 does not start on it`,
+      shellFix(`chmod 700 ${place}`),
+    );
   return hidden > 0 ? unread(name, 'this user may not look into all of it; run it as root') : good(name, shown);
 }
 

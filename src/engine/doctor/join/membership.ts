@@ -4,7 +4,7 @@ import { type LiveMember, type MemberList, nameOf, toleranceOf } from '../../liv
 import { planMembership } from '../../live/membership-plan.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import { compareVersions } from '../../upgrade/version-rules.ts';
-import { type DoctorCheck, good, notKnown, warning, wrong } from '../check.ts';
+import { type DoctorCheck, good, notKnown, warning, wrong, shellFix, toolFix } from '../check.ts';
 import { inWords } from '../cluster/facts.ts';
 
 /** The new member as it would be added. */
@@ -82,7 +82,7 @@ function judgeRoom(kind: ClusterKind, list: MemberList, { name, address }: Newco
   } catch (error) {
     if (!(error instanceof RefusedError)) throw error;
     const isName = error.rule === 'name-in-use' || error.rule === 'id-reused';
-    return [wrong(isName ? 'name' : 'membership', error.message.replace(/^[a-z-]+: /, ''), error.hint)];
+    return [wrong(isName ? 'name' : 'membership', error.reason, error.hint)];
   }
   if (present !== undefined)
     return [wrong('membership', `${nameOf(list, present.id)} is a member at ${address} already`, 'Nothing to join')];
@@ -92,7 +92,7 @@ function judgeRoom(kind: ClusterKind, list: MemberList, { name, address }: Newco
       warning(
         'membership',
         `etcd ${oldest} has no learners: the new member counts for the majority at once`,
-        `env ETCDCTL_API=3 etcdctl member add ${shellQuote(name)} --peer-urls=${shellQuote(address)}`,
+        shellFix(`env ETCDCTL_API=3 etcdctl member add ${shellQuote(name)} --peer-urls=${shellQuote(address)}`),
       ),
       free,
     ];
@@ -102,7 +102,7 @@ function judgeRoom(kind: ClusterKind, list: MemberList, { name, address }: Newco
       wrong(
         'membership',
         `${nameOf(list, learner.id)} is a learner still, and etcd takes one at a time`,
-        `raft-inspector member promote ${nameOf(list, learner.id)}`,
+        toolFix(`raft-inspector member promote ${nameOf(list, learner.id)}`),
       ),
       free,
     ];

@@ -5,7 +5,7 @@ import { InspectorError, PermissionError } from '../../errors.ts';
 import type { MemberList } from '../../live/member-list.ts';
 import { setAsideCommand } from '../../model/old-members.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
-import { type DoctorCheck, good, notKnown, unread, wrong } from '../check.ts';
+import { type DoctorCheck, good, notKnown, unread, wrong, shellFix } from '../check.ts';
 
 /** Whose data lie in the directory that a new member is to begin with. */
 export interface OldLife {
@@ -40,7 +40,7 @@ export function judgeOldLife(directory: string | null, life: OldLife | null, lis
   if (life === null) return unread(name, 'this user may not look into it; run it as root');
   if (life.names.length === 0) return good(name, 'empty or absent, as it has to be');
   const place = directory.replace(/\/+$/, '');
-  const away = setAsideCommand(shellQuote(place), 'old');
+  const away = shellFix(setAsideCommand(shellQuote(place), 'old'));
   const { member } = life;
   if (member === null) return wrong(name, `not empty: ${life.names.slice(0, 3).join(', ')}`, away);
   const called = member.name ?? member.id ?? 'a member';

@@ -75,6 +75,7 @@ const STALE_TOKEN = /invalid auth token|revision of auth store is old/;
 
 const MUTE: ConnectionTrouble = {
   says: 'accepts connections but does not answer in time',
+  isSilent: true,
   check:
     'etcd behaves like this when it was started without a majority of its cluster. Start the other members. ' +
     'If they are lost, stop this one and run on its host: raft-inspector recover pick <data directory>',

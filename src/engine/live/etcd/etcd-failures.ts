@@ -1,6 +1,6 @@
 import { status } from '@grpc/grpc-js';
 import { InspectorError, RefusedError, UnreachableError } from '../../errors.ts';
-import { hintOf, OutcomeUnknownError } from '../failures.ts';
+import { hintOf, OutcomeUnknownError, toUnreachable } from '../failures.ts';
 import { EtcdCallError } from './etcd-client.ts';
 
 /**
@@ -53,17 +53,16 @@ const WHO_ASKS =
  */
 export function toEtcdFailure(error: unknown, what: string, effect: 'none' | 'possible', howToFindOut: string): Error {
   if (error instanceof InspectorError) return error;
-  if (!(error instanceof EtcdCallError))
-    return new UnreachableError(
-      `${what}: ${error instanceof Error ? error.message : String(error)}`,
-      'See which members answer: raft-inspector member list',
-      { cause: error },
-    );
-  const said =
-    error.trouble === null
-      ? `${what}: ${inWords(error)} (${error.endpoint})`
-      : `${what}: ${error.endpoint} ${error.trouble.says}`;
+  if (!(error instanceof EtcdCallError)) return toUnreachable(error, what);
+  const problem = error.trouble?.says ?? `${inWords(error)} (${error.endpoint})`;
+  const said = error.trouble === null ? `${what}: ${problem}` : `${what}: ${error.endpoint} ${problem}`;
   const options = { cause: error };
+  const unreachable = (ending: string, hint: string): UnreachableError =>
+    new UnreachableError(`${said}${ending}`, hint, {
+      ...options,
+      problem: `${problem}${ending}`,
+      isSilent: error.trouble?.isSilent === true,
+    });
   const meaning = MEANINGS.find(([words]) => words.test(error.message))?.[1];
   if (meaning !== undefined && 'refused' in meaning)
     return new RefusedError(
@@ -72,11 +71,10 @@ export function toEtcdFailure(error: unknown, what: string, effect: 'none' | 'po
       meaning.refused === 'not-authorized' ? WHO_ASKS : hintOf(meaning.refused),
       options,
     );
-  if (meaning !== undefined && 'passing' in meaning)
-    return new UnreachableError(`${said}; it did not take effect`, meaning.passing, options);
+  if (meaning !== undefined && 'passing' in meaning) return unreachable('; it did not take effect', meaning.passing);
   if (effect === 'possible' && error.wasSent)
     return new OutcomeUnknownError(`${said}: it may or may not have taken effect`, howToFindOut, options);
-  return new UnreachableError(effect === 'none' ? said : `${said}; it did not take effect`, hintFor(error), options);
+  return unreachable(effect === 'none' ? '' : '; it did not take effect', hintFor(error));
 }
 
 /** etcd's own words; the library's are said in ours. */

@@ -1,5 +1,12 @@
 import type { Member, StatusResponse } from '../../raft/adapters/generated/raft_inspector/etcd/v3/etcd.ts';
-import { type LiveMember, type MemberList, nameOf, toleranceOf, type LeaderView } from '../member-list.ts';
+import {
+  type LiveMember,
+  type MemberList,
+  nameOf,
+  toleranceOf,
+  type LeaderView,
+  type AlarmKind,
+} from '../member-list.ts';
 import { toHexId } from './methods.ts';
 
 /** What one member said of itself. */
@@ -92,7 +99,7 @@ export function mergeMembers(members: readonly EtcdMember[], statuses: readonly 
   const { quorum, failuresTolerated } = toleranceOf(live);
   const alarms = alarmsIn(statuses, (id) => nameOf({ members }, id));
   return {
-    ...(alarms.length === 0 ? {} : { alarms }),
+    ...(alarms.size === 0 ? {} : { alarms: [...alarms.keys()], alarmKinds: [...alarms.values()] }),
     clusterId: statuses[0]?.clusterId ?? '',
     leader,
     term,
@@ -106,22 +113,23 @@ export function mergeMembers(members: readonly EtcdMember[], statuses: readonly 
   };
 }
 
-const ALARMS: Readonly<Record<string, string>> = { NOSPACE: 'no space left', CORRUPT: 'corrupt data' };
+const ALARMS: Readonly<Record<string, { kind: AlarmKind; words: string }>> = {
+  NOSPACE: { kind: 'no-space', words: 'no space left' },
+  CORRUPT: { kind: 'corrupt', words: 'corrupt data' },
+};
 
 /**
  * etcd writes them into the answer of every member: `memberID:10276657743932975437 alarm:NOSPACE `. Without a member
  * it was the comparison of all that found different data: `alarm:CORRUPT `.
  */
-function alarmsIn(statuses: readonly EtcdStatus[], calledBy: (id: string) => string): string[] {
+function alarmsIn(statuses: readonly EtcdStatus[], calledBy: (id: string) => string): Map<string, AlarmKind> {
   const raised = statuses.flatMap(({ errors }) => errors.flatMap((text) => [...text.matchAll(ALARM)]));
-  return [
-    ...new Set(
-      raised.map(([, id, alarm = '']) => {
-        const words = ALARMS[alarm] ?? alarm;
-        return id === undefined ? words : `${words}, raised by ${calledBy(toHexId(id))}`;
-      }),
-    ),
-  ];
+  return new Map(
+    raised.map(([, id, alarm = '']) => {
+      const { kind, words } = ALARMS[alarm] ?? { kind: 'other', words: alarm };
+      return [id === undefined ? words : `${words}, raised by ${calledBy(toHexId(id))}`, kind];
+    }),
+  );
 }
 
 const ALARM = /(?:memberID:(\d+)\s+)?alarm:([A-Z]+)/g;

@@ -41,8 +41,10 @@ export async function readStatuses(
 
 /** With users on, a member says nothing of itself until there is a leader to ask who they are. */
 function withoutLeader({ endpoint }: EtcdCallError): UnreachableError {
+  const problem = 'runs and has no leader; without one it cannot tell who you are';
   return new UnreachableError(
-    `${endpoint} runs and has no leader; without one it cannot tell who you are`,
+    `${endpoint} ${problem}`,
     'Start the other members. When too many are lost for a majority: raft-inspector recover --help',
+    { problem },
   );
 }

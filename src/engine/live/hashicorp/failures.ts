@@ -28,16 +28,17 @@ export function refusalOf(
 ): InspectorError {
   const said = wordsIn(answer.body);
   const { status } = answer;
-  if (isLeaderless(answer)) return new UnreachableError(`${what}: the cluster has no leader`, WHO_ANSWERS);
+  const unreachable = (problem: string, hint: string): UnreachableError =>
+    new UnreachableError(`${what}: ${problem}`, hint, { problem });
+  if (isLeaderless(answer)) return unreachable('the cluster has no leader', WHO_ANSWERS);
   if (status === 401 || status === 403)
     return new RefusedError(
       'not-authorized',
       `${what}: ${said || 'permission denied'}`,
       `It needs a token with ${product.right}: --token-file <file>, or ${variableOf(product)}`,
     );
-  if (/sealed/i.test(said))
-    return new UnreachableError(`${what}: ${said}`, 'Unseal it: vault operator unseal. Or name another member');
-  if (status === 429) return new UnreachableError(`${what}: the server turns away requests (${said})`, 'Run it again');
+  if (/sealed/i.test(said)) return unreachable(said, 'Unseal it: vault operator unseal. Or name another member');
+  if (status === 429) return unreachable(`the server turns away requests (${said})`, 'Run it again');
   if (/not found in the raft configuration/i.test(said))
     return new RefusedError('unknown-member', `${what}: ${said}`, 'List the members: raft-inspector member list');
   if (status === 404)
@@ -49,7 +50,7 @@ export function refusalOf(
   const words = `HTTP ${status}${said === '' ? '' : `, ${said}`}`;
   if (effect === 'possible' && status >= 500 && !NOT_BEGUN.test(said))
     return new OutcomeUnknownError(`${what}: it may or may not have taken effect (${words})`, WHO_ANSWERS);
-  return new UnreachableError(`${what}: ${words}`, WHO_ANSWERS);
+  return unreachable(words, WHO_ANSWERS);
 }
 
 /** A call that got no answer; `effect`: whether it may have changed something. */
@@ -65,6 +66,8 @@ export function silenceOf(error: unknown, what: string, endpoint: string, effect
     );
   return new UnreachableError(`${what}: ${endpoint}: ${reason}`, 'Check the address, and that the server is up', {
     cause: error,
+    problem: reason,
+    isSilent: error instanceof NoAnswerError && error.isTimeout,
   });
 }
 

@@ -41,6 +41,10 @@ export class NoAnswerError extends Error {
   ) {
     super(message, { cause });
   }
+
+  get isTimeout(): boolean {
+    return isTimeout(this.cause);
+  }
 }
 
 /** Lists of servers take a few hundred bytes each, a value at most 512 KiB before its base64. */
@@ -143,9 +147,13 @@ const REASONS: Readonly<Record<string, string>> = {
   ERR_TLS_CERT_ALTNAME_INVALID: 'its certificate is for another name',
 };
 
+function isTimeout(cause: unknown): boolean {
+  return cause instanceof Error && (cause.name === 'TimeoutError' || cause.name === 'AbortError');
+}
+
 function wordsOf(cause: unknown): string {
   if (!(cause instanceof Error)) return String(cause);
-  if (cause.name === 'TimeoutError' || cause.name === 'AbortError') return 'no answer in time';
+  if (isTimeout(cause)) return 'no answer in time';
   const { code = '' } = cause as NodeJS.ErrnoException;
   if (/ALERT|HANDSHAKE/.test(code)) return 'it refused the client certificate, or wants one: --cert and --key';
   return REASONS[code] ?? cause.message;

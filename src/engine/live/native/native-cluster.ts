@@ -185,10 +185,13 @@ class NativeCluster implements LiveCluster {
       (answer) => answer.error !== null && answer.error.rule !== 'unreachable' && answer.error.rule !== 'timeout',
     );
     if (telling?.error) throw failureOf(telling.error, 'status');
+    const failures = answered.map((answer) => answer.error?.message ?? answer.address).join('; ');
+    const only = answered.length === 1 ? answered[0]?.error : null;
     throw new UnreachableError(
-      `no member answered: ${answered.map((answer) => answer.error?.message ?? answer.address).join('; ')}`,
+      `no member answered: ${failures}`,
       answered.find((answer) => answer.error?.check)?.error?.check ??
         'Check that the members run and the endpoints are right. With TLS, add --cacert, --cert and --key',
+      { problem: only?.problem ?? failures, isSilent: only?.isSilent === true },
     );
   }
 }

@@ -4,6 +4,7 @@ import { checkBySearch } from '../histories/search-check.ts';
 import { audit, type Audit } from './audit.ts';
 import type { ClusterStage, MemberState } from './stage/stage.ts';
 import type { Write } from './traffic.ts';
+import { IN_DOUBT_CHECK } from '../../model/drill-names.ts';
 
 const AFTERWARDS_MS = 500;
 const READ_MS = 60_000;
@@ -102,7 +103,7 @@ function checkAudit(
   checkNone('no write took effect twice', found.duplicated, `${traffic.writes.length} writes counted`);
   checkNone('no write reported as failed took effect', found.revived, 'none');
   recorder.check(
-    'writes in doubt are explained',
+    IN_DOUBT_CHECK,
     found.strangers === 0,
     `${there + absent} in doubt: ${there} took effect, ${absent} did not` +
       (found.strangers === 0 ? '' : `; ${found.strangers} marks of unknown origin`),
@@ -132,7 +133,7 @@ function checkLinearizable({ recorder, options }: ClusterStage, { size: lost }: 
     return recorder.check(name, null, `not run: ${lost} acknowledged writes were not on any disk that could be read`);
   const history = parseHistory(options.history.text());
   const complaints = checkBySearch(history);
-  const wrong = complaints.find((complaint) => !complaint.startsWith('the search over'));
+  const wrong = complaints.find(({ verdict }) => verdict === 'no');
   const ok = wrong !== undefined ? false : complaints.length > 0 ? null : true;
-  recorder.check(name, ok, wrong ?? complaints[0] ?? `${history.lines.length} lines, searched key by key`);
+  recorder.check(name, ok, (wrong ?? complaints[0])?.message ?? `${history.lines.length} lines, searched key by key`);
 }

@@ -14,7 +14,7 @@ import type { Measure } from './judge.ts';
 import { growBy } from './membership.ts';
 import type { ScenarioResult } from './scenario.ts';
 import type { DrillStage } from './stage/drill-stage.ts';
-import { NO_SERVICE } from './timeline.ts';
+import { growPhase, NO_SERVICE } from '../../model/drill-names.ts';
 
 const VERIFY_MS = 60_000;
 const GROW_MS = 60_000;
@@ -95,7 +95,7 @@ export async function regrow(
   const joining = joins.map(({ member, settings }) => ({ name: stage.memberMeant(member), settings }));
   // Servers that get their votes by themselves are started together, as an operator does: each waits for its own.
   for (const group of JOINS_BY_ITSELF.has(stage.kind) ? [joining] : joining.map((one) => [one]))
-    await recorder.phase(`grow ${group.map(({ name }) => name).join(', ')}`, () =>
+    await recorder.phase(growPhase(group.map(({ name }) => name)), () =>
       Promise.all(group.map(({ name, settings }) => growBy(stage, name, GROW_MS, settings))),
     );
   return early ?? recorder.phase('reopen', reopen);

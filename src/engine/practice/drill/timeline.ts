@@ -1,11 +1,11 @@
 import type { DrillTimeline, LaneState } from '../../model/drill-record.ts';
 import type { Bracket, Recorder, Sample } from './recorder.ts';
+import { NO_REDUNDANCY, NO_SERVICE } from '../../model/drill-names.ts';
 
 /** At most so many buckets of writes: enough for a chart of full width. */
 const MOST_BUCKETS = 160;
 const BUCKETS_MS = [100, 200, 250, 500, 1000, 2000, 5000, 10_000, 30_000, 60_000];
 
-export const NO_SERVICE = 'no service';
 /** A pause between two acknowledgements that clients notice. */
 const OUTAGE_MS = 250;
 
@@ -127,7 +127,7 @@ function withoutMargin({ samples, brackets }: Pick<Recorded, 'samples' | 'bracke
   let sinceMs: number | null = null;
   const end = (toMs: number, toEvent: string): void => {
     const fromEvent = 'no further member may fail';
-    if (sinceMs !== null) found.push({ name: 'no redundancy', fromMs: sinceMs, toMs, fromEvent, toEvent });
+    if (sinceMs !== null) found.push({ name: NO_REDUNDANCY, fromMs: sinceMs, toMs, fromEvent, toEvent });
     sinceMs = null;
   };
   // A cluster that has never been whole yet is one that starts, unless it is one that is being brought back.

@@ -22,7 +22,7 @@ interface Moment {
  * branch is tried twice. Looks at nothing but calls and answers. Unknown operations may take effect at any later
  * moment, or never. Reads of other levels than `linearizable` promise less and are not looked at. Empty: it is fine.
  */
-export function checkBySearch(history: History): readonly string[] {
+export function checkBySearch(history: History): readonly SearchComplaint[] {
   const byKey = new Map<string, Operation[]>();
   const applied = appliedIndexes(history);
   for (const operation of operationsOf(history)) {
@@ -33,7 +33,7 @@ export function checkBySearch(history: History): readonly string[] {
       continue;
     byKey.set(operation.k, [...(byKey.get(operation.k) ?? []), operation]);
   }
-  const complaints: string[] = [];
+  const complaints: SearchComplaint[] = [];
   for (const [key, operations] of byKey) {
     if (operations.length > MAX_OPERATIONS_PER_KEY) continue;
     // The log's own order is tried first where there is one: an order found so is an order (it is checked like any
@@ -47,13 +47,23 @@ export function checkBySearch(history: History): readonly string[] {
       ? 'yes'
       : search(operations, MAX_STEPS, (operation) => operation.ended ?? Number.MAX_SAFE_INTEGER);
     if (verdict === 'no')
-      complaints.push(`no order of the ${operations.length} operations on ${key} explains their results`);
+      complaints.push({
+        verdict,
+        message: `no order of the ${operations.length} operations on ${key} explains their results`,
+      });
     if (verdict === 'gave-up')
-      complaints.push(
-        `the search over ${operations.length} operations on ${key} was given up after ${MAX_STEPS} steps`,
-      );
+      complaints.push({
+        verdict,
+        message: `the search over ${operations.length} operations on ${key} was given up after ${MAX_STEPS} steps`,
+      });
   }
   return complaints;
+}
+
+/** A key whose history is not linearizable (`no`), or for which the search ended without an answer (`gave-up`). */
+export interface SearchComplaint {
+  readonly verdict: 'no' | 'gave-up';
+  readonly message: string;
 }
 
 function appliedIndexes({ lines }: History): ReadonlyMap<string, number> | null {

@@ -115,12 +115,11 @@ export class ControlServer {
 function toReplyError(error: unknown): Extract<Reply, { ok: false }>['error'] {
   if (error instanceof UsageError)
     return { kind: 'usage', rule: error.code, message: error.message, hint: error.hint, exit: error.exitCode };
-  // The message of a refusal begins with its rule, and the asking side puts it there again.
   if (error instanceof RefusedError)
     return {
       kind: 'refused',
       rule: error.rule,
-      message: error.message.slice(error.rule.length + 2),
+      message: error.reason,
       hint: error.hint,
       exit: error.exitCode,
     };

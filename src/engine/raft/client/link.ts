@@ -294,7 +294,9 @@ export class Link {
       this.close();
     }
     if (channel.objection.text !== null)
-      return new CallError('failed', 'not-authorized', `${this.address}: ${channel.objection.text}`);
+      return new CallError('failed', 'not-authorized', `${this.address}: ${channel.objection.text}`, null, null, {
+        problem: channel.objection.text,
+      });
     return fromStatus(error, effect, this.address);
   }
 

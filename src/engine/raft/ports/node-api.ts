@@ -36,6 +36,11 @@ export interface ReadToken {
  * `wrong-lineage`, `storage-failed`, `compacted`, `session-expired`, `no-sessions`, `old-member`; and on the way to a member: `unreachable`, `not-authorized`.
  */
 export class CallError extends Error {
+  /** What went wrong, without the address that the message may begin with. */
+  readonly problem: string;
+  /** Whether the time ran out without any sign of life from the member. */
+  readonly isSilent: boolean;
+
   constructor(
     readonly outcome: 'failed' | 'unknown',
     readonly rule:
@@ -59,8 +64,11 @@ export class CallError extends Error {
     readonly leader: { readonly id: MemberId; readonly address: string } | null = null,
     /** What to check where there was no connection. */
     readonly check: string | null = null,
+    { problem = message, isSilent = false }: { readonly problem?: string; readonly isSilent?: boolean } = {},
   ) {
     super(message);
+    this.problem = problem;
+    this.isSilent = isSilent;
     this.name = 'CallError';
   }
 }

@@ -48,7 +48,7 @@ export const REAL_WORLD = {
       if (!(error instanceof RefusedError)) throw error;
       throw new RefusedError(
         'apply-running',
-        `another run is using this directory (${error.message.replace(/^[a-z-]+: /, '')})`,
+        `another run is using this directory (${error.reason})`,
         'Wait until it has ended; if it hangs, stop it and run this again: it continues where that one stopped',
         { cause: error },
       );

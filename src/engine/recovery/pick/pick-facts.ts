@@ -77,7 +77,7 @@ function deadFindings(kin: readonly Survey[], source: Survey | undefined, { dead
   } catch (error) {
     if (error instanceof RefusedError)
       return [
-        finding('dead-mismatch', 'warn', `--dead ${words.join(',')}: ${error.message.replace(`${error.rule}: `, '')}`, {
+        finding('dead-mismatch', 'warn', `--dead ${words.join(',')}: ${error.reason}`, {
           fix: error.hint,
         }),
       ];

@@ -30,6 +30,7 @@ describe('what doctor makes of a host', () => {
       name: 'fsync',
       ok: null,
       detail: 'not known: the disk is full',
+      isUnknown: true,
     });
   });
 

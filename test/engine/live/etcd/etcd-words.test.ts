@@ -94,7 +94,11 @@ describe('what etcd members say', () => {
 
   it('hears alarms of a member and of the whole cluster, in the words of 3.5.30', () => {
     const errors = ['memberID:10 alarm:NOSPACE ', 'alarm:CORRUPT '];
-    const { alarms } = mergeMembers([listed('a'), listed('b')], [said('a', { errors }), said('b', { errors })]);
+    const { alarms, alarmKinds } = mergeMembers(
+      [listed('a'), listed('b')],
+      [said('a', { errors }), said('b', { errors })],
+    );
+    assert.deepEqual(alarmKinds, ['no-space', 'corrupt']);
     assert.deepEqual(alarms, ['no space left, raised by name-a', 'corrupt data']);
   });
 

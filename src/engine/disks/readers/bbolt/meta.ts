@@ -19,6 +19,20 @@ const MAX_PAGE_BYTES = MIN_PAGE_BYTES << 14;
 const USUAL_PAGE_BYTES = 4096;
 const FREELIST_NOT_SYNCED = 2 ** 64;
 
+/** The check of a meta page's frame that failed. */
+export type FrameFault = 'byte-order' | 'magic' | 'version' | 'checksum' | 'flags';
+
+/** Neither meta page can be used. `faults` lists the frame checks that they fail. */
+export class BadMetasError extends CorruptDataError {
+  constructor(
+    file: string,
+    problem: string,
+    readonly faults: readonly FrameFault[],
+  ) {
+    super(file, 0, `both meta pages of the bbolt file are bad (${problem})`);
+  }
+}
+
 /** Both meta pages, and the one in use: the higher txid among those that pass their checks. */
 export interface Metas {
   metas: BoltMeta[];
@@ -48,7 +62,10 @@ function bothBad(source: FileSource, first: BoltMeta, second: BoltMeta): Corrupt
     first.problem === second.problem
       ? `both say: ${first.problem}`
       : `meta 0: ${first.problem}; meta 1: ${second.problem}`;
-  return new CorruptDataError(source.name, 0, `both meta pages of the bbolt file are bad (${problem})`);
+  const faults = [0, likelyPageSize(first)]
+    .map((offset) => source.read(offset, META_BYTES))
+    .flatMap((bytes) => (bytes.length < META_BYTES ? [] : (checkFrame(bytes)?.fault ?? [])));
+  return new BadMetasError(source.name, problem, faults);
 }
 
 function probeSecond(source: FileSource, first: BoltMeta): BoltMeta {
@@ -56,7 +73,11 @@ function probeSecond(source: FileSource, first: BoltMeta): BoltMeta {
     const meta = metaAt(source, 1, size);
     if (meta.problem === null) return meta;
   }
-  return metaAt(source, 1, isPageSize(first.pageSize) ? first.pageSize : USUAL_PAGE_BYTES);
+  return metaAt(source, 1, likelyPageSize(first));
+}
+
+function likelyPageSize(damaged: BoltMeta): number {
+  return isPageSize(damaged.pageSize) ? damaged.pageSize : USUAL_PAGE_BYTES;
 }
 
 function isPageSize(size: number): boolean {
@@ -87,21 +108,25 @@ function metaAt(source: FileSource, page: 0 | 1, pageSize: number): BoltMeta {
     highWater: u64(bytes, META_AT + 40),
     txid: u64(bytes, META_AT + 48),
   };
-  meta.problem = frameProblem(bytes) ?? fieldProblem(bytes, meta, page === 1 ? pageSize : null);
+  meta.problem = checkFrame(bytes)?.problem ?? fieldProblem(bytes, meta, page === 1 ? pageSize : null);
   return meta;
 }
 
-function frameProblem(bytes: Buffer): string | null {
+function checkFrame(bytes: Buffer): { fault: FrameFault; problem: string } | null {
   const magic = bytes.readUInt32LE(META_AT);
-  if (magic === MAGIC_SWAPPED) return 'written by a big-endian machine (s390x), which this reader does not read';
-  if (magic !== MAGIC) return `magic is 0x${magic.toString(16).padStart(8, '0')}, not 0xed0cdaed`;
+  if (magic === MAGIC_SWAPPED)
+    return { fault: 'byte-order', problem: 'written by a big-endian machine (s390x), which this reader does not read' };
+  if (magic !== MAGIC)
+    return { fault: 'magic', problem: `magic is 0x${magic.toString(16).padStart(8, '0')}, not 0xed0cdaed` };
   const version = bytes.readUInt32LE(META_AT + 4);
-  if (version !== VERSION) return `version is ${version}, not ${VERSION}`;
+  if (version !== VERSION) return { fault: 'version', problem: `version is ${version}, not ${VERSION}` };
   const sum = fnv1a64(bytes.subarray(META_AT, META_AT + 56));
   const sumHolds = bytes.readUInt32LE(META_AT + 60) === sum.high && bytes.readUInt32LE(META_AT + 56) === sum.low;
-  if (!sumHolds) return 'checksum does not match';
+  if (!sumHolds) return { fault: 'checksum', problem: 'checksum does not match' };
   const flags = bytes.readUInt16LE(8);
-  return (flags & META_FLAG) === 0 ? `page flags are 0x${flags.toString(16)}, not a meta page` : null;
+  return (flags & META_FLAG) === 0
+    ? { fault: 'flags', problem: `page flags are 0x${flags.toString(16)}, not a meta page` }
+    : null;
 }
 
 /** A checksum guards against damage, not against a hostile writer: the values are bounded too. */

@@ -113,6 +113,15 @@ function decodeV3(data: Uint8Array): DecodedEntry {
   return { ...entry, detail };
 }
 
+/** Whether an entry that decodes as a `put` attaches its key to a lease. */
+export function putsWithLease(data: Uint8Array): boolean {
+  for (const request = new ProtobufReader(data); request.next();) {
+    if (request.field !== 4) continue;
+    for (const put = request.message; put.next();) if (put.field === 3 && put.bigint !== 0n) return true;
+  }
+  return false;
+}
+
 function decodePut(message: ProtobufReader): DecodedEntry {
   const entry = { ...decoded('put'), valueBytes: 0 };
   for (; message.next();) {

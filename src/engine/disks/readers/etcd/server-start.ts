@@ -144,7 +144,8 @@ function removalRefusal({ memberId }: Known, parts: MemberParts): Judgement {
 export function withRefusal(findings: readonly Finding[], refusal: Refusal, { software, startable }: Known): Finding[] {
   const { why, says, file = null, byteOffset = null, fix, rule } = refusal;
   const version = software?.version ? ` ${software.version}` : '';
-  const effect = `etcd${version} does not start from it${says === null ? '' : `: "${says}"`}`;
+  const effect = (source: string): string =>
+    `etcd${version} does not start from ${source}${says === null ? '' : `: "${says}"`}`;
   const reported = findings.findIndex(
     (finding) =>
       finding.severity === 'error' &&
@@ -152,12 +153,12 @@ export function withRefusal(findings: readonly Finding[], refusal: Refusal, { so
   );
   if (reported >= 0)
     return findings.map((finding, at) =>
-      at === reported ? { ...finding, message: `${finding.message}. ${effect}` } : finding,
+      at === reported ? { ...finding, message: `${finding.message}. ${effect('it')}` } : finding,
     );
   const usual = startable.ok
     ? 'Keep the files as they are: `recover plan` builds a member that starts from them'
     : 'Take the source from another member';
-  const message = `${why}. ${effect.replace('from it', 'from these files')}`;
+  const message = `${why}. ${effect('these files')}`;
   return [
     ...findings,
     finding(rule ?? 'server-does-not-start', 'error', message, { file, byteOffset, fix: fix ?? usual }),

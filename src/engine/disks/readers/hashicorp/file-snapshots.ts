@@ -129,18 +129,32 @@ function readOne(
     mtimeMs: 0,
     isListed: meta.Version <= 1,
   };
-  const problem = verify(directory, meta, snapshot, style, progress);
-  if (problem !== null) findings.push(badSnapshot(snapshot, problem));
+  const flaw = verify(directory, meta, snapshot, style, progress);
+  if (flaw !== null) findings.push(badSnapshot(snapshot, flaw));
   return snapshot;
 }
 
-function badSnapshot(snapshot: FileSnapshot, problem: string): Finding {
+/** Why a snapshot cannot be used, and the file of it that the finding points to. */
+interface Flaw {
+  readonly file: 'meta.json' | 'state.bin';
+  readonly problem: string;
+}
+
+function inMeta(problem: string): Flaw {
+  return { file: 'meta.json', problem };
+}
+
+function inState(problem: string): Flaw {
+  return { file: 'state.bin', problem };
+}
+
+function badSnapshot(snapshot: FileSnapshot, { file, problem }: Flaw): Finding {
   return finding(
     'snapshot-bad',
     'error',
     `snapshot ${snapshot.id} (index ${snapshot.index}) cannot be used: ${problem}`,
     {
-      file: `${snapshot.file}/${problem.includes('state.bin') ? 'state.bin' : 'meta.json'}`,
+      file: `${snapshot.file}/${file}`,
       byteOffset: 0,
       fix:
         'Take the state from another snapshot or another member; keep this directory ' +
@@ -203,25 +217,25 @@ function verify(
   into: FileSnapshot,
   style: Exclude<SnapshotStyle, 'passing'>,
   progress: Progress | undefined,
-): string | null {
-  if (meta.Version > 1) return `meta.json has version ${meta.Version}; raft knows 0 and 1`;
+): Flaw | null {
+  if (meta.Version > 1) return inMeta(`meta.json has version ${meta.Version}; raft knows 0 and 1`);
   if (meta.ID !== into.id)
-    return `meta.json says ID ${JSON.stringify(meta.ID.slice(0, 80))}, the directory is ${into.id}`;
+    return inMeta(`meta.json says ID ${JSON.stringify(meta.ID.slice(0, 80))}, the directory is ${into.id}`);
   if (style !== 'checked') {
     const { problem, ...state } = rqliteState(directory, meta, style);
     Object.assign(into, state, { status: problem === null ? 'unverifiable' : 'bad' } satisfies Partial<FileSnapshot>);
-    return problem;
+    return problem === null ? null : inMeta(problem);
   }
   try {
     using source = FileSource.open(path.join(directory, 'state.bin'), `${into.file}/state.bin`);
     into.bytes = source.size;
     into.mtimeMs = source.mtimeMs;
-    if (!meta.CRC) return 'meta.json has no CRC: a snapshot that was never finished';
-    if (meta.Size !== source.size) return `state.bin has ${source.size} bytes, meta.json says ${meta.Size}`;
+    if (!meta.CRC) return inMeta('meta.json has no CRC: a snapshot that was never finished');
+    if (meta.Size !== source.size) return inState(`state.bin has ${source.size} bytes, meta.json says ${meta.Size}`);
     if (!crcOf(source, progress).equals(Buffer.from(meta.CRC, 'base64')))
-      return 'the CRC of state.bin is not the one in meta.json';
+      return inState('the CRC of state.bin is not the one in meta.json');
   } catch (error) {
-    if (error instanceof UnreadableError) return `state.bin: ${error.problem}`;
+    if (error instanceof UnreadableError) return inState(`state.bin: ${error.problem}`);
     throw error;
   }
   into.status = 'verified';
@@ -247,7 +261,7 @@ function completeStates(found: readonly FileSnapshot[], style: RqliteStyle, find
     if (snapshot.status === 'bad' || snapshot.needsFull !== true || (older !== undefined && isUsable(older))) continue;
     snapshot.status = 'bad';
     findings.push(
-      badSnapshot(snapshot, 'it only holds what came after an older snapshot, and that one is missing or bad'),
+      badSnapshot(snapshot, inMeta('it only holds what came after an older snapshot, and that one is missing or bad')),
     );
   }
 }

@@ -47,7 +47,7 @@ export interface StoreFile {
 export function unreadParts(): StoreParts {
   return {
     log: null,
-    stable: lostStableState('not read'),
+    stable: { ...lostStableState('not read'), isPending: true },
     refusal: null,
     opening: null,
     isLogGone: false,

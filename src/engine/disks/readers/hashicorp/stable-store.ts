@@ -11,6 +11,8 @@ export interface StableState {
   lastVoteCandidate: string | null;
   /** Why it could not be read, null when it could. */
   problem: string | null;
+  /** Set until a reader has tried to read it. */
+  isPending?: true;
 }
 
 export function lostStableState(problem: string): StableState {

@@ -48,7 +48,7 @@ export function readState(
   } catch (error) {
     if (!(error instanceof InspectorError)) throw error;
     const problem = error instanceof UnreadableError ? error.problem : error.message;
-    return problem === 'no such file'
+    return (error.cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT'
       ? NO_STATE
       : { ...NO_STATE, ...damagedState([{ file: directory.state, byteOffset: null, problem }]) };
   }

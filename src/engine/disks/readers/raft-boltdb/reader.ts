@@ -19,6 +19,7 @@ import type { ServerStart } from '../hashicorp/program.ts';
 import { lostStableState, readStableState, type StableState } from '../hashicorp/stable-store.ts';
 import { BoltLog, LOGS_BUCKET } from './bolt-log.ts';
 import { lostCommit } from './lost-commit.ts';
+import { BadMetasError } from '../bbolt/meta.ts';
 
 const STABLE_BUCKET = 'conf';
 
@@ -132,8 +133,8 @@ function lostFile(
   const byteOffset = error instanceof CorruptDataError ? error.byteOffset : null;
   const problem = error instanceof CorruptDataError || error instanceof UnreadableError ? error.problem : error.message;
   parts.damaged = true;
-  noteOpening(parts, openingOf(path.join(layout.root, file), error, problem));
-  if (file === layout.stable && parts.stable.problem === 'not read') parts.stable = lostStableState(problem);
+  noteOpening(parts, openingOf(path.join(layout.root, file), error));
+  if (file === layout.stable && parts.stable.isPending === true) parts.stable = lostStableState(problem);
   if (file === layout.log) parts.log = null;
   parts.refusal ??= `${file} cannot be opened: ${problem}`;
   const what = file === layout.log ? 'the log' : 'term and vote';
@@ -150,14 +151,18 @@ function lostFile(
  * What the server makes of a file that cannot be read; null where it goes on: of an empty one bolt makes a new
  * database.
  */
-function openingOf(file: string, error: InspectorError, problem: string): ServerStart | null {
+function openingOf(file: string, error: InspectorError): ServerStart | null {
   if (isDirectory(file)) return { starts: false, says: 'is a directory' };
   if (fileState(file) === 'empty') return null;
-  return { starts: error instanceof CorruptDataError ? false : null, says: openingWords(problem) };
+  return { starts: error instanceof CorruptDataError ? false : null, says: openingWords(error) };
 }
 
 /** What boltdb says where both meta pages are bad (boltdb 1.3.1 db.go `validate`). */
-function openingWords(problem: string): string | null {
-  if (!problem.startsWith('both meta pages')) return null;
-  return problem.includes('magic') ? 'invalid database' : problem.includes('checksum') ? 'checksum error' : null;
+function openingWords(error: InspectorError): string | null {
+  if (!(error instanceof BadMetasError)) return null;
+  return error.faults.includes('magic')
+    ? 'invalid database'
+    : error.faults.includes('checksum')
+      ? 'checksum error'
+      : null;
 }

@@ -77,7 +77,7 @@ function readMeta(
 function lostMeta(file: string, error: InspectorError, parts: StoreParts, findings: Finding[]): void {
   const byteOffset = error instanceof CorruptDataError ? error.byteOffset : null;
   const problem = error instanceof CorruptDataError || error instanceof UnreadableError ? error.problem : error.message;
-  if (parts.stable.problem === 'not read') parts.stable = lostStableState(problem);
+  if (parts.stable.isPending === true) parts.stable = lostStableState(problem);
   parts.damaged = true;
   parts.refusal = `${file} cannot be read: ${problem}`;
   findings.push(

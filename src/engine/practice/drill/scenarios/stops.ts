@@ -1,6 +1,7 @@
 import { NOTHING_LOST, type Scenario, type ScenarioResult, USUAL } from '../scenario.ts';
 import type { ClusterStage } from '../stage/stage.ts';
-import { longestPause, NO_SERVICE } from '../timeline.ts';
+import { longestPause } from '../timeline.ts';
+import { NO_SERVICE } from '../../../model/drill-names.ts';
 
 /** Who is stopped at a time. */
 type Stopped = NonNullable<Scenario['stops']>[number];

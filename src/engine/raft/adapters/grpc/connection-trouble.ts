@@ -4,6 +4,8 @@ export interface ConnectionTrouble {
   readonly says: string;
   /** What to check. */
   readonly check: string;
+  /** Set where the time ran out without any sign of life from the endpoint. */
+  readonly isSilent?: true;
 }
 
 const CERTIFICATES = 'Check --cacert, --cert and --key, and that the endpoint is a name or address in its certificate';
@@ -72,6 +74,7 @@ const TROUBLES: readonly (readonly [RegExp, ConnectionTrouble])[] = [
     /Failed to connect before the deadline|Waiting for LB pick/,
     {
       says: 'does not answer in time',
+      isSilent: true,
       check: 'Check that the member runs and that no firewall is between, or give more --timeout',
     },
   ],

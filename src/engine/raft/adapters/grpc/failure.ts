@@ -116,7 +116,14 @@ export function fromStatus(
         ? 'bad-request'
         : 'unreachable';
   const trouble = connectionTrouble(error.details);
-  if (trouble !== null) return new CallError(outcome, rule, `${where} ${trouble.says}`, null, trouble.check);
+  if (trouble !== null)
+    return new CallError(outcome, rule, `${where} ${trouble.says}`, null, trouble.check, {
+      problem: trouble.says,
+      isSilent: trouble.isSilent === true,
+    });
   const words = rule === 'timeout' ? 'no answer in time' : error.details || status[error.code];
-  return new CallError(outcome, rule, `${where}: ${words}`);
+  return new CallError(outcome, rule, `${where}: ${words}`, null, null, {
+    problem: words,
+    isSilent: rule === 'timeout',
+  });
 }

@@ -1,7 +1,7 @@
 import type { LogIndex } from '../../../raft/core/types.ts';
 import type { MemberReading } from '../../../model/reading.ts';
 import type { EtcdDb } from '../../../disks/readers/etcd/db/index.ts';
-import { decodeEtcdEntry } from '../../../disks/readers/etcd/requests.ts';
+import { decodeEtcdEntry, putsWithLease } from '../../../disks/readers/etcd/requests.ts';
 
 /** What the entries that the db has not applied yet will do to it at the next start. */
 export interface TailEffect {
@@ -25,8 +25,8 @@ export function tailEffect(reading: MemberReading, db: EtcdDb | null, from: LogI
   if (from <= to) {
     for (const record of reading.records({ from, to })) {
       if (record.type !== 'entry' || record.kind !== 'command') continue;
-      const { op, detail } = decodeEtcdEntry(record);
-      if (op === 'put' && !detail.includes('lease')) puts++;
+      const { op } = decodeEtcdEntry(record);
+      if (op === 'put' && !putsWithLease(record.data)) puts++;
       else if (op === 'put' || UNCLEAR.has(op)) unclear++;
     }
   }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import type { DecodedEntry } from '../../../../../src/engine/model/reading.ts';
-import { decodeEtcdEntry } from '../../../../../src/engine/disks/readers/etcd/requests.ts';
+import { decodeEtcdEntry, putsWithLease } from '../../../../../src/engine/disks/readers/etcd/requests.ts';
 import { bytesField, putRequest } from '../../../../helpers/etcd-wal-writer.ts';
 
 const SECRET = 'hunter2-secret';
@@ -65,5 +65,22 @@ describe('etcd requests', () => {
     assert.equal(entry.op, 'txn');
     assert.equal(entry.nested?.[0]?.nested?.[0]?.nested?.[0]?.nested?.[0]?.key, 'k');
     assert.equal(decode(nestedTxn(500)).undecodable, true);
+  });
+});
+
+describe('etcd: a put with a lease', () => {
+  const key = bytesField(1, Buffer.from('k'));
+  const put = (...fields: Buffer[]): Buffer => bytesField(4, Buffer.concat([key, ...fields]));
+
+  it('is recognised by its lease field', () => {
+    assert.equal(putsWithLease(put(Buffer.from([0x18, 7]))), true);
+    assert.equal(putsWithLease(put(Buffer.from([0x18, 0]))), false);
+    assert.equal(putsWithLease(put()), false);
+  });
+
+  it('is not confused with a put by a user whose name contains "lease"', () => {
+    const request = Buffer.concat([bytesField(100, bytesField(2, Buffer.from('release-bot'))), put()]);
+    assert.equal(decode(request).detail, 'user release-bot');
+    assert.equal(putsWithLease(request), false);
   });
 });

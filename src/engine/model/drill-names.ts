@@ -1,0 +1,17 @@
+// Drill records store these names and have no other id for their brackets, checks and phases. Screens and reports find
+// them by name, also in the records of earlier versions, so they are part of the format and must not be reworded.
+
+export const NO_SERVICE = 'no service';
+export const NO_REDUNDANCY = 'no redundancy';
+export const IN_DOUBT_CHECK = 'writes in doubt are explained';
+
+const GROW = 'grow ';
+
+/** The name of the phase in which these members join the recovered one. */
+export function growPhase(members: readonly string[]): string {
+  return `${GROW}${members.join(', ')}`;
+}
+
+export function isGrowPhase(name: string): boolean {
+  return name.startsWith(GROW);
+}
