@@ -5,12 +5,14 @@ import { ROOT } from './helpers/cli.ts';
 
 const SRC = path.join(ROOT, 'src');
 const MAX_LINES = 400;
+const CATALOGUE = 'engine/rules/catalogue.ts';
 
 const DATA = ['engine/files', 'engine/model', 'engine/disks'];
 const FORMATS = ['engine/raft/native', 'engine/raft/ports', 'engine/raft/core'];
 
 /** What each folder may import from, besides itself and `engine/errors.ts`. Imports point one way: mostly up this list. */
 const ARROWS: Readonly<Record<string, readonly string[]>> = {
+  'engine/rules': [],
   'engine/files': ['engine/model'],
   'engine/raft/core': [],
   'engine/model': ['engine/raft/core', 'engine/raft/native'],
@@ -38,7 +40,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   'engine/disks/places': ['engine/disks/readers', 'engine/files', 'engine/model', 'engine/raft/core'],
   'engine/disks/inspect': ['engine/disks/places', 'engine/disks/readers', 'engine/model', 'engine/raft/core'],
 
-  'engine/recovery': [...DATA, 'engine/raft/adapters', 'engine/raft/storage', ...FORMATS],
+  'engine/recovery': [...DATA, 'engine/rules', 'engine/raft/adapters', 'engine/raft/storage', ...FORMATS],
   'engine/live': ['engine/files', 'engine/model', 'engine/raft'],
   'engine/doctor': [...DATA, 'engine/live', 'engine/raft/adapters', 'engine/raft/core', 'engine/upgrade'],
   'engine/steps': ['engine/files', 'engine/model', 'engine/raft/adapters'],
@@ -165,7 +167,7 @@ describe('architecture', () => {
         .filter((text) => text.startsWith('.'))
         .map((text) => path.join(path.dirname(file), text));
       return targets
-        .filter((to) => (from === undefined ? to !== file : !isAllowed(from, to)))
+        .filter((to) => (from === undefined ? to !== CATALOGUE : !isAllowed(from, to)))
         .map((to) => `${file} -> ${to}`);
     });
     assert.deepEqual(wrong, []);
@@ -211,6 +213,19 @@ describe('architecture', () => {
     const wrong = all
       .filter(({ file, text }) => (file.startsWith('cli/') || file.startsWith('commands/')) && slow.test(text))
       .map(({ file }) => file);
+    assert.deepEqual(wrong, []);
+  });
+
+  it('does not load the texts of the refusal rules', () => {
+    const loads = /^import (?!type\b)[^'"]*from '([^']+)'|import\('([^']+)'\)/gm;
+    const wrong = all
+      .filter(({ file }) => file !== CATALOGUE)
+      .flatMap(({ file, text }) =>
+        [...text.matchAll(loads)]
+          .map((match) => path.join(path.dirname(file), match[1] ?? match[2] ?? ''))
+          .filter((to) => to.startsWith('engine/rules/') && to !== 'engine/rules/overrides.ts')
+          .map((to) => `${file} -> ${to}`),
+      );
     assert.deepEqual(wrong, []);
   });
 

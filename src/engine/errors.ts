@@ -1,3 +1,7 @@
+import type { RuleId } from './rules/catalogue.ts';
+
+export type { RuleId };
+
 /** Exit codes. Scripts match on them, so a value never changes its meaning. */
 export const EXIT = {
   ok: 0,
@@ -123,7 +127,7 @@ export class RefusedError extends InspectorError {
   readonly exitCode = EXIT.refused;
 
   constructor(
-    readonly rule: string,
+    readonly rule: RuleId,
     readonly reason: string,
     hint: string,
     options?: InspectorErrorOptions,
@@ -169,7 +173,7 @@ export class DriftError extends InspectorError {
   readonly exitCode = EXIT.drift;
 
   constructor(
-    readonly rule: string,
+    readonly rule: RuleId,
     message: string,
     hint: string,
     readonly files: readonly string[] = [],

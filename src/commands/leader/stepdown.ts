@@ -10,6 +10,7 @@ import type { Style } from '../../cli/render/style.ts';
 import { RefusedError } from '../../engine/errors.ts';
 import { memberNamed, nameOf } from '../../engine/live/member-list.ts';
 import { chooseTarget, stepDown, type StepdownReport } from '../../engine/live/leader-gap.ts';
+import { OVERRIDES } from '../../engine/rules/overrides.ts';
 
 interface StepdownData {
   state: 'preview' | 'done' | 'already';
@@ -52,7 +53,7 @@ Refused (exit 4): target-lagging beyond --max-lag, which --override lifts; trans
 
   protected async execute(): Promise<Answer<StepdownData>> {
     const { flags } = await this.parse(LeaderStepdown);
-    const overrides = overridesOf(this.globals.override, ['target-lagging']);
+    const overrides = overridesOf(this.globals.override, OVERRIDES['leader stepdown']);
     const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
     return withCluster(flags, async ({ cluster, isLab, words }) => {
       const list = await cluster.memberList({ timeoutMs });

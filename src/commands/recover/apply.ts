@@ -27,7 +27,7 @@ import type { ApplyReport } from '../../engine/model/apply-report.ts';
 import { type RecoveryPlan, shortPlanId } from '../../engine/model/plan.ts';
 import { prepareApply } from '../../engine/recovery/apply/apply.ts';
 import { recoveryStatus } from '../../engine/recovery/apply/status.ts';
-import { APPLY_OVERRIDES } from '../../engine/recovery/apply/workplace.ts';
+import { OVERRIDES } from '../../engine/rules/overrides.ts';
 
 export default class RecoverApply extends CaseCommand<ApplyReport> {
   static override summary = 'Carry out the plan, after a backup of the data';
@@ -61,7 +61,7 @@ the original.`;
 
   protected async execute(): Promise<Answer<ApplyReport>> {
     const { args, flags } = await this.parse(RecoverApply);
-    const overrides = overridesOf(this.globals.override, APPLY_OVERRIDES);
+    const overrides = overridesOf(this.globals.override, OVERRIDES['recover apply']);
     const opened = await this.openPlan(args.plan, flags.case, flags.data);
     const { plan, caseDir, words } = opened;
     const { here, elsewhere } = disksOf(opened, 'apply', flags.data !== undefined || flags.into !== undefined);

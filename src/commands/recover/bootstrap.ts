@@ -25,13 +25,12 @@ import { type RecoveryPlan, startHints } from '../../engine/model/plan.ts';
 import { planText } from '../../engine/model/plan-schema.ts';
 import { prepareApply } from '../../engine/recovery/apply/apply.ts';
 import { refuse } from '../../engine/recovery/apply/run-steps.ts';
-import { APPLY_OVERRIDES } from '../../engine/recovery/apply/workplace.ts';
 import { caseDirectory, refuseInsideData, writeNewFile } from '../../engine/recovery/case/case-directory.ts';
 import { newPlanFile } from '../../engine/recovery/case/case-files.ts';
 import { keepEvidence } from '../../engine/recovery/pick/keep-evidence.ts';
 import { makePlan } from '../../engine/recovery/plan/make-plan.ts';
 import { repeatableHex } from '../../engine/recovery/plan/repeatable-chance.ts';
-import { PLAN_OVERRIDES } from '../../engine/recovery/plan/refusals.ts';
+import { OVERRIDES } from '../../engine/rules/overrides.ts';
 
 /** The answer of `recover bootstrap`. */
 export interface BootstrapReport {
@@ -68,7 +67,7 @@ After an interruption, recover apply continues with the plan that was written. r
 
   protected async execute(): Promise<Answer<BootstrapReport>> {
     const { args, flags } = await this.parse(RecoverBootstrap);
-    const lifted = overridesOf(this.globals.override, [...PLAN_OVERRIDES, ...APPLY_OVERRIDES]);
+    const lifted = overridesOf(this.globals.override, OVERRIDES['recover bootstrap']);
     const places = args.place === undefined ? [] : [args.place];
     if (places.length > 0 && flags.from !== undefined)
       throw new UsageError('both a data directory and --from were given', 'Give one of them');
@@ -147,7 +146,7 @@ After an interruption, recover apply continues with the plan that was written. r
     const planFile = begun?.file ?? newPlanFile(caseDir);
     if (begun === null) writeNewFile(planFile, planText(plan));
     const confirmed = isLab ? [] : ['--confirm', shortId(plan.cluster.clusterId ?? plan.planId)];
-    const kept = APPLY_OVERRIDES.filter((rule) => lifted.has(rule)).flatMap((rule) => ['--override', rule]);
+    const kept = OVERRIDES['recover apply'].filter((rule) => lifted.has(rule)).flatMap((rule) => ['--override', rule]);
     this.changing(
       toolCommand('recover apply', planFile, ...respell(backupFlags, flags), ...kept, '--execute', ...confirmed),
     );

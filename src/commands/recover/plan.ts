@@ -31,8 +31,8 @@ import { newPlanFile } from '../../engine/recovery/case/case-files.ts';
 import { keepEvidence } from '../../engine/recovery/pick/keep-evidence.ts';
 import { plansOfEach } from '../../engine/recovery/plan/copies.ts';
 import { makePlan } from '../../engine/recovery/plan/make-plan.ts';
-import { PLAN_OVERRIDES } from '../../engine/recovery/plan/refusals.ts';
 import { encryptionFlags } from '../../cli/encryption-flags.ts';
+import { OVERRIDES } from '../../engine/rules/overrides.ts';
 
 export default class RecoverPlan extends CaseCommand<RecoveryPlan> {
   static override summary = 'Write the plan of a recovery; changes no data';
@@ -68,7 +68,7 @@ a time.`;
   protected async execute(): Promise<Answer<RecoveryPlan>> {
     const { argv, flags } = await this.parse(RecoverPlan);
     const places = argv as string[];
-    overridesOf(this.globals.override, PLAN_OVERRIDES);
+    overridesOf(this.globals.override, OVERRIDES['recover plan']);
     if (flags.output !== undefined && flags.output !== '-' && fs.existsSync(flags.output))
       throw new UsageError(
         `${flags.output} exists already`,

@@ -13,11 +13,11 @@ import { rehearseLines } from '../../cli/render/apply.ts';
 import { EXIT } from '../../engine/errors.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 import type { RehearsalReport } from '../../engine/model/verify-report.ts';
-import { APPLY_OVERRIDES } from '../../engine/recovery/apply/workplace.ts';
 import { REHEARSAL_FILE } from '../../engine/recovery/case/case-results.ts';
 import { keepResult } from '../../engine/recovery/case/case-results.ts';
 import { rehearse } from '../../engine/practice/rehearsal/rehearse.ts';
 import { encryptionFlags, keySourceOf } from '../../cli/encryption-flags.ts';
+import { OVERRIDES } from '../../engine/rules/overrides.ts';
 
 export default class RecoverRehearse extends CaseCommand<RehearsalReport> {
   static override summary = 'Try the plan on a copy, with a real server';
@@ -54,7 +54,7 @@ offline checks passed). The result is kept in the case directory, where recover 
 
   protected async execute(): Promise<Answer<RehearsalReport>> {
     const { args, flags } = await this.parse(RecoverRehearse);
-    const overrides = overridesOf(this.globals.override, APPLY_OVERRIDES);
+    const overrides = overridesOf(this.globals.override, OVERRIDES['recover rehearse']);
     const { plan, caseDir, words } = await this.openPlan(args.plan, flags.case, flags.data);
     const problem = await this.beginCase(flags.data);
     const report = await rehearse(plan, {

@@ -24,6 +24,7 @@ import {
 import { prepareUndo } from '../../engine/recovery/apply/undo.ts';
 import { MOVED_ON } from '../../engine/recovery/apply/workplace.ts';
 import { findCase } from '../../engine/recovery/case/case-files.ts';
+import { OVERRIDES } from '../../engine/rules/overrides.ts';
 
 /** Without a plan: what can be undone. */
 interface UndoList {
@@ -60,7 +61,7 @@ If the disk was moved or mounted elsewhere since the apply, name the data direct
 
   protected async execute(): Promise<Answer<UndoReport | UndoList>> {
     const { args, flags } = await this.parse(RecoverUndo);
-    const overrides = overridesOf(this.globals.override, [MOVED_ON]);
+    const overrides = overridesOf(this.globals.override, OVERRIDES['recover undo']);
     if (args.plan === undefined && flags.data === undefined && !flags.execute) return this.list(findCase(flags.case));
     const { plan, caseDir, words, disks: meant } = await this.asked(args.plan, flags.data, flags.case);
     const named = args.plan === undefined && flags.data === undefined ? [shortPlanId(plan), ...words] : words;

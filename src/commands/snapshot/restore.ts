@@ -17,6 +17,7 @@ import {
   UNVERIFIED,
 } from '../../engine/recovery/restore/restore.ts';
 import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
+import { OVERRIDES } from '../../engine/rules/overrides.ts';
 
 export default class SnapshotRestore extends ChangeCommand<RestoreReport> {
   static override summary = 'Restore a snapshot into a new data directory';
@@ -56,7 +57,7 @@ Kubernetes data gets a revision bump, and a NOSPACE alarm is cleared. The output
 
   protected async execute(): Promise<Answer<RestoreReport>> {
     const { args, flags } = await this.parse(SnapshotRestore);
-    const overrides = overridesOf(this.globals.override, [UNVERIFIED]);
+    const overrides = overridesOf(this.globals.override, OVERRIDES['snapshot restore']);
     const addresses = flags.address ?? [];
     for (const address of addresses) refuseCredentials(address);
     const typed = (lifted: Iterable<string>, ...more: string[]): string =>

@@ -21,6 +21,7 @@ import {
   wantedVersion,
 } from '../../engine/upgrade/upgrade-plan.ts';
 import { WHOLE_VERSION } from '../../engine/upgrade/version-rules.ts';
+import { OVERRIDES } from '../../engine/rules/overrides.ts';
 
 interface UpgradePlanReport extends Plan {
   /** Where the plan was written. */
@@ -29,7 +30,6 @@ interface UpgradePlanReport extends Plan {
 }
 
 const TIMEOUT_MS = 10_000;
-const LIFTABLE = ['patch-too-old', 'bad-release', 'state-differs'];
 const CONNECTION = [
   'endpoint',
   'profile',
@@ -75,7 +75,7 @@ is written without it.`;
 
   protected async execute(): Promise<Answer<UpgradePlanReport>> {
     const { flags } = await this.parse(UpgradePlan);
-    const overrides = [...overridesOf(this.globals.override, LIFTABLE)];
+    const overrides = [...overridesOf(this.globals.override, OVERRIDES['upgrade plan'])];
     const asked = flags.to.replace(/^v(?=\d)/, '');
     if (!WHOLE_VERSION.test(asked))
       throw new UsageError(`--to "${flags.to}" is not a version`, 'Write all three numbers: 3.5.16');

@@ -1,4 +1,4 @@
-import { EXIT, InspectorError, RefusedError, UnreachableError, UsageError } from '../errors.ts';
+import { EXIT, InspectorError, RefusedError, UnreachableError, UsageError, type RuleId } from '../errors.ts';
 import { CallError } from '../raft/ports/node-api.ts';
 
 /** The call was sent and its outcome never came: it may take effect, now or later, or never. */
@@ -13,7 +13,7 @@ export function mayPass(error: unknown): boolean {
 }
 
 /** What stands behind each refusal, and what to do about it. */
-const HINTS: Readonly<Record<string, string>> = {
+const HINTS: Readonly<Partial<Record<RuleId, string>>> = {
   'change-pending': 'One change at a time: wait until member list shows no pending change, then run it again',
   'configuration-moved': 'The membership has changed since: check member list, then decide again',
   'id-reused':
@@ -52,11 +52,13 @@ const HINTS: Readonly<Record<string, string>> = {
 const LIMITS = 'Keys have 1 to 4096 bytes, values at most 1 MiB';
 
 /** What to do about a refusal, by its rule. */
-export function hintOf(rule: string): string {
+export function hintOf(rule: RuleId): string {
   return HINTS[rule] ?? '';
 }
 
-const REFUSALS: ReadonlySet<string> = new Set(Object.keys(HINTS));
+function isRefusal(rule: string): rule is RuleId {
+  return Object.hasOwn(HINTS, rule);
+}
 
 /**
  * A failed call as the error that commands end with. Nothing that may have happened is called a failure: `unknown`
@@ -73,8 +75,8 @@ export function toFailure(error: CallError, what: string, howToFindOut: string |
       options,
     );
   const leader = error.leader === null ? '' : `; the leader is ${error.leader.id} at ${error.leader.address}`;
-  if (REFUSALS.has(error.rule))
-    return new RefusedError(error.rule, `${what}: ${error.message}${leader}`, HINTS[error.rule] ?? '', options);
+  if (isRefusal(error.rule))
+    return new RefusedError(error.rule, `${what}: ${error.message}${leader}`, hintOf(error.rule), options);
   if (error.rule === 'bad-request' || error.rule === 'too-large')
     return new UsageError(`${what}: ${error.message}`, LIMITS, options);
   const ending = `${leader}${howToFindOut === null ? '' : '; it did not take effect'}`;

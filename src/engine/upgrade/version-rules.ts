@@ -1,8 +1,9 @@
 import type { ClusterKind } from '../live/cluster.ts';
+import type { RuleId } from '../errors.ts';
 
 /** Why a step from one version to another is not taken. */
 export interface Obstacle {
-  readonly rule: string;
+  readonly rule: RuleId;
   readonly message: string;
   readonly hint: string;
   /** Whether `--override` lifts it. */
@@ -114,7 +115,7 @@ export function judgeStep(kind: ClusterKind, from: string, to: string, worksAs: 
   const [old, wanted] = [versionOf(from), versionOf(to)];
   if (old === null || wanted === null) return [];
   const found: Obstacle[] = [];
-  const add = (rule: string, message: string, hint: string, canLift = false): void =>
+  const add = (rule: RuleId, message: string, hint: string, canLift = false): void =>
     void found.push({ rule, message, hint, canLift });
   const isBack = compareVersions(to, from) < 0 && (kind === 'etcd' ? minorOf(to) !== minorOf(from) : true);
   if (isBack && !canStepBack(kind, from, to))

@@ -1,4 +1,4 @@
-import { InspectorError, RefusedError } from '../../errors.ts';
+import { InspectorError, RefusedError, type RuleId } from '../../errors.ts';
 import { nameOf } from '../../live/member-list.ts';
 import { type EndpointGroup, groupByCluster, MIXED_CLUSTERS, showGroup } from '../../live/mixed-clusters.ts';
 import { CLUSTER_KINDS } from '../../live/registry.ts';
@@ -28,7 +28,7 @@ export async function describeClusters(
   groups: readonly EndpointGroup[],
   only: Only,
   timeoutMs: number,
-  rule = 'mixed-clusters',
+  rule: RuleId = 'mixed-clusters',
 ): Promise<RefusedError> {
   const shown = await Promise.all(
     groups.map(async (group) => ({ name: showGroup(group), facts: await readFacts(group, only, timeoutMs) })),

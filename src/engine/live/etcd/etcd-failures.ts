@@ -1,5 +1,5 @@
 import { status } from '@grpc/grpc-js';
-import { InspectorError, RefusedError, UnreachableError } from '../../errors.ts';
+import { InspectorError, RefusedError, UnreachableError, type RuleId } from '../../errors.ts';
 import { hintOf, OutcomeUnknownError, toUnreachable } from '../failures.ts';
 import { EtcdCallError } from './etcd-client.ts';
 
@@ -9,7 +9,7 @@ import { EtcdCallError } from './etcd-client.ts';
  */
 const MEANINGS: readonly (readonly [
   RegExp,
-  { readonly refused: string } | { readonly passing: string } | { readonly open: true },
+  { readonly refused: RuleId } | { readonly passing: string } | { readonly open: true },
 ])[] = [
   [/not leader$|leader changed$|proposal dropped$/, { passing: 'The leadership moved: you can run it again' }],
   [/bad leader transferee/, { refused: 'transfer-target' }],

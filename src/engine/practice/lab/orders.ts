@@ -2,6 +2,7 @@ import { z } from 'zod';
 import type { ExitCode } from '../../errors.ts';
 import { linkFaultSchema } from './link-fault.ts';
 import { memberFaultsSchema } from './member-fault.ts';
+import type { RuleId } from '../../errors.ts';
 
 /** A directed link, from the member that dials to the one that is dialled. */
 export const linkSchema = z.strictObject({ from: z.string(), to: z.string() });
@@ -99,9 +100,10 @@ export type Reply =
   | { readonly ok: true; readonly status: LabStatus }
   | {
       readonly ok: false;
-      readonly error: {
-        readonly kind: 'usage' | 'refused' | 'failed';
-        readonly rule: string;
+      readonly error: (
+        | { readonly kind: 'refused'; readonly rule: RuleId }
+        | { readonly kind: 'usage' | 'failed'; readonly rule: string }
+      ) & {
         readonly message: string;
         readonly hint: string;
         readonly exit: ExitCode;

@@ -21,9 +21,6 @@ import {
 
 export { realPlace };
 
-/** Rules that an apply can lift. */
-export const APPLY_OVERRIDES = ['certain-loss', 'other-plan', 'others-unidentified'] as const;
-
 /** The rule that an undo can lift when the data changed since the apply: what is there now is then kept aside. */
 export const MOVED_ON = 'data-moved-on';
 

@@ -3,7 +3,7 @@ import { type Finding, finding } from '../../model/finding.ts';
 import type { RecoveryPlan, TargetKind } from '../../model/plan.ts';
 import type { StoreName } from '../../model/member-report.ts';
 import { planForCopy } from './copies.ts';
-import { PLAN_OVERRIDES } from './refusals.ts';
+import { OVERRIDES } from '../../rules/overrides.ts';
 
 /** Stores that each kind of target writes. */
 const STORES: Readonly<Record<TargetKind, readonly StoreName[]>> = {
@@ -161,7 +161,8 @@ function checkDecisions({ targetMembers, overrides, why, steps, rollback }: Reco
   if (targetMembers < 1 || targetMembers > 9 || targetMembers % 2 === 0)
     bad('target-members', `a cluster grows to 3 or 5 members, not to ${targetMembers}`);
   for (const { rule } of overrides)
-    if (!PLAN_OVERRIDES.some((override) => override === rule)) bad('override', `a plan cannot lift the rule ${rule}`);
+    if (!OVERRIDES['recover plan'].some((override) => override === rule))
+      bad('override', `a plan cannot lift the rule ${rule}`);
   if (why.loss.verdict === 'certain' && !overrides.some((override) => override.rule === 'certain-loss'))
     bad('certain-loss', 'committed data would certainly be lost, and that was not accepted');
   const kinds = steps.map((step) => step.kind).join(' ');

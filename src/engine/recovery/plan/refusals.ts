@@ -5,10 +5,9 @@ import type { DirectoryUser } from '../../disks/places/directory-use.ts';
 import type { PickOutcome } from '../pick/pick-outcome.ts';
 import { ifMoved } from '../pick/advice.ts';
 import type { Survey } from '../pick/survey.ts';
+import type { OVERRIDES } from '../../rules/overrides.ts';
 
-/** The refusals of a plan that an operator can lift, one at a time; each is recorded in the plan. */
-export const PLAN_OVERRIDES = ['certain-loss', 'other-source', 'quorum-present'] as const;
-export type PlanOverride = (typeof PLAN_OVERRIDES)[number];
+export type PlanOverride = (typeof OVERRIDES)['recover plan'][number];
 
 /** No disk can be the source: `recover pick` says why for each. */
 export class NoSourceError extends InspectorError {

@@ -87,13 +87,13 @@ describe('orders to the supervisor of a practice cluster', () => {
   });
 
   it('come back as the errors they ended in: refused, usage, or the exit of the member', async () => {
-    carryOut = () => Promise.reject(new RefusedError('some-rule', 'no', 'try else'));
+    carryOut = () => Promise.reject(new RefusedError('lab-leftovers', 'no', 'try else'));
     await assert.rejects(
       giveOrder(dir, { kind: 'status' }),
       (error) =>
         error instanceof RefusedError &&
-        error.rule === 'some-rule' &&
-        error.message === 'some-rule: no' &&
+        error.rule === 'lab-leftovers' &&
+        error.message === 'lab-leftovers: no' &&
         error.hint === 'try else',
     );
     carryOut = () => Promise.reject(new UsageError('what?', 'so'));

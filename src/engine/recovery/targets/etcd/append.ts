@@ -63,8 +63,9 @@ async function draftAppend(source: SourceDirectory, decision: Decision): Promise
       ? draftRebuild(source, parts, layout, decision, REVISION_IS_RAISED)
       : draftOf(source, parts, plan, decision, kubernetes);
   }
+  // Every other obstacle has led to a rebuild above.
   throw new RefusedError(
-    plan.rule,
+    'already-alone',
     plan.why,
     'Start it as usual: it needs no other member. To give it a new cluster id, plan with --new-cluster-id new',
   );

@@ -1,4 +1,4 @@
-import { RefusedError } from '../../../errors.ts';
+import { RefusedError, type RuleId } from '../../../errors.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import { decodeServers, type RaftServer } from '../../../disks/readers/hashicorp/configuration.ts';
 import type { RaftLayout } from '../../../disks/readers/hashicorp/layout.ts';
@@ -33,7 +33,7 @@ export function movesOf(layout: RaftLayout, { confState }: MemberReport, decisio
   const idOf = (word: string): string | undefined =>
     members.find(({ id }) => (givesUuids(layout) ? id.toLowerCase() === word.toLowerCase() : id === word))?.id;
   const names = members.map(({ id, addresses }) => `${id} (now ${addresses[0] ?? 'no address'})`).join(', ');
-  const refuse = (rule: string, message: string): never => {
+  const refuse = (rule: RuleId, message: string): never => {
     throw new RefusedError(rule, message, `Give host:port of the Raft port for each voter: ${names}`);
   };
   const moves: Record<string, string> = {};

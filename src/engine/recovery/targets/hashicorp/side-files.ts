@@ -71,7 +71,7 @@ function removals(dataDir: string, snapshot: string): FileChange[] {
  */
 export function refuseObstacles(dataDir: string, layout: RaftLayout): void {
   const [gossip] = gossipFiles({ ...layout, root: dataDir }).findings;
-  if (gossip !== undefined) throw new RefusedError(gossip.rule, gossip.message, gossip.fix);
+  if (gossip !== undefined) throw new RefusedError('gossip-files-refused', gossip.message, gossip.fix);
   const [key] = keystoreFiles({ ...layout, root: dataDir }).findings;
   if (key !== undefined) throw new RefusedError('keystore-refused', key.message, key.fix);
   const { raft } = layout;

@@ -1,0 +1,131 @@
+import type { Section } from './section.ts';
+
+export const APPLYING = {
+  title: 'Applying and undoing',
+  rules: {
+    drift: {
+      cause: 'The data differs from what the plan recorded, or it changed while the result was being built.',
+      remedy: 'Pick a source and plan again.',
+      isDrift: true,
+    },
+    'data-moved-on': {
+      cause: 'The data was written to during or after an apply or undo, which may be half done.',
+      remedy:
+        'Run `recover status` and find out what wrote to it. If you started the member on purpose, run `recover ' +
+        'verify`.',
+      isDrift: true,
+    },
+    'other-plan': {
+      cause:
+        'Another plan is unfinished, was applied but never started, or is newer than the plan to undo. Or this ' +
+        'plan has different content.',
+      remedy: 'Undo the other plan first.',
+      overrideNote: 'only if the other plan was applied',
+    },
+    'others-alive': {
+      cause: 'A majority of the voters is running, and a recovered member would stop them.',
+      remedy: 'Start this member as it is, or replace it. Use `--into` to build a member separately.',
+    },
+    'others-unidentified': {
+      cause: "A majority of the voters' addresses answer, but the servers cannot be identified.",
+      remedy: 'Give `--cacert`, `--cert` and `--key`, or `--endpoint`.',
+    },
+    'other-cluster': {
+      cause: 'The directory belongs to a different cluster than the plan. Fence checks this too.',
+      remedy: 'Name the right directory with `--data`. For a fence, name another directory.',
+    },
+    'other-member': {
+      cause:
+        "The directory belongs to a different member than the plan, or a lab directory holds another member's data.",
+      remedy: 'Name the right directory, or plan again.',
+    },
+    'apply-running': {
+      cause: 'Another apply, undo or fence is working on this directory.',
+      remedy: 'Wait for it, or stop it and run this command again.',
+    },
+    'undo-unfinished': {
+      cause: 'An undo of this plan was started and has not finished.',
+      remedy: 'Finish it with `recover undo <plan> --execute`.',
+    },
+    'nothing-to-undo': {
+      cause: 'The plan was never applied here, or it was interrupted before its backup was complete.',
+      remedy: 'Run `recover undo` without arguments to list what can be undone.',
+    },
+    symlink: {
+      cause: "There is a symbolic link in the data, at the backup location, or below a running member's directory.",
+      remedy: 'Name the target of the link, or work on a copy (`cp -rL`).',
+    },
+    'backup-inside': {
+      cause:
+        'The backup or the `--into` directory would be inside the data, or inside a directory that the run removes.',
+      remedy: 'Choose another `--backup-dir` or `--into`.',
+    },
+    'backup-taken': {
+      cause: 'The backup location already holds the backup of another directory.',
+      remedy: 'Choose another `--backup-dir`.',
+    },
+    'other-filesystem': {
+      cause: 'A single file is mounted, or the system does not list a mount point.',
+      remedy: 'Run the command where the whole directory is mounted, or use `--into`.',
+    },
+    'no-space': {
+      cause:
+        "There is no room for the backup, the result, a rehearsal's copy or `node rekey`. For a running etcd, the " +
+        'database is full.',
+      remedy: 'Free some space, or use `--backup-dir`, `--into` or `--scratch`.',
+    },
+    'not-possible': {
+      cause: 'The files belong to another user and you are not root, or the disk is full, read-only or not accessible.',
+      remedy: 'Follow the hint, then run the command again.',
+    },
+    'confirm-mismatch': {
+      cause: '`--confirm` names another cluster. Changes to a running cluster check this too.',
+      remedy: 'Check that you are using the right cluster and plan.',
+    },
+  },
+} satisfies Section;
+
+export const RESTORING = {
+  title: 'Restoring snapshots',
+  rules: {
+    'bad-snapshot': {
+      cause: 'The file is damaged, or does not record its last entry.',
+      remedy: 'Run `snapshot verify`, and use another snapshot.',
+    },
+    'unverified-snapshot': {
+      cause: 'The file contains nothing by which it could be verified.',
+      remedy: 'Use a snapshot that can be verified, if you have one.',
+      overrideNote: 'not recorded',
+    },
+    'no-restore': {
+      cause: 'This tool cannot make a data directory from a snapshot of this format.',
+      remedy: "Start an empty server and use the product's own restore command.",
+    },
+    'not-empty': {
+      cause:
+        'The new directory is not empty. `apply --into`, `fence --lift`, `node init`, `lab up` and `member add ' +
+        '--data` check this too.',
+      remedy: 'Name another directory, or move its contents away.',
+    },
+    'restore-running': {
+      cause: 'Another run is creating this directory.',
+      remedy: 'Wait for it, or stop it and run this command again.',
+    },
+  },
+} satisfies Section;
+
+export const FENCING = {
+  title: 'Fencing',
+  rules: {
+    'fence-source': {
+      cause: "The directory is the plan's source, or belongs to the member that forms the recovered cluster.",
+      remedy: 'Name a member that will not return.',
+    },
+    fenced: {
+      cause: 'The directory has a fence, so `node start` and planning refuse it.',
+      remedy:
+        'Move its contents aside and join with a new id. To remove the fence, run `recover fence --lift` or ' +
+        'delete the file.',
+    },
+  },
+} satisfies Section;

@@ -1,0 +1,180 @@
+import type { Section } from './section.ts';
+
+export const UPGRADES = {
+  title: 'Upgrades',
+  rules: {
+    'version-skipped': {
+      cause: 'The upgrade skips versions that the product requires.',
+      remedy: 'First upgrade to the version that the message names.',
+    },
+    'version-older': {
+      cause: 'The requested version is older than the version that every member runs.',
+      remedy: 'To go back from etcd 3.6, run `etcdctl downgrade enable` first. Otherwise restore a snapshot.',
+    },
+    'patch-too-old': {
+      cause: 'Upgrading from this patch release to the next version can harm the cluster.',
+      remedy: 'First upgrade to the patch release that the message names.',
+    },
+    'bad-release': {
+      cause: 'The requested release was withdrawn, or is known to harm clusters.',
+      remedy: 'Use the newer release that the message names.',
+    },
+    'auth-on': {
+      cause: 'The upgrade is from etcd 3.4 to 3.5, and authentication is enabled.',
+      remedy: 'Disable authentication during the upgrade.',
+    },
+    'root-needed': {
+      cause: 'etcd 3.5.28 to 3.5.31 and 3.6.9 to 3.6.11 show their state only to the root role, which this user lacks.',
+      remedy: 'Set another user in `ETCDCTL_USER`, or use a newer release.',
+    },
+    'snapshot-unfit': {
+      cause: '`--snapshot` names a file that is damaged or belongs to another cluster.',
+      remedy: 'Take a new snapshot with `snapshot save`.',
+    },
+    alarm: {
+      cause: 'etcd has raised an alarm and accepts no writes.',
+      remedy: 'Clear the alarm.',
+    },
+    'state-differs': {
+      cause: 'Members hold different data at the same revision or entry.',
+      remedy: 'Replace the member that differs from the others.',
+    },
+    'wrong-cluster': {
+      cause: 'The cluster that answers is not the one that the plan was made for.',
+      remedy: 'Correct the endpoints, or plan again.',
+    },
+    'membership-moved': {
+      cause: 'The membership has changed since the plan was made.',
+      remedy: 'Find out who changed it, then plan again.',
+    },
+    'not-settled': {
+      cause: 'A member is down or the leader keeps changing, so no member is stopped.',
+      remedy: 'Fix the cluster, then run the command again.',
+    },
+    'upgrade-running': {
+      cause: 'Another upgrade of the cluster, or a restart command that it started, is still running.',
+      remedy: 'Wait for it, or end it with `upgrade abort`.',
+    },
+    aborted: {
+      cause: 'The upgrade was ended with `upgrade abort`.',
+      remedy: 'Plan again.',
+    },
+    'version-mixed': {
+      cause: '`upgrade enable` found a member that runs another version, or still behaves like the old one.',
+      remedy: "Upgrade that member first, and read the leader's log.",
+    },
+    'old-member': {
+      cause: '`upgrade enable` found a member of the embedded engine that is not known to support the new features.',
+      remedy: 'Start that member with the new version.',
+    },
+  },
+} satisfies Section;
+
+export const RUNBOOKS = {
+  title: 'Runbooks',
+  rules: {
+    'runbook-running': {
+      cause: 'Another run is using this runbook, or a command of the step that you want to skip is still running.',
+      remedy: 'Wait for it, or stop it.',
+    },
+    'runbook-edited': {
+      cause: 'A step that is finished or running was edited after it started.',
+      remedy: 'Undo the edit. You can still change later steps.',
+    },
+    'cut-off': {
+      cause: 'A command was killed, and it is unknown how far it got.',
+      remedy: 'Run `runbook run` with `--repeat <step>` or `--skip <step>`.',
+    },
+  },
+} satisfies Section;
+
+export const DRILLS = {
+  title: 'Drills on your own cluster',
+  note: '`upgrade-running` and `confirm-mismatch` apply to drills too.',
+  rules: {
+    'not-settled': {
+      cause: 'A member is down, possibly one that an earlier drill stopped and could not start.',
+      remedy: 'Start the member, then run the drill again.',
+    },
+    'margin-lost': {
+      cause: 'The cluster has fewer than three voters, so stopping one stops the cluster.',
+      remedy: 'Run the drill on a cluster with at least three voters.',
+    },
+    alarm: {
+      cause: 'The cluster has raised an alarm.',
+      remedy: 'Run `doctor` to see how to clear it.',
+    },
+    'not-supported': {
+      cause: 'Nomad and Vault have no keys that a drill could write.',
+      remedy:
+        'Use `upgrade plan` with the current version. That upgrade restarts the members in turn and measures the ' +
+        'gaps.',
+    },
+    'drill-running': {
+      cause: 'Another drill is using the same `--history`.',
+      remedy: 'Wait for it, or end it with Ctrl-C.',
+    },
+  },
+} satisfies Section;
+
+export const NODES = {
+  title: 'Nodes and labs',
+  rules: {
+    'unknown-machine': {
+      cause: 'The data directory belongs to a service that has its own state machine.',
+      remedy: 'Start that service instead.',
+    },
+    'not-initialised': {
+      cause: 'The data directory does not contain a member.',
+      remedy: 'Run `node init`. If the member lost its disk, add a new member with another id.',
+    },
+    'member-mismatch': {
+      cause:
+        'The directory belongs to a different cluster, generation, lineage, member or state machine than the ' +
+        'configuration names.',
+      remedy: 'Correct the configuration.',
+    },
+    'wrong-key': {
+      cause: 'The data is encrypted with a key that the configuration does not provide.',
+      remedy: 'Add that key to the key file or key command.',
+    },
+    'not-encrypted': {
+      cause: 'The configuration enables encryption, but some data is not encrypted.',
+      remedy: 'Run `node rekey`.',
+    },
+    'other-owner': {
+      cause: '`node rekey` would leave files that the member cannot open.',
+      remedy: 'Run it as the owner of the directory.',
+    },
+    'directory-in-use': {
+      cause: 'Another process is using the directory.',
+      remedy:
+        'Stop that process. If it ran on another host, make sure that it has stopped, then remove the lock that ' +
+        'the message names.',
+    },
+    'not-a-file': {
+      cause: 'A path where a running member keeps a file holds something else.',
+      remedy: 'Remove what was put there.',
+    },
+    'path-outside': {
+      cause: 'A file name points outside the data directory, which is a bug in this program.',
+      remedy: 'Report the bug.',
+    },
+    'lab-down': {
+      cause: 'The practice cluster is not running, or is shutting down.',
+      remedy: 'Run `lab up`.',
+    },
+    'lab-leftovers': {
+      cause: 'Members of an earlier run are still running.',
+      remedy: 'Run `lab down`, then `lab up`.',
+    },
+    'lab-only': {
+      cause: 'The configuration belongs to a practice cluster, but the lab did not start this member.',
+      remedy: 'Run `lab start <id>`.',
+    },
+    'address-elsewhere': {
+      cause: "The recovered member's address is not on 127.0.0.1.",
+      remedy: 'Plan again without `--self-address`.',
+    },
+  },
+} satisfies Section;

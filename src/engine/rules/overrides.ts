@@ -1,0 +1,18 @@
+import type { RuleId } from './catalogue.ts';
+
+const PLAN = ['certain-loss', 'other-source', 'quorum-present'] as const;
+const APPLY = ['certain-loss', 'other-plan', 'others-unidentified'] as const;
+
+/**
+ * The rules that `--override` can lift, by command. This part of the catalogue has no texts, so commands can load it.
+ */
+export const OVERRIDES = {
+  'recover plan': PLAN,
+  'recover apply': APPLY,
+  'recover rehearse': APPLY,
+  'recover bootstrap': [...PLAN, ...APPLY],
+  'recover undo': ['data-moved-on'],
+  'snapshot restore': ['unverified-snapshot'],
+  'leader stepdown': ['target-lagging'],
+  'upgrade plan': ['patch-too-old', 'bad-release', 'state-differs'],
+} as const satisfies Readonly<Record<string, readonly RuleId[]>>;
