@@ -119,13 +119,13 @@ function cyclesIn(targets: ReadonlyMap<string, readonly string[]>): string[] {
 }
 
 /** The names under which the code holds a sentence that is meant for people. */
-const SENTENCE = String.raw`(?:message|detail|fix|hint|problem|reason|alarm|complaint|explanation|why)`;
+const SENTENCE = String.raw`(?:message|detail|fix|hint|problem|reason|alarm|complaint|explanation|why|wayBack|safeToStop)`;
 
 /** Ways to decide by the wording of a sentence, or to take one apart. Shortening one with `slice(0, n)` is not. */
 const READS_WORDING = [
   String.raw`\b${SENTENCE}\)?\??\.(?:startsWith|endsWith|includes|indexOf|match|search|replace)\(`,
   String.raw`\b${SENTENCE}\.slice\((?!0,)`,
-  String.raw`\.(?:test|exec)\([\w.?]*\b${SENTENCE}\)`,
+  String.raw`\.(?:test|exec)\((?:[\w.?]*\b${SENTENCE}|String\((?:error|cause)\))\)`,
   String.raw`\b${SENTENCE} [!=]== '[^']* `,
   String.raw`\bString\((?:error|cause)\)\.(?:startsWith|endsWith|includes|match)\(`,
 ].map((pattern) => new RegExp(pattern));
@@ -136,9 +136,13 @@ const WORDING_READERS: Readonly<Record<string, number>> = {
   'cli/failure.ts': 1, // oclif
   'engine/live/detect.ts': 2, // etcd and grpc-js
   'engine/live/etcd/etcd-client.ts': 4,
+  'engine/live/etcd/etcd-cluster.ts': 1,
   'engine/live/etcd/etcd-failures.ts': 3,
+  'engine/live/etcd/maintenance.ts': 1,
+  'engine/live/etcd/membership.ts': 1,
   'engine/live/hashicorp/consul-kv.ts': 1,
   'engine/model/plan-schema.ts': 1, // JSON.parse
+  'engine/practice/servers/etcd.ts': 1,
   'engine/raft/adapters/lmdb-kv-store.ts': 1,
   // These look for a value (a file, a member, a quotation) in a message, so that a screen does not show it twice.
   'cli/render/drill.ts': 1,

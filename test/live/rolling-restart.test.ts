@@ -107,6 +107,7 @@ describe('live: a rolling restart', function () {
       assert.deepEqual([without.members.length, without.failuresTolerated], [2, 0]);
       const status = (await run<UpgradeReport>(['upgrade', 'status', 'up.yaml'], env)).data;
       assert.equal(status.safeToStop, `no: ${gone} is not a member now`);
+      assert.equal(status.isSafeToStop, false);
       const refused = await run(['upgrade', 'run', 'up.yaml', '--execute', '--timeout', '1s'], env);
       assert.equal(refused.exit.code, 4);
       assert.match(refused.error?.message ?? '', new RegExp(`^not-settled: .*${gone} is not a member now`));

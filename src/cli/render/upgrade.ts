@@ -77,10 +77,7 @@ export function* upgradeReportLines(
   yield* paragraphs(style, [
     ...(left === 0 || isOver ? [] : [['restart', restartOf(plan)] as const]),
     // Where nothing is under way there is nothing to stop.
-    [
-      isOver ? 'as it is' : 'stop now',
-      (done === 0 || left === 0) && report.safeToStop.startsWith('safe') ? null : report.safeToStop,
-    ],
+    [isOver ? 'as it is' : 'stop now', (done === 0 || left === 0) && report.isSafeToStop ? null : report.safeToStop],
     ['way back', report.wayBack],
     ...(plan.snapshot === null ? [] : [['snapshot', snapshotOf(plan)] as const]),
   ]);

@@ -32,6 +32,7 @@ export interface UpgradeReport {
   readonly wayBack: string;
   /** Whether the upgrade can rest as it is, in words. */
   readonly safeToStop: string;
+  readonly isSafeToStop: boolean;
 }
 
 export function reportOf(
@@ -68,18 +69,25 @@ export function reportOf(
     members,
     longestGapMs: gaps.length === 0 ? null : Math.max(...gaps),
     wayBack: judgeWayBack(plan.kind, plan.from, plan.to, done, members.length).explanation,
-    safeToStop: safetyOf(list, plan, done),
+    ...judgeStopping(list, plan, done),
   };
 }
 
-function safetyOf(list: MemberList, { from, to, members }: UpgradePlan, done: number): string {
+function judgeStopping(
+  list: MemberList,
+  { from, to, members }: UpgradePlan,
+  done: number,
+): Pick<UpgradeReport, 'safeToStop' | 'isSafeToStop'> {
+  const unsafe = (why: string) => ({ safeToStop: `no: ${why}`, isSafeToStop: false });
   const gone = members.find(({ id }) => memberOf(list, id) === undefined);
-  if (gone !== undefined) return `no: ${gone.name} is not a member now`;
+  if (gone !== undefined) return unsafe(`${gone.name} is not a member now`);
   const down = list.members.filter(({ healthy }) => !healthy).map(({ id }) => nameOf(list, id));
-  if (down.length > 0) return `no: ${down.join(', ')} ${down.length === 1 ? 'is' : 'are'} down`;
+  if (down.length > 0) return unsafe(`${down.join(', ')} ${down.length === 1 ? 'is' : 'are'} down`);
   const { failuresTolerated } = toleranceOf(list.members);
   const margin = failuresTolerated === 0 ? 'no member may fail' : `${failuresTolerated} may fail`;
-  return done === 0 || done === members.length || from === to
-    ? `safe, ${margin}`
-    : `safe for some hours, ${margin}; two versions at once are for the time of an upgrade`;
+  const safeToStop =
+    done === 0 || done === members.length || from === to
+      ? `safe, ${margin}`
+      : `safe for some hours, ${margin}; two versions at once are for the time of an upgrade`;
+  return { safeToStop, isSafeToStop: true };
 }
