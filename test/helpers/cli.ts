@@ -49,13 +49,13 @@ export interface Envelope<T> {
  */
 export function runCli(words: readonly string[], options: RunOptions = {}): Ran {
   if (options.uid !== undefined || options.input !== undefined) return runProcess(words, options);
-  const isAlone = options.members !== 'own' && isAsking(words, options.env);
-  return hosted(path.join(ROOT, 'dist/cli/main.js'), isAlone).run(words, environment(options.env), options.cwd);
+  return runModule(path.join(ROOT, 'dist/cli/main.js'), words, options);
 }
 
 /** The same for another program: a module whose `main` takes the words. */
 export function runModule(file: string, words: readonly string[], options: RunOptions = {}): Ran {
-  return hosted(file).run(words, environment(options.env), options.cwd);
+  const isAlone = options.members !== 'own' && isAsking(words, options.env);
+  return hosted(file, isAlone).run(words, environment(options.env), options.cwd);
 }
 
 /** Runs with `--json` and parses the one document on stdout. */
@@ -95,7 +95,7 @@ function environment(own: Record<string, string> = {}): NodeJS.ProcessEnv {
 
 const hosts = new Map<string, CliHost>();
 
-function hosted(program: string, isAlone = false): CliHost {
+function hosted(program: string, isAlone: boolean): CliHost {
   const key = `${program} ${isAlone}`;
   const host = hosts.get(key) ?? new CliHost(program, isAlone);
   hosts.set(key, host);
