@@ -126,7 +126,8 @@ repeats nothing. With fewer than three voters every restart is an outage, and yo
       } finally {
         answers.open?.close();
         // A restart command that is still at work stops a member when nobody expects it: no other plan may begin.
-        if (journal.restartUnderWay(plan.members) === null) await releaseCluster(cluster, plan.planId, journal.place);
+        if (journal.restartUnderWay(plan.members) === null)
+          await releaseCluster(cluster, plan.planId, journal.place, this.globals.timeout);
         journal.close();
       }
       const after = await (failure === null

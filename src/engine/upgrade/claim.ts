@@ -17,11 +17,17 @@ function noteOf(planId: string, place?: string): Buffer {
  * @param place Where the journal of the run lies; left out: there is none.
  * @throws {RefusedError} `upgrade-running`; `not-authorized` when the caller could not finish the upgrade.
  */
-export async function claimCluster(cluster: LiveCluster, planId: string, place?: string): Promise<void> {
+export async function claimCluster(
+  cluster: LiveCluster,
+  planId: string,
+  place?: string,
+  limitMs = ASK_MS,
+): Promise<void> {
+  const timeoutMs = Math.min(limitMs, ASK_MS);
   const [key, note] = [Buffer.from(KEY), noteOf(planId, place)];
-  await cluster.checkMayOperate?.({ timeoutMs: ASK_MS });
+  await cluster.checkMayOperate?.({ timeoutMs });
   try {
-    const claim = await cluster.kv().cas(key, { kind: 'absent' }, note, { timeoutMs: ASK_MS });
+    const claim = await cluster.kv().cas(key, { kind: 'absent' }, note, { timeoutMs });
     const holder = claim.swapped ? note : Buffer.from(claim.found?.value ?? note);
     const [plan, elsewhere] = holder.toString().split(ON);
     if (!note.equals(holder) && plan === planId && elsewhere !== undefined)
@@ -50,12 +56,18 @@ export function trialKey(planId: string): Uint8Array {
  * Takes the note back, if it is that of this run, and what a killed run left of its trials. It is in nobody's way when
  * that fails: the same plan may go on.
  */
-export async function releaseCluster(cluster: LiveCluster, planId: string, place?: string): Promise<void> {
+export async function releaseCluster(
+  cluster: LiveCluster,
+  planId: string,
+  place?: string,
+  limitMs = ASK_MS,
+): Promise<void> {
+  const timeoutMs = Math.min(limitMs, ASK_MS);
   try {
     const kv = cluster.kv();
-    const { found } = await kv.get(Buffer.from(KEY), { level: { kind: 'stale' }, timeoutMs: ASK_MS });
+    const { found } = await kv.get(Buffer.from(KEY), { level: { kind: 'stale' }, timeoutMs });
     if (found !== null && noteOf(planId, place).equals(found.value))
-      for (const key of [trialKey(planId), Buffer.from(KEY)]) await kv.delete(key, { timeoutMs: ASK_MS });
+      for (const key of [trialKey(planId), Buffer.from(KEY)]) await kv.delete(key, { timeoutMs });
   } catch (error) {
     if (!(error instanceof InspectorError)) throw error;
   }

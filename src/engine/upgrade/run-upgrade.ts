@@ -42,7 +42,7 @@ export async function runUpgrade(cluster: LiveCluster, plan: UpgradePlan, run: U
   const { mostMembers = Infinity } = run;
   let isJudged = false;
   // Without a leader there are no keys to read: that is waited for, and asked again before the first restart.
-  await claimCluster(cluster, plan.planId, run.journal.place).catch((error: unknown) => {
+  await claimCluster(cluster, plan.planId, run.journal.place, run.settleMs).catch((error: unknown) => {
     if (!mayPass(error)) throw error;
   });
   for (;;) {
@@ -162,7 +162,9 @@ async function restart(
   const mayBeDone =
     begun !== undefined &&
     (plan.hookRestart === null || ['running', 'ended'].includes(standingOf(journal.restartFile(member.id)).state));
-  if (!mayBeDone) journal.add({ event: 'restart', member: member.id });
+  // A run that was killed before it started the command has noted the restart already.
+  const isNoted = begun !== undefined && begun === journal.events.findLast(({ member: id }) => id === member.id);
+  if (!mayBeDone && !isNoted) journal.add({ event: 'restart', member: member.id });
   const earlier = mayBeDone ? { agoMs: Date.now() - Date.parse(begun.at), uptimeMs: STABLE_MS[plan.kind] } : null;
   const others = await throughOthers(member, list, run);
   const presence = isRestartOnly(plan) ? await run.watchPresence(member, list, earlier) : null;
