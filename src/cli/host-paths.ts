@@ -8,8 +8,8 @@ const HOST_PATH = /^((?:\w[\w.-]*@)?(?:[A-Za-z0-9][\w.-]*|\[[0-9A-Fa-f:.%]+\])):
 /** A name whose first colon is in a time of day, such as `backup-2026-12-26T05:51:25Z.snap`. */
 const TIME_OF_DAY = /^[^:]*(?:\d:[0-5]\d:[0-5]\d|(?:[01]\d|2[0-3]):[0-5]\d(?!\d))/;
 
-/** A flag names a file or a directory if its value in the help says so: `<file>`, `<new dir>`, `<dir|.tgz>`. */
-const PATH_VALUE = /^<(?:new )?(?:file|dir|path|plan)\b[^=]*>$/;
+/** A flag names a file or a directory if its value in the help says so: `<file>`, `<new dir>`, `<index|file>`. */
+const PATH_VALUE = /^<(?:new |index\|)?(?:file|dir|path|plan)\b[^=]*>$/;
 /** Arguments that name a local file or directory. `place` and the evidence `file` are read over ssh. */
 const PATH_ARGUMENTS = [
   'plan',
