@@ -80,15 +80,17 @@ async function watchConnections(addresses: readonly Address[], isLate: boolean):
   let sign: ProcessSign = watched.length === 0 || isLate ? 'unknown' : 'same';
   const over = new AbortController();
   const hold = async (address: Address, opened: net.Socket): Promise<void> => {
-    let wasBrief = false;
+    let briefInARow = 0;
     for (let socket: Connected = opened; socket !== 'refused'; socket = await connect(address)) {
       const heldAt = performance.now();
       if (socket !== 'failed') await untilClosed(socket, over.signal);
       const isBrief = socket === 'failed' || performance.now() - heldAt < AT_ONCE_MS;
-      if (sign === 'same' && (socket === 'failed' || (isBrief && wasBrief))) sign = 'unknown';
-      if (isBrief && wasBrief) await pause(AT_ONCE_MS);
+      briefInARow = isBrief ? briefInARow + 1 : 0;
+      if (sign === 'same' && (socket === 'failed' || briefInARow > 1)) sign = 'unknown';
+      // A dying process also drops a few connections at once, and its successor may listen a tenth of a second later.
+      // The pause therefore grows slowly, so that the refusal in between is not missed.
+      if (briefInARow > 1) await pause(Math.min(briefInARow, AT_ONCE_MS));
       if (over.signal.aborted) return;
-      wasBrief = isBrief;
     }
     sign = 'restarted';
   };
