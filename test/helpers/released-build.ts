@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -9,7 +10,10 @@ export const RELEASES = ['f47823b', '582d6975'] as const;
 
 /** Builds a released version of this tool once, from its history: for members that still run it. */
 export function releasedBuild(commit: (typeof RELEASES)[number] = 'f47823b'): { bin: string } | { missing: string } {
-  const directory = path.join(os.tmpdir(), `raft-inspector-${commit}`);
+  // The build links to the packages of this checkout, so it cannot serve another checkout or outlive this one.
+  const packages = fs.realpathSync(path.join(ROOT, 'node_modules'));
+  const checkout = createHash('sha256').update(packages).digest('hex').slice(0, 12);
+  const directory = path.join(os.tmpdir(), `raft-inspector-${commit}-${checkout}`);
   const bin = path.join(directory, 'bin/run.js');
   if (fs.existsSync(bin)) return { bin };
   const run = (program: string, words: string[], cwd: string): Buffer =>
@@ -24,7 +28,7 @@ export function releasedBuild(commit: (typeof RELEASES)[number] = 'f47823b'): { 
   try {
     run('git', ['archive', '-o', path.join(aside, 'source.tar'), commit], ROOT);
     run('tar', ['-xf', 'source.tar'], aside);
-    fs.symlinkSync(fs.realpathSync(path.join(ROOT, 'node_modules')), path.join(aside, 'node_modules'));
+    fs.symlinkSync(packages, path.join(aside, 'node_modules'));
     run(process.execPath, ['scripts/build.mjs'], aside);
     fs.renameSync(aside, directory);
   } catch (error) {
