@@ -29,7 +29,7 @@ const runs = [
   },
   {
     title: `damaged members rebuilt, 1,000 from seed ${seed}`,
-    files: ['test/engine/recovery/native/salvage.test.ts'],
+    files: ['test/engine/products/embedded/recover/salvage.test.ts'],
     env: { RAFT_INSPECTOR_SALVAGE_SEEDS: '250', RAFT_INSPECTOR_SALVAGE_FROM: seed },
   },
   {

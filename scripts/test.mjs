@@ -21,7 +21,7 @@ const SECOND_LOOK_FILES = 8;
 const SLOW = [
   /^test\/(live|crash|install)\//,
   /\/long\//,
-  /^test\/engine\/practice\/(rehearsal\/(circumstances|rehearse-etcd|start-consul)|servers\/)/,
+  /^test\/engine\/(workflows\/rehearsal\/(circumstances|rehearse-etcd|start-consul)|live\/servers\/)/,
   /^test\/(commands\/recover-verify|lab\/(drills|lab-commands))\.test\.ts$/,
 ];
 const isSlow = (file) => SLOW.some((pattern) => pattern.test(file));

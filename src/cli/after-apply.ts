@@ -14,10 +14,10 @@ import {
   startHints,
 } from '../engine/model/plan.ts';
 import { isLoopback } from '../engine/raft/node/config-schema.ts';
-import { etcdClientAddresses } from '../engine/recovery/apply/others.ts';
-import { isArchive } from '../engine/recovery/apply/workplace.ts';
-import { earlierBumpFindings } from '../engine/recovery/targets/etcd/earlier-bump.ts';
-import { separateLogFlags } from '../engine/recovery/targets/etcd/layout.ts';
+import { etcdClientAddresses } from '../engine/workflows/recover/apply/others.ts';
+import { isArchive } from '../engine/workflows/recover/apply/workplace.ts';
+import { earlierBumpFindings } from '../engine/products/etcd/recover/earlier-bump.ts';
+import { separateLogFlags } from '../engine/products/etcd/recover/layout.ts';
 import { isLabMember } from './apply-consent.ts';
 import { isNamedIn } from './client-environment.ts';
 import { quote, toolCommand } from './quote.ts';

@@ -1,7 +1,7 @@
-import type { OpenedMember } from '../engine/disks/places/open.ts';
+import type { OpenedMember } from '../engine/places/open.ts';
 import type { Finding } from '../engine/model/finding.ts';
-import { checkAgreement, type Agreement } from '../engine/recovery/pick/agreement.ts';
-import { compareDisks, surveyDisks } from '../engine/recovery/pick/open-survey.ts';
+import { checkAgreement, type Agreement } from '../engine/workflows/recover/pick/agreement.ts';
+import { compareDisks, surveyDisks } from '../engine/workflows/recover/pick/open-survey.ts';
 
 /** Compares the places that were opened. One place alone is not read again. */
 export async function compareOpened(opened: readonly OpenedMember[], tool: string): Promise<Agreement> {

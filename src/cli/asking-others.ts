@@ -1,10 +1,10 @@
 import path from 'node:path';
 import { InspectorError } from '../engine/errors.ts';
-import { askOthersWith } from '../engine/live/others/ask-others.ts';
+import { askOthersWith } from '../engine/workflows/connect/ask-others.ts';
 import type { RecoveryPlan } from '../engine/model/plan.ts';
 import { withoutCredentials } from '../engine/model/secrets.ts';
-import { etcdClientAddresses } from '../engine/recovery/apply/others.ts';
-import { type ApplyWorld, REAL_WORLD } from '../engine/recovery/apply/world.ts';
+import { etcdClientAddresses } from '../engine/workflows/recover/apply/others.ts';
+import { type ApplyWorld, REAL_WORLD } from '../engine/workflows/recover/apply/world.ts';
 import { CLIENT_KINDS, clientEnvironment } from './client-environment.ts';
 import { readPem, readToken } from './credential-files.ts';
 import { checkEndpoint, withTls } from './endpoints.ts';
@@ -65,7 +65,7 @@ export async function askingWorld(
 /** A practice cluster keeps the certificates of its clients beside its members. */
 async function labFiles(dataDir: string | null): Promise<Record<'cacert' | 'cert' | 'key', string> | null> {
   if (dataDir === null) return null;
-  const { isLab, LAB_CA, LAB_CLIENT, labPaths } = await import('../engine/practice/lab/lab-file.ts');
+  const { isLab, LAB_CA, LAB_CLIENT, labPaths } = await import('../engine/workflows/lab/lab-file.ts');
   const lab = path.dirname(path.resolve(dataDir));
   if (!isLab(lab)) return null;
   return {

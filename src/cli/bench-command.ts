@@ -3,7 +3,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { Flags } from '@oclif/core';
 import { EXIT, UsageError } from '../engine/errors.ts';
-import { cannotWrite } from '../engine/files/new-file.ts';
+import { cannotWrite } from '../engine/system/new-file.ts';
 import {
   type BenchLimit,
   type BenchRecord,
@@ -86,8 +86,8 @@ export abstract class BenchCommand extends BaseCommand<BenchRecord> {
     flags: Values<typeof benchFlags & { against: typeof againstFlag }>,
   ): Promise<Answer<BenchRecord>> {
     const [{ baselineLimits, thisMachine }, { runBench }] = await Promise.all([
-      import('../engine/practice/bench/baseline.ts'),
-      import('../engine/practice/bench/run-bench.ts'),
+      import('../engine/workflows/bench/baseline.ts'),
+      import('../engine/workflows/bench/run-bench.ts'),
     ]);
     const { output, baseline, tolerance = 0, scratch = os.tmpdir(), against } = flags;
     if (output !== undefined) checkNew(output);

@@ -3,8 +3,8 @@ import path from 'node:path';
 import { InspectorError, UsageError } from '../engine/errors.ts';
 import { type RecoveryPlan, shortPlanId } from '../engine/model/plan.ts';
 import { parsePlan } from '../engine/model/plan-schema.ts';
-import { isDirectory, isFile } from '../engine/disks/readers/file-source.ts';
-import { caseDirectory, refuseInsideData, writeNewFile } from '../engine/recovery/case/case-directory.ts';
+import { isDirectory, isFile } from '../engine/system/file-source.ts';
+import { caseDirectory, refuseInsideData, writeNewFile } from '../engine/workflows/recover/case/case-directory.ts';
 import {
   appendTranscript,
   caseDirectories,
@@ -16,9 +16,9 @@ import {
   planFiles,
   planIn,
   readPlanText,
-} from '../engine/recovery/case/case-files.ts';
-import { planAt } from '../engine/recovery/plan/copies.ts';
-import { operatorName } from '../engine/recovery/plan/operator.ts';
+} from '../engine/workflows/recover/case/case-files.ts';
+import { planAt } from '../engine/workflows/recover/plan/copies.ts';
+import { operatorName } from '../engine/workflows/recover/plan/operator.ts';
 import { ChangeCommand } from './change-command.ts';
 import { escapeControl } from './escape.ts';
 import { writeError } from './output.ts';

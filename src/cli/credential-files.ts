@@ -1,5 +1,5 @@
 import { UnreadableError } from '../engine/errors.ts';
-import { readTextFile } from '../engine/files/text-file.ts';
+import { readTextFile } from '../engine/system/text-file.ts';
 import type { ClientEnvironment } from './client-environment.ts';
 import { quote } from './quote.ts';
 

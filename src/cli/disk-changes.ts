@@ -1,7 +1,7 @@
 import { EXIT, type ExitCode, InspectorError, PartialError } from '../engine/errors.ts';
 import type { ApplyReport, UndoReport } from '../engine/model/apply-report.ts';
 import type { RecoveryPlan } from '../engine/model/plan.ts';
-import { type OnStep, type Prepared, refusalOf, stepOf } from '../engine/recovery/apply/run-steps.ts';
+import { type OnStep, type Prepared, refusalOf, stepOf } from '../engine/workflows/recover/apply/run-steps.ts';
 import type { Answer } from './answer.ts';
 import { isLabMember, refusalFindings } from './apply-consent.ts';
 import { consentTo, shortId } from './consent.ts';

@@ -1,4 +1,4 @@
-import { type DoctorCheck, standingOf, stateOf } from '../engine/doctor/check.ts';
+import { type DoctorCheck, standingOf, stateOf } from '../engine/workflows/doctor/check.ts';
 import { EXIT, type ExitCode } from '../engine/errors.ts';
 import { finding, type Finding } from '../engine/model/finding.ts';
 

@@ -1,6 +1,6 @@
 import type { LogPosition } from '../engine/raft/core/types.ts';
 import { UsageError } from '../engine/errors.ts';
-import type { OperatorFacts } from '../engine/recovery/pick/facts.ts';
+import type { OperatorFacts } from '../engine/workflows/recover/pick/facts.ts';
 import { flagsIn, listOf } from './flags.ts';
 import type { Values } from './respell.ts';
 

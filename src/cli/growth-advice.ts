@@ -1,8 +1,8 @@
 import type { ClusterKind } from '../engine/live/cluster.ts';
-import type { MembershipPlan } from '../engine/live/membership-plan.ts';
+import type { MembershipPlan } from '../engine/workflows/membership/plan.ts';
 import { joinCaution, type ManualStep, retireWords } from '../engine/model/old-members.ts';
-import { caseDirectory } from '../engine/recovery/case/case-directory.ts';
-import { planFiles } from '../engine/recovery/case/case-files.ts';
+import { caseDirectory } from '../engine/workflows/recover/case/case-directory.ts';
+import { planFiles } from '../engine/workflows/recover/case/case-files.ts';
 import { toolCommand } from './quote.ts';
 import { manualLines } from './render/manual-steps.ts';
 import type { Lines, Style } from './render/style.ts';

@@ -1,6 +1,6 @@
 import path from 'node:path';
 import { Flags } from '@oclif/core';
-import type { LabStatus } from '../engine/practice/lab/orders.ts';
+import type { LabStatus } from '../engine/workflows/lab/orders.ts';
 import type { Answer } from './answer.ts';
 import { showDuration } from './measure.ts';
 import { writeError } from './output.ts';

@@ -1,6 +1,6 @@
 // The process behind a practice cluster, an entry of its own in the bundle: `lab up` starts it, detached.
 // Arguments: the directory of the lab, its lifetime in milliseconds, and how the tool is run.
-import { LabSupervisor } from '../engine/practice/lab/supervisor.ts';
+import { LabSupervisor } from '../engine/workflows/lab/supervisor.ts';
 
 const [dir = '', lifetime = '', file = '', ...args] = process.argv.slice(2);
 const options = { dir, program: [file, ...args] as const, lifetimeMs: Number(lifetime) };

@@ -1,6 +1,6 @@
 import path from 'node:path';
-import { isLoopback, hostOf } from '../engine/doctor/cluster/host-commands.ts';
-import { isAmong } from '../engine/doctor/cluster/standing.ts';
+import { isLoopback, hostOf } from '../engine/workflows/doctor/cluster/host-commands.ts';
+import { isAmong } from '../engine/workflows/doctor/cluster/standing.ts';
 import type { ClusterKind } from '../engine/live/cluster.ts';
 import type { LiveMember, MemberList } from '../engine/live/member-list.ts';
 import type { MemberId } from '../engine/raft/core/types.ts';

@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
 import { UsageError } from '../engine/errors.ts';
-import { CLUSTER_KINDS, openLiveCluster } from '../engine/live/registry.ts';
+import { CLUSTER_KINDS, openLiveCluster } from '../engine/workflows/connect/registry.ts';
 import type { Connection } from '../engine/live/connection.ts';
 import type { ClusterKind, LiveCluster } from '../engine/live/cluster.ts';
 import { CLIENT_KINDS, type ClientEnvironment, clientEnvironment, isNamedIn } from './client-environment.ts';
@@ -83,7 +83,7 @@ async function connectionOfLab(directory: string, flags: LiveFlagValues): Promis
   const [other] = respell(liveFlags, kind === 'native' ? others : { ...others, 'cluster-kind': kind });
   if (other !== undefined)
     throw new UsageError(`--lab already says how to connect: leave out ${other}`, 'Use one or the other');
-  const { endpoints, clusterId, tls } = (await import('../engine/practice/lab/lab-file.ts')).readLab(directory);
+  const { endpoints, clusterId, tls } = (await import('../engine/workflows/lab/lab-file.ts')).readLab(directory);
   return ['native', { endpoints, clusterId, tls }];
 }
 
@@ -91,7 +91,7 @@ async function connectionOfLab(directory: string, flags: LiveFlagValues): Promis
 async function withProfile(flags: LiveFlagValues, env: NodeJS.ProcessEnv): Promise<LiveFlagValues> {
   const name = flags.profile ?? env['RAFT_INSPECTOR_PROFILE'];
   if (name === undefined || name === '') return flags;
-  const { readProfile } = await import('../engine/live/profile.ts');
+  const { readProfile } = await import('../engine/workflows/connect/profile.ts');
   const profile = await readProfile(name, env);
   const kind = (flags['cluster-kind'] ?? profile['cluster-kind']) as ClusterKind | undefined;
   const client = kind === undefined || kind === 'native' ? null : clientEnvironment(kind, env);
@@ -205,7 +205,7 @@ function connectionOfKind(
 
 /** Where no member answers, the calls that follow say so. */
 async function detect(connection: Connection): Promise<ClusterKind> {
-  const { detectKind } = await import('../engine/live/detect.ts');
+  const { detectKind } = await import('../engine/workflows/connect/detect.ts');
   return (await detectKind(connection)) ?? 'native';
 }
 

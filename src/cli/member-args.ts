@@ -41,7 +41,7 @@ export async function addressOf(id: string, given: string | undefined, lab: stri
   if (given !== undefined) return checkAddress(given);
   if (lab === undefined)
     throw new UsageError(`no address given for ${id}`, 'Add it after the id, as host:port: 10.0.0.14:7001');
-  const { readLab } = await import('../engine/practice/lab/lab-file.ts');
+  const { readLab } = await import('../engine/workflows/lab/lab-file.ts');
   const address = readLab(lab).members.find((member) => member.id === id)?.address;
   if (address !== undefined) return address;
   throw new UsageError(

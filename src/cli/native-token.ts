@@ -1,5 +1,5 @@
 import { InspectorError, UnreadableError } from '../engine/errors.ts';
-import { readTextFile } from '../engine/files/text-file.ts';
+import { readTextFile } from '../engine/system/text-file.ts';
 import { escapeControl } from './escape.ts';
 import { writeError } from './output.ts';
 

@@ -1,6 +1,6 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import type { PickOutcome } from '../engine/recovery/pick/pick-outcome.ts';
+import type { PickOutcome } from '../engine/workflows/recover/pick/pick-outcome.ts';
 import { commandLine } from './quote.ts';
 
 /**

@@ -10,8 +10,8 @@ import {
 } from '../engine/errors.ts';
 import type { Finding } from '../engine/model/finding.ts';
 import type { MemberReading, Progress } from '../engine/model/reading.ts';
-import { type OpenedMember, type OpenOptions, openPlaces } from '../engine/disks/places/open.ts';
-import { unreadableFinding } from '../engine/disks/places/unreadable.ts';
+import { type OpenedMember, type OpenOptions, openPlaces } from '../engine/places/open.ts';
+import { unreadableFinding } from '../engine/places/unreadable.ts';
 import { encryptionFlags, type EncryptionFlagValues, keysFrom } from './encryption-flags.ts';
 import { walDirFlag } from './flags.ts';
 import { withWaysOut } from './wrong-place.ts';

@@ -105,7 +105,7 @@ function connectionOf(
 
 async function configured({ from }: Source) {
   if (from === undefined) return null;
-  const { connectionTo, serverFrom } = await import('../engine/disks/places/from.ts');
+  const { connectionTo, serverFrom } = await import('../engine/places/from.ts');
   const server = await serverFrom(from);
   return { ...server, connection: connectionTo(server) };
 }

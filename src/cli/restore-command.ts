@@ -1,11 +1,11 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import type { MemberReport } from '../engine/model/member-report.ts';
-import { hasWholeDb, snapshotLeftOf, waysOutOfFindings } from '../engine/recovery/pick/advice.ts';
-import { whichCluster } from '../engine/recovery/pick/lineage.ts';
-import type { PickOutcome } from '../engine/recovery/pick/pick-outcome.ts';
-import { NoSourceError } from '../engine/recovery/plan/refusals.ts';
-import { UNVERIFIED } from '../engine/recovery/restore/restore.ts';
+import { hasWholeDb, snapshotLeftOf, waysOutOfFindings } from '../engine/workflows/recover/pick/advice.ts';
+import { whichCluster } from '../engine/workflows/recover/pick/lineage.ts';
+import type { PickOutcome } from '../engine/workflows/recover/pick/pick-outcome.ts';
+import { NoSourceError } from '../engine/workflows/recover/plan/refusals.ts';
+import { UNVERIFIED } from '../engine/workflows/recover/restore/restore.ts';
 import { commandLine, toolCommand } from './quote.ts';
 
 /**

@@ -1,10 +1,10 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { UnreadableError, UsageError } from '../engine/errors.ts';
-import { readTextFile } from '../engine/files/text-file.ts';
+import { readTextFile } from '../engine/system/text-file.ts';
 import { isRecord } from '../engine/model/is-record.ts';
 import { PLAN_FORMAT } from '../engine/model/plan.ts';
-import type { RunbookFile } from '../engine/runbook/runbook-file.ts';
+import type { RunbookFile } from '../engine/workflows/runbook/runbook-file.ts';
 import { toolCommand } from './quote.ts';
 import { yamlLines } from './yaml-lines.ts';
 
@@ -32,7 +32,7 @@ export async function openRunbook(word: string, env: NodeJS.ProcessEnv = process
       'Write it as YAML: raft-inspector runbook render -o <file>.yaml',
     );
   const text = readTextFile(word, MAX_BYTES);
-  const { RUNBOOK_FILE, isPlaceholder, placeholderIn } = await import('../engine/runbook/runbook-file.ts');
+  const { RUNBOOK_FILE, isPlaceholder, placeholderIn } = await import('../engine/workflows/runbook/runbook-file.ts');
   const value = await parseYaml(word, text);
   const lineOf = await yamlLines(text);
   const parsed = RUNBOOK_FILE.safeParse(value);

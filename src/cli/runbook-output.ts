@@ -2,9 +2,9 @@ import crypto from 'node:crypto';
 import os from 'node:os';
 import { UsageError } from '../engine/errors.ts';
 import { plainText } from '../engine/model/markdown-text.ts';
-import { renderMarkdown } from '../engine/runbook/markdown.ts';
-import { blanksIn, introOf, type Runbook } from '../engine/runbook/runbook.ts';
-import { renderScript } from '../engine/runbook/shell-script.ts';
+import { renderMarkdown } from '../engine/workflows/runbook/markdown.ts';
+import { blanksIn, introOf, type Runbook } from '../engine/workflows/runbook/runbook.ts';
+import { renderScript } from '../engine/workflows/runbook/shell-script.ts';
 import { toYaml } from './yaml-output.ts';
 
 export type RunbookFormat = 'md' | 'sh' | 'yaml';
@@ -34,7 +34,7 @@ export async function runbookText(runbook: Runbook, format: RunbookFormat): Prom
   const directory = process.cwd();
   if (format === 'md') return renderMarkdown(runbook, { host: os.hostname(), directory });
   if (format === 'sh') return renderScript(runbook, { directory });
-  const { fileOf } = await import('../engine/runbook/runbook-file.ts');
+  const { fileOf } = await import('../engine/workflows/runbook/runbook-file.ts');
   const blanks = blanksIn(runbook);
   const head = [
     `Runbook: ${plainText(runbook.title)}`,

@@ -1,8 +1,8 @@
 import path from 'node:path';
 import fs from 'node:fs';
 import { UsageError } from '../engine/errors.ts';
-import type { FileStep, RunbookFile } from '../engine/runbook/runbook-file.ts';
-import type { RunbookRun } from '../engine/runbook/run-runbook.ts';
+import type { FileStep, RunbookFile } from '../engine/workflows/runbook/runbook-file.ts';
+import type { RunbookRun } from '../engine/workflows/runbook/run-runbook.ts';
 import { escapeControl, escapeLine } from './escape.ts';
 import { manner } from './manner.ts';
 import { isTerminal, writeError } from './output.ts';

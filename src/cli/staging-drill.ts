@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import { UsageError } from '../engine/errors.ts';
 import type { MemberList } from '../engine/live/member-list.ts';
-import type { DrillOptions } from '../engine/practice/drill/run.ts';
-import type { Scenario } from '../engine/practice/drill/scenario.ts';
-import type { DrillSource } from '../engine/practice/drill/source.ts';
-import { hookLine, StagingJournal } from '../engine/practice/drill/staging/staging-journal.ts';
+import type { DrillOptions } from '../engine/workflows/drill/run.ts';
+import type { Scenario } from '../engine/workflows/drill/scenario.ts';
+import type { DrillSource } from '../engine/workflows/drill/source.ts';
+import { hookLine, StagingJournal } from '../engine/workflows/drill/staging/staging-journal.ts';
 import { consentTo } from './consent.ts';
 import { escapeLine } from './escape.ts';
 import { withCluster } from './live-command.ts';
@@ -43,9 +43,9 @@ type Work<T> = (source: DrillSource, staging: Staging) => Promise<T>;
  */
 export async function onStagingCluster<T>(source: DrillSource, work: Work<T>, words: StagingWords): Promise<T> {
   const hooks = hooksOf(words);
-  const { refuseScenario } = await import('../engine/practice/drill/staging/staging-plan.ts');
-  const { scenarioOf } = await import('../engine/practice/drill/scenarios/index.ts');
-  const { startEarlier, undoEarlier } = await import('../engine/practice/drill/staging/take-back.ts');
+  const { refuseScenario } = await import('../engine/workflows/drill/staging/staging-plan.ts');
+  const { scenarioOf } = await import('../engine/workflows/drill/scenarios/index.ts');
+  const { startEarlier, undoEarlier } = await import('../engine/workflows/drill/staging/take-back.ts');
   const scenario = scenarioOf(source.file.scenario);
   refuseScenario(scenario);
   const journal = new StagingJournal(words.history);
@@ -77,9 +77,9 @@ async function agreed<T>(
   { source, scenario, hooks, journal, words }: Asked,
   work: Work<T>,
 ): Promise<T> {
-  const { planStaging, tryKey } = await import('../engine/practice/drill/staging/staging-plan.ts');
-  const { takeKeysBack } = await import('../engine/practice/drill/staging/take-back.ts');
-  const { claimCluster } = await import('../engine/upgrade/claim.ts');
+  const { planStaging, tryKey } = await import('../engine/workflows/drill/staging/staging-plan.ts');
+  const { takeKeysBack } = await import('../engine/workflows/drill/staging/take-back.ts');
+  const { claimCluster } = await import('../engine/workflows/upgrade/claim.ts');
   const list = await cluster.memberList({ timeoutMs: ASK_MS });
   const { clusterId } = list;
   const runId = `drill-${randomBytes(4).toString('hex')}`;

@@ -1,10 +1,10 @@
 import type { Progress } from '../engine/model/reading.ts';
-import type { OpenedMember } from '../engine/disks/places/open.ts';
-import type { OperatorFacts } from '../engine/recovery/pick/facts.ts';
-import { compareDisks, surveyDisks, type SurveyedDisk } from '../engine/recovery/pick/open-survey.ts';
-import { examine } from '../engine/recovery/pick/pick.ts';
-import type { PickOutcome } from '../engine/recovery/pick/pick-outcome.ts';
-import { NoSourceError } from '../engine/recovery/plan/refusals.ts';
+import type { OpenedMember } from '../engine/places/open.ts';
+import type { OperatorFacts } from '../engine/workflows/recover/pick/facts.ts';
+import { compareDisks, surveyDisks, type SurveyedDisk } from '../engine/workflows/recover/pick/open-survey.ts';
+import { examine } from '../engine/workflows/recover/pick/pick.ts';
+import type { PickOutcome } from '../engine/workflows/recover/pick/pick-outcome.ts';
+import { NoSourceError } from '../engine/workflows/recover/plan/refusals.ts';
 import { type FactFlagValues, factsFrom } from './fact-flags.ts';
 import { openNamed, type PlaceFlagValues, refuseUnpermitted, wrongPlaces } from './places.ts';
 import { hashKey, type Redaction } from './redact.ts';

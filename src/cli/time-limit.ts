@@ -1,5 +1,5 @@
 import dns from 'node:dns';
-import { setTimeLimit } from '../engine/files/time-limit.ts';
+import { setTimeLimit } from '../engine/system/time-limit.ts';
 import { stoppableLookup } from '../engine/live/others/lookup.ts';
 
 /** Commands apply `--timeout` to their own calls, and can then say what was slow. They get this long to do so. */

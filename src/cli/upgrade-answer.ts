@@ -2,8 +2,8 @@ import { EXIT } from '../engine/errors.ts';
 import type { MemberList } from '../engine/live/member-list.ts';
 import { unreadFindings } from '../engine/live/unread-endpoints.ts';
 import { finding, type Finding } from '../engine/model/finding.ts';
-import type { UpgradePlan } from '../engine/upgrade/upgrade-plan.ts';
-import type { UpgradeReport } from '../engine/upgrade/upgrade-report.ts';
+import type { UpgradePlan } from '../engine/workflows/upgrade/upgrade-plan.ts';
+import type { UpgradeReport } from '../engine/workflows/upgrade/upgrade-report.ts';
 import type { Answer } from './answer.ts';
 import { upgradeReportLines } from './render/upgrade.ts';
 

@@ -1,10 +1,10 @@
 import { RefusedError, UsageError } from '../engine/errors.ts';
 import type { LiveCluster } from '../engine/live/cluster.ts';
 import type { MemberList } from '../engine/live/member-list.ts';
-import { writeNewFile } from '../engine/recovery/case/case-directory.ts';
-import { readTextFile } from '../engine/files/text-file.ts';
-import { withBoundedAliases } from '../engine/files/yaml-aliases.ts';
-import { UPGRADE_PLAN, type UpgradePlan } from '../engine/upgrade/upgrade-plan.ts';
+import { writeNewFile } from '../engine/workflows/recover/case/case-directory.ts';
+import { readTextFile } from '../engine/system/text-file.ts';
+import { withBoundedAliases } from '../engine/system/yaml-aliases.ts';
+import { UPGRADE_PLAN, type UpgradePlan } from '../engine/workflows/upgrade/upgrade-plan.ts';
 import type { LiveFlagValues } from './live-flags.ts';
 import { toYaml } from './yaml-output.ts';
 

@@ -2,19 +2,19 @@ import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { InspectorError, RefusedError } from '../engine/errors.ts';
-import { verifySnapshotPath } from '../engine/disks/readers/snapshots/index.ts';
+import { verifySnapshotPath } from '../engine/workflows/snapshot/index.ts';
 import {
   compareVaultMarks,
   readVaultMarks,
   type Sameness,
   type SnapshotOrigin,
-} from '../engine/disks/readers/snapshots/origin.ts';
+} from '../engine/disk/snapshots/origin.ts';
 import type { ClusterKind, LiveCluster } from '../engine/live/cluster.ts';
 import type { MemberList } from '../engine/live/member-list.ts';
 import type { CheckLine } from '../engine/model/check-line.ts';
 import type { SnapshotFileReport } from '../engine/model/snapshot-file.ts';
-import type { UpgradePlan } from '../engine/upgrade/upgrade-plan.ts';
-import { isWholeCopy } from '../engine/disks/readers/snapshots/check-list.ts';
+import type { UpgradePlan } from '../engine/workflows/upgrade/upgrade-plan.ts';
+import { isWholeCopy } from '../engine/disk/snapshots/check-list.ts';
 
 /** What `snapshot save` writes for each kind of cluster. */
 const FORMATS: Readonly<Record<ClusterKind, SnapshotFileReport['format']>> = {

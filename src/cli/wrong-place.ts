@@ -1,9 +1,9 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import type { OpenedMember } from '../engine/disks/places/open.ts';
-import { isNotData } from '../engine/files/not-data.ts';
-import { detectReader } from '../engine/disks/readers/index.ts';
-import { isBackupFile } from '../engine/disks/readers/snapshots/backups.ts';
+import type { OpenedMember } from '../engine/places/open.ts';
+import { isNotData } from '../engine/system/not-data.ts';
+import { detectReader } from '../engine/products/readers.ts';
+import { isBackupFile } from '../engine/workflows/snapshot/backups.ts';
 import { type InspectorError, UnknownStoreError } from '../engine/errors.ts';
 import { commandLine, toolCommand } from './quote.ts';
 

@@ -30,7 +30,7 @@ values, and the names of drills and plans, without starting this tool.`;
     const shell = SHELLS.find((name) => name === asked);
     if (shell === undefined)
       throw new UsageError('no shell given, and $SHELL is not bash, zsh or fish', 'Add bash, zsh or fish');
-    const { catalogue } = await import('../engine/practice/drill/scenarios/index.ts');
+    const { catalogue } = await import('../engine/workflows/drill/scenarios/index.ts');
     const drills = catalogue().map(({ name }) => name);
     const commands = this.config.commands as unknown as ManifestCommand[];
     const lines = completionScript(shell, vocabularyOf(commands, { 'drill:run': drills, 'drill:init': drills }));

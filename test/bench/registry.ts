@@ -9,7 +9,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { ChildServer } from '../../src/engine/practice/servers/child-server.ts';
+import { ChildServer } from '../../src/engine/live/servers/child-server.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import { type Answer, LeanHttp } from './lean-http.ts';
 

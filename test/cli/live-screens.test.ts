@@ -8,7 +8,7 @@ import { createStyle } from '../../src/cli/render/style.ts';
 import { jsonValue } from '../../src/cli/value-words.ts';
 import { findingsOf } from '../../src/commands/member/list.ts';
 import { finding } from '../../src/engine/model/finding.ts';
-import { planMembership } from '../../src/engine/live/membership-plan.ts';
+import { planMembership } from '../../src/engine/workflows/membership/plan.ts';
 import { down, listOf, member } from '../helpers/fake-live-cluster.ts';
 
 const healthy = listOf([

@@ -4,10 +4,10 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { movePeersFile } from '../../src/cli/peers-file.ts';
-import { openPlaces } from '../../src/engine/disks/places/open.ts';
-import { surveyDisks } from '../../src/engine/recovery/pick/open-survey.ts';
-import { examine } from '../../src/engine/recovery/pick/pick.ts';
-import type { PickOutcome } from '../../src/engine/recovery/pick/pick-outcome.ts';
+import { openPlaces } from '../../src/engine/places/open.ts';
+import { surveyDisks } from '../../src/engine/workflows/recover/pick/open-survey.ts';
+import { examine } from '../../src/engine/workflows/recover/pick/pick.ts';
+import type { PickOutcome } from '../../src/engine/workflows/recover/pick/pick-outcome.ts';
 import { CONSUL_DISKS, layConsulDisk } from '../helpers/consul-disks.ts';
 
 describe('a peers.json that keeps a Consul server from starting', () => {

@@ -4,9 +4,9 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { restoreCommands } from '../../src/cli/restore-command.ts';
-import { openPlaces } from '../../src/engine/disks/places/open.ts';
-import { surveyDisks } from '../../src/engine/recovery/pick/open-survey.ts';
-import { examine } from '../../src/engine/recovery/pick/pick.ts';
+import { openPlaces } from '../../src/engine/places/open.ts';
+import { surveyDisks } from '../../src/engine/workflows/recover/pick/open-survey.ts';
+import { examine } from '../../src/engine/workflows/recover/pick/pick.ts';
 import { EtcdWalWriter, putRequest } from '../helpers/etcd-wal-writer.ts';
 
 const CASE = path.resolve('fixtures/cases/etcd-read/db-behind-snapshot.tar.gz');

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import type { HostReport } from '../../src/engine/doctor/host/examine-host.ts';
+import type { HostReport } from '../../src/engine/workflows/doctor/host/examine-host.ts';
 import { BIN, type Envelope, ensureBuilt, runCli, runJson } from '../helpers/cli.ts';
 import { copyMember } from '../helpers/corpus.ts';
 import { skipSaying } from '../helpers/skip-without.ts';

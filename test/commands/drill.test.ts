@@ -3,8 +3,8 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import type { DrillRecord } from '../../src/engine/model/drill-record.ts';
-import type { DrillComparison } from '../../src/engine/practice/drill/compare.ts';
-import type { ScenarioStanding } from '../../src/engine/practice/drill/history.ts';
+import type { DrillComparison } from '../../src/engine/workflows/drill/compare.ts';
+import type { ScenarioStanding } from '../../src/engine/workflows/drill/history.ts';
 import { drillRecord } from '../helpers/drill-record.ts';
 import { ensureBuilt, type Envelope, runCli, runJson } from '../helpers/cli.ts';
 

@@ -3,10 +3,10 @@ import path from 'node:path';
 import { decodedFields } from '../../src/cli/render/log.ts';
 import { memberLines } from '../../src/cli/render/members.ts';
 import { createStyle } from '../../src/cli/render/style.ts';
-import { fsck } from '../../src/engine/disks/inspect/fsck.ts';
+import { fsck } from '../../src/engine/workflows/inspect/fsck.ts';
 import type { MemberReading } from '../../src/engine/model/reading.ts';
-import { openPlaces } from '../../src/engine/disks/places/open.ts';
-import { decoderFor } from '../../src/engine/disks/readers/decoders.ts';
+import { openPlaces } from '../../src/engine/places/open.ts';
+import { decoderFor } from '../../src/engine/workflows/inspect/decoders.ts';
 import { unpackCase } from '../helpers/corpus.ts';
 
 async function readCase(name: string, members: string[]): Promise<MemberReading[]> {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { bumpedRevision, type RecoveryPlan } from '../../src/engine/model/plan.ts';
-import { IDS, makeMember, type MemberToMake } from '../engine/recovery/etcd/member.ts';
+import { IDS, makeMember, type MemberToMake } from '../engine/products/etcd/recover/member.ts';
 import { ensureBuilt, runCli, runJson } from '../helpers/cli.ts';
 
 const RESTART = /restart kube-apiserver, kube-controller-manager and kube-scheduler/;

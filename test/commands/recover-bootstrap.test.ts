@@ -5,7 +5,7 @@ import os from 'node:os';
 import path from 'node:path';
 import type { BootstrapReport } from '../../src/commands/recover/bootstrap.ts';
 import { planText } from '../../src/engine/model/plan-schema.ts';
-import { readerFor } from '../../src/engine/disks/readers/index.ts';
+import { readerFor } from '../../src/engine/products/readers.ts';
 import { CORPUS } from '../helpers/corpus.ts';
 import { ensureBuilt, type Ran, runCli } from '../helpers/cli.ts';
 import { skipWithout } from '../helpers/skip-without.ts';

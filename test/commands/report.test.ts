@@ -6,7 +6,7 @@ import os from 'node:os';
 import path from 'node:path';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
 import type { ReportPage } from '../../src/engine/model/report-page.ts';
-import { renderRunbook } from '../../src/engine/runbook/recovery-runbook.ts';
+import { renderRunbook } from '../../src/engine/workflows/runbook/recovery-runbook.ts';
 import { quote } from '../../src/cli/quote.ts';
 import { reportFormat } from '../../src/cli/report-output.ts';
 import { CORPUS } from '../helpers/corpus.ts';

@@ -4,7 +4,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { thisHost } from '../../src/engine/raft/adapters/host-facts.ts';
-import type { RunbookStanding } from '../../src/engine/runbook/runbook-report.ts';
+import type { RunbookStanding } from '../../src/engine/workflows/runbook/runbook-report.ts';
 import { ensureBuilt, type Ran, runCli, runJson } from '../helpers/cli.ts';
 
 const HEAD = 'format: raft-inspector/runbook/v1\ntitle: move the front ends\n';

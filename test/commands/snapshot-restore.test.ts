@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import type { RestoreReport } from '../../src/engine/recovery/restore/restore.ts';
+import type { RestoreReport } from '../../src/engine/workflows/recover/restore/restore.ts';
 import { unpackCase } from '../helpers/corpus.ts';
 import { ensureBuilt, type Ran, runCli } from '../helpers/cli.ts';
 

@@ -4,7 +4,7 @@ const ABOUT_THE_CASE = 'about the case, not about bytes that are read';
 const ABOUT_THE_TOOL = 'names the tool that made the truth';
 const OUTSIDE_THE_REPORT = 'a detail of the store that no report of the contract carries';
 const COMPARED_BY_THE_BACKEND_TESTS =
-  'not in a report; test/engine/disks/readers/etcd/db/corpus.test.ts compares it with the backend reader';
+  'not in a report; test/engine/products/etcd/disk/db/corpus.test.ts compares it with the backend reader';
 const ONLY_ITS_REST = 'compared wherever the library read a value; the rest is its error text, null, or an empty list';
 const WHAT_THE_SERVER_DID =
   'what the real server did with a changed copy afterwards; its outcome is compared with `startable`';

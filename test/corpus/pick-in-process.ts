@@ -1,7 +1,7 @@
 import type { MemberReading } from '../../src/engine/model/reading.ts';
-import { collectEvidence } from '../../src/engine/recovery/pick/collect.ts';
-import { comparePairs } from '../../src/engine/recovery/pick/divergence.ts';
-import { examine } from '../../src/engine/recovery/pick/pick.ts';
+import { collectEvidence } from '../../src/engine/workflows/recover/pick/collect.ts';
+import { comparePairs } from '../../src/engine/workflows/recover/pick/divergence.ts';
+import { examine } from '../../src/engine/workflows/recover/pick/pick.ts';
 import type { TruthComparison } from '../helpers/truth-fields.ts';
 import { compareCommonPrefixes, comparePick } from './pick-truth.ts';
 

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import path from 'node:path';
-import { START_BLOCKER } from '../../src/engine/files/start-blocker.ts';
+import { START_BLOCKER } from '../../src/engine/system/start-blocker.ts';
 import type { RecoveryPlan, Swap } from '../../src/engine/model/plan.ts';
-import { applyPlan } from '../../src/engine/recovery/apply/apply.ts';
-import { verifyBackup } from '../../src/engine/recovery/apply/backup.ts';
-import { Journal } from '../../src/engine/recovery/apply/journal.ts';
-import { undoPlan } from '../../src/engine/recovery/apply/undo.ts';
+import { applyPlan } from '../../src/engine/workflows/recover/apply/apply.ts';
+import { verifyBackup } from '../../src/engine/workflows/recover/apply/backup.ts';
+import { Journal } from '../../src/engine/workflows/recover/apply/journal.ts';
+import { undoPlan } from '../../src/engine/workflows/recover/apply/undo.ts';
 import {
   FAKE_CHANGES,
   FAKE_DATA,

@@ -1,11 +1,11 @@
 import fs from 'node:fs';
 import process from 'node:process';
-import { REAL_FILES } from '../../src/engine/files/file-ops.ts';
+import { REAL_FILES } from '../../src/engine/system/file-ops.ts';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
-import { applyPlan } from '../../src/engine/recovery/apply/apply.ts';
-import { undoPlan } from '../../src/engine/recovery/apply/undo.ts';
-import { type ApplyWorld, OFFLINE_WORLD } from '../../src/engine/recovery/apply/world.ts';
-import { restoreSnapshot, type RestoreRequest } from '../../src/engine/recovery/restore/restore.ts';
+import { applyPlan } from '../../src/engine/workflows/recover/apply/apply.ts';
+import { undoPlan } from '../../src/engine/workflows/recover/apply/undo.ts';
+import { type ApplyWorld, OFFLINE_WORLD } from '../../src/engine/workflows/recover/apply/world.ts';
+import { restoreSnapshot, type RestoreRequest } from '../../src/engine/workflows/recover/restore/restore.ts';
 import { FAKE_OPTIONS, fakeTarget } from '../helpers/fake-recovery.ts';
 
 /** What a child is to do, and where it ends itself by SIGKILL: before or after its n-th call that changes a file; 0 never. */

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import path from 'node:path';
-import { makeDirectories, removeTree, replaceDurably, syncPath } from '../../src/engine/files/durable.ts';
+import { makeDirectories, removeTree, replaceDurably, syncPath } from '../../src/engine/system/durable.ts';
 import type { RecoveryPlan, Swap } from '../../src/engine/model/plan.ts';
-import { applyPlan } from '../../src/engine/recovery/apply/apply.ts';
-import { fence } from '../../src/engine/recovery/apply/fence.ts';
-import { undoPlan } from '../../src/engine/recovery/apply/undo.ts';
-import { MOVED_ON } from '../../src/engine/recovery/apply/workplace.ts';
+import { applyPlan } from '../../src/engine/workflows/recover/apply/apply.ts';
+import { fence } from '../../src/engine/workflows/recover/apply/fence.ts';
+import { undoPlan } from '../../src/engine/workflows/recover/apply/undo.ts';
+import { MOVED_ON } from '../../src/engine/workflows/recover/apply/workplace.ts';
 import { FAKE_CHANGES, FAKE_DATA, FAKE_FILES, FAKE_OPTIONS, fakePlan, plantFake } from '../helpers/fake-recovery.ts';
 import { mountedWorld } from '../helpers/mounts.ts';
 import { SimulatedFiles } from '../helpers/simulated-files.ts';

@@ -1,7 +1,7 @@
 import fs from 'node:fs';
-import { fnv1a64 } from '../../src/engine/disks/readers/bbolt/bytes.ts';
-import { FREELIST_FLAG, LEAF_FLAG } from '../../src/engine/disks/readers/bbolt/page.ts';
-import { pageImage, PageWriter, writeTree, type PageRow } from '../../src/engine/disks/writers/bbolt/fresh-pages.ts';
+import { fnv1a64 } from '../../src/engine/formats/bbolt/bytes.ts';
+import { FREELIST_FLAG, LEAF_FLAG } from '../../src/engine/formats/bbolt/page.ts';
+import { pageImage, PageWriter, writeTree, type PageRow } from '../../src/engine/formats/bbolt/write/fresh-pages.ts';
 
 // Writes bbolt files over the pages of the product's own writer (writers/bbolt/fresh-file.ts), with what only tests want: a bucket inside
 // the root page or not, as they say, and files over files.

@@ -1,10 +1,10 @@
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import { BoltFile } from '../../src/engine/disks/readers/bbolt/file.ts';
-import { FileSource } from '../../src/engine/disks/readers/file-source.ts';
-import { boltCounter } from '../../src/engine/disks/writers/hashicorp/bolt-store.ts';
-import { rewriteBolt } from '../../src/engine/disks/writers/bbolt/fresh-file-from.ts';
+import { BoltFile } from '../../src/engine/formats/bbolt/file.ts';
+import { FileSource } from '../../src/engine/system/file-source.ts';
+import { boltCounter } from '../../src/engine/products/hashicorp/write/bolt-store.ts';
+import { rewriteBolt } from '../../src/engine/formats/bbolt/write/fresh-file-from.ts';
 import { ROOT } from './cli.ts';
 
 const INPUT = path.join(ROOT, 'fixtures/cases/hashicorp-recover/consul-one-server/input.tar.gz');

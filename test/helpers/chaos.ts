@@ -3,12 +3,12 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { programOf, supervisorOf } from '../../src/cli/lab-frame.ts';
-import { drillSchema } from '../../src/engine/practice/drill/drill-file.ts';
-import { finish } from '../../src/engine/practice/drill/finish.ts';
-import { HistoryFile } from '../../src/engine/practice/drill/history-file.ts';
-import { Recorder } from '../../src/engine/practice/drill/recorder.ts';
-import { LabStage } from '../../src/engine/practice/drill/stage/lab-stage.ts';
-import { labPaths } from '../../src/engine/practice/lab/lab-file.ts';
+import { drillSchema } from '../../src/engine/workflows/drill/drill-file.ts';
+import { finish } from '../../src/engine/workflows/drill/finish.ts';
+import { HistoryFile } from '../../src/engine/workflows/drill/history-file.ts';
+import { Recorder } from '../../src/engine/workflows/drill/recorder.ts';
+import { LabStage } from '../../src/engine/workflows/drill/stage/lab-stage.ts';
+import { labPaths } from '../../src/engine/workflows/lab/lab-file.ts';
 import { ensureBuilt, ROOT } from './cli.ts';
 import { TcpProxy } from './tcp-proxy.ts';
 

@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import path from 'node:path';
-import { ChildServer } from '../../src/engine/practice/servers/child-server.ts';
+import { ChildServer } from '../../src/engine/live/servers/child-server.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import { ROOT } from './cli.ts';
 

@@ -5,7 +5,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { dump } from 'js-yaml';
 import type { DrillRecord } from '../../src/engine/model/drill-record.ts';
-import { scenarioOf } from '../../src/engine/practice/drill/scenarios/index.ts';
+import { scenarioOf } from '../../src/engine/workflows/drill/scenarios/index.ts';
 import { BIN, ensureBuilt, type Envelope } from './cli.ts';
 
 /** A busy machine must not decide: safety is judged here, and times are printed. The long script judges times as well. */

@@ -1,9 +1,9 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { BoltFile } from '../../src/engine/disks/readers/bbolt/file.ts';
-import { BRANCH_FLAG, FREELIST_FLAG } from '../../src/engine/disks/readers/bbolt/page.ts';
-import { etcdReader } from '../../src/engine/disks/readers/etcd/reader.ts';
-import { FileSource } from '../../src/engine/disks/readers/file-source.ts';
+import { BoltFile } from '../../src/engine/formats/bbolt/file.ts';
+import { BRANCH_FLAG, FREELIST_FLAG } from '../../src/engine/formats/bbolt/page.ts';
+import { etcdReader } from '../../src/engine/products/etcd/disk/reader.ts';
+import { FileSource } from '../../src/engine/system/file-source.ts';
 import { resealMeta } from './bbolt-writer.ts';
 
 /** A db in memory, to be damaged at a chosen place. */

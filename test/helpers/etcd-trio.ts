@@ -2,7 +2,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import type { PemTexts } from '../../src/engine/live/connection.ts';
-import { type EtcdOptions, type StartedEtcd, startEtcd } from '../../src/engine/practice/servers/etcd.ts';
+import { type EtcdOptions, type StartedEtcd, startEtcd } from '../../src/engine/products/etcd/server.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import { ClusterCertificates } from './cluster-certificates.ts';
 import { etcdBinaries } from './etcd-binaries.ts';

@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { crc32c } from '../../src/engine/raft/native/crc32c.ts';
-import { segmentName } from '../../src/engine/disks/readers/etcd/wal-segments.ts';
+import { segmentName } from '../../src/engine/products/etcd/disk/wal-segments.ts';
 
 const FLUSH_BYTES = 1 << 20;
 

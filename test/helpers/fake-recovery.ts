@@ -1,9 +1,9 @@
 import crypto from 'node:crypto';
 import path from 'node:path';
 import type { LogIndex, MemberId, Term } from '../../src/engine/raft/core/types.ts';
-import { makeDirectories } from '../../src/engine/files/durable.ts';
-import type { FileOps } from '../../src/engine/files/file-ops.ts';
-import { fingerprintTree } from '../../src/engine/files/tree.ts';
+import { makeDirectories } from '../../src/engine/system/durable.ts';
+import type { FileOps } from '../../src/engine/system/file-ops.ts';
+import { fingerprintTree } from '../../src/engine/system/tree.ts';
 import {
   type FileChange,
   PLAN_FORMAT,
@@ -13,11 +13,11 @@ import {
   type Swap,
 } from '../../src/engine/model/plan.ts';
 import type { ApplyReport, UndoReport } from '../../src/engine/model/apply-report.ts';
-import { prepareApply } from '../../src/engine/recovery/apply/apply.ts';
-import { prepareUndo } from '../../src/engine/recovery/apply/undo.ts';
-import type { ApplyOptions } from '../../src/engine/recovery/apply/workplace.ts';
-import type { ApplyWorld } from '../../src/engine/recovery/apply/world.ts';
-import type { RecoveryTarget } from '../../src/engine/recovery/targets/target.ts';
+import { prepareApply } from '../../src/engine/workflows/recover/apply/apply.ts';
+import { prepareUndo } from '../../src/engine/workflows/recover/apply/undo.ts';
+import type { ApplyOptions } from '../../src/engine/workflows/recover/apply/workplace.ts';
+import type { ApplyWorld } from '../../src/engine/workflows/recover/apply/world.ts';
+import type { RecoveryTarget } from '../../src/engine/disk/recovery-target.ts';
 
 export const FAKE_DATA = '/srv/data';
 

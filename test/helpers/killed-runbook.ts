@@ -3,8 +3,8 @@ import { spawn } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { EXIT } from '../../src/engine/errors.ts';
-import { type FileStep, RUNBOOK_FILE } from '../../src/engine/runbook/runbook-file.ts';
-import type { RunbookEvent } from '../../src/engine/runbook/runbook-journal.ts';
+import { type FileStep, RUNBOOK_FILE } from '../../src/engine/workflows/runbook/runbook-file.ts';
+import type { RunbookEvent } from '../../src/engine/workflows/runbook/runbook-journal.ts';
 import { BUILT_PROGRAM, type Envelope } from './cli.ts';
 import { pause } from './pause.ts';
 

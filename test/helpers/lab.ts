@@ -2,15 +2,15 @@ import { spawn } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { giveOrder } from '../../src/engine/practice/lab/control.ts';
+import { giveOrder } from '../../src/engine/workflows/lab/control.ts';
 import {
   isAlive,
   labConnection,
   type LabConnection,
   labPaths,
   readLabFile,
-} from '../../src/engine/practice/lab/lab-file.ts';
-import type { LabMemberStatus, LabStatus, Order } from '../../src/engine/practice/lab/orders.ts';
+} from '../../src/engine/workflows/lab/lab-file.ts';
+import type { LabMemberStatus, LabStatus, Order } from '../../src/engine/workflows/lab/orders.ts';
 import { BIN, type Envelope } from './cli.ts';
 import { pause } from './pause.ts';
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import type { LiveCluster } from '../../src/engine/live/cluster.ts';
 import type { MemberList } from '../../src/engine/live/member-list.ts';
-import { openLiveCluster } from '../../src/engine/live/registry.ts';
-import type { LabStatus } from '../../src/engine/practice/lab/orders.ts';
+import { openLiveCluster } from '../../src/engine/workflows/connect/registry.ts';
+import type { LabStatus } from '../../src/engine/workflows/lab/orders.ts';
 import { RunningCli } from './cli-process.ts';
 import { cli, type Ran, TestLab, until } from './lab.ts';
 import { ensureBuilt } from './cli.ts';

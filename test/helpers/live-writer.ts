@@ -1,7 +1,7 @@
 import type { InspectorError } from '../../src/engine/errors.ts';
 import type { LiveCluster } from '../../src/engine/live/cluster.ts';
-import { openLiveCluster } from '../../src/engine/live/registry.ts';
-import type { LabConnection } from '../../src/engine/practice/lab/lab-file.ts';
+import { openLiveCluster } from '../../src/engine/workflows/connect/registry.ts';
+import type { LabConnection } from '../../src/engine/workflows/lab/lab-file.ts';
 import { pause } from './pause.ts';
 
 const CALL_MS = 3000;

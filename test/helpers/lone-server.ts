@@ -1,6 +1,6 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { ChildServer } from '../../src/engine/practice/servers/child-server.ts';
+import { ChildServer } from '../../src/engine/live/servers/child-server.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import type { HashicorpProduct } from './hashicorp-servers.ts';
 import { until } from './lab.ts';

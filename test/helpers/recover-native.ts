@@ -1,13 +1,13 @@
 import path from 'node:path';
 import type { ApplyReport } from '../../src/engine/model/apply-report.ts';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
-import { openPlaces } from '../../src/engine/disks/places/open.ts';
-import { applyPlan } from '../../src/engine/recovery/apply/apply.ts';
-import { OFFLINE_WORLD } from '../../src/engine/recovery/apply/world.ts';
-import { surveyDisks } from '../../src/engine/recovery/pick/open-survey.ts';
-import { pick } from '../../src/engine/recovery/pick/pick.ts';
-import { makePlan } from '../../src/engine/recovery/plan/make-plan.ts';
-import type { PlanRequest } from '../../src/engine/recovery/plan/request.ts';
+import { openPlaces } from '../../src/engine/places/open.ts';
+import { applyPlan } from '../../src/engine/workflows/recover/apply/apply.ts';
+import { OFFLINE_WORLD } from '../../src/engine/workflows/recover/apply/world.ts';
+import { surveyDisks } from '../../src/engine/workflows/recover/pick/open-survey.ts';
+import { pick } from '../../src/engine/workflows/recover/pick/pick.ts';
+import { makePlan } from '../../src/engine/workflows/recover/plan/make-plan.ts';
+import type { PlanRequest } from '../../src/engine/workflows/recover/plan/request.ts';
 
 /** Picks among the disks and plans, as `recover plan` does. */
 export async function planOf(places: readonly string[], over: Partial<PlanRequest> = {}): Promise<RecoveryPlan> {

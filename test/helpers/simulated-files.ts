@@ -1,6 +1,6 @@
 import path from 'node:path';
-import type { FileOps } from '../../src/engine/files/file-ops.ts';
-import type { FileFacts } from '../../src/engine/files/file-facts.ts';
+import type { FileOps } from '../../src/engine/system/file-ops.ts';
+import type { FileFacts } from '../../src/engine/system/file-facts.ts';
 import { systemError } from './memory-disk.ts';
 
 interface Node {

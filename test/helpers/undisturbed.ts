@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import type { LabStatus } from '../../src/engine/practice/lab/orders.ts';
+import type { LabStatus } from '../../src/engine/workflows/lab/orders.ts';
 import type { TestLab } from './lab.ts';
 import { pause } from './pause.ts';
 

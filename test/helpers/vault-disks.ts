@@ -1,15 +1,15 @@
 import crypto from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
-import type { RaftServer } from '../../src/engine/disks/readers/hashicorp/configuration.ts';
-import { LOG_TYPE } from '../../src/engine/disks/readers/hashicorp/raft-log.ts';
-import { bytesField, varintField } from '../../src/engine/disks/writers/etcd/protobuf.ts';
-import { boltCounter } from '../../src/engine/disks/writers/hashicorp/bolt-store.ts';
-import { encodeConfiguration, encodeMsgpackLog } from '../../src/engine/disks/writers/hashicorp/msgpack-bytes.ts';
+import type { RaftServer } from '../../src/engine/products/hashicorp/disk/configuration.ts';
+import { LOG_TYPE } from '../../src/engine/products/hashicorp/disk/raft-log.ts';
+import { bytesField, varintField } from '../../src/engine/products/etcd/write/protobuf.ts';
+import { boltCounter } from '../../src/engine/products/hashicorp/write/bolt-store.ts';
+import { encodeConfiguration, encodeMsgpackLog } from '../../src/engine/products/hashicorp/write/msgpack-bytes.ts';
 import {
   encodeVaultConfiguration,
   encodeVaultPosition,
-} from '../../src/engine/disks/writers/hashicorp/vault-config.ts';
+} from '../../src/engine/products/hashicorp/write/vault-config.ts';
 import type { LogPosition } from '../../src/engine/raft/core/types.ts';
 import { writeBolt } from './bbolt-writer.ts';
 

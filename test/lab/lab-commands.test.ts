@@ -9,8 +9,8 @@ import {
   type LabFile,
   labPaths,
   readLabFile,
-} from '../../src/engine/practice/lab/lab-file.ts';
-import type { LabStatus } from '../../src/engine/practice/lab/orders.ts';
+} from '../../src/engine/workflows/lab/lab-file.ts';
+import type { LabStatus } from '../../src/engine/workflows/lab/orders.ts';
 import { ensureBuilt } from '../helpers/cli.ts';
 import { cli, TestLab, until } from '../helpers/lab.ts';
 import { Load } from '../helpers/load.ts';

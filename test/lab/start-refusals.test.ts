@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import { LAB_CLIENT, labPaths } from '../../src/engine/practice/lab/lab-file.ts';
+import { LAB_CLIENT, labPaths } from '../../src/engine/workflows/lab/lab-file.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import { BIN, ensureBuilt } from '../helpers/cli.ts';
 import { cli, TestLab, until } from '../helpers/lab.ts';

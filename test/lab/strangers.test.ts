@@ -12,7 +12,7 @@ import {
 import { GrpcTransport } from '../../src/engine/raft/adapters/grpc-transport.ts';
 import { DELIVER_PATH } from '../../src/engine/raft/adapters/grpc/lane.ts';
 import { encodeFrame } from '../../src/engine/raft/adapters/grpc/peer-codec.ts';
-import { LAB_CA, labPaths } from '../../src/engine/practice/lab/lab-file.ts';
+import { LAB_CA, labPaths } from '../../src/engine/workflows/lab/lab-file.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import { PROTOCOL_VERSION } from '../../src/engine/raft/ports/transport.ts';
 import { ensureBuilt } from '../helpers/cli.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { LAB_CA, labPaths } from '../../src/engine/practice/lab/lab-file.ts';
-import { ChildServer } from '../../src/engine/practice/servers/child-server.ts';
+import { LAB_CA, labPaths } from '../../src/engine/workflows/lab/lab-file.ts';
+import { ChildServer } from '../../src/engine/live/servers/child-server.ts';
 import { issueMember } from '../../src/engine/raft/adapters/certificates.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import { KvClient } from '../../src/engine/raft/client/kv-client.ts';

@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import type { BenchRecord } from '../../src/engine/model/bench-record.ts';
-import { findEtcd } from '../../src/engine/practice/servers/etcd.ts';
+import { findEtcd } from '../../src/engine/products/etcd/server.ts';
 import { ensureBuilt } from '../helpers/cli.ts';
 import { cli } from '../helpers/lab.ts';
 import { skipSaying } from '../helpers/skip-without.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { type BoltPair, writeFreshBolt } from '../../src/engine/disks/writers/bbolt/fresh-file.ts';
+import { type BoltPair, writeFreshBolt } from '../../src/engine/formats/bbolt/write/fresh-file.ts';
 import { boltCheck, goRaftMissing } from '../helpers/go-raft.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 

@@ -17,8 +17,8 @@ import {
   removeAll,
   scratch,
   sourceAt,
-} from '../engine/recovery/hashicorp/recover-directory.ts';
-import type { Decision } from '../../src/engine/recovery/targets/target.ts';
+} from '../engine/products/hashicorp/recover/recover-directory.ts';
+import type { Decision } from '../../src/engine/disk/recovery-target.ts';
 
 /** The largest value Consul takes by default: with its key it is more than one entry of the log holds. */
 const LARGE = crypto.randomBytes(393_216).toString('base64');

@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict';
 import crypto from 'node:crypto';
 import path from 'node:path';
-import { readResult } from '../../src/engine/recovery/targets/hashicorp/result-checks.ts';
-import { restoreSnapshot } from '../../src/engine/recovery/restore/restore.ts';
+import { readResult } from '../../src/engine/products/hashicorp/recover/result-checks.ts';
+import { restoreSnapshot } from '../../src/engine/workflows/recover/restore/restore.ts';
 import {
   apply,
   copyCase,
   planFor,
   recoverableCases,
   serverIdsOf,
-} from '../engine/recovery/hashicorp/plan-and-apply.ts';
-import { removeAll, scratch } from '../engine/recovery/hashicorp/recover-directory.ts';
+} from '../engine/products/hashicorp/recover/plan-and-apply.ts';
+import { removeAll, scratch } from '../engine/products/hashicorp/recover/recover-directory.ts';
 import { consulBinary, consulPorts, startConsul } from '../helpers/consul-server.ts';
 import { corpusCases, type Truth, truthOf, unpackCase } from '../helpers/corpus.ts';
 import { skipWithout } from '../helpers/skip-without.ts';

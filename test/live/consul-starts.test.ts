@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { raftBoltdbReader } from '../../src/engine/disks/readers/raft-boltdb/reader.ts';
+import { raftBoltdbReader } from '../../src/engine/products/hashicorp/disk/raft-boltdb/reader.ts';
 import { CONSUL_DISKS, layConsulDisk } from '../helpers/consul-disks.ts';
 import { consulBinary } from '../helpers/consul-server.ts';
 import { programMissing, skipSaying, skipWithout } from '../helpers/skip-without.ts';

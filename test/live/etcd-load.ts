@@ -1,5 +1,5 @@
-import { decodeEtcdEntry } from '../../src/engine/disks/readers/etcd/requests.ts';
-import { etcdReader } from '../../src/engine/disks/readers/etcd/reader.ts';
+import { decodeEtcdEntry } from '../../src/engine/products/etcd/disk/requests.ts';
+import { etcdReader } from '../../src/engine/products/etcd/disk/reader.ts';
 import { base64, type LoneEtcd } from '../helpers/etcd-server.ts';
 import { pause } from '../helpers/pause.ts';
 

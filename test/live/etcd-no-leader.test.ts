@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import path from 'node:path';
-import { openEtcdCluster } from '../../src/engine/live/etcd/etcd-cluster.ts';
+import { openEtcdCluster } from '../../src/engine/products/etcd/live/etcd-cluster.ts';
 import { etcdBinaries, laterPatch } from '../helpers/etcd-binaries.ts';
 import { etcdctl } from '../helpers/etcd-server.ts';
 import { EtcdTrio } from '../helpers/etcd-trio.ts';

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { etcdReader } from '../../src/engine/disks/readers/etcd/reader.ts';
+import { etcdReader } from '../../src/engine/products/etcd/disk/reader.ts';
 import { copyMember, corpusCases, truthOf, unpackMember, type Truth } from '../helpers/corpus.ts';
 import { etcd36, etcdBinaries, etcdBinariesMissing, type EtcdMinor } from '../helpers/etcd-binaries.ts';
 import { base64, hashKv, LoneEtcd } from '../helpers/etcd-server.ts';
 import { skipSaying } from '../helpers/skip-without.ts';
-import { failures, stage } from '../engine/recovery/etcd/staged.ts';
+import { failures, stage } from '../engine/products/etcd/recover/staged.ts';
 
 /** Elections in a tenth of a second: a cluster of one elects itself, and there are many to start. */
 const FAST = ['--heartbeat-interval', '10', '--election-timeout', '100'];
@@ -73,7 +73,7 @@ describe('live: recovered etcd directories of the corpus, started by the server 
     .filter((name) => name.startsWith('etcd/') && !name.includes('snapshot-files'))
     .map((name) => ({ name, truth: truthOf(name) }));
 
-  /** Where there is no 3.6, its directories are only read back by our own reader (test/engine/recovery/etcd/corpus.test.ts). */
+  /** Where there is no 3.6, its directories are only read back by our own reader (test/engine/products/etcd/recover/corpus.test.ts). */
   beforeEach(function () {
     const newest = this.currentTest?.title.includes('-3614') === true ? etcd36() : null;
     if (newest !== null && 'missing' in newest) skipSaying(this, newest.missing);

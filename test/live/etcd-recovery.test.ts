@@ -7,8 +7,8 @@ import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
 import { EtcdCluster, etcdctl, etcdMissing, hashKv, LoneEtcd, type EtcdMember } from '../helpers/etcd-server.ts';
 import { pause } from '../helpers/pause.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
-import { failures, stage } from '../engine/recovery/etcd/staged.ts';
-import { apply, planFor } from '../engine/recovery/hashicorp/plan-and-apply.ts';
+import { failures, stage } from '../engine/products/etcd/recover/staged.ts';
+import { apply, planFor } from '../engine/products/hashicorp/recover/plan-and-apply.ts';
 import { keysInLog, Load, missingFrom } from './etcd-load.ts';
 
 const ROUNDS = Number(process.env['RAFT_INSPECTOR_RECOVERY_ROUNDS'] ?? 1);

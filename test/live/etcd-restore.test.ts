@@ -5,7 +5,7 @@ import os from 'node:os';
 import path from 'node:path';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
-import type { RestoreReport } from '../../src/engine/recovery/restore/restore.ts';
+import type { RestoreReport } from '../../src/engine/workflows/recover/restore/restore.ts';
 import { ensureBuilt, runCli, runJson } from '../helpers/cli.ts';
 import { etcdBinaries, etcdBinariesMissing } from '../helpers/etcd-binaries.ts';
 import { etcdctl, LoneEtcd } from '../helpers/etcd-server.ts';

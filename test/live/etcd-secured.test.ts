@@ -11,11 +11,11 @@ import {
 } from '../../src/engine/raft/adapters/certificates.ts';
 import { RefusedError, UnreachableError, UsageError } from '../../src/engine/errors.ts';
 import type { LiveCluster } from '../../src/engine/live/cluster.ts';
-import { detectKind } from '../../src/engine/live/detect.ts';
-import { openEtcdCluster } from '../../src/engine/live/etcd/etcd-cluster.ts';
+import { detectKind } from '../../src/engine/workflows/connect/detect.ts';
+import { openEtcdCluster } from '../../src/engine/products/etcd/live/etcd-cluster.ts';
 import type { Connection } from '../../src/engine/live/connection.ts';
-import { ChildServer } from '../../src/engine/practice/servers/child-server.ts';
-import { startEtcd, type StartedEtcd } from '../../src/engine/practice/servers/etcd.ts';
+import { ChildServer } from '../../src/engine/live/servers/child-server.ts';
+import { startEtcd, type StartedEtcd } from '../../src/engine/products/etcd/server.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import { etcdMissing } from '../helpers/etcd-server.ts';
 import { pause } from '../helpers/pause.ts';

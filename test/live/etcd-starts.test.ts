@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { etcdReader } from '../../src/engine/disks/readers/etcd/reader.ts';
+import { etcdReader } from '../../src/engine/products/etcd/disk/reader.ts';
 import { corpusCases, truthOf, unpackMember } from '../helpers/corpus.ts';
 import { etcd36, etcdBinaries, etcdBinariesMissing, type EtcdMinor } from '../helpers/etcd-binaries.ts';
 import { FAULTS } from '../helpers/etcd-faults.ts';

@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import path from 'node:path';
-import { baseSnapshot } from '../../src/engine/recovery/targets/hashicorp/kept-log.ts';
-import { raftSnapshotTarget } from '../../src/engine/recovery/targets/hashicorp/raft-snapshot.ts';
-import { readResult } from '../../src/engine/recovery/targets/hashicorp/result-checks.ts';
+import { baseSnapshot } from '../../src/engine/products/hashicorp/recover/kept-log.ts';
+import { raftSnapshotTarget } from '../../src/engine/products/hashicorp/recover/raft-snapshot.ts';
+import { readResult } from '../../src/engine/products/hashicorp/recover/result-checks.ts';
 import {
   apply,
   copyCase,
   planFor,
   recoverableCases,
   serverIdsOf,
-} from '../engine/recovery/hashicorp/plan-and-apply.ts';
+} from '../engine/products/hashicorp/recover/plan-and-apply.ts';
 import {
   commandsOf,
   decisionFor,
@@ -17,7 +17,7 @@ import {
   recover,
   removeAll,
   sourceAt,
-} from '../engine/recovery/hashicorp/recover-directory.ts';
+} from '../engine/products/hashicorp/recover/recover-directory.ts';
 import { corpusCases, unpackMember } from '../helpers/corpus.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import { buildGoRaft, goRaftMissing, startGoCluster, startGoRaft } from '../helpers/go-raft.ts';

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import type { UpgradeReport } from '../../src/engine/upgrade/upgrade-report.ts';
+import type { UpgradeReport } from '../../src/engine/workflows/upgrade/upgrade-report.ts';
 import { ensureBuilt } from '../helpers/cli.ts';
 import { hashicorpBinary, type HashicorpProduct, HashicorpServers, olderBinary } from '../helpers/hashicorp-servers.ts';
 import { cli } from '../helpers/lab.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
-import { startNativeMember } from '../../src/engine/practice/servers/native-member.ts';
+import { startNativeMember } from '../../src/engine/products/embedded/server.ts';
 import { KvClient } from '../../src/engine/raft/client/kv-client.ts';
 import { RaftClient } from '../../src/engine/raft/client/raft-client.ts';
 import { BIN, BUILT_PROGRAM, ensureBuilt, runJson, runProcess } from '../helpers/cli.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import path from 'node:path';
-import { openNativeCluster } from '../../src/engine/live/native/native-cluster.ts';
+import { openNativeCluster } from '../../src/engine/products/embedded/live/native-cluster.ts';
 import { JsonClient } from '../../src/engine/raft/client/json-client.ts';
 import { RaftClient } from '../../src/engine/raft/client/raft-client.ts';
 import { BIN, ensureBuilt } from '../helpers/cli.ts';

@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
-import { nativeReader } from '../../src/engine/disks/readers/native/reader.ts';
+import { nativeReader } from '../../src/engine/products/embedded/disk/reader.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import { BIN, ensureBuilt, runProcess } from '../helpers/cli.ts';
 import { NativeTrio } from '../helpers/native-trio.ts';

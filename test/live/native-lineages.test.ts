@@ -6,12 +6,12 @@ import type * as library from '../../src/engine/library/index.ts';
 import type { RunningMember } from '../../src/engine/library/member.ts';
 import type { MemberList } from '../../src/engine/live/member-list.ts';
 import type { PickReport } from '../../src/engine/model/pick-report.ts';
-import { ChildServer } from '../../src/engine/practice/servers/child-server.ts';
+import { ChildServer } from '../../src/engine/live/servers/child-server.ts';
 import { KvClient } from '../../src/engine/raft/client/kv-client.ts';
 import type { RaftClient } from '../../src/engine/raft/client/raft-client.ts';
 import { identityIn } from '../../src/engine/raft/node/environment.ts';
-import type { CompareReport } from '../../src/engine/recovery/pick/invariants.ts';
-import { restoreNativeSnapshot } from '../../src/engine/recovery/targets/native/restore.ts';
+import type { CompareReport } from '../../src/engine/workflows/recover/pick/invariants.ts';
+import { restoreNativeSnapshot } from '../../src/engine/products/embedded/recover/restore.ts';
 import { ensureBuilt, runCli } from '../helpers/cli.ts';
 import {
   addLearner,

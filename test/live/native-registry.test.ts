@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import https from 'node:https';
 import Consul from 'consul';
-import { openNativeCluster } from '../../src/engine/live/native/native-cluster.ts';
+import { openNativeCluster } from '../../src/engine/products/embedded/live/native-cluster.ts';
 import type { LiveCluster } from '../../src/engine/live/cluster.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import { BIN, ensureBuilt } from '../helpers/cli.ts';

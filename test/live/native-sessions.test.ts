@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { openNativeCluster } from '../../src/engine/live/native/native-cluster.ts';
+import { openNativeCluster } from '../../src/engine/products/embedded/live/native-cluster.ts';
 import { KvClient } from '../../src/engine/raft/client/kv-client.ts';
 import { RaftClient } from '../../src/engine/raft/client/raft-client.ts';
 import { BIN, ensureBuilt } from '../helpers/cli.ts';

@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import type { MemberReport } from '../../src/engine/model/member-report.ts';
-import { ChildServer } from '../../src/engine/practice/servers/child-server.ts';
+import { ChildServer } from '../../src/engine/live/servers/child-server.ts';
 import { ensureBuilt, runCli, runJson } from '../helpers/cli.ts';
 import { hashicorpBinary } from '../helpers/hashicorp-servers.ts';
 import { until } from '../helpers/lab.ts';

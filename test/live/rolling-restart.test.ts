@@ -5,7 +5,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import type { MemberList } from '../../src/engine/live/member-list.ts';
-import type { UpgradeReport } from '../../src/engine/upgrade/upgrade-report.ts';
+import type { UpgradeReport } from '../../src/engine/workflows/upgrade/upgrade-report.ts';
 import { BIN, BUILT_PROGRAM, ensureBuilt, type Envelope } from '../helpers/cli.ts';
 import { etcdBinariesMissing } from '../helpers/etcd-binaries.ts';
 import { EtcdTrio } from '../helpers/etcd-trio.ts';

@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import http from 'node:http';
 import type { AddressInfo } from 'node:net';
 import path from 'node:path';
-import { openEtcdCluster } from '../../src/engine/live/etcd/etcd-cluster.ts';
+import { openEtcdCluster } from '../../src/engine/products/etcd/live/etcd-cluster.ts';
 import type { DrillRecord } from '../../src/engine/model/drill-record.ts';
 import { BUILT_PROGRAM, ensureBuilt, type Envelope } from '../helpers/cli.ts';
 import { etcdBinaries, etcdBinariesMissing } from '../helpers/etcd-binaries.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import type { FsckReport } from '../../src/engine/disks/inspect/fsck.ts';
+import type { FsckReport } from '../../src/engine/workflows/inspect/fsck.ts';
 import type { PickReport } from '../../src/engine/model/pick-report.ts';
 import { runCli, runJson } from '../helpers/cli.ts';
 import { unpackMember } from '../helpers/corpus.ts';

@@ -6,7 +6,7 @@ import type { RaftClient } from '../../src/engine/raft/client/raft-client.ts';
 import type { Calls } from './calls.ts';
 import type { ClientChecks } from './checkers/client-checks.ts';
 import type { Cluster } from './cluster.ts';
-import type { HistoryLevel, HistoryOp } from '../../src/engine/practice/histories/history.ts';
+import type { HistoryLevel, HistoryOp } from '../../src/engine/workflows/histories/history.ts';
 import type { HistoryRecorder } from './history-recorder.ts';
 import type { Prng } from './prng.ts';
 import type { Watcher } from './watcher.ts';

@@ -5,11 +5,11 @@ import { importWithBugs } from '../helpers/planted-bugs.ts';
 import { PLANTED_BUGS } from './bugs/all.ts';
 import { huntAll } from './bugs/findings.ts';
 import { missingCounters, renderReport } from './campaign.ts';
-import { parseHistory } from '../../src/engine/practice/histories/history.ts';
+import { parseHistory } from '../../src/engine/workflows/histories/history.ts';
 import { renderHistory } from './history-recorder.ts';
 import { slicesIn } from './kept-slices.ts';
 import { checkLogOrder } from './log-order-check.ts';
-import { checkBySearch } from '../../src/engine/practice/histories/search-check.ts';
+import { checkBySearch } from '../../src/engine/workflows/histories/search-check.ts';
 import { runSeed } from './simulation.ts';
 import { runInWorkers } from './campaign-workers.ts';
 

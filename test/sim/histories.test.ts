@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { parseHistory, type History } from '../../src/engine/practice/histories/history.ts';
+import { parseHistory, type History } from '../../src/engine/workflows/histories/history.ts';
 import { renderHistory } from './history-recorder.ts';
 import { checkLogOrder } from './log-order-check.ts';
-import { checkBySearch } from '../../src/engine/practice/histories/search-check.ts';
+import { checkBySearch } from '../../src/engine/workflows/histories/search-check.ts';
 import { runSeed } from './simulation.ts';
 import { ROOT } from '../helpers/cli.ts';
 

@@ -1,4 +1,4 @@
-import type { History, HistoryHeader, HistoryLine } from '../../src/engine/practice/histories/history.ts';
+import type { History, HistoryHeader, HistoryLine } from '../../src/engine/workflows/histories/history.ts';
 
 /** A line without its number. */
 type Numbered<T> = T extends unknown ? Omit<T, 'i'> : never;

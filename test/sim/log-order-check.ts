@@ -1,5 +1,5 @@
-import { operationsOf, type History, type Operation } from '../../src/engine/practice/histories/history.ts';
-import { applyTo, type KeyState } from '../../src/engine/practice/histories/sequential-model.ts';
+import { operationsOf, type History, type Operation } from '../../src/engine/workflows/histories/history.ts';
+import { applyTo, type KeyState } from '../../src/engine/workflows/histories/sequential-model.ts';
 
 interface Write {
   readonly index: number;

@@ -24,7 +24,7 @@ import { Operator } from './operator.ts';
 import { drawPlan, type Plan } from './plan.ts';
 import { Prng } from './prng.ts';
 import { OLD_FEATURE_LEVEL, upgradeUnderLoad } from './rolling-upgrade.ts';
-import { checkBySearch } from '../../src/engine/practice/histories/search-check.ts';
+import { checkBySearch } from '../../src/engine/workflows/histories/search-check.ts';
 import { shippedClient, timingOf } from './shipped-client.ts';
 import { Trace } from './trace.ts';
 import { Watcher } from './watcher.ts';

@@ -1,8 +1,8 @@
-import { CHECKS } from '../../engine/disks/inspect/fsck-member.ts';
-import type { FsckReport } from '../../engine/disks/inspect/fsck.ts';
-import type { MembershipView } from '../../engine/disks/inspect/membership.ts';
+import { CHECKS } from '../../engine/workflows/inspect/fsck-member.ts';
+import type { FsckReport } from '../../engine/workflows/inspect/fsck.ts';
+import type { MembershipView } from '../../engine/workflows/inspect/membership.ts';
 import type { Finding } from '../../engine/model/finding.ts';
-import type { CompareReport } from '../../engine/recovery/pick/invariants.ts';
+import type { CompareReport } from '../../engine/workflows/recover/pick/invariants.ts';
 import { checks, findingLines, head, mark, paragraphs, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { padTo } from './text.ts';

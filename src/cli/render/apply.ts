@@ -2,8 +2,8 @@ import type { ApplyReport, RecoveryStatus, UndoReport } from '../../engine/model
 import type { Finding } from '../../engine/model/finding.ts';
 import { keepsVoters, type RecoveryPlan, shortPlanId } from '../../engine/model/plan.ts';
 import type { RehearsalReport, VerifyReport } from '../../engine/model/verify-report.ts';
-import type { FenceReport } from '../../engine/recovery/apply/fence.ts';
-import type { Undoable } from '../../engine/recovery/apply/status.ts';
+import type { FenceReport } from '../../engine/workflows/recover/apply/fence.ts';
+import type { Undoable } from '../../engine/workflows/recover/apply/status.ts';
 import { showDuration, showSize } from '../measure.ts';
 import { warningLines } from './manual-steps.ts';
 import { capitals, checks, hang, head, listing, paragraphs, rest, steps, table } from './screen.ts';

@@ -1,7 +1,7 @@
-import { byWeight, type DoctorCheck, standingOf } from '../../engine/doctor/check.ts';
-import type { JoinReport } from '../../engine/doctor/join/examine-join.ts';
-import type { HostReport } from '../../engine/doctor/host/examine-host.ts';
-import type { DoctorReport } from '../../engine/doctor/cluster/report.ts';
+import { byWeight, type DoctorCheck, standingOf } from '../../engine/workflows/doctor/check.ts';
+import type { JoinReport } from '../../engine/workflows/doctor/join/examine-join.ts';
+import type { HostReport } from '../../engine/workflows/doctor/host/examine-host.ts';
+import type { DoctorReport } from '../../engine/workflows/doctor/cluster/report.ts';
 import { counted } from '../../engine/report/words.ts';
 import { capitals, hang, head, steps } from './screen.ts';
 import type { Lines, Style } from './style.ts';

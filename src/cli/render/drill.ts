@@ -1,5 +1,5 @@
-import type { DrillComparison } from '../../engine/practice/drill/compare.ts';
-import * as history from '../../engine/practice/drill/history.ts';
+import type { DrillComparison } from '../../engine/workflows/drill/compare.ts';
+import * as history from '../../engine/workflows/drill/history.ts';
 import { type DrillRecord, STARTED_AGAIN } from '../../engine/model/drill-record.ts';
 import { drillName, isSameDrill } from '../../engine/report/drill-page.ts';
 import { objectiveTitle, objectiveValue } from '../../engine/report/words.ts';

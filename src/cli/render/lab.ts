@@ -1,4 +1,4 @@
-import type { LabLinkStatus, LabStatus } from '../../engine/practice/lab/orders.ts';
+import type { LabLinkStatus, LabStatus } from '../../engine/workflows/lab/orders.ts';
 import { head, paragraphs, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 

@@ -1,6 +1,6 @@
-import { holdsRange, readableSpans, showSpans } from '../../engine/disks/inspect/coverage.ts';
-import { faultOf } from '../../engine/disks/inspect/verdict.ts';
-import type { UnreadableMember } from '../../engine/disks/places/unreadable.ts';
+import { holdsRange, readableSpans, showSpans } from '../../engine/workflows/inspect/coverage.ts';
+import { faultOf } from '../../engine/workflows/inspect/verdict.ts';
+import type { UnreadableMember } from '../../engine/places/unreadable.ts';
 import type { Finding } from '../../engine/model/finding.ts';
 import type { MemberReport } from '../../engine/model/member-report.ts';
 import { findingLines, hang, head, shortList, shortTable } from './screen.ts';

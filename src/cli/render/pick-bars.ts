@@ -1,6 +1,6 @@
-import type { PairComparison } from '../../engine/recovery/pick/divergence.ts';
-import type { PickOutcome } from '../../engine/recovery/pick/pick-outcome.ts';
-import type { Survey } from '../../engine/recovery/pick/survey.ts';
+import type { PairComparison } from '../../engine/workflows/recover/pick/divergence.ts';
+import type { PickOutcome } from '../../engine/workflows/recover/pick/pick-outcome.ts';
+import type { Survey } from '../../engine/workflows/recover/pick/survey.ts';
 import type { Lines, Style } from './style.ts';
 
 /** A part of a log drawn as a bar: `1 ==== safe ==== 554`. */

@@ -1,11 +1,11 @@
 import { salvageWords } from '../../engine/model/member-report.ts';
-import { readableSpans, showSpans } from '../../engine/disks/inspect/coverage.ts';
-import { faultInShort } from '../../engine/recovery/pick/advice.ts';
-import type { OperatorFacts } from '../../engine/recovery/pick/facts.ts';
-import { contentWords, keepsNoCommit, reachOf } from '../../engine/recovery/pick/loss.ts';
-import { FACT_RULES } from '../../engine/recovery/pick/pick-facts.ts';
-import type { PickOutcome } from '../../engine/recovery/pick/pick-outcome.ts';
-import type { Survey } from '../../engine/recovery/pick/survey.ts';
+import { readableSpans, showSpans } from '../../engine/workflows/inspect/coverage.ts';
+import { faultInShort } from '../../engine/workflows/recover/pick/advice.ts';
+import type { OperatorFacts } from '../../engine/workflows/recover/pick/facts.ts';
+import { contentWords, keepsNoCommit, reachOf } from '../../engine/workflows/recover/pick/loss.ts';
+import { FACT_RULES } from '../../engine/workflows/recover/pick/pick-facts.ts';
+import type { PickOutcome } from '../../engine/workflows/recover/pick/pick-outcome.ts';
+import type { Survey } from '../../engine/workflows/recover/pick/survey.ts';
 import { pickBars } from './pick-bars.ts';
 import { hang, head, type Paragraph, paragraphs, shortList, shortTable } from './screen.ts';
 import type { Lines, Style } from './style.ts';

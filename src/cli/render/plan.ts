@@ -7,9 +7,9 @@ import {
   type RecoveryPlan,
   shortPlanId,
 } from '../../engine/model/plan.ts';
-import { contentWords } from '../../engine/recovery/pick/loss.ts';
-import type { PlanDifference } from '../../engine/recovery/plan/diff.ts';
-import { marginWords } from '../../engine/recovery/plan/plan-notes.ts';
+import { contentWords } from '../../engine/workflows/recover/pick/loss.ts';
+import type { PlanDifference } from '../../engine/workflows/recover/plan/diff.ts';
+import { marginWords } from '../../engine/workflows/recover/plan/plan-notes.ts';
 import { showSize } from '../measure.ts';
 import { grid, hang, head, paragraphs, rest, shortList, unwrapped } from './screen.ts';
 import type { Lines, Style } from './style.ts';

@@ -1,5 +1,5 @@
 import { kubernetesSteps } from '../../engine/model/kubernetes.ts';
-import { type RestoreReport, restoreFindings } from '../../engine/recovery/restore/restore.ts';
+import { type RestoreReport, restoreFindings } from '../../engine/workflows/recover/restore/restore.ts';
 import { showSize } from '../measure.ts';
 import { manualLines, warningLines } from './manual-steps.ts';
 import { capitals, checks, head, paragraphs } from './screen.ts';

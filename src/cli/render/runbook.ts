@@ -1,6 +1,6 @@
 import type { Finding } from '../../engine/model/finding.ts';
-import type { FileStep } from '../../engine/runbook/runbook-file.ts';
-import type { RunbookStanding, StepReport } from '../../engine/runbook/runbook-report.ts';
+import type { FileStep } from '../../engine/workflows/runbook/runbook-file.ts';
+import type { RunbookStanding, StepReport } from '../../engine/workflows/runbook/runbook-report.ts';
 import { capitals, findingLines, hang, head, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 

@@ -1,5 +1,5 @@
 import path from 'node:path';
-import type { SnapshotDiff } from '../../engine/disks/readers/snapshots/diff.ts';
+import type { SnapshotDiff } from '../../engine/workflows/snapshot/diff.ts';
 import { hang, head, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { counted, positionOf } from './words.ts';

@@ -1,6 +1,6 @@
 import path from 'node:path';
-import { ageOf, leastAgeOf } from '../../engine/disks/readers/snapshots/age.ts';
-import type { SnapshotRow } from '../../engine/disks/readers/snapshots/cadence.ts';
+import { ageOf, leastAgeOf } from '../../engine/workflows/snapshot/age.ts';
+import type { SnapshotRow } from '../../engine/workflows/snapshot/cadence.ts';
 import type { SnapshotFileReport } from '../../engine/model/snapshot-file.ts';
 import { showDuration, showSize } from '../measure.ts';
 import { capitals, hang, head, paragraphs, rest, shortList, table } from './screen.ts';

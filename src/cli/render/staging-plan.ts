@@ -1,6 +1,6 @@
-import type { Hooks } from '../../engine/practice/drill/staging/staging-journal.ts';
-import { keepsKeys } from '../../engine/practice/drill/staging/staging-keys.ts';
-import type { StagingPlan, StagingStep } from '../../engine/practice/drill/staging/staging-plan.ts';
+import type { Hooks } from '../../engine/workflows/drill/staging/staging-journal.ts';
+import { keepsKeys } from '../../engine/workflows/drill/staging/staging-keys.ts';
+import type { StagingPlan, StagingStep } from '../../engine/workflows/drill/staging/staging-plan.ts';
 import { head, paragraphs, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { counted, listOf } from './words.ts';

@@ -1,4 +1,4 @@
-import { type Lane, termAt, type Timeline } from '../../engine/disks/inspect/timeline.ts';
+import { type Lane, termAt, type Timeline } from '../../engine/workflows/inspect/timeline.ts';
 import { hang, head } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { counted } from './words.ts';

@@ -1,10 +1,10 @@
-import { showSpans } from '../../engine/disks/inspect/coverage.ts';
+import { showSpans } from '../../engine/workflows/inspect/coverage.ts';
 import { type MemberReport, nameOf } from '../../engine/model/member-report.ts';
 import type { LossReport } from '../../engine/model/pick-report.ts';
 import type { Style } from './style.ts';
 
 export { nameOf } from '../../engine/model/member-report.ts';
-export { listOf } from '../../engine/recovery/pick/present-quorum.ts';
+export { listOf } from '../../engine/workflows/recover/pick/present-quorum.ts';
 export { counted } from '../../engine/report/words.ts';
 
 /** Names longer than this together would break the line: their number stands for them. */

@@ -5,7 +5,7 @@ import { checkExits, checkFindings, publicReport } from '../../cli/doctor-answer
 import { flagsIn } from '../../cli/flags.ts';
 import { toolCommand } from '../../cli/quote.ts';
 import { hostLines } from '../../cli/render/doctor.ts';
-import { examineHost, type HostReport } from '../../engine/doctor/host/examine-host.ts';
+import { examineHost, type HostReport } from '../../engine/workflows/doctor/host/examine-host.ts';
 import { UsageError } from '../../engine/errors.ts';
 
 const { cacert, cert, key } = flagsIn('CERTIFICATE').certificates;

@@ -8,11 +8,11 @@ import { liveFlags, type OpenedCluster } from '../../cli/live-flags.ts';
 import { toolCommand } from '../../cli/quote.ts';
 import { doctorLines } from '../../cli/render/doctor.ts';
 import type { Lines, Style } from '../../cli/render/style.ts';
-import { applyCures, cureWords } from '../../engine/doctor/cluster/cure.ts';
-import { examine, type Examination } from '../../engine/doctor/cluster/examine.ts';
-import { type DoctorReport, reportOf } from '../../engine/doctor/cluster/report.ts';
+import { applyCures, cureWords } from '../../engine/workflows/doctor/cluster/cure.ts';
+import { examine, type Examination } from '../../engine/workflows/doctor/cluster/examine.ts';
+import { type DoctorReport, reportOf } from '../../engine/workflows/doctor/cluster/report.ts';
 import type { ClusterKind } from '../../engine/live/cluster.ts';
-import { labNeeds, nextOnHosts } from '../../engine/doctor/cluster/next-steps.ts';
+import { labNeeds, nextOnHosts } from '../../engine/workflows/doctor/cluster/next-steps.ts';
 
 const TIMEOUT_MS = 5000;
 const STEP_MS = 5 * 60_000;

@@ -8,8 +8,8 @@ import { liveFlags } from '../../cli/live-flags.ts';
 import { checkAddress } from '../../cli/member-args.ts';
 import { commandLine, toolCommand } from '../../cli/quote.ts';
 import { joinLines } from '../../cli/render/doctor.ts';
-import type { DoctorCheck } from '../../engine/doctor/check.ts';
-import { examineJoin, type JoinReport } from '../../engine/doctor/join/examine-join.ts';
+import type { DoctorCheck } from '../../engine/workflows/doctor/check.ts';
+import { examineJoin, type JoinReport } from '../../engine/workflows/doctor/join/examine-join.ts';
 import { UsageError } from '../../engine/errors.ts';
 
 const TIMEOUT_MS = 5000;

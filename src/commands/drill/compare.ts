@@ -4,8 +4,8 @@ import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { drillComparisonScreen } from '../../cli/render/drill.ts';
-import { compareDrills, type DrillComparison } from '../../engine/practice/drill/compare.ts';
-import { HISTORY_DIRECTORY } from '../../engine/practice/drill/history.ts';
+import { compareDrills, type DrillComparison } from '../../engine/workflows/drill/compare.ts';
+import { HISTORY_DIRECTORY } from '../../engine/workflows/drill/history.ts';
 import { finding } from '../../engine/model/finding.ts';
 
 export default class DrillCompare extends BaseCommand<DrillComparison> {
@@ -33,7 +33,7 @@ Runs of different drills are shown, but not judged.`;
 
   protected async execute(): Promise<Answer<DrillComparison>> {
     const { args, flags } = await this.parse(DrillCompare);
-    const { readRecord } = await import('../../engine/practice/drill/record-file.ts');
+    const { readRecord } = await import('../../engine/workflows/drill/record-file.ts');
     const [a, b] = [args.a, args.b].map((word) => readRecord(fileOf(word, flags.history)));
     if (a === undefined || b === undefined) throw new Error('two records were named');
     const compared = compareDrills(a, b);

@@ -15,7 +15,7 @@ import {
   runsBefore,
   type ScenarioStanding,
   standingsOf,
-} from '../../engine/practice/drill/history.ts';
+} from '../../engine/workflows/drill/history.ts';
 import { EXIT } from '../../engine/errors.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { drillName } from '../../engine/report/drill-page.ts';
@@ -95,7 +95,7 @@ export default class DrillHistory extends BaseCommand<DrillHistoryReport> {
           ),
         );
     const late = standings.filter(({ isDue }) => isDue);
-    const { catalogue } = await import('../../engine/practice/drill/scenarios/index.ts');
+    const { catalogue } = await import('../../engine/workflows/drill/scenarios/index.ts');
     const run = (drill: string): string => commandLine('raft-inspector', 'drill', 'run', drill, ...kept);
     // A drill on other servers or of another size than its name stands for is run again from its record.
     const isNamed = ({ scenario, engine, nodes }: ScenarioStanding): boolean =>

@@ -2,7 +2,7 @@ import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { commandLine } from '../../cli/quote.ts';
-import { ENGINES } from '../../engine/practice/drill/engines.ts';
+import { ENGINES } from '../../engine/workflows/drill/engines.ts';
 import { columns } from '../../cli/render/table.ts';
 
 interface DrillInitReport {
@@ -46,8 +46,8 @@ every field explained, on stdout or in the file that -o names.`;
 
   protected async execute(): Promise<Answer<DrillInitReport>> {
     const { args, flags } = await this.parse(DrillInit);
-    const { catalogue, enginesOf } = await import('../../engine/practice/drill/scenarios/index.ts');
-    const { drillTemplate } = await import('../../engine/practice/drill/template.ts');
+    const { catalogue, enginesOf } = await import('../../engine/workflows/drill/scenarios/index.ts');
+    const { drillTemplate } = await import('../../engine/workflows/drill/template.ts');
     const scenarios = catalogue().map((scenario) => {
       const { name, topic, title, nodes, seconds, limits } = scenario;
       return {
@@ -90,7 +90,7 @@ every field explained, on stdout or in the file that -o names.`;
     }
     const text = drillTemplate(args.scenario, flags['cluster-kind']);
     if (flags.output !== undefined)
-      (await import('../../engine/recovery/case/case-directory.ts')).writeNewFile(flags.output, text);
+      (await import('../../engine/workflows/recover/case/case-directory.ts')).writeNewFile(flags.output, text);
     return {
       data: { text, file: flags.output ?? null, scenarios },
       findings: [],

@@ -7,7 +7,7 @@ import { commandLine } from '../../cli/quote.ts';
 import { drillScreen } from '../../cli/render/drill.ts';
 import { reportFormat } from '../../cli/report-output.ts';
 import { UsageError } from '../../engine/errors.ts';
-import { HISTORY_DIRECTORY, readHistory, runsBefore } from '../../engine/practice/drill/history.ts';
+import { HISTORY_DIRECTORY, readHistory, runsBefore } from '../../engine/workflows/drill/history.ts';
 import type { DrillRecord } from '../../engine/model/drill-record.ts';
 
 const FORMATS = ['table', 'md', 'html', 'json', 'junit', 'yaml'] as const;
@@ -42,7 +42,7 @@ scripts, for screen and paper, with the trend over past runs.`;
 
   protected async execute(): Promise<Answer<DrillRecord>> {
     const { args, flags } = await this.parse(DrillReport);
-    const { readRecord } = await import('../../engine/practice/drill/record-file.ts');
+    const { readRecord } = await import('../../engine/workflows/drill/record-file.ts');
     const { pageOfDrill } = await import('../../engine/report/drill-page.ts');
     const { renderHtml } = await import('../../engine/report/html.ts');
     const { renderJunit } = await import('../../engine/report/junit.ts');
@@ -71,7 +71,7 @@ scripts, for screen and paper, with the trend over past runs.`;
       json: () => `${JSON.stringify(record, null, 1)}\n`,
     }[format];
     if (flags.output !== undefined && text !== undefined) {
-      (await import('../../engine/recovery/case/case-directory.ts')).writeNewFile(flags.output, text());
+      (await import('../../engine/workflows/recover/case/case-directory.ts')).writeNewFile(flags.output, text());
       return {
         data: record,
         findings,

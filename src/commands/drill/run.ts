@@ -21,11 +21,11 @@ import {
   readHistory,
   regressionsOf,
   runsBefore,
-} from '../../engine/practice/drill/history.ts';
-import { exitOf } from '../../engine/practice/drill/judge.ts';
-import type { DrillOptions } from '../../engine/practice/drill/run.ts';
-import type { DrillSource } from '../../engine/practice/drill/source.ts';
-import type { StagingJournal } from '../../engine/practice/drill/staging/staging-journal.ts';
+} from '../../engine/workflows/drill/history.ts';
+import { exitOf } from '../../engine/workflows/drill/judge.ts';
+import type { DrillOptions } from '../../engine/workflows/drill/run.ts';
+import type { DrillSource } from '../../engine/workflows/drill/source.ts';
+import type { StagingJournal } from '../../engine/workflows/drill/staging/staging-journal.ts';
 import type { DrillRecord } from '../../engine/model/drill-record.ts';
 import { finding } from '../../engine/model/finding.ts';
 
@@ -96,8 +96,8 @@ Other clusters are not touched. Ctrl-C undoes whatever was done: processes end, 
 
   protected async execute(): Promise<Answer<DrillRecord>> {
     const { args, flags } = await this.parse(DrillRun);
-    const { openDrill } = await import('../../engine/practice/drill/source.ts');
-    const { prepareResults } = await import('../../engine/practice/drill/results.ts');
+    const { openDrill } = await import('../../engine/workflows/drill/source.ts');
+    const { prepareResults } = await import('../../engine/workflows/drill/results.ts');
     const isOwnCluster = respell({ ...hookFlags, ...liveFlags, confirm: changeFlags.confirm }, flags).length > 0;
     if (args.scenario === undefined && !isOwnCluster)
       throw new UsageError('no scenario given', 'See its help', { next: ['raft-inspector drill run --help'] });
@@ -173,9 +173,9 @@ Other clusters are not touched. Ctrl-C undoes whatever was done: processes end, 
     staging: Staging,
     { out, past, last }: { out: string | undefined; past: readonly DrillRecord[]; last: DrillRecord | undefined },
   ): Promise<DrillRecord> {
-    const { runDrill } = await import('../../engine/practice/drill/run.ts');
-    const { writeResults } = await import('../../engine/practice/drill/results.ts');
-    const { InterruptedError } = await import('../../engine/practice/drill/stage/stage.ts');
+    const { runDrill } = await import('../../engine/workflows/drill/run.ts');
+    const { writeResults } = await import('../../engine/workflows/drill/results.ts');
+    const { InterruptedError } = await import('../../engine/workflows/drill/stage/stage.ts');
     const { timeout } = this.globals;
     this.hasBegun = true;
     let isLate = false;

@@ -6,7 +6,7 @@ import { findingLines } from '../../cli/render/screen.ts';
 import { memberLines } from '../../cli/render/members.ts';
 import { UsageError } from '../../engine/errors.ts';
 import type { Evidence } from '../../engine/model/evidence.ts';
-import { openPlaces } from '../../engine/disks/places/open.ts';
+import { openPlaces } from '../../engine/places/open.ts';
 import { placeFindings } from '../../cli/places.ts';
 
 export default class InspectEvidence extends BaseCommand<{ evidence: Evidence[] }> {

@@ -8,9 +8,9 @@ import { toolCommand } from '../../cli/quote.ts';
 import { fsckLines } from '../../cli/render/agreement.ts';
 import { contextOf } from '../../cli/render/words.ts';
 import { EXIT } from '../../engine/errors.ts';
-import { fsck, type FsckReport } from '../../engine/disks/inspect/fsck.ts';
+import { fsck, type FsckReport } from '../../engine/workflows/inspect/fsck.ts';
 import type { EntryDecoder, MemberReading } from '../../engine/model/reading.ts';
-import { decoderFor } from '../../engine/disks/readers/decoders.ts';
+import { decoderFor } from '../../engine/workflows/inspect/decoders.ts';
 import { respell } from '../../cli/respell.ts';
 import { encryptionFlags } from '../../cli/encryption-flags.ts';
 

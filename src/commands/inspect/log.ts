@@ -7,10 +7,10 @@ import { toolCommand } from '../../cli/quote.ts';
 import { decodedFields, logLines, type LogRow } from '../../cli/render/log.ts';
 import { head } from '../../cli/render/screen.ts';
 import type { Style } from '../../cli/render/style.ts';
-import { type LogSelection, rangeOf, selectRecords } from '../../engine/disks/inspect/log-rows.ts';
+import { type LogSelection, rangeOf, selectRecords } from '../../engine/workflows/inspect/log-rows.ts';
 import { UsageError } from '../../engine/errors.ts';
 import type { EntryDecoder, MemberReading } from '../../engine/model/reading.ts';
-import { decoderFor } from '../../engine/disks/readers/decoders.ts';
+import { decoderFor } from '../../engine/workflows/inspect/decoders.ts';
 import { respell } from '../../cli/respell.ts';
 import { encryptionFlags } from '../../cli/encryption-flags.ts';
 

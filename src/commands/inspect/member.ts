@@ -6,11 +6,11 @@ import { lockedExits, nothingRead, openNamed, placeFindings, placeFlags } from '
 import { toolCommand } from '../../cli/quote.ts';
 import { respell } from '../../cli/respell.ts';
 import { isSick, memberLines, type ShownMember } from '../../cli/render/members.ts';
-import { fitFindings } from '../../engine/disks/inspect/fsck-member.ts';
-import { openIn } from '../../engine/disks/inspect/open-in.ts';
+import { fitFindings } from '../../engine/workflows/inspect/fsck-member.ts';
+import { openIn } from '../../engine/workflows/inspect/open-in.ts';
 import type { Evidence } from '../../engine/model/evidence.ts';
-import type { OpenedMember } from '../../engine/disks/places/open.ts';
-import { unreadableMember } from '../../engine/disks/places/unreadable.ts';
+import type { OpenedMember } from '../../engine/places/open.ts';
+import { unreadableMember } from '../../engine/places/unreadable.ts';
 
 export default class InspectMember extends BaseCommand<{ members: ShownMember[] }> {
   static override summary = 'Show what members hold, and whether it is intact';

@@ -7,7 +7,7 @@ import { toolCommand } from '../../cli/quote.ts';
 import { contextOf } from '../../cli/render/words.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { membershipLines } from '../../cli/render/agreement.ts';
-import { membershipOf, type MembershipView } from '../../engine/disks/inspect/membership.ts';
+import { membershipOf, type MembershipView } from '../../engine/workflows/inspect/membership.ts';
 
 export default class InspectMembership extends BaseCommand<MembershipView> {
   static override summary = 'Show the members as log, snapshot and state list them';

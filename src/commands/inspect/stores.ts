@@ -1,6 +1,6 @@
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { READERS } from '../../engine/disks/readers/index.ts';
+import { READERS } from '../../engine/products/readers.ts';
 
 interface Stores {
   stores: { store: string; title: string; looksFor: string[] }[];

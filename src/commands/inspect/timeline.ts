@@ -7,7 +7,7 @@ import { toolCommand } from '../../cli/quote.ts';
 import { contextOf } from '../../cli/render/words.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { timelineLines } from '../../cli/render/timeline.ts';
-import { type Timeline, type TimelineSource, timelineOf } from '../../engine/disks/inspect/timeline.ts';
+import { type Timeline, type TimelineSource, timelineOf } from '../../engine/workflows/inspect/timeline.ts';
 
 export default class InspectTimeline extends BaseCommand<Timeline> {
   static override summary = 'Show logs side by side: terms, snapshots, splits';

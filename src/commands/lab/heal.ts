@@ -2,7 +2,7 @@ import path from 'node:path';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { labAnswer, labCommand, labDirFlag } from '../../cli/lab-frame.ts';
-import type { LabStatus } from '../../engine/practice/lab/orders.ts';
+import type { LabStatus } from '../../engine/workflows/lab/orders.ts';
 
 export interface LabHealReport extends LabStatus {
   changed: boolean;
@@ -17,7 +17,7 @@ export default class LabHeal extends BaseCommand<LabHealReport> {
   protected async execute(): Promise<Answer<LabHealReport>> {
     const { flags } = await this.parse(LabHeal);
     const dir = path.resolve(flags.dir);
-    const { giveOrder } = await import('../../engine/practice/lab/control.ts');
+    const { giveOrder } = await import('../../engine/workflows/lab/control.ts');
     const before = await giveOrder(dir, { kind: 'status' });
     const changed =
       before.links.some((link) => link.fault !== null) ||

@@ -4,7 +4,7 @@ import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { labAnswer, labCommand, labDirFlag } from '../../cli/lab-frame.ts';
 import { UsageError } from '../../engine/errors.ts';
-import type { LabStatus } from '../../engine/practice/lab/orders.ts';
+import type { LabStatus } from '../../engine/workflows/lab/orders.ts';
 
 export interface LabKillReport extends LabStatus {
   signal: 'SIGKILL' | 'SIGSTOP' | 'SIGCONT';
@@ -33,7 +33,7 @@ export default class LabKill extends BaseCommand<LabKillReport> {
   protected async execute(): Promise<Answer<LabKillReport>> {
     const { argv, flags } = await this.parse(LabKill);
     const dir = path.resolve(flags.dir);
-    const { giveOrder } = await import('../../engine/practice/lab/control.ts');
+    const { giveOrder } = await import('../../engine/workflows/lab/control.ts');
     const named = argv as string[];
     const isAll = Boolean(flags.all); // the framework leaves out what was not given
     if (isAll === named.length > 0)

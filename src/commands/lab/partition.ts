@@ -5,7 +5,7 @@ import { BaseCommand } from '../../cli/base-command.ts';
 import { durationFlag, REPEATABLE, sizeFlag } from '../../cli/flags.ts';
 import { labAnswer, labCommand, labDirFlag } from '../../cli/lab-frame.ts';
 import { UsageError } from '../../engine/errors.ts';
-import type { LabStatus } from '../../engine/practice/lab/orders.ts';
+import type { LabStatus } from '../../engine/workflows/lab/orders.ts';
 
 export interface LabPartitionReport extends LabStatus {
   fault: string;
@@ -48,9 +48,9 @@ Clients reach members directly, and are not affected.`;
     const { flags } = await this.parse(LabPartition);
     const dir = path.resolve(flags.dir);
     const [{ giveOrder }, { linksOf, parseGroups, parseOneWay }, { showFault }] = await Promise.all([
-      import('../../engine/practice/lab/control.ts'),
-      import('../../engine/practice/lab/partition.ts'),
-      import('../../engine/practice/lab/link-fault.ts'),
+      import('../../engine/workflows/lab/control.ts'),
+      import('../../engine/workflows/lab/partition.ts'),
+      import('../../engine/workflows/lab/link-fault.ts'),
     ]);
     const isSlow = flags.delay !== undefined || flags.jitter !== undefined || flags.throttle !== undefined;
     const choice = {

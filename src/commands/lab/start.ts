@@ -4,7 +4,7 @@ import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { labAnswer, labCommand, labDirFlag } from '../../cli/lab-frame.ts';
 import { commandLine } from '../../cli/quote.ts';
-import type { LabStatus } from '../../engine/practice/lab/orders.ts';
+import type { LabStatus } from '../../engine/workflows/lab/orders.ts';
 
 export interface LabStartReport extends LabStatus {
   started: string;
@@ -32,7 +32,7 @@ them refused.`;
   protected async execute(): Promise<Answer<LabStartReport>> {
     const { args, flags } = await this.parse(LabStart);
     const dir = path.resolve(flags.dir);
-    const { giveOrder } = await import('../../engine/practice/lab/control.ts');
+    const { giveOrder } = await import('../../engine/workflows/lab/control.ts');
     const before = await giveOrder(dir, { kind: 'status' });
     const known = before.members.find((member) => member.id === args.id);
     const changed = known?.pid === null || known === undefined || known.state === 'paused';

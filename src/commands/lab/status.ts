@@ -4,7 +4,7 @@ import { BaseCommand } from '../../cli/base-command.ts';
 import { labAnswer, labCommand, labDirFlag } from '../../cli/lab-frame.ts';
 import { EXIT } from '../../engine/errors.ts';
 import { finding } from '../../engine/model/finding.ts';
-import type { LabStatus } from '../../engine/practice/lab/orders.ts';
+import type { LabStatus } from '../../engine/workflows/lab/orders.ts';
 
 export default class LabStatusCommand extends BaseCommand<LabStatus> {
   static override summary = 'Show the members and links, and what is broken';
@@ -17,9 +17,9 @@ export default class LabStatusCommand extends BaseCommand<LabStatus> {
     const { flags } = await this.parse(LabStatusCommand);
     const dir = path.resolve(flags.dir);
     const [{ giveOrder }, { stoppedStatus }, { isLabRunning }] = await Promise.all([
-      import('../../engine/practice/lab/control.ts'),
-      import('../../engine/practice/lab/down.ts'),
-      import('../../engine/practice/lab/lab-file.ts'),
+      import('../../engine/workflows/lab/control.ts'),
+      import('../../engine/workflows/lab/down.ts'),
+      import('../../engine/workflows/lab/lab-file.ts'),
     ]);
     const status = isLabRunning(dir)
       ? await giveOrder(dir, { kind: 'status' }, this.globals.timeout ?? 10_000)

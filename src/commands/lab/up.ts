@@ -15,7 +15,7 @@ import {
 import { showDuration } from '../../cli/measure.ts';
 import { commandLine } from '../../cli/quote.ts';
 import { MACHINE_NAMES } from '../../engine/raft/native/machine-names.ts';
-import type { LabStatus } from '../../engine/practice/lab/orders.ts';
+import type { LabStatus } from '../../engine/workflows/lab/orders.ts';
 
 export interface LabUpReport extends LabStatus {
   /** `already-up`: nothing was done. */
@@ -56,7 +56,7 @@ stops by itself after --lifetime.`;
 
   protected async execute(): Promise<Answer<LabUpReport>> {
     const { flags } = await this.parse(LabUp);
-    const { labUp } = await import('../../engine/practice/lab/up.ts');
+    const { labUp } = await import('../../engine/workflows/lab/up.ts');
     const { outcome, readyMs, status } = await labUp({
       dir: path.resolve(flags.dir),
       program: programOf(this.config.root),

@@ -3,7 +3,7 @@ import type { Answer } from '../../cli/answer.ts';
 import { addressArg, addressOf, checkNewMember, memberIdArg } from '../../cli/member-args.ts';
 import { type MembershipChangeReport, MembershipCommand, membershipFlags } from '../../cli/membership-command.ts';
 import { respell } from '../../cli/respell.ts';
-import { checkPeerAddress, refuseUsedDirectory } from '../../engine/live/join-settings.ts';
+import { checkPeerAddress, refuseUsedDirectory } from '../../engine/workflows/membership/join-settings.ts';
 
 const TIMEOUT_MS = 60_000;
 

@@ -8,7 +8,7 @@ import {
   membershipFlags,
 } from '../../cli/membership-command.ts';
 import { respell } from '../../cli/respell.ts';
-import { checkPeerAddress, refuseUsedDirectory } from '../../engine/live/join-settings.ts';
+import { checkPeerAddress, refuseUsedDirectory } from '../../engine/workflows/membership/join-settings.ts';
 
 const TIMEOUT_MS = 5 * 60_000;
 

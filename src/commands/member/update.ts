@@ -1,7 +1,7 @@
 import type { Answer } from '../../cli/answer.ts';
 import { addressArg, addressOf, memberIdArg } from '../../cli/member-args.ts';
 import { type MembershipChangeReport, MembershipCommand, membershipFlags } from '../../cli/membership-command.ts';
-import { checkPeerAddress } from '../../engine/live/join-settings.ts';
+import { checkPeerAddress } from '../../engine/workflows/membership/join-settings.ts';
 
 const TIMEOUT_MS = 15_000;
 

@@ -44,7 +44,7 @@ member-mismatch, not-initialised, fenced, address-in-use.`;
       version: buildVersion(this.config.version),
       logTo: 2,
       readyFile: flags['ready-file'],
-      attachLab: async (orphaned) => (await import('../../engine/practice/lab/agent.ts')).LabAgent.attach(orphaned),
+      attachLab: async (orphaned) => (await import('../../engine/workflows/lab/agent.ts')).LabAgent.attach(orphaned),
     });
     if (end.error !== null) {
       // A person at a terminal and a script that asked for JSON are told their way; elsewhere the log has said it, and

@@ -25,8 +25,8 @@ import { respell } from '../../cli/respell.ts';
 import { EXIT, type InspectorError } from '../../engine/errors.ts';
 import type { ApplyReport } from '../../engine/model/apply-report.ts';
 import { type RecoveryPlan, shortPlanId } from '../../engine/model/plan.ts';
-import { prepareApply } from '../../engine/recovery/apply/apply.ts';
-import { recoveryStatus } from '../../engine/recovery/apply/status.ts';
+import { prepareApply } from '../../engine/workflows/recover/apply/apply.ts';
+import { recoveryStatus } from '../../engine/workflows/recover/apply/status.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 
 export default class RecoverApply extends CaseCommand<ApplyReport> {

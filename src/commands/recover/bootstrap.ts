@@ -23,13 +23,13 @@ import { type ExitCode, UsageError } from '../../engine/errors.ts';
 import type { ApplyReport } from '../../engine/model/apply-report.ts';
 import { type RecoveryPlan, startHints } from '../../engine/model/plan.ts';
 import { planText } from '../../engine/model/plan-schema.ts';
-import { prepareApply } from '../../engine/recovery/apply/apply.ts';
-import { refuse } from '../../engine/recovery/apply/run-steps.ts';
-import { caseDirectory, refuseInsideData, writeNewFile } from '../../engine/recovery/case/case-directory.ts';
-import { newPlanFile } from '../../engine/recovery/case/case-files.ts';
-import { keepEvidence } from '../../engine/recovery/pick/keep-evidence.ts';
-import { makePlan } from '../../engine/recovery/plan/make-plan.ts';
-import { repeatableHex } from '../../engine/recovery/plan/repeatable-chance.ts';
+import { prepareApply } from '../../engine/workflows/recover/apply/apply.ts';
+import { refuse } from '../../engine/workflows/recover/apply/run-steps.ts';
+import { caseDirectory, refuseInsideData, writeNewFile } from '../../engine/workflows/recover/case/case-directory.ts';
+import { newPlanFile } from '../../engine/workflows/recover/case/case-files.ts';
+import { keepEvidence } from '../../engine/workflows/recover/pick/keep-evidence.ts';
+import { makePlan } from '../../engine/workflows/recover/plan/make-plan.ts';
+import { repeatableHex } from '../../engine/workflows/recover/plan/repeatable-chance.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 
 /** The answer of `recover bootstrap`. */

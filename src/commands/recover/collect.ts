@@ -18,9 +18,9 @@ import {
   refuseFileInsideData,
   refuseInsideData,
   writeNewFile,
-} from '../../engine/recovery/case/case-directory.ts';
-import { CASE_EVIDENCE } from '../../engine/recovery/case/case-files.ts';
-import { surveyDisks } from '../../engine/recovery/pick/open-survey.ts';
+} from '../../engine/workflows/recover/case/case-directory.ts';
+import { CASE_EVIDENCE } from '../../engine/workflows/recover/case/case-files.ts';
+import { surveyDisks } from '../../engine/workflows/recover/pick/open-survey.ts';
 import { fileNameFor } from '../../engine/model/file-names.ts';
 
 export interface CollectReport {

@@ -7,12 +7,12 @@ import { commandLine } from '../../cli/quote.ts';
 import { compareScreen } from '../../cli/render/agreement.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { EXIT, UsageError } from '../../engine/errors.ts';
-import { openPlaces } from '../../engine/disks/places/open.ts';
-import { isStateDamaged } from '../../engine/disks/inspect/verdict.ts';
-import { checkAgreement, withAgreement } from '../../engine/recovery/pick/agreement.ts';
-import { compareMembers } from '../../engine/recovery/pick/invariants.ts';
-import type { CompareReport } from '../../engine/recovery/pick/invariants.ts';
-import { compareDisks, surveyDisks } from '../../engine/recovery/pick/open-survey.ts';
+import { openPlaces } from '../../engine/places/open.ts';
+import { isStateDamaged } from '../../engine/workflows/inspect/verdict.ts';
+import { checkAgreement, withAgreement } from '../../engine/workflows/recover/pick/agreement.ts';
+import { compareMembers } from '../../engine/workflows/recover/pick/invariants.ts';
+import type { CompareReport } from '../../engine/workflows/recover/pick/invariants.ts';
+import { compareDisks, surveyDisks } from '../../engine/workflows/recover/pick/open-survey.ts';
 import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
 
 export default class RecoverCompare extends BaseCommand<CompareReport> {

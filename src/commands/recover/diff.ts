@@ -4,7 +4,7 @@ import type { OpenedPlan } from '../../cli/case-command.ts';
 import { caseFlags } from '../../cli/case-flags.ts';
 import { PlanCommand } from '../../cli/plan-command.ts';
 import { planDiffScreen } from '../../cli/render/plan.ts';
-import { diffPlans, type PlanDifference } from '../../engine/recovery/plan/diff.ts';
+import { diffPlans, type PlanDifference } from '../../engine/workflows/recover/plan/diff.ts';
 
 /** What `recover diff` answers. */
 export interface PlanDiffReport {

@@ -7,8 +7,8 @@ import { toolCommand } from '../../cli/quote.ts';
 import { fenceLines } from '../../cli/render/apply.ts';
 import { respell } from '../../cli/respell.ts';
 import type { RecoveryPlan } from '../../engine/model/plan.ts';
-import { fence, type FenceReport } from '../../engine/recovery/apply/fence.ts';
-import { caseDirectories, planFiles } from '../../engine/recovery/case/case-files.ts';
+import { fence, type FenceReport } from '../../engine/workflows/recover/apply/fence.ts';
+import { caseDirectories, planFiles } from '../../engine/workflows/recover/case/case-files.ts';
 
 export default class RecoverFence extends CaseCommand<FenceReport> {
   static override summary = 'Keep an old member from starting again';

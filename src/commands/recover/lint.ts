@@ -6,7 +6,7 @@ import { toolCommand } from '../../cli/quote.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { counted } from '../../cli/render/words.ts';
 import { shortPlanId } from '../../engine/model/plan.ts';
-import { lintPlan } from '../../engine/recovery/plan/lint.ts';
+import { lintPlan } from '../../engine/workflows/recover/plan/lint.ts';
 
 /** What `recover lint` answers. */
 export interface LintReport {

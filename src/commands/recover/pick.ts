@@ -16,9 +16,9 @@ import { hang } from '../../cli/render/screen.ts';
 import { surveyAndPick } from '../../cli/survey-pick.ts';
 import { EXIT, type ExitCode, type InspectorError } from '../../engine/errors.ts';
 import type { LossVerdict, PickReport } from '../../engine/model/pick-report.ts';
-import { caseDirectory } from '../../engine/recovery/case/case-directory.ts';
-import { isAlarmed } from '../../engine/recovery/pick/advice.ts';
-import type { PickOutcome } from '../../engine/recovery/pick/pick-outcome.ts';
+import { caseDirectory } from '../../engine/workflows/recover/case/case-directory.ts';
+import { isAlarmed } from '../../engine/workflows/recover/pick/advice.ts';
+import type { PickOutcome } from '../../engine/workflows/recover/pick/pick-outcome.ts';
 
 const WORSE: readonly LossVerdict[] = ['none', 'possible', 'unknown', 'certain'];
 

@@ -20,17 +20,17 @@ import { UsageError } from '../../engine/errors.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 import type { RecoveryPlan } from '../../engine/model/plan.ts';
 import { planText } from '../../engine/model/plan-schema.ts';
-import { predictRefusals } from '../../engine/recovery/apply/look.ts';
+import { predictRefusals } from '../../engine/workflows/recover/apply/look.ts';
 import {
   caseDirectory,
   refuseFileInsideData,
   refuseInsideData,
   writeNewFile,
-} from '../../engine/recovery/case/case-directory.ts';
-import { newPlanFile } from '../../engine/recovery/case/case-files.ts';
-import { keepEvidence } from '../../engine/recovery/pick/keep-evidence.ts';
-import { plansOfEach } from '../../engine/recovery/plan/copies.ts';
-import { makePlan } from '../../engine/recovery/plan/make-plan.ts';
+} from '../../engine/workflows/recover/case/case-directory.ts';
+import { newPlanFile } from '../../engine/workflows/recover/case/case-files.ts';
+import { keepEvidence } from '../../engine/workflows/recover/pick/keep-evidence.ts';
+import { plansOfEach } from '../../engine/workflows/recover/plan/copies.ts';
+import { makePlan } from '../../engine/workflows/recover/plan/make-plan.ts';
 import { encryptionFlags } from '../../cli/encryption-flags.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 

@@ -13,9 +13,9 @@ import { rehearseLines } from '../../cli/render/apply.ts';
 import { EXIT } from '../../engine/errors.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 import type { RehearsalReport } from '../../engine/model/verify-report.ts';
-import { REHEARSAL_FILE } from '../../engine/recovery/case/case-results.ts';
-import { keepResult } from '../../engine/recovery/case/case-results.ts';
-import { rehearse } from '../../engine/practice/rehearsal/rehearse.ts';
+import { REHEARSAL_FILE } from '../../engine/workflows/recover/case/case-results.ts';
+import { keepResult } from '../../engine/workflows/recover/case/case-results.ts';
+import { rehearse } from '../../engine/workflows/rehearsal/rehearse.ts';
 import { encryptionFlags, keySourceOf } from '../../cli/encryption-flags.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 

@@ -6,7 +6,7 @@ import { PlanCommand } from '../../cli/plan-command.ts';
 import { toolCommand } from '../../cli/quote.ts';
 import { planScreen } from '../../cli/render/plan.ts';
 import type { RecoveryPlan } from '../../engine/model/plan.ts';
-import { lintPlan } from '../../engine/recovery/plan/lint.ts';
+import { lintPlan } from '../../engine/workflows/recover/plan/lint.ts';
 
 export default class RecoverShow extends PlanCommand<RecoveryPlan> {
   static override summary = 'Show what a plan changes, file by file';

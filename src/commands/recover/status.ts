@@ -12,9 +12,14 @@ import { isLabMember } from '../../cli/apply-consent.ts';
 import { shortId } from '../../cli/consent.ts';
 import { EXIT, UsageError } from '../../engine/errors.ts';
 import type { RecoveryStatus } from '../../engine/model/apply-report.ts';
-import { directoryOf, journalLost, lostDirectory, recoveryStatus } from '../../engine/recovery/apply/status.ts';
-import { workplaceAt } from '../../engine/recovery/apply/workplace.ts';
-import { resultOf, VERIFICATION_FILE } from '../../engine/recovery/case/case-results.ts';
+import {
+  directoryOf,
+  journalLost,
+  lostDirectory,
+  recoveryStatus,
+} from '../../engine/workflows/recover/apply/status.ts';
+import { workplaceAt } from '../../engine/workflows/recover/apply/workplace.ts';
+import { resultOf, VERIFICATION_FILE } from '../../engine/workflows/recover/case/case-results.ts';
 
 /** The most urgent first. */
 const ORDER: readonly RecoveryStatus['state'][] = ['undoing', 'applying', 'planned', 'applied', 'undone'];

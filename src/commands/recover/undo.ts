@@ -20,10 +20,10 @@ import {
   recoveryStatus,
   type Undoable,
   undoable,
-} from '../../engine/recovery/apply/status.ts';
-import { prepareUndo } from '../../engine/recovery/apply/undo.ts';
-import { MOVED_ON } from '../../engine/recovery/apply/workplace.ts';
-import { findCase } from '../../engine/recovery/case/case-files.ts';
+} from '../../engine/workflows/recover/apply/status.ts';
+import { prepareUndo } from '../../engine/workflows/recover/apply/undo.ts';
+import { MOVED_ON } from '../../engine/workflows/recover/apply/workplace.ts';
+import { findCase } from '../../engine/workflows/recover/case/case-files.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 
 /** Without a plan: what can be undone. */

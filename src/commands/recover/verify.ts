@@ -17,10 +17,10 @@ import { type Finding, finding } from '../../engine/model/finding.ts';
 import { kubernetesFindings } from '../../engine/model/kubernetes.ts';
 import { canBeAsked, liveKind, ownApi, type RecoveryPlan } from '../../engine/model/plan.ts';
 import type { VerifyReport } from '../../engine/model/verify-report.ts';
-import { keepResult, passedRehearsal, VERIFICATION_FILE } from '../../engine/recovery/case/case-results.ts';
-import { earlierBumpFindings } from '../../engine/recovery/targets/etcd/earlier-bump.ts';
-import { nextJoin } from '../../engine/practice/rehearsal/next-join.ts';
-import { verifyByChecks, verifyRecovery } from '../../engine/practice/rehearsal/verify.ts';
+import { keepResult, passedRehearsal, VERIFICATION_FILE } from '../../engine/workflows/recover/case/case-results.ts';
+import { earlierBumpFindings } from '../../engine/products/etcd/recover/earlier-bump.ts';
+import { nextJoin } from '../../engine/workflows/rehearsal/next-join.ts';
+import { verifyByChecks, verifyRecovery } from '../../engine/workflows/rehearsal/verify.ts';
 
 const TIMEOUT_MS = 30_000;
 

@@ -8,8 +8,8 @@ import { toolCommand } from '../../cli/quote.ts';
 import { type RunbookFormat, runbookFormat, runbookText } from '../../cli/runbook-output.ts';
 import { isUpgradePlan, runbookOfRecovery, runbookOfReplacement, runbookOfUpgrade } from '../../cli/runbook-plans.ts';
 import { UsageError } from '../../engine/errors.ts';
-import { writeNewFile } from '../../engine/recovery/case/case-directory.ts';
-import type { Runbook } from '../../engine/runbook/runbook.ts';
+import { writeNewFile } from '../../engine/workflows/recover/case/case-directory.ts';
+import type { Runbook } from '../../engine/workflows/runbook/runbook.ts';
 
 export interface RunbookReport {
   /** Null for the replacement of a member, which has no plan file. */

@@ -10,10 +10,15 @@ import { openRunbook, type OpenedRunbook } from '../../cli/runbook-file.ts';
 import { answersOf, askPerson, checkSteps, pathWith, talkOf } from '../../cli/runbook-talk.ts';
 import { DeclinedError, EXIT, InspectorError, RefusedError, UsageError } from '../../engine/errors.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
-import { operatorName } from '../../engine/recovery/plan/operator.ts';
-import { runRunbook } from '../../engine/runbook/run-runbook.ts';
-import { isOver, refuseEdited, type RunbookEvent, RunbookJournal } from '../../engine/runbook/runbook-journal.ts';
-import { type RunbookStanding, standingOfRunbook } from '../../engine/runbook/runbook-report.ts';
+import { operatorName } from '../../engine/workflows/recover/plan/operator.ts';
+import { runRunbook } from '../../engine/workflows/runbook/run-runbook.ts';
+import {
+  isOver,
+  refuseEdited,
+  type RunbookEvent,
+  RunbookJournal,
+} from '../../engine/workflows/runbook/runbook-journal.ts';
+import { type RunbookStanding, standingOfRunbook } from '../../engine/workflows/runbook/runbook-report.ts';
 
 interface RunbookRunReport extends RunbookStanding {
   file: string;

@@ -2,8 +2,8 @@ import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { diffScreen } from '../../cli/render/snapshot-diff.ts';
-import { scratchRoom } from '../../engine/disks/places/unpack-room.ts';
-import { diffSnapshots, type SnapshotDiff } from '../../engine/disks/readers/snapshots/diff.ts';
+import { scratchRoom } from '../../engine/places/unpack-room.ts';
+import { diffSnapshots, type SnapshotDiff } from '../../engine/workflows/snapshot/diff.ts';
 import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
 
 export type SnapshotDiffData = Omit<SnapshotDiff, 'findings'>;

@@ -7,14 +7,14 @@ import { toolCommand } from '../../cli/quote.ts';
 import { listScreen } from '../../cli/render/snapshots.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 import { UnknownStoreError } from '../../engine/errors.ts';
-import { openPlaces, type OpenedMember } from '../../engine/disks/places/open.ts';
-import { parsePlace } from '../../engine/disks/places/place.ts';
-import { scratchRoom } from '../../engine/disks/places/unpack-room.ts';
-import { isBackupFile, judgeRows, listBackups } from '../../engine/disks/readers/snapshots/backups.ts';
-import { cadenceFindings, snapshotRows, type SnapshotRow } from '../../engine/disks/readers/snapshots/cadence.ts';
+import { openPlaces, type OpenedMember } from '../../engine/places/open.ts';
+import { parsePlace } from '../../engine/places/place.ts';
+import { scratchRoom } from '../../engine/places/unpack-room.ts';
+import { isBackupFile, judgeRows, listBackups } from '../../engine/workflows/snapshot/backups.ts';
+import { cadenceFindings, snapshotRows, type SnapshotRow } from '../../engine/workflows/snapshot/cadence.ts';
 import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
 import { respell } from '../../cli/respell.ts';
-import type { VerifyOptions } from '../../engine/disks/readers/snapshots/options.ts';
+import type { VerifyOptions } from '../../engine/disk/snapshots/options.ts';
 
 export interface SnapshotListData {
   snapshots: SnapshotRow[];

@@ -15,7 +15,7 @@ import {
   restoreFindings,
   restoreSnapshot,
   UNVERIFIED,
-} from '../../engine/recovery/restore/restore.ts';
+} from '../../engine/workflows/recover/restore/restore.ts';
 import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 

@@ -8,10 +8,10 @@ import { liveFlags } from '../../cli/live-flags.ts';
 import { showSize } from '../../cli/measure.ts';
 import { toolCommand } from '../../cli/quote.ts';
 import { CorruptDataError, UsageError } from '../../engine/errors.ts';
-import { saveStream } from '../../engine/live/snapshot-save.ts';
-import { verifySnapshotPath } from '../../engine/disks/readers/snapshots/index.ts';
-import { isWholeCopy } from '../../engine/disks/readers/snapshots/check-list.ts';
-import { withStamp } from '../../engine/disks/readers/snapshots/etcd-stamp.ts';
+import { saveStream } from '../../engine/workflows/snapshot/save.ts';
+import { verifySnapshotPath } from '../../engine/workflows/snapshot/index.ts';
+import { isWholeCopy } from '../../engine/disk/snapshots/check-list.ts';
+import { withStamp } from '../../engine/products/etcd/snapshot/stamp.ts';
 
 interface SnapshotSaveReport {
   path: string;

@@ -6,10 +6,10 @@ import { toolCommand } from '../../cli/quote.ts';
 import { verifyScreen } from '../../cli/render/snapshots.ts';
 import { EXIT, type ExitCode, UsageError } from '../../engine/errors.ts';
 import type { SnapshotFileReport } from '../../engine/model/snapshot-file.ts';
-import { openPlaces, type OpenedMember } from '../../engine/disks/places/open.ts';
-import { scratchRoom } from '../../engine/disks/places/unpack-room.ts';
-import type { ComparedMember } from '../../engine/disks/readers/snapshots/against.ts';
-import { MEMBER_NOT_WHOLE, verifyAll } from '../../engine/disks/readers/snapshots/verify-all.ts';
+import { openPlaces, type OpenedMember } from '../../engine/places/open.ts';
+import { scratchRoom } from '../../engine/places/unpack-room.ts';
+import type { ComparedMember } from '../../engine/workflows/snapshot/against.ts';
+import { MEMBER_NOT_WHOLE, verifyAll } from '../../engine/workflows/snapshot/verify-all.ts';
 import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
 import { respell } from '../../cli/respell.ts';
 

@@ -8,10 +8,10 @@ import { toolCommand } from '../../cli/quote.ts';
 import { upgradeReportLines } from '../../cli/render/upgrade.ts';
 import { connectionOf, readUpgradePlan, refuseOther } from '../../cli/upgrade-file.ts';
 import { RefusedError } from '../../engine/errors.ts';
-import { releaseCluster } from '../../engine/upgrade/claim.ts';
-import { UpgradeJournal } from '../../engine/upgrade/upgrade-journal.ts';
-import type { UpgradePlan } from '../../engine/upgrade/upgrade-plan.ts';
-import { reportOf, type UpgradeReport } from '../../engine/upgrade/upgrade-report.ts';
+import { releaseCluster } from '../../engine/workflows/upgrade/claim.ts';
+import { UpgradeJournal } from '../../engine/workflows/upgrade/upgrade-journal.ts';
+import type { UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
+import { reportOf, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
 
 const TIMEOUT_MS = 10_000;
 

@@ -7,7 +7,7 @@ import { liveFlags } from '../../cli/live-flags.ts';
 import { toolCommand } from '../../cli/quote.ts';
 import { head } from '../../cli/render/screen.ts';
 import type { Style } from '../../cli/render/style.ts';
-import { versionInUse } from '../../engine/upgrade/all-features.ts';
+import { versionInUse } from '../../engine/workflows/upgrade/all-features.ts';
 
 interface UpgradeEnableReport {
   /** `already`: all that the version brings is switched on. */

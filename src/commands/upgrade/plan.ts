@@ -12,15 +12,15 @@ import { snapshotOfPlan } from '../../cli/upgrade-snapshot.ts';
 import { EXIT, RefusedError, UsageError } from '../../engine/errors.ts';
 import { unreadChecks, unreadFindings } from '../../engine/live/unread-endpoints.ts';
 import type { CheckLine } from '../../engine/model/check-line.ts';
-import { withOtherEndpoints } from '../../engine/upgrade/more-endpoints.ts';
+import { withOtherEndpoints } from '../../engine/workflows/upgrade/more-endpoints.ts';
 import {
   compareData,
   planUpgrade,
   preflight,
   type UpgradePlan as Plan,
   wantedVersion,
-} from '../../engine/upgrade/upgrade-plan.ts';
-import { WHOLE_VERSION } from '../../engine/upgrade/version-rules.ts';
+} from '../../engine/workflows/upgrade/upgrade-plan.ts';
+import { WHOLE_VERSION } from '../../engine/workflows/upgrade/version-rules.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 
 interface UpgradePlanReport extends Plan {

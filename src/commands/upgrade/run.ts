@@ -16,13 +16,13 @@ import { connectionOf, readUpgradePlan, refuseOther } from '../../cli/upgrade-fi
 import { counted } from '../../cli/render/words.ts';
 import { EXIT, InspectorError, RefusedError } from '../../engine/errors.ts';
 import { finding } from '../../engine/model/finding.ts';
-import { releaseCluster } from '../../engine/upgrade/claim.ts';
-import { runUpgrade } from '../../engine/upgrade/run-upgrade.ts';
-import { firstLook, lastLook } from '../../engine/upgrade/settled.ts';
-import { UpgradeJournal } from '../../engine/upgrade/upgrade-journal.ts';
-import type { UpgradePlan } from '../../engine/upgrade/upgrade-plan.ts';
-import { reportOf, type UpgradeReport } from '../../engine/upgrade/upgrade-report.ts';
-import { watchPresence } from '../../engine/upgrade/watch-presence.ts';
+import { releaseCluster } from '../../engine/workflows/upgrade/claim.ts';
+import { runUpgrade } from '../../engine/workflows/upgrade/run-upgrade.ts';
+import { firstLook, lastLook } from '../../engine/workflows/upgrade/settled.ts';
+import { UpgradeJournal } from '../../engine/workflows/upgrade/upgrade-journal.ts';
+import type { UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
+import { reportOf, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
+import { watchPresence } from '../../engine/workflows/upgrade/watch-presence.ts';
 
 const ASK_MS = 10_000;
 const SETTLE_MS = 3 * 60_000;

@@ -6,8 +6,8 @@ import { liveFlags } from '../../cli/live-flags.ts';
 import { toolCommand } from '../../cli/quote.ts';
 import { upgradeAnswer } from '../../cli/upgrade-answer.ts';
 import { connectionOf, readUpgradePlan, refuseOther } from '../../cli/upgrade-file.ts';
-import { UpgradeJournal } from '../../engine/upgrade/upgrade-journal.ts';
-import { reportOf, type UpgradeReport } from '../../engine/upgrade/upgrade-report.ts';
+import { UpgradeJournal } from '../../engine/workflows/upgrade/upgrade-journal.ts';
+import { reportOf, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
 
 const TIMEOUT_MS = 10_000;
 

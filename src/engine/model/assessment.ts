@@ -1,8 +1,8 @@
 import { comparePositions, type LogPosition } from '../raft/core/types.ts';
 import type { Finding } from './finding.ts';
 import { COMMON_MEANINGS } from './meanings/common.ts';
-import { ETCD_MEANINGS } from './meanings/etcd.ts';
-import { HASHICORP_MEANINGS } from './meanings/hashicorp.ts';
+import { ETCD_MEANINGS } from '../products/etcd/disk/meanings.ts';
+import { HASHICORP_MEANINGS } from '../products/hashicorp/disk/meanings.ts';
 import type { Meaning, Meanings } from './meanings/meaning.ts';
 import type { MemberReport } from './member-report.ts';
 

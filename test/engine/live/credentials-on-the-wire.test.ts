@@ -4,8 +4,8 @@ import http2 from 'node:http2';
 import https from 'node:https';
 import net, { type AddressInfo } from 'node:net';
 import { openCluster } from '../../../src/cli/live-flags.ts';
-import { EtcdClient } from '../../../src/engine/live/etcd/etcd-client.ts';
-import { METHODS } from '../../../src/engine/live/etcd/methods.ts';
+import { EtcdClient } from '../../../src/engine/products/etcd/live/etcd-client.ts';
+import { METHODS } from '../../../src/engine/products/etcd/live/methods.ts';
 import { ClusterCertificates } from '../../helpers/cluster-certificates.ts';
 
 const SECRET = 'made-up-secret';

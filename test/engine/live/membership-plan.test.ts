@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { RefusedError, UsageError } from '../../../src/engine/errors.ts';
-import { changeIdOf, planMembership } from '../../../src/engine/live/membership-plan.ts';
+import { changeIdOf, planMembership } from '../../../src/engine/workflows/membership/plan.ts';
 import { down, listOf, member } from '../../helpers/fake-live-cluster.ts';
 
 const three = listOf([member('n1'), member('n2'), member('n3')]);

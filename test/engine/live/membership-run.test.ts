@@ -5,9 +5,9 @@ import path from 'node:path';
 import { RefusedError, UnreachableError } from '../../../src/engine/errors.ts';
 import { OutcomeUnknownError } from '../../../src/engine/live/failures.ts';
 import { waitForMember } from '../../../src/engine/live/caught-up.ts';
-import { type MembershipRequest, planMembership } from '../../../src/engine/live/membership-plan.ts';
-import { runMembership, type RunReport } from '../../../src/engine/live/membership-run.ts';
-import { NO_JOURNAL, StepJournalFile } from '../../../src/engine/live/step-journal.ts';
+import { type MembershipRequest, planMembership } from '../../../src/engine/workflows/membership/plan.ts';
+import { runMembership, type RunReport } from '../../../src/engine/workflows/membership/run.ts';
+import { NO_JOURNAL, StepJournalFile } from '../../../src/engine/workflows/membership/step-journal.ts';
 import { FakeCluster, listOf, member } from '../../helpers/fake-live-cluster.ts';
 
 const REPLACE: MembershipRequest = { kind: 'replace', old: 'n3', id: 'n4', name: 'n4', address: '127.0.0.1:7004' };

@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { CorruptDataError, UsageError } from '../../../src/engine/errors.ts';
-import { saveStream } from '../../../src/engine/live/snapshot-save.ts';
+import { saveStream } from '../../../src/engine/workflows/snapshot/save.ts';
 
 async function* pieces(...texts: string[]): AsyncGenerator<Uint8Array> {
   for (const text of texts) yield Buffer.from(text);

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { UnreachableError } from '../../../src/engine/errors.ts';
 import { toFailure } from '../../../src/engine/live/failures.ts';
-import { silenceOf } from '../../../src/engine/live/hashicorp/failures.ts';
-import { NoAnswerError } from '../../../src/engine/live/hashicorp/http-client.ts';
+import { silenceOf } from '../../../src/engine/products/hashicorp/live/failures.ts';
+import { NoAnswerError } from '../../../src/engine/products/hashicorp/live/http-client.ts';
 import { unreadEndpoint } from '../../../src/engine/live/unread-endpoints.ts';
 import { CallError } from '../../../src/engine/raft/ports/node-api.ts';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { catalogue } from '../../../src/engine/practice/drill/scenarios/index.ts';
+import { catalogue } from '../../../src/engine/workflows/drill/scenarios/index.ts';
 import { BIN } from '../../helpers/cli.ts';
 import { checkQuorumLoss, DrillRuns } from '../../helpers/drill-runs.ts';
 import { until } from '../../helpers/lab.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import { labPaths } from '../../../src/engine/practice/lab/lab-file.ts';
+import { labPaths } from '../../../src/engine/workflows/lab/lab-file.ts';
 import { ensureBuilt } from '../../helpers/cli.ts';
 import { cli, TestLab, until } from '../../helpers/lab.ts';
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
-import { decodeJsonEntry } from '../../../src/engine/disks/readers/native/kv-commands.ts';
-import { nativeReader } from '../../../src/engine/disks/readers/native/reader.ts';
-import { RetriedJobs } from '../../../src/engine/practice/drill/retried-jobs.ts';
-import { NO_APPENDS } from '../../../src/engine/practice/drill/stage/lab-stage.ts';
+import { decodeJsonEntry } from '../../../src/engine/products/embedded/disk/kv-commands.ts';
+import { nativeReader } from '../../../src/engine/products/embedded/disk/reader.ts';
+import { RetriedJobs } from '../../../src/engine/workflows/drill/retried-jobs.ts';
+import { NO_APPENDS } from '../../../src/engine/workflows/drill/stage/lab-stage.ts';
 import { Chaos } from '../../helpers/chaos.ts';
 
 /** Kills in each window; the long script says 20. Without a number one window stands for all. */

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { labPaths } from '../../../src/engine/practice/lab/lab-file.ts';
+import { labPaths } from '../../../src/engine/workflows/lab/lab-file.ts';
 import { ensureBuilt } from '../../helpers/cli.ts';
 import { cli, TestLab, until } from '../../helpers/lab.ts';
 import { pause } from '../../helpers/pause.ts';

@@ -4,7 +4,7 @@ import path from 'node:path';
 import type { MembershipChangeReport } from '../../../src/cli/membership-command.ts';
 import type { LiveCluster } from '../../../src/engine/live/cluster.ts';
 import type { MemberList } from '../../../src/engine/live/member-list.ts';
-import { LAB_CA, LAB_CLIENT, labPaths } from '../../../src/engine/practice/lab/lab-file.ts';
+import { LAB_CA, LAB_CLIENT, labPaths } from '../../../src/engine/workflows/lab/lab-file.ts';
 import { cli, TestLab, until } from '../../helpers/lab.ts';
 import { connect, leaderOf, list, live, ruleOf, settled, started, WatchedLab } from '../../helpers/live-lab.ts';
 import { ensureBuilt } from '../../helpers/cli.ts';

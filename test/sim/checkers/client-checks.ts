@@ -1,6 +1,6 @@
 import type { LogIndex, Term } from '../../../src/engine/raft/core/types.ts';
 import type { Counters } from '../counters.ts';
-import type { HistoryLevel } from '../../../src/engine/practice/histories/history.ts';
+import type { HistoryLevel } from '../../../src/engine/workflows/histories/history.ts';
 import type { GroundTruth } from '../ground-truth.ts';
 import type { ReferenceModel } from '../reference-model.ts';
 

@@ -3,7 +3,7 @@ import path from 'node:path';
 import { FAILSAFE_SCHEMA, load } from 'js-yaml';
 import type { z } from 'zod';
 import { PermissionError, UnreadableError } from '../../errors.ts';
-import { readTextFile } from '../../files/text-file.ts';
+import { readTextFile } from '../../system/text-file.ts';
 import { CALM, FAST, type Settings, TICK_MS } from '../core/settings.ts';
 import { ConfigError } from './config-error.ts';
 import { isUrl, nodeConfigSchema, type RawNodeConfig } from './config-schema.ts';

@@ -1,6 +1,6 @@
 import path from 'node:path';
-import { replaceDurably } from '../../files/durable.ts';
-import { REAL_FILES } from '../../files/file-ops.ts';
+import { replaceDurably } from '../../system/durable.ts';
+import { REAL_FILES } from '../../system/file-ops.ts';
 import { encodeFence } from '../native/fence-record.ts';
 import { FENCE_FILE } from '../native/layout.ts';
 import { OlderDiskError } from '../ports/damage.ts';

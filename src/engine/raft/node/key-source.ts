@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { UnreachableError, UnreadableError, UsageError } from '../../errors.ts';
-import { NotTextError, readTextFile } from '../../files/text-file.ts';
-import { withinTimeLimit } from '../../files/time-limit.ts';
+import { NotTextError, readTextFile } from '../../system/text-file.ts';
+import { withinTimeLimit } from '../../system/time-limit.ts';
 import { KEY_BYTES, Keyring } from '../native/keyring.ts';
 
 /** Where the keys for encryption at rest come from. */

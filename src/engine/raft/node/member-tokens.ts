@@ -1,4 +1,4 @@
-import { readTextFile } from '../../files/text-file.ts';
+import { readTextFile } from '../../system/text-file.ts';
 import { JwtTokens } from '../access/jwt-tokens.ts';
 import { fetchKeySet, KeySet, MAX_KEY_SET_BYTES } from '../access/key-set.ts';
 import { requestKeys } from '../access/request-keys.ts';

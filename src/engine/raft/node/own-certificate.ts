@@ -2,7 +2,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import fs from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { UnreadableError } from '../../errors.ts';
-import { readTextFile } from '../../files/text-file.ts';
+import { readTextFile } from '../../system/text-file.ts';
 import { certificateEndsMs, contextOf, type TlsMaterial } from '../adapters/grpc/credentials.ts';
 import { identityOf } from '../adapters/grpc/identity.ts';
 import { ConfigError } from './config-error.ts';

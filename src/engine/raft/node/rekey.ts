@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { InspectorError, RefusedError } from '../../errors.ts';
-import { syncDirectory } from '../../files/new-file.ts';
+import { syncDirectory } from '../../system/new-file.ts';
 import { DataLock } from '../adapters/data-lock.ts';
 import { NodeDisk } from '../adapters/node-disk.ts';
 import { type Keyring, NO_KEY } from '../native/keyring.ts';

@@ -3,8 +3,8 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import fc from 'fast-check';
-import { FileSource } from '../../../../src/engine/disks/readers/file-source.ts';
-import { checkSnapshotFile } from '../../../../src/engine/disks/readers/native/snapshot-check.ts';
+import { FileSource } from '../../../../src/engine/system/file-source.ts';
+import { checkSnapshotFile } from '../../../../src/engine/products/embedded/disk/snapshot-check.ts';
 import { NodeDisk } from '../../../../src/engine/raft/adapters/node-disk.ts';
 import { encodeRecord } from '../../../../src/engine/raft/native/kv-record.ts';
 import { frameOf, streamHead } from '../../../../src/engine/raft/native/kv-stream.ts';
@@ -12,7 +12,7 @@ import { decodePatch, encodePatch } from '../../../../src/engine/raft/native/sna
 import { StorageDamagedError } from '../../../../src/engine/raft/ports/damage.ts';
 import type { SnapshotHead, SnapshotManifest } from '../../../../src/engine/raft/ports/snapshot-files.ts';
 import { SnapshotFileStore } from '../../../../src/engine/raft/storage/snapshot-files.ts';
-import { restoreNativeSnapshot } from '../../../../src/engine/recovery/targets/native/restore.ts';
+import { restoreNativeSnapshot } from '../../../../src/engine/products/embedded/recover/restore.ts';
 import { rounds } from '../../../helpers/scope.ts';
 import { CONFIGURATION } from './storage-fixtures.ts';
 

@@ -1,0 +1,65 @@
+import type { CheckLine } from '../model/check-line.ts';
+import type { KubernetesFacts } from '../model/kubernetes.ts';
+import type { Progress } from '../model/reading.ts';
+import type { Keyring } from '../raft/native/keyring.ts';
+
+export interface RestoreRequest {
+  /** To verify an encrypted snapshot with; the new directory stays encrypted. */
+  readonly keys?: Keyring;
+  readonly file: string;
+  /** A directory that does not exist, or is empty. */
+  readonly into: string;
+  /** etcd: the member's name; default `default`, as etcd's own. */
+  readonly name: string | undefined;
+  /** Consul: the server's id; native: the member's id. */
+  readonly id: string | undefined;
+  /** etcd: its peer URLs; else `host:port`. */
+  readonly addresses: readonly string[];
+  /** etcd: 0 never raises the revision; null raises it for Kubernetes data. */
+  readonly bumpRevision: number | null;
+  readonly overrides: readonly string[];
+  readonly now: Date;
+  readonly act: boolean;
+  readonly progress?: Progress | undefined;
+}
+
+/** What a new cluster of one is. Ids that were not given are known once it is made. */
+export interface RestoredMember {
+  id: string | null;
+  name: string | null;
+  addresses: string[];
+  clusterId: string | null;
+  /** Embedded engine, once it is made. */
+  generation?: number;
+}
+
+/** How a restored cluster gets its other members back. All of it is guessed from the snapshot. */
+export interface Regrowth {
+  /** The other members of the cluster that the snapshot was taken from; empty if it does not name them. */
+  others: { name: string; address: string | null }[];
+  /** Where the restored member probably serves clients; null if nothing tells. */
+  endpoint: string | null;
+}
+
+/** What only a restore of etcd has to report. */
+export interface EtcdRestoreFacts {
+  /** The revision that the store is raised to. */
+  bumpedRevision?: number;
+  /** Present if the snapshot holds Kubernetes data. */
+  kubernetes?: KubernetesFacts;
+  /** The alarms that stay raised. */
+  alarms?: string[];
+}
+
+/** How one kind of snapshot becomes a data directory. */
+export interface Recipe {
+  member: RestoredMember;
+  /** `etcd`, `consul` or `native`. */
+  readonly product: string;
+  start: string;
+  readonly notes?: string[];
+  readonly regrowth?: Regrowth;
+  readonly facts?: EtcdRestoreFacts;
+  build(directory: string): Promise<unknown>;
+  check(directory: string): CheckLine[] | Promise<CheckLine[]>;
+}

@@ -1,0 +1,60 @@
+import { CorruptDataError, UnreadableError } from '../errors.ts';
+import { FileSource } from '../system/file-source.ts';
+import { MAX_LAYERS, placesIn } from '../workflows/snapshot/packed.ts';
+import { packingOf } from '../formats/archives/packing.ts';
+import type { Place } from '../workflows/snapshot/places.ts';
+import { detectFormat } from '../formats/archives/signature.ts';
+import { unpack, type UnpackRoom } from '../formats/archives/unpack.ts';
+import { scratchRoom } from './unpack-room.ts';
+
+/** A snapshot as it can be read at any place: the file itself, or what it unpacks to, until it is disposed. */
+export interface PlainSnapshot {
+  path: string;
+  isOriginal: boolean;
+  [Symbol.dispose](): void;
+}
+
+/**
+ * Unpacks a packed snapshot for whoever reads it in earnest. What is not packed, and the archives that Consul, Nomad
+ * and Vault save, stay where they are.
+ * @throws {CorruptDataError} When it is broken or a bomb. @throws {UnreadableError} When it cannot be unpacked here, or
+ * holds not one snapshot.
+ */
+export async function openPlainSnapshot(file: string, layer = 0): Promise<PlainSnapshot> {
+  const original: PlainSnapshot = { path: file, isOriginal: true, [Symbol.dispose]() {} };
+  let unpacked: UnpackRoom;
+  {
+    using source = FileSource.open(file, file);
+    const packed = packingOf(source, detectFormat(source));
+    if (packed === null || packed.packing === 'raft-archive') return original;
+    if (layer >= MAX_LAYERS) throw new CorruptDataError(file, 0, `is packed more than ${MAX_LAYERS} times`);
+    unpacked = await unpack(source, packed.packing, scratchRoom);
+  }
+  let inner: PlainSnapshot;
+  try {
+    inner = await openOnly(file, placesIn(unpacked, []), layer);
+  } catch (error) {
+    unpacked[Symbol.dispose]();
+    throw error;
+  }
+  return {
+    path: inner.path,
+    isOriginal: false,
+    [Symbol.dispose]() {
+      inner[Symbol.dispose]();
+      unpacked[Symbol.dispose]();
+    },
+  };
+}
+
+async function openOnly(file: string, places: readonly Place[], layer: number): Promise<PlainSnapshot> {
+  const [only] = places;
+  if (only === undefined || places.length > 1)
+    throw new UnreadableError(
+      file,
+      `holds ${places.length} snapshots, one was expected`,
+      'Unpack it and name one of them: snapshot verify lists them',
+    );
+  if (only.kind === 'file') return openPlainSnapshot(only.path, layer + 1);
+  return { path: only.path, isOriginal: false, [Symbol.dispose]() {} };
+}

@@ -1,0 +1,94 @@
+import { InspectorError, UnreadableError } from '../../../errors.ts';
+import { finding, type Finding } from '../../../model/finding.ts';
+import type { ReadOptions } from '../../../model/reading.ts';
+import { type Keyring, NO_KEYS } from '../../../raft/native/keyring.ts';
+import type { HeldLock } from '../../../system/process-locks.ts';
+import { findNativeDir, type NativeDir } from './data-dir.ts';
+import { fitFindings, logFindings } from './findings.ts';
+import { readLog, type LogReading } from './log-reading.ts';
+import { runningOn } from './running.ts';
+import { readSnapshots, snapshotFindings, type Lineage, type MemberSnapshot } from './snapshot-directory.ts';
+import { type MemberState, readState } from './state.ts';
+import type { StoredRecords } from './stored-records.ts';
+
+/** Everything that was read of one member. `log` is null when its environment leads nowhere. */
+export interface MemberParts {
+  readonly place: string;
+  readonly directory: NativeDir;
+  readonly log: LogReading | null;
+  readonly snapshots: readonly MemberSnapshot[];
+  readonly state: MemberState;
+  readonly running: HeldLock | null;
+  readonly keys: Keyring;
+  readonly findings: readonly Finding[];
+}
+
+export function areNamesKnown(log: LogReading | null): boolean {
+  return log !== null && log.records.snapshots.value !== null;
+}
+
+/**
+ * State first, then the log: a member that writes meanwhile leaves the log ahead of the state, never the other way
+ * round.
+ */
+export function readNativeParts(place: string, options: ReadOptions): MemberParts {
+  const directory = findNativeDir(place);
+  if (directory === null) throw new UnreadableError(place, 'holds no member of raft-inspector');
+  const { running, findings } = runningOn(directory);
+  const { keys = NO_KEYS, depth = 'full', progress } = options;
+  const state = readState(directory, null, depth, keys);
+  let snapshots: MemberSnapshot[] | null = null;
+  const newestSound = (records: StoredRecords): number => {
+    snapshots ??= readSnapshots(directory, records.snapshots.value ?? [], keys, progress);
+    return snapshots.find((snapshot) => snapshot.problem === null)?.position.index ?? 0;
+  };
+  const log = openLog(directory, keys, newestSound, findings);
+  progress?.(log?.bytes ?? 0, log?.bytes ?? 0, directory.log);
+  const read = snapshots ?? readSnapshots(directory, [], keys, progress);
+  if (log !== null) findings.push(...logFindings(directory.log, log), ...fitFindings(directory.log, log, read));
+  findings.push(
+    ...snapshotFindings(directory, read, {
+      areNamesKnown: areNamesKnown(log),
+      lineages: lineagesOf(log),
+      isRunning: running !== null,
+    }),
+    ...state.findings,
+  );
+  return { place, directory, log, snapshots: read, state, running, keys, findings };
+}
+
+/**
+ * The member's own lineage and those it was recovered from: snapshots of all of them are its own. Null where its
+ * identity is lost.
+ */
+function lineagesOf(log: LogReading | null): readonly Lineage[] | null {
+  const identity = log?.records.identity.value ?? null;
+  return identity === null ? null : [identity, ...(log?.records.recoveries.value ?? []).map((mark) => mark.from)];
+}
+
+function openLog(
+  directory: NativeDir,
+  keys: Keyring,
+  snapshotIndex: (records: StoredRecords) => number,
+  findings: Finding[],
+): LogReading | null {
+  const lost = (problem: string, byteOffset: number | null): null => {
+    const fix = 'Recover from another member, or bring this file back from a copy';
+    findings.push(
+      finding('log-unreadable', 'error', `the log cannot be read: ${problem}`, {
+        file: directory.log,
+        byteOffset,
+        fix,
+      }),
+    );
+    return null;
+  };
+  try {
+    const log = readLog(directory, keys, snapshotIndex);
+    if (log.survey !== null) return log;
+    return lost(log.badMetas.map((meta) => meta.problem).join('; '), log.badMetas[0]?.byteOffset ?? 0);
+  } catch (error) {
+    if (!(error instanceof InspectorError)) throw error;
+    return lost(error instanceof UnreadableError ? error.problem : error.message, null);
+  }
+}

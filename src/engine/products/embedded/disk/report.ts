@@ -1,0 +1,149 @@
+import { comparePositions, type LogPosition } from '../../../raft/core/types.ts';
+import { finding, type Finding } from '../../../model/finding.ts';
+import { emptyLog, type DamageReport, type Health, type MemberReport } from '../../../model/member-report.ts';
+import { toConfState, type StoredConfiguration } from '../../../disk/configurations.ts';
+import { damageReport, lastEntryOf, memberReport, startableFindings } from '../../../disk/member-report.ts';
+import type { MemberReading } from '../../../model/reading.ts';
+import { encryptionFindings } from './encryption-findings.ts';
+import { readLineage } from './lineage.ts';
+import type { LogReading } from './log-reading.ts';
+import { placeIn } from './log-view.ts';
+import { toStored } from './log-survey.ts';
+import { areNamesKnown, type MemberParts } from './parts.ts';
+import { salvagesOf, toSalvageReport } from './salvage.ts';
+import { isUsable, toSnapshotReport } from './snapshot-directory.ts';
+
+/** Configurations of snapshots and log, oldest first, each index once. */
+export function configurationsOf({ log, snapshots }: Pick<MemberParts, 'log' | 'snapshots'>): StoredConfiguration[] {
+  const inLog = log?.survey.configurations ?? [];
+  const known = new Map(inLog.map((configuration) => [configuration.index, configuration]));
+  for (const { named, manifest, problem, position } of snapshots) {
+    const placed = named?.configuration ?? (problem === null ? manifest?.configuration : undefined);
+    if (placed !== undefined && !known.has(placed.index))
+      known.set(placed.index, toStored(placed, position.term, 'snapshot'));
+  }
+  // A recovery says who is left, also where its entry cannot be read.
+  const [mark] = log?.records.recoveries.value ?? [];
+  if (mark !== undefined && [...known.keys()].every((index) => index <= mark.kept.index)) {
+    const [index, term] = [mark.kept.index + 1, log?.records.hardState.value?.term ?? mark.kept.term];
+    const members = [{ id: mark.to.memberId, name: null, addresses: [], role: 'voter' as const }];
+    known.set(index, { index, term, source: 'log', members, effective: true });
+  }
+  return [...known.values()].sort((a, b) => a.index - b.index);
+}
+
+export function assemble(parts: MemberParts): Pick<MemberReading, 'report' | 'findings'> {
+  const { place, directory, log, snapshots, state, running } = parts;
+  const identity = log?.records.identity.value ?? null;
+  const hardState = hardStateOf(log);
+  const newest = snapshots.find((snapshot) => isUsable(snapshot, areNamesKnown(log)))?.position ?? null;
+  const run = log?.survey.log ?? emptyLog(1);
+  const lastEntry = lastEntryOf(run, newest);
+  const commitFloor = Math.max(hardState.commitIndex ?? 0, state.appliedIndex ?? 0, newest?.index ?? 0);
+  const configuration = configurationsOf(parts).at(-1);
+  const end = log && endOf(log);
+  const findings = [...parts.findings];
+  if (running === null && (state.appliedIndex ?? 0) > Math.max(lastEntry.index, end?.index ?? 0)) {
+    const message =
+      `the state has applied ${state.appliedIndex}, the log ends at ${lastEntry.index}: ` +
+      'not copied at one moment, or the log lost its end';
+    const fix = 'Do not start this member: what it applied is missing in its log';
+    findings.push(finding('applied-beyond-log', 'error', message, { file: directory.state, fix }));
+  }
+  const used = log?.records.format.value?.keys;
+  const encryption = used && { keys: [...used], missing: parts.keys.lacking(used) };
+  if (used !== undefined) findings.push(...encryptionFindings(used, parts));
+  const whyNotStartable = faultOf(parts, findings, configuration, lastEntry);
+  const [salvage] = whyNotStartable === null ? [] : salvagesOf(parts);
+  const lineage = readLineage(parts, lastEntry);
+  const report = memberReport({
+    place,
+    mtimes: [log?.mtimeMs ?? 0, state.mtimeMs, ...snapshots.map((snapshot) => snapshot.mtimeMs)],
+    store: 'native',
+    software: { name: 'raft-inspector', version: null },
+    memberId: identity?.memberId ?? null,
+    clusterId: identity?.clusterId ?? null,
+    generation: identity?.generation ?? null,
+    ...(lineage && { lineage }),
+    machine: identity?.machine ?? null,
+    ...(encryption && { encryption }),
+    hardState,
+    log: run.entries > 0 ? run : emptyLog(lastEntry.index + 1, lastEntry.term),
+    snapshots: snapshots.filter((snapshot) => snapshot.named !== null || !areNamesKnown(log)).map(toSnapshotReport),
+    lastEntry,
+    appliedIndex: state.appliedIndex,
+    commitFloor,
+    confState: configuration === undefined ? null : toConfState(configuration, commitFloor),
+    state: state.state,
+    damage: damageOf(directory.log, log, end),
+    health: healthOf(log, findings),
+    name: identity?.name || null,
+    running,
+    whyNotStartable,
+    ...(salvage && { salvage: toSalvageReport(salvage) }),
+    serverStarts: running === null ? whyNotStartable === null && !state.isDamaged : null,
+  });
+  findings.push(...startableFindings(report));
+  return { report, findings };
+}
+
+/** That of the lost commit where it can still be read: a vote given there binds. */
+function hardStateOf(log: LogReading | null): MemberReport['hardState'] {
+  const held = [log?.lostCommit?.hardState, log?.records.hardState.value].filter((value) => value != null);
+  const [newest] = held.sort((a, b) => b.term - a.term || b.commit - a.commit);
+  if (newest === undefined) return { currentTerm: log?.survey.last?.term ?? 0, votedFor: null, commitIndex: null };
+  return { currentTerm: newest.term, votedFor: newest.vote || null, commitIndex: newest.commit };
+}
+
+/** Where the log is known to have ended, by its descriptors, that of a lost commit too; null when none can be read. */
+function endOf({ tail, lostCommit, survey: { last } }: LogReading): LogPosition | null {
+  const described = (lostCommit ?? { tail }).tail?.position;
+  if (described === undefined) return null;
+  const { term, index } = last !== null && comparePositions(last, described) > 0 ? last : described;
+  return { term, index };
+}
+
+/**
+ * Places in the log that cannot be read, each with where the log is known to end. Lost descriptors and a lost commit
+ * are such places: what lay behind the last entry read is not known then.
+ */
+function damageOf(file: string, log: LogReading | null, tail: LogPosition | null): DamageReport[] {
+  if (log === null) return [{ file, byteOffset: 0, fromIndex: null, toIndex: null, tail }];
+  const { survey, records, lostCommit } = log;
+  const places = survey.damage.map((place) => damageReport({ ...place, tail }));
+  const behind = (survey.last?.index ?? records.base.value?.index ?? 0) + 1;
+  const add = (byteOffset: number, fromIndex: number | null, toIndex: number | null): void => {
+    if (!places.some((place) => place.byteOffset === byteOffset))
+      places.push({ file, byteOffset, fromIndex, toIndex, tail });
+  };
+  if (lostCommit !== null) {
+    const isMore = tail === null || tail.index >= behind;
+    add(lostCommit.damage.byteOffset, isMore ? behind : null, isMore ? (tail?.index ?? null) : null);
+  }
+  if (log.tail === null) add(records.tail.byteOffset, behind, null);
+  return places.map((place) => ({ ...place, ...placeIn(file, place.byteOffset) }));
+}
+
+function healthOf(log: LogReading | null, findings: readonly Finding[]): Health {
+  if (log === null || findings.some((finding) => finding.rule === 'record-newer')) return 'unreadable';
+  if (findings.some((finding) => finding.rule === 'record-encrypted')) return 'unreadable';
+  if (findings.some((finding) => finding.severity === 'error')) return 'damaged';
+  return findings.some((finding) => finding.rule === 'encrypted') ? 'encrypted' : 'ok';
+}
+
+/**
+ * Why the member cannot be started, as the engine's own start decides: anything that cannot be true keeps it out, and
+ * nothing is repaired in silence.
+ */
+function faultOf(
+  { log, directory }: MemberParts,
+  findings: readonly Finding[],
+  configuration: StoredConfiguration | undefined,
+  last: LogPosition,
+): string | null {
+  if (log === null) return `${directory.log} cannot be read`;
+  const worst = findings.find((finding) => finding.severity === 'error');
+  if (worst !== undefined) return `${worst.message}${worst.file === null ? '' : ` (${worst.file})`}`;
+  if (last.index === 0) return 'it holds no entry and no snapshot: it has not joined its cluster yet';
+  return configuration === undefined ? 'no configuration is in its log or snapshots' : null;
+}

@@ -1,0 +1,301 @@
+import fs from 'node:fs';
+import path from 'node:path';
+import { memberFieldsProblem } from '../../../raft/core/member-fields.ts';
+import type { LogIndex, MemberId } from '../../../raft/core/types.ts';
+import { RefusedError } from '../../../errors.ts';
+import { type MemberReport, salvageWords } from '../../../model/member-report.ts';
+import type { Fence, FileChange, Join, PlannedMember } from '../../../model/plan.ts';
+import type { MemberReading } from '../../../model/reading.ts';
+import { yamlText } from '../../../model/yaml-text.ts';
+import { FENCE_FILE } from '../../../raft/native/layout.ts';
+import { isBuiltIn } from '../../../raft/native/machine-names.ts';
+import { recoveredId } from '../../../raft/storage/bootstrap.ts';
+import type { Decision, SourceDirectory, TargetDraft } from '../../../disk/recovery-target.ts';
+import { CHANGED_FILE, FOLDED_FILE } from './build.ts';
+import type { NativeParameters } from './parameters.ts';
+import { salvageChanges, salvageNotes } from './salvage-changes.ts';
+
+/**
+ * How far the term of a new lineage lies above every term seen: whatever a lost disk may hold in secret stays below.
+ */
+export const TERM_STEP = 1000;
+
+/**
+ * The new lineage of a native member, worked out from what was read of it. @throws {RefusedError} When none can be
+ * made.
+ */
+export function draftNative({ dataDir, reading }: SourceDirectory, decision: Decision): TargetDraft {
+  const { report } = reading;
+  const { salvage } = report;
+  const old = checkSource(dataDir, report, decision);
+  const used = new Set([
+    ...reading.configurations.flatMap((configuration) => [...configuration.voters, ...configuration.learners]),
+    ...decision.members.map((member) => member.id),
+    old.memberId,
+  ]);
+  const generation = old.generation + 1;
+  const clusterId =
+    decision.newClusterId === 'new' ? `${old.clusterId.slice(0, 50)}-${decision.randomHex(8)}` : old.clusterId;
+  const memberId = recoveredId(old.memberId, generation, used);
+  const own = decision.members.find((member) => member.id === old.memberId);
+  const address =
+    decision.selfAddress ??
+    own?.addresses[0] ??
+    report.confState?.members.find((member) => member.id === old.memberId)?.addresses[0] ??
+    null;
+  if (address === null)
+    throw new RefusedError(
+      'no-address',
+      `no configuration of the log says where ${old.memberId} is reached`,
+      'Name it: --self-address <host:port>',
+    );
+  const problem = memberFieldsProblem({ address });
+  if (problem !== null) throw new RefusedError('no-address', problem, 'Name a valid one: --self-address <host:port>');
+  const term =
+    Math.max(decision.highestTerm, report.hardState.currentTerm, (salvage ?? report).lastEntry.term) + TERM_STEP;
+  const parameters: NativeParameters = {
+    from: old,
+    to: {
+      clusterId,
+      generation,
+      memberId,
+      name: report.name === null || report.name === old.memberId ? memberId : report.name,
+    },
+    address,
+    term,
+    keepTo: decision.keepTo,
+    wallClockMs: decision.now.getTime(),
+    why: {
+      planId: decision.planId,
+      at: decision.now.toISOString(),
+      source: report.label,
+      floor: decision.floor,
+      verdict: decision.why.verdict,
+      proof: decision.why.proof,
+      statement: decision.why.statement,
+      facts: [...decision.why.facts],
+    },
+    // Behind a state, the chain may have to begin anew.
+    keptChain:
+      salvage?.from === 'state' || decision.keepTo === salvage?.baseIndex ? null : chainAt(reading, decision.keepTo),
+    commitBefore: salvage?.committed ?? report.hardState.commitIndex ?? 0,
+    ...(salvage && { salvage }),
+  };
+  const commitIndex = Math.max(Math.min(parameters.commitBefore, decision.keepTo), baseIndexOf(report));
+  const recovered = {
+    clusterId,
+    generation,
+    memberId,
+    address,
+    keys: report.encryption?.keys ?? [],
+    machine: report.machine ?? 'kv',
+  };
+  const beside = salvageChanges({ dataDir, reading }, decision.keepTo);
+  return {
+    kind: 'native',
+    changes: [
+      ...beside.before,
+      {
+        path: CHANGED_FILE,
+        kind: 'replace',
+        bytesBefore: fs.statSync(path.join(dataDir, CHANGED_FILE)).size,
+        bytesAfter: null,
+        lines: linesOf(report, parameters, commitIndex),
+      },
+      ...removalOfWal(dataDir, salvage ? 'what can be kept of it is' : 'its commits are'),
+      ...beside.after,
+    ],
+    swap: { kind: 'files' },
+    parameters: { ...parameters },
+    outcome: {
+      clusterId,
+      memberId,
+      generation,
+      voters: [memberId],
+      lastEntry: { term, index: decision.keepTo + 1 },
+      commitIndex,
+      termAbove: term,
+      revision: null,
+      stateHash: null,
+    },
+    newClusterId: clusterId === old.clusterId ? null : clusterId,
+    fences: fencesOf(decision.members, old, generation),
+    joins: joinsOf(decision, recovered, old.memberId, used),
+    notes: salvage
+      ? [...salvageNotes(report, salvage), ...notesOf(parameters, null)]
+      : notesOf(parameters, report.inDoubt?.to ?? null),
+    startHints: startHintsOf(recovered),
+  };
+}
+
+/** It follows the log: the new store names no write-ahead file, the old one needs it. */
+function removalOfWal(dataDir: string, content: string): FileChange[] {
+  const bytesBefore = fs.statSync(path.join(dataDir, FOLDED_FILE), { throwIfNoEntry: false })?.size;
+  if (bytesBefore === undefined) return [];
+  const lines = [`  ${content} in the new ${CHANGED_FILE}`];
+  return [{ path: FOLDED_FILE, kind: 'remove', bytesBefore, bytesAfter: null, lines }];
+}
+
+function checkSource(
+  dataDir: string,
+  report: MemberReport,
+  decision: Decision,
+): { clusterId: string; generation: number; memberId: MemberId } {
+  const { clusterId, memberId, salvage, startable } = report;
+  const { lastEntry } = salvage ?? report;
+  const generation = report.generation ?? null;
+  if (!fs.existsSync(path.join(dataDir, CHANGED_FILE)))
+    throw new RefusedError(
+      'not-a-data-directory',
+      `${dataDir} is not the data directory of a member: there is no ${CHANGED_FILE} below it`,
+      'Name the directory that holds raft/, snapshots/ and state/',
+    );
+  if (clusterId === null || memberId === null || generation === null)
+    throw new RefusedError(
+      'identity-lost',
+      `${dataDir} does not say whose data it is`,
+      'Its identity record is lost: take another member as the source',
+    );
+  if (!startable.ok && salvage === undefined)
+    throw new RefusedError(
+      'not-startable',
+      `${dataDir} cannot be started from its own files: ${startable.reason}`,
+      'Take another member as the source: recover pick ranks them',
+    );
+  if (fs.existsSync(path.join(dataDir, FENCE_FILE)))
+    throw new RefusedError(
+      'fenced',
+      `${dataDir} is fenced: a later lineage took its place`,
+      `Read ${path.join(dataDir, FENCE_FILE)}; remove it only when that lineage is permanently gone`,
+    );
+  if (decision.bumpRevision !== null)
+    throw new RefusedError(
+      'bump-revision',
+      'native clusters need no revision bump',
+      'Leave --bump-revision out: clients and watchers of the old lineage are refused by its generation',
+    );
+  const least = Math.max(baseIndexOf(report), decision.floor, salvage?.committed ?? report.appliedIndex ?? 0);
+  if (decision.keepTo < least || decision.keepTo > lastEntry.index) {
+    throw new RefusedError(
+      'below-floor',
+      `the log cannot end at entry ${decision.keepTo}: ${least} is committed, ` +
+        `applied or in a snapshot, and ${lastEntry.index} is the last entry`,
+      'Plan again',
+    );
+  }
+  return { clusterId, generation, memberId };
+}
+
+/** The last entry of the snapshot that the new log follows. */
+function baseIndexOf({ salvage, snapshots }: MemberReport): LogIndex {
+  return salvage?.baseIndex ?? snapshots[0]?.index ?? 0;
+}
+
+function chainAt(reading: MemberReading, index: LogIndex): string | null {
+  for (const record of reading.records({ from: index, to: index })) {
+    if (record.type === 'entry' && record.index === index && record.extensions !== undefined)
+      return Buffer.from(record.extensions).toString('hex');
+  }
+  return null;
+}
+
+function linesOf(report: MemberReport, { from, to, term, keepTo }: NativeParameters, commit: LogIndex): string[] {
+  const { lastEntry } = report.salvage ?? report;
+  const dropped = lastEntry.index - keepTo;
+  const voters = report.confState?.voters.join(' ') ?? '?';
+  return [
+    ...(report.salvage ? [`~ log         written anew from ${salvageWords(report.salvage)}`] : []),
+    ...(from.clusterId === to.clusterId
+      ? [`  cluster     ${to.clusterId}`]
+      : [`~ cluster     ${from.clusterId} -> ${to.clusterId}`]),
+    `~ generation  ${from.generation} -> ${to.generation}`,
+    `~ member      ${from.memberId} -> ${to.memberId}`,
+    `~ term        ${report.hardState.currentTerm} -> ${term}, no vote`,
+    `  commit      ${commit}`,
+    ...(dropped > 0 ? [`- entries     ${keepTo + 1} to ${lastEntry.index}, ${dropped} in doubt, dropped`] : []),
+    `+ entry       ${term}/${keepTo + 1} recovery: voters ${voters} -> ${to.memberId}`,
+    '+ record      recoveries: this plan, its source, floor and verdict',
+  ];
+}
+
+function fencesOf(
+  members: readonly PlannedMember[],
+  old: { readonly memberId: MemberId; readonly generation: number },
+  generation: number,
+): Fence[] {
+  return members
+    .filter((member) => member.id !== old.memberId)
+    .map((member) => ({
+      member: member.name ?? member.id,
+      id: member.id,
+      addresses: [...member.addresses],
+      action:
+        `keep it off: its disk is of generation ${old.generation}, and generation ${generation} refuses it; ` +
+        'before anything starts there, recover fence <its data directory>, or set its data aside and let it join under a new id',
+    }));
+}
+
+interface Recovered {
+  readonly clusterId: string;
+  readonly generation: number;
+  readonly memberId: MemberId;
+  readonly address: string;
+  /** Ids of the keys that its data is encrypted with. */
+  readonly keys: readonly string[];
+  readonly machine: string;
+}
+
+/** The hosts of the old members come back as new ones, as many as are wanted. */
+function joinsOf(
+  { members, targetMembers }: Decision,
+  { clusterId, generation, keys, machine }: Recovered,
+  source: MemberId,
+  used: ReadonlySet<MemberId>,
+): Join[] {
+  const others = members
+    .filter((member) => member.id !== source && member.role === 'voter')
+    .slice(0, Math.max(0, targetMembers - 1));
+  return others.map((other) => {
+    const id = recoveredId(other.id, generation, used);
+    const address = other.addresses[0];
+    return {
+      member: id,
+      ...(address === undefined ? {} : { address }),
+      settings: [
+        `clusterId: ${yamlText(clusterId)}`,
+        `generation: ${generation}`,
+        `member: {id: ${yamlText(id)}}`,
+        ...(machine !== 'kv' && isBuiltIn(machine) ? [`machine: ${machine}`] : []),
+        ...(isBuiltIn(machine) ? [] : [`# ${byService(machine, 'initMember and startMember')}`]),
+        'dataDir: <an empty directory>',
+        ...(address === undefined ? [] : [`listen: ${yamlText(address)}`]),
+        `tls: a certificate for member ${id} of cluster ${clusterId}`,
+        ...(keys.length === 0 ? [] : ['encryption: {keyFile: <a file with its key>}']),
+      ],
+    };
+  });
+}
+
+function byService(machine: string, calls: string): string {
+  return `its state machine ${JSON.stringify(machine)} is part of your service: start it there, with ${calls}`;
+}
+
+function startHintsOf({ clusterId, generation, memberId, address, keys, machine }: Recovered): string[] {
+  return [
+    `start it with a configuration that says member: {id: ${yamlText(memberId)}}, generation: ${generation}, ` +
+      `clusterId: ${yamlText(clusterId)}, advertise: ${yamlText(address)}, and no initialMembers, join or lineageId; ` +
+      `with TLS it needs a new certificate for member ${memberId} of cluster ${clusterId}`,
+    ...(isBuiltIn(machine) ? [] : [byService(machine, 'startMember')]),
+    ...(keys.length === 0 ? [] : [`keep encryption: in its configuration: it needs key ${keys.join(', ')}`]),
+  ];
+}
+
+function notesOf({ from, to, keepTo }: NativeParameters, doubtfulTo: LogIndex | null): string[] {
+  const notes = [
+    `Clients and members of generation ${from.generation} are refused: a client that is ` +
+      'connected has to ask for the status again, a member has to join again under a new id.',
+  ];
+  if (doubtfulTo !== null && keepTo >= doubtfulTo)
+    notes.push(`What is in doubt is kept and committed by ${to.memberId} when it leads.`);
+  return notes;
+}

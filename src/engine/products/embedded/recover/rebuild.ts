@@ -1,0 +1,134 @@
+import { createHash } from 'node:crypto';
+import fs from 'node:fs';
+import path from 'node:path';
+import { RefusedError } from '../../../errors.ts';
+import { type LogReading, storedEntries } from '../disk/log-reading.ts';
+import { type MemberParts, readNativeParts } from '../disk/parts.ts';
+import { type Salvage, salvagesOf } from '../disk/salvage.ts';
+import { stateContent } from '../disk/state.ts';
+import type { SalvageReport } from '../../../model/member-report.ts';
+import { NodeDisk } from '../../../raft/adapters/node-disk.ts';
+import { NO_CONFIGURATION } from '../../../raft/core/configuration.ts';
+import { chainHex } from '../../../raft/native/chain-hash.ts';
+import type { StoredEntry } from '../../../raft/native/entry-record.ts';
+import { SNAPSHOT_DIRECTORY } from '../../../raft/native/layout.ts';
+import type { ChainPosition } from '../../../raft/native/position-records.ts';
+import { encodeRecoveries } from '../../../raft/native/recovery-record.ts';
+import { SNAPSHOT_SUFFIX } from '../../../raft/native/snapshot-layout.ts';
+import { snapshotId } from '../../../raft/native/snapshot-manifest.ts';
+import type { KvStore } from '../../../raft/ports/kv-store.ts';
+import type { SnapshotManifest } from '../../../raft/ports/snapshot-files.ts';
+import { LogEdit } from '../../../raft/storage/log-edit.ts';
+import { putMeta, putStore } from '../../../raft/storage/meta.ts';
+import { SnapshotFileStore } from '../../../raft/storage/snapshot-files.ts';
+import type { NativeParameters } from './parameters.ts';
+
+const COMMIT_BYTES = 8 * 1024 * 1024;
+const COMMIT_ENTRIES = 20_000;
+
+/** The name that the snapshot of a member's state gets; it depends on the content, which is read for it. */
+export function stateSnapshotFile(dataDir: string, planned: SalvageReport): string {
+  const { parts, salvage } = find(dataDir, planned);
+  const hash = createHash('sha256');
+  for (const piece of stateContent(parts.directory)) hash.update(piece);
+  return `${SNAPSHOT_DIRECTORY}/${snapshotId(salvage.base, hash.digest('hex'))}${SNAPSHOT_SUFFIX}`;
+}
+
+/**
+ * Fills an empty store with what is sound of a damaged member, so that it can be recovered like a whole one. The damaged
+ * files are read by our own readers alone: LMDB dies on them.
+ * @param into The new data directory; it gets the snapshot of the state, where that is the base.
+ */
+export async function rebuildStore(
+  store: KvStore,
+  { dataDir, into }: { readonly dataDir: string; readonly into: string },
+  parameters: NativeParameters,
+  planned: SalvageReport,
+): Promise<void> {
+  const { parts, log, salvage } = find(dataDir, planned);
+  const { identity, format, recoveries } = log.records;
+  if (identity.value === null) throw changed(dataDir);
+  const manifest = await baseSnapshot(parts, salvage, into, parameters, identity.value.machine);
+  const tail = await copyEntries(store, parts, log, salvage);
+  await store.transact([
+    ...putStore({
+      identity: identity.value,
+      keys: format.value?.keys ?? [],
+      snapshots: manifest === null ? [] : [manifest],
+      hardState: { term: tail.term, vote: '', commit: planned.committed },
+      base: salvage.base,
+      tail,
+    }),
+    putMeta('recoveries', encodeRecoveries(recoveries.value ?? [])),
+  ]);
+}
+
+function find(dataDir: string, planned: SalvageReport): { parts: MemberParts; log: LogReading; salvage: Salvage } {
+  const parts = readNativeParts(dataDir, {});
+  const salvage = salvagesOf(parts).find(({ from, base }) => from === planned.from && base.index === planned.baseIndex);
+  if (salvage === undefined || parts.log === null) throw changed(dataDir);
+  return { parts, log: parts.log, salvage };
+}
+
+function changed(dataDir: string): RefusedError {
+  return new RefusedError(
+    'not-startable',
+    `${dataDir} no longer reads as it did when it was examined`,
+    'The disk may be failing: copy the directory to another one, and plan from the copy',
+  );
+}
+
+async function baseSnapshot(
+  { directory }: MemberParts,
+  salvage: Salvage,
+  into: string,
+  { to, wallClockMs }: NativeParameters,
+  machine: string,
+): Promise<SnapshotManifest | null> {
+  if (salvage.from !== 'state') return salvage.from === 'snapshot' ? salvage.manifest : null;
+  const { index, term, chainHash } = salvage.base;
+  // Where none can be read, any will do: the recovery entry replaces it.
+  const configuration = salvage.configuration ?? { index, configuration: NO_CONFIGURATION };
+  fs.mkdirSync(path.join(into, SNAPSHOT_DIRECTORY), { recursive: true, mode: 0o700 });
+  return await new SnapshotFileStore(new NodeDisk(into)).write(
+    {
+      clusterId: to.clusterId,
+      generation: to.generation,
+      machine,
+      index,
+      term,
+      chainHash: chainHex(chainHash),
+      configuration,
+      featureLevel: configuration.configuration.featureLevel ?? 0,
+      stateHash: salvage.stateHash,
+      takenAtMs: wallClockMs,
+    },
+    (async function* () {
+      yield* stateContent(directory);
+    })(),
+  );
+}
+
+/** In commits of bounded size; encrypted entries stay as they are. Gives the last one. */
+async function copyEntries(
+  store: KvStore,
+  { directory, keys }: MemberParts,
+  { transaction }: LogReading,
+  { base, last }: Salvage,
+): Promise<ChainPosition> {
+  let tail = base;
+  let bytes = 0;
+  const waiting: StoredEntry[] = [];
+  for (const { entry } of storedEntries(directory, keys, transaction)) {
+    if (entry.index <= base.index) continue;
+    if (entry.index > last.index) break;
+    waiting.push(entry);
+    bytes += entry.payload.length;
+    if (entry.index < last.index && bytes < COMMIT_BYTES && waiting.length < COMMIT_ENTRIES) continue;
+    const edit = new LogEdit({ base, tail, firsts: [] }, () => []);
+    edit.append(waiting.splice(0));
+    await store.transact(edit.operations());
+    [tail, bytes] = [edit.tail, 0];
+  }
+  return tail;
+}

@@ -1,0 +1,159 @@
+import path from 'node:path';
+import { learnersOf, votersOf } from '../../raft/core/configuration.ts';
+import { StorageDamagedError } from '../../raft/ports/damage.ts';
+import type { SnapshotManifest } from '../../raft/ports/snapshot-files.ts';
+import { decodeRecord } from '../../raft/native/kv-record.ts';
+import { isBuiltIn } from '../../raft/native/machine-names.ts';
+import { KvStateHash } from '../../raft/native/kv-state-hash.ts';
+import { readKvStream } from '../../raft/native/kv-stream.ts';
+import { chunkOffset, PART_SUFFIX, SNAPSHOT_SUFFIX } from '../../raft/native/snapshot-layout.ts';
+import type { FileSource } from '../../system/file-source.ts';
+import { checkSnapshotFile, readSnapshotContent } from './disk/snapshot-check.ts';
+import { blankReport, CheckList, concluded, ENCRYPTED_CHECK, type Verified } from '../../disk/snapshots/check-list.ts';
+import type { VerifyOptions } from '../../disk/snapshots/options.ts';
+
+type Part = Verified['report']['parts'][number];
+
+/** Kinds of rows that are counted apart; no machine has as many. */
+const MAX_PARTS = 32;
+const FIX_KEY = 'Give the key with --encryption-key-file or --encryption-key-command';
+const FIX_BASE =
+  'Copy the whole snapshots directory of the member. raft-inspector snapshot save writes one file that needs no other';
+
+/**
+ * A snapshot file of the embedded engine: trailer, manifest, the checksum of each chunk and SHA-256 over all; the kv content
+ * is counted, and in a trial restore its digest is computed anew.
+ */
+export async function verifyNativeSnapshot(
+  source: FileSource,
+  file: string,
+  options: VerifyOptions = {},
+): Promise<Verified> {
+  const list = new CheckList(source.name);
+  const { manifest, problems, lockedBy } = checkSnapshotFile(source, options.keys);
+  options.progress?.(source.size, source.size, source.name);
+  const blank = blankReport(file, 'native', source.size);
+  if (source.name.endsWith(PART_SUFFIX))
+    list.note(
+      'snapshot-unfinished',
+      'warn',
+      'is named as one that was being written or received',
+      'Nothing to do: the member continues it, or removes it',
+    );
+  for (const { check, byteOffset, problem } of problems)
+    list.fail(check, problem, byteOffset, check === 'base' ? { fix: FIX_BASE } : {});
+  if (manifest === null) return concluded(blank, list);
+  if (problems.length === 0) {
+    list.pass(
+      'manifest',
+      `cluster ${manifest.clusterId}, generation ${manifest.generation}, machine ${manifest.machine}`,
+    );
+    if (manifest.base !== null)
+      list.pass(
+        'base',
+        `an increment on ${manifest.base.id}${SNAPSHOT_SUFFIX}: keep the files of this directory together`,
+      );
+    list.pass('chunks', `the checksums of ${manifest.chunks} chunks hold`);
+    if (lockedBy === null) list.pass('sha256', 'the SHA-256 of the content is that of the manifest');
+    else
+      list.unknown(
+        ENCRYPTED_CHECK,
+        `is encrypted with key ${lockedBy}: its checksums hold, its content was not read`,
+        FIX_KEY,
+      );
+    checkName(list, path.basename(file), manifest);
+  }
+  const keys =
+    problems.length === 0 && lockedBy === null && isBuiltIn(manifest.machine)
+      ? await countKeys(source, manifest, list, options)
+      : null;
+  if (options.depth === 'restore' && problems.length === 0 && !isBuiltIn(manifest.machine))
+    list.unknown(
+      'trial-restore',
+      `the state machine ${manifest.machine} is not known to this tool`,
+      'Restore it into a new member of that service to be sure',
+    );
+  const { configuration } = manifest.configuration;
+  const report = {
+    ...blank,
+    term: manifest.term,
+    index: manifest.index,
+    confState: { voters: votersOf(configuration), learners: learnersOf(configuration) },
+    parts: keys?.parts ?? [],
+    state: { revision: keys?.revision ?? null, keys: keys?.keys ?? null, hash: manifest.stateHash },
+    formatVersion: manifest.version,
+    takenAt: new Date(Math.min(manifest.takenAtMs, 253_402_300_799_999)).toISOString(),
+  };
+  const { clusterId, chainHash } = manifest;
+  const addresses = configuration.members.map(({ address }) => address);
+  return { ...concluded(report, list), origin: { clusterId, chainHash, addresses } };
+}
+
+/** A member finds a snapshot by its id, which is the file's name. A copy may have any other name. */
+function checkName(list: CheckList, name: string, manifest: SnapshotManifest): void {
+  const named = name.endsWith(SNAPSHOT_SUFFIX) ? name.slice(0, -SNAPSHOT_SUFFIX.length) : '';
+  if (!/^\d+-\d+-[0-9a-f]{16}$/.test(named)) return;
+  if (named === manifest.id) list.pass('name', 'the name agrees with the content');
+  else
+    list.fail('name', `the name says ${named}, the content ${manifest.id}`, 0, {
+      fix: 'Put the file back under the name its content asks for',
+    });
+}
+
+async function countKeys(
+  source: FileSource,
+  manifest: SnapshotManifest,
+  list: CheckList,
+  { depth, records, keys: keyring }: VerifyOptions,
+): Promise<{ keys: number; revision: number; parts: Part[] } | null> {
+  const hash = KvStateHash.empty();
+  const parts = new Map<string, Part>();
+  const isTrial = depth === 'restore';
+  let [keys, sessions, revision] = [0, 0, 0];
+  try {
+    for await (const { of, record } of readKvStream(readSnapshotContent(source, keyring))) {
+      const pair = decodeRecord(`snapshot ${manifest.id}`, new Uint8Array(), record);
+      if (isTrial) hash.add(pair.key, pair.value, pair.revision);
+      if (of === 'pairs') records?.put('key', Buffer.from(pair.key).toString('utf8'), pair.value);
+      else records?.put('session', Buffer.from(pair.key).toString('hex'), pair.value);
+      if (of === 'pairs') keys++;
+      else sessions++;
+      if (manifest.machine !== 'kv')
+        countRow(parts, of === 'pairs' ? kindOfRow(manifest, pair.key) : 'session answer', record);
+      revision = Math.max(revision, pair.revision);
+    }
+  } catch (error) {
+    if (!(error instanceof StorageDamagedError || error instanceof RangeError)) throw error;
+    list.fail(
+      'content',
+      `record ${sessions + keys + 1} of the content does not decode: ${error.message}`,
+      chunkOffset(0),
+    );
+    return null;
+  }
+  if (revision > manifest.index)
+    list.fail('content', `a key was written at ${revision}, the snapshot ends at ${manifest.index}`, chunkOffset(0));
+  else list.pass('content', `${keys} keys, none newer than index ${manifest.index}`);
+  if (isTrial && hash.toString() === manifest.stateHash)
+    list.pass('trial-restore', `${keys} keys restored, their digest is the manifest's`);
+  else if (isTrial)
+    list.fail(
+      'trial-restore',
+      `${keys} keys give the state hash ${hash.toString().slice(0, 16)}…, the manifest says ` +
+        `${manifest.stateHash.slice(0, 16)}…`,
+      chunkOffset(0),
+    );
+  if (manifest.machine === 'kv') parts.set('keys', { type: 'keys', count: keys, bytes: manifest.bytes });
+  return { keys, revision, parts: [...parts.values()] };
+}
+
+/** Keys of jobs, config and registry begin with what the row is: `job/`, `instance/`. */
+function kindOfRow({ machine }: SnapshotManifest, key: Uint8Array): string {
+  return `${machine}: ${/^[a-z]*/.exec(Buffer.from(key.subarray(0, 16)).toString('latin1'))?.[0]}`;
+}
+
+function countRow(parts: Map<string, Part>, type: string, record: Uint8Array): void {
+  const part = parts.get(type);
+  if (part === undefined && parts.size === MAX_PARTS) return;
+  parts.set(type, { type, count: (part?.count ?? 0) + 1, bytes: (part?.bytes ?? 0) + record.length });
+}

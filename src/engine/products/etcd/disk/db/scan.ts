@@ -1,0 +1,186 @@
+import { CorruptDataError } from '../../../../errors.ts';
+import { crc32c } from '../../../../raft/native/crc32c.ts';
+import type { LeafCells } from '../../../../formats/bbolt/cells.ts';
+import type { ContentVisitor } from '../../../../formats/bbolt/check.ts';
+import type { BoltFile } from '../../../../formats/bbolt/file.ts';
+import type { Page } from '../../../../formats/bbolt/page.ts';
+import type { Progress } from '../../../../model/reading.ts';
+import { Generations, MAX_ORDINAL } from './generations.ts';
+import { findUserKey, type KeySpan } from './key-value.ts';
+import { currentRevision, type Compaction, type MvccState } from './mvcc.ts';
+
+const REVISION_BYTES = 17;
+const UNDERSCORE = 0x5f;
+const TOMBSTONE_MARK = 0x74;
+const MAX_MAIN_HIGH = 2 ** 21;
+const TWO_32 = 2 ** 32;
+
+/** What one pass over a sound file tells. */
+export interface DbScan {
+  mvcc: MvccState;
+  /** As `readSnapshotStatus` computes them. */
+  statusHash: number;
+  totalRows: number;
+  buckets: { type: string; count: number; bytes: number }[];
+}
+
+export interface ScanOptions {
+  /** Revision of the last row, as the server starts from it. */
+  lastMain: number;
+  compaction: Compaction;
+  progress?: Progress;
+}
+
+/**
+ * Checks the pages, follows the keys and computes both hashes in one pass, a page at a time and without an object for
+ * any row; HashKV of a compacted file takes a second one, since only the first tells which rows it covers. Null when
+ * anything at all is not as etcd writes it: then the file is read row by row (`readMvcc`, `checkPages`), which tells
+ * what is wrong and where.
+ */
+export function scanDb(bolt: BoltFile, options: ScanOptions): DbScan | null {
+  const scan = new Scan(bolt, options);
+  if (bolt.checkPages(scan).length > 0 || !scan.finish()) return null;
+  try {
+    return scan.result();
+  } catch (error) {
+    if (error instanceof CorruptDataError) return null; // changed since the first pass
+    throw error;
+  }
+}
+
+class Scan implements ContentVisitor {
+  private isSound = true;
+  private readonly compact: number;
+  private readonly generations: Generations;
+  private readonly buckets: DbScan['buckets'] = [];
+  private bucketNow: DbScan['buckets'][number] = { type: '', count: 0, bytes: 0 };
+  private isKeyBucket = false;
+  private statusHash = 0;
+  private keyHash = crc32c(Buffer.from('key'));
+  private ordinal = 0;
+  private main = 0;
+  private sub = -1;
+  private doneBytes = 0;
+  private readonly span: KeySpan = { from: 0, to: 0 };
+
+  constructor(
+    private readonly bolt: BoltFile,
+    private readonly options: ScanOptions,
+  ) {
+    const { compaction, lastMain } = options;
+    this.compact = Math.max(compaction.scheduled, compaction.finished);
+    this.generations = new Generations(this.compact, currentRevision(lastMain, compaction));
+  }
+
+  skipped(): void {
+    this.isSound = false;
+  }
+
+  bucket(name: Buffer): void {
+    this.statusHash = crc32c(name, this.statusHash);
+    this.bucketNow = { type: name.toString(), count: 0, bytes: 0 };
+    this.isKeyBucket = this.bucketNow.type === 'key';
+    this.buckets.push(this.bucketNow);
+  }
+
+  leaf(page: Page, cells: LeafCells): void {
+    if (!this.isSound) return;
+    const run = cells.run(page);
+    this.statusHash = crc32c(run, this.statusHash);
+    this.bucketNow.count += cells.count;
+    this.bucketNow.bytes += run.length;
+    if (!this.isKeyBucket) return;
+    // Nothing was compacted: HashKV covers every row.
+    if (this.compact < 0) this.keyHash = crc32c(run, this.keyHash);
+    this.isSound = this.follow(page.bytes, cells);
+    this.report(page.bytes.length, 'keys');
+  }
+
+  finish(): boolean {
+    return this.isSound && this.generations.finish();
+  }
+
+  result(): DbScan {
+    const { compaction, lastMain } = this.options;
+    return {
+      mvcc: {
+        revision: currentRevision(lastMain, compaction),
+        compactRevision: this.compact,
+        liveKeys: this.generations.liveKeys,
+        hash: this.compact < 0 ? this.keyHash : this.hashCompacted(),
+      },
+      statusHash: this.statusHash,
+      totalRows: this.buckets.reduce((sum, bucket) => sum + bucket.count, 0),
+      buckets: this.buckets,
+    };
+  }
+
+  /** False at the first row that is no revision after the one before, or no KeyValue message. */
+  private follow(bytes: Buffer, cells: LeafCells): boolean {
+    const { keys, values, ends, count } = cells;
+    const { span, generations } = this;
+    if (this.ordinal + count > MAX_ORDINAL || generations.isFull) return false;
+    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+    for (let i = 0; i < count; i++) {
+      const [at, value, end] = [keys[i] as number, values[i] as number, ends[i] as number];
+      const isTombstone = value - at === REVISION_BYTES + 1 && bytes[at + REVISION_BYTES] === TOMBSTONE_MARK;
+      if ((value - at !== REVISION_BYTES && !isTombstone) || bytes[at + 8] !== UNDERSCORE) return false;
+      const high = view.getUint32(at);
+      const main = high * TWO_32 + view.getUint32(at + 4);
+      const sub = view.getUint32(at + 13);
+      if (high >= MAX_MAIN_HIGH || view.getUint32(at + 9) !== 0) return false;
+      if (main === this.main ? sub <= this.sub : main < this.main) return false;
+      // A gap above the compaction is worth a word, except where a restore raised the revision.
+      if (main > Math.max(this.main, this.compact, 1) + 1 && end > value) return false;
+      if (!findUserKey(bytes, value, end, span)) return false;
+      generations.add(bytes, span.from, span.to, main, isTombstone, this.ordinal++);
+      this.main = main;
+      this.sub = sub;
+    }
+    return true;
+  }
+
+  /** HashKV over the rows that count, as many neighbours at a time as there are. */
+  private hashCompacted(): number {
+    let hash = crc32c(Buffer.from('key'));
+    let ordinal = 0;
+    for (const { page, cells } of this.bolt.bucket('key')?.soundLeaves() ?? []) {
+      const { bytes } = page;
+      const first = cells.count === 0 ? 0 : mainAt(bytes, cells.keys[0] as number);
+      if (first > this.compact) hash = crc32c(cells.run(page), hash);
+      else hash = this.hashSome(bytes, cells, ordinal, hash);
+      ordinal += cells.count;
+      this.report(bytes.length, 'hash');
+    }
+    return hash;
+  }
+
+  private hashSome(bytes: Buffer, { keys, values, ends, count }: LeafCells, ordinal: number, seed: number): number {
+    let hash = seed;
+    let from = -1;
+    for (let i = 0; i < count; i++) {
+      const at = keys[i] as number;
+      const isTombstone = (values[i] as number) - at > REVISION_BYTES;
+      const isHashed = this.generations.isHashed(mainAt(bytes, at), isTombstone, ordinal + i);
+      if (isHashed && from < 0) from = at;
+      if (isHashed || from < 0) continue;
+      hash = crc32c(bytes.subarray(from, at), hash);
+      from = -1;
+    }
+    return from < 0 ? hash : crc32c(bytes.subarray(from, ends[count - 1]), hash);
+  }
+
+  private report(bytes: number, what: string): void {
+    const before = this.doneBytes;
+    this.doneBytes += bytes;
+    const passes = this.compact < 0 ? 1 : 2;
+    if (Math.floor(before / PROGRESS_BYTES) !== Math.floor(this.doneBytes / PROGRESS_BYTES))
+      this.options.progress?.(this.doneBytes, passes * this.bolt.highWater * this.bolt.pageSize, what);
+  }
+}
+
+const PROGRESS_BYTES = 1 << 20;
+
+function mainAt(bytes: Buffer, at: number): number {
+  return bytes.readUInt32BE(at) * TWO_32 + bytes.readUInt32BE(at + 4);
+}

@@ -1,0 +1,34 @@
+import type { DecodedEntry, MemberReading } from '../../../model/reading.ts';
+import type { BoltFile } from '../../../formats/bbolt/file.ts';
+import { findUserKey } from './db/key-value.ts';
+import { decodeEtcdEntry } from './requests.ts';
+
+/** The prefixes of Kubernetes and of OpenShift, and the key that an API server writes whatever its prefix is. */
+const PREFIXES = ['/registry/', '/kubernetes.io/', 'compact_rev_key'];
+const PREFIX_BYTES = PREFIXES.map((prefix) => Buffer.from(prefix));
+
+/** Whether an etcd database holds a key of Kubernetes. Stops at the first one, and skips damaged pages. */
+export function holdsKubernetesKeys(bolt: BoltFile): boolean {
+  const span = { from: 0, to: 0 };
+  for (const { page, cell } of bolt.bucket('key')?.cells({ onDamage: () => {} }) ?? []) {
+    const { bytes } = page;
+    if (!findUserKey(bytes, cell.valueStart, cell.end, span)) continue;
+    for (const prefix of PREFIX_BYTES) {
+      const end = span.from + prefix.length;
+      if (end <= span.to && bytes[span.from] === prefix[0] && prefix.compare(bytes, span.from, end) === 0) return true;
+    }
+  }
+  return false;
+}
+
+/** Whether one of these log entries writes a key of Kubernetes. */
+export function writesKubernetesKeys(reading: MemberReading, from: number, to: number): boolean {
+  if (from > to) return false;
+  for (const record of reading.records({ from, to }))
+    if (record.type === 'entry' && record.kind === 'command' && writesOne(decodeEtcdEntry(record))) return true;
+  return false;
+}
+
+function writesOne({ op, key, nested = [] }: DecodedEntry): boolean {
+  return (op === 'put' && PREFIXES.some((prefix) => key?.startsWith(prefix))) || nested.some(writesOne);
+}

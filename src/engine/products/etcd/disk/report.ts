@@ -1,0 +1,161 @@
+import { comparePositions, type LogIndex, type LogPosition } from '../../../raft/core/types.ts';
+import type { Finding } from '../../../model/finding.ts';
+import type { Health, MemberReport, StateReport } from '../../../model/member-report.ts';
+import type { MemberReading } from '../../../model/reading.ts';
+import { memberReport } from '../../../disk/member-report.ts';
+import { heldLock } from '../../../system/process-locks.ts';
+import type { Backend } from './backend.ts';
+import { confStateOf, fromBackend, nameOf, versionOf } from './conf-state.ts';
+import type { EtcdDb } from './db/index.ts';
+import type { MemberParts } from './member-parts.ts';
+import { droppedFindings, logFindings } from './log-findings.ts';
+import { memberFindings, storeFindings } from './member-findings.ts';
+import { followMembership } from './membership.ts';
+import { fitFindings, missingNext, missingParts, snapshotFindings } from './part-findings.ts';
+import { isRemade, isRestored, restoredFindings } from './restored.ts';
+import { missingSnap, toSnapshotReport } from './snap-directory.ts';
+import type { SnapFile } from './snap-file.ts';
+import { serverMinor, serverStart, withRefusal } from './server-start.ts';
+import { oversizedFindings } from './start-wal.ts';
+import { whyNotStartable } from './startable.ts';
+import { alarmFindings } from './alarms.ts';
+import { foreignParts } from './foreign-parts.ts';
+import { membershipSources } from './store-rules.ts';
+import { brokenFindings } from './wal-broken.ts';
+
+/**
+ * Whether the log alone tells all that the cluster ever wrote. Behind a restored snapshot it does not: those keys were
+ * put into the db.
+ */
+function holdsEverything(parts: MemberParts): boolean {
+  const { run, metadataConflict, termFall } = parts.log.survey;
+  const isFromFirst = parts.directory.segments[0]?.firstIndex === 0 && run.first === 1 && !run.isEmpty;
+  return isFromFirst && !metadataConflict && !termFall && !isRestored(parts);
+}
+
+/** The highest index that what was read proves committed. */
+export function floorOf({ backend, usable, log }: Pick<MemberParts, 'backend' | 'usable' | 'log'>): LogIndex {
+  return Math.max(log.survey.provenCommit, backend.db?.consistentIndex ?? 0, usable[0]?.position.index ?? 0);
+}
+
+/** Puts the parts together into the report, with findings where they do not fit each other. */
+export function assemble(parts: MemberParts): Omit<MemberReading, 'records'> {
+  const { directory, backend, snaps, usable, log } = parts;
+  const { survey } = log;
+  const running = heldLock([...log.inodes, ...(backend.source ? [backend.source] : [])]);
+  const sources = membershipSources(parts);
+  const { membership, configurations } = followMembership(sources);
+  if (membership.voters.size === 0) fromBackend(membership, backend);
+  const restored = isRestored(parts);
+  const isComplete = holdsEverything(parts);
+  const foreign = foreignParts(parts, membership, { isRestored: restored, isComplete });
+  // What another cluster or history applied says nothing of this log.
+  const [own, across] = foreign.db === null ? [backend.db, parts.across] : [null, null];
+  const commitFloor = floorOf({ ...parts, backend: { ...backend, db: own } });
+  const missing = missingSnap(directory, snaps, survey.snapshots, survey.provenCommit);
+  // Where snapshots side with a log that holds every entry, the db alone is the stranger, and can be made anew.
+  const isDbForeign = foreign.db !== null && running === null && !(isComplete && usable[0]);
+  const report = memberReport({
+    place: parts.place,
+    mtimes: [log.mtimeMs, backend.mtimeMs, ...snaps.map(({ mtimeMs }) => mtimeMs)],
+    store: 'etcd',
+    software: { name: 'etcd', version: versionOf(membership, backend) },
+    memberId: survey.memberId,
+    clusterId: survey.clusterId,
+    hardState: hardStateOf(parts),
+    log: survey.run.report(emptyFirst(parts)),
+    snapshots: [...snaps.map(toSnapshotReport), ...(missing ? [missing] : [])].sort(comparePositions).reverse(),
+    lastEntry: lastPosition(parts),
+    appliedIndex: own && (own.consistentIndex ?? 0),
+    commitFloor,
+    confState: confStateOf(membership, backend, commitFloor),
+    state: own && stateOf(own, backend.bytes),
+    damage: survey.reports,
+    checked: backend.name === null ? 'checksums' : 'structure',
+    name: (survey.memberId !== null && nameOf(survey.memberId, membership, backend)) || null,
+    revisionAtEnd: own?.revision == null ? null : own.revision + (across ?? survey).revisions,
+    running,
+    whyNotStartable: isDbForeign ? `its db ${foreign.db}` : whyNotStartable(parts, isComplete),
+    restored: restored || isRemade(parts),
+    alarms: [...new Set((backend.db?.alarms ?? []).map(({ alarm }) => alarm))].sort(),
+    ...(across && { heldTo: { term: across.run.lastTerm, index: across.run.last } }),
+  });
+  const { starts, refusal } = serverStart(report, parts);
+  report.serverStarts = running === null ? starts : null;
+  report.serverSays = (running === null && refusal?.says) || null;
+  const found = [
+    ...logFindings(survey, running !== null),
+    ...droppedFindings(survey, report.confState?.voters.length ?? 0),
+    ...(running === null ? missingNext(parts) : []),
+    ...brokenFindings(parts.broken),
+    ...oversizedFindings(parts, serverMinor(report, parts)),
+    ...missingParts(directory),
+    ...snapshotFindings(parts, missing?.file ?? null, starts),
+    ...backend.findings,
+    ...fitFindings(report, parts).filter(({ rule }) => foreign.db === null || rule !== 'db-ahead-of-log'),
+    ...foreign.findings,
+    ...restoredFindings(report, parts),
+    ...alarmFindings(backend.db?.alarms ?? [], backend.name, (id) => nameOf(id, membership, backend)),
+    ...storeFindings(membership),
+    ...(own === null ? [] : memberFindings(own, parts, sources, membership)),
+  ];
+  const findings = refusal && running === null ? withRefusal(found, refusal, report) : found;
+  report.health = healthOf(parts, findings, { isRunning: running !== null, starts });
+  return { report, findings, configurations };
+}
+
+function stateOf({ revision, liveKeys, hash, compactRevision }: EtcdDb, bytes: number | null): StateReport {
+  return { revision, keys: liveKeys, hash, bytes, compactRevision };
+}
+
+/**
+ * The log's last entry, or the newest usable snapshot where that is later; without a log, what db and snapshots tell.
+ */
+function lastPosition({ log, usable, snaps, backend, directory }: MemberParts): LogPosition {
+  if (directory.segments.length === 0) return positionWithoutLog(snaps, backend);
+  const { run } = log.survey;
+  const last = { term: run.lastTerm, index: run.last };
+  const newest = usable[0]?.position;
+  if (newest && comparePositions(newest, last) > 0) return { ...newest };
+  return last;
+}
+
+/** A db before 3.5 stores no term; a snapshot it has passed is a lower bound of it. */
+function positionWithoutLog(snaps: readonly SnapFile[], { db }: Backend): LogPosition {
+  const snap = snaps.find(({ problem }) => problem === null)?.position ?? { term: 0, index: 0 };
+  const index = db?.consistentIndex ?? 0;
+  return index > snap.index ? { term: Math.max(db?.term ?? 0, snap.term), index } : { ...snap };
+}
+
+function emptyFirst({ usable, backend, directory }: MemberParts): number {
+  const applied = directory.segments.length === 0 ? (backend.db?.consistentIndex ?? 0) : 0;
+  return Math.max(usable[0]?.position.index ?? 0, applied) + 1;
+}
+
+/**
+ * As etcd would load it. Where it refuses the log (damage that it does not take for an unfinished write), what was read
+ * before the damage is stale: the term stays as a lower bound, vote and commit are unknown.
+ */
+function hardStateOf({ log: { survey }, directory }: MemberParts): MemberReport['hardState'] {
+  if (directory.segments.length === 0) return { currentTerm: 0, votedFor: null, commitIndex: null };
+  if (survey.isFatallyDamaged && survey.closedAt !== null)
+    return { currentTerm: survey.provenTerm, votedFor: null, commitIndex: null };
+  const { term, vote, commit } = survey.hardState ?? { term: 0, vote: null, commit: 0 };
+  return { currentTerm: term, votedFor: vote, commitIndex: commit };
+}
+
+/** Warnings that tell of damage. A server does without one of the two meta pages, where log and db still join. */
+const isDamage = (rule: string, starts: boolean | null): boolean =>
+  rule === 'wal-metadata-conflict' || (rule === 'db-meta-bad' && starts !== true);
+
+function healthOf(
+  { directory, backend, log: { survey } }: MemberParts,
+  findings: readonly Finding[],
+  { isRunning, starts }: { isRunning: boolean; starts: boolean | null },
+): Health {
+  const nothingRead = directory.segments.length > 0 && survey.run.isEmpty && survey.memberId === null && !backend.db;
+  if (nothingRead) return 'unreadable';
+  if (survey.isFatallyDamaged || findings.some(({ rule, severity }) => severity === 'error' || isDamage(rule, starts)))
+    return 'damaged';
+  return survey.isTorn && !isRunning ? 'torn-tail' : 'ok';
+}

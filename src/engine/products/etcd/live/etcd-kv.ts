@@ -1,0 +1,91 @@
+import { RefusedError, UsageError } from '../../../errors.ts';
+import type { KeyValue, PutResponse } from '../../../raft/adapters/generated/raft_inspector/etcd/v3/etcd.ts';
+import type { KvExpectation, KvFound } from '../../../raft/native/kv-command.ts';
+import type { KvRead, KvSwapped, KvWatchOptions, KvWritten } from '../../../raft/client/kv-client.ts';
+import type { ReadOptions } from '../../../raft/client/raft-client.ts';
+import type { CallOptions, KvAccess, KvPut } from '../../../live/cluster.ts';
+import { METHODS, type EtcdMethod } from './methods.ts';
+
+/** Calls a voter that answers. */
+type AnyCall = <Request, Response>(
+  what: string,
+  method: EtcdMethod<Request, Response>,
+  request: Request,
+  options: CallOptions,
+) => Promise<Response>;
+
+const NONE = new Uint8Array();
+/** A read of one key, linearizable. */
+const ONE = { rangeEnd: NONE, limit: 1, revision: 0, serializable: false, keysOnly: false, countOnly: false };
+const EQUAL = 0;
+const TARGET = { modRevision: 2, value: 3 };
+
+/** Keys and values of an etcd cluster: single keys, read linearizably or as the asked member has them. */
+export class EtcdKv implements KvAccess {
+  constructor(private readonly call: AnyCall) {}
+
+  async put(key: Uint8Array, value: Uint8Array, options: CallOptions): Promise<KvPut> {
+    const put = (prevKv: boolean): Promise<PutResponse> =>
+      this.call('put', METHODS.put, { key, value, lease: 0, prevKv }, options);
+    try {
+      const { header, prevKv } = await put(true);
+      return { revision: header?.revision ?? 0, existed: prevKv !== undefined };
+    } catch (error) {
+      // A user who may write and not read is refused before anything happens.
+      if (!(error instanceof RefusedError) || error.rule !== 'not-authorized') throw error;
+      const { header } = await put(false);
+      return { revision: header?.revision ?? 0, existed: null };
+    }
+  }
+
+  async get(key: Uint8Array, { level, ...options }: ReadOptions): Promise<KvRead> {
+    if (level.kind === 'follower')
+      throw new UsageError('etcd cannot limit how stale an answer is', 'Use --consistency linearizable or stale');
+    const serializable = level.kind === 'stale';
+    const { header, kvs } = await this.call(
+      `get (${level.kind})`,
+      METHODS.range,
+      { ...ONE, key, serializable },
+      options,
+    );
+    return { found: foundIn(kvs), index: header?.revision ?? 0, leaderContactMs: null };
+  }
+
+  async delete(key: Uint8Array, options: CallOptions): Promise<KvWritten> {
+    const { header, deleted } = await this.call(
+      'delete',
+      METHODS.deleteRange,
+      { key, rangeEnd: NONE, prevKv: false },
+      options,
+    );
+    return { revision: header?.revision ?? 0, existed: deleted > 0 };
+  }
+
+  async cas(key: Uint8Array, expected: KvExpectation, value: Uint8Array, options: CallOptions): Promise<KvSwapped> {
+    const compare = {
+      key,
+      result: EQUAL,
+      target: expected.kind === 'value' ? TARGET.value : TARGET.modRevision,
+      // 0 is that of a key that is not there.
+      modRevision: expected.kind === 'revision' ? expected.revision : 0,
+      value: expected.kind === 'value' ? expected.value : NONE,
+    };
+    const put = { key, value, lease: 0, prevKv: false };
+    const request = {
+      compare: [compare],
+      success: [{ put, range: undefined }],
+      failure: [{ put: undefined, range: { ...ONE, key } }],
+    };
+    const { header, succeeded, responses } = await this.call('cas', METHODS.txn, request, options);
+    if (succeeded) return { swapped: true, revision: header?.revision ?? 0 };
+    return { swapped: false, found: foundIn(responses[0]?.range?.kvs) };
+  }
+
+  watch(_options: KvWatchOptions): AsyncIterable<never> {
+    throw new UsageError('kv watch does not work with etcd', 'Watch with its own tool: etcdctl watch <key>');
+  }
+}
+
+function foundIn([found]: readonly KeyValue[] = []): KvFound | null {
+  return found === undefined ? null : { value: found.value, revision: found.modRevision };
+}

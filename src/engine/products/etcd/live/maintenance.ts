@@ -1,0 +1,69 @@
+import type { MemberId } from '../../../raft/core/types.ts';
+import { UnreachableError } from '../../../errors.ts';
+import type { CallOptions, Maintenance, MemberSpace } from '../../../live/cluster.ts';
+import type { EtcdClient } from './etcd-client.ts';
+import { toEtcdFailure } from './etcd-failures.ts';
+import type { EtcdStatus } from './merge-members.ts';
+import { type EtcdMethod, METHODS } from './methods.ts';
+
+const NO_SPACE = 1;
+const END = 2;
+const LOOK = 'See how it stands: raft-inspector doctor';
+
+/** The room in etcd's databases: history takes it, and only a defragmented file gives it back. */
+export class EtcdMaintenance implements Maintenance {
+  constructor(
+    private readonly client: EtcdClient,
+    private readonly statuses: (options: CallOptions) => Promise<readonly EtcdStatus[]>,
+  ) {}
+
+  async space(options: CallOptions): Promise<MemberSpace[]> {
+    return (await this.statuses(options)).map(({ memberId, dbBytes, usedBytes, quotaBytes }) => ({
+      member: memberId,
+      fileBytes: dbBytes,
+      usedBytes,
+      quotaBytes,
+    }));
+  }
+
+  async compact(options: CallOptions): Promise<number> {
+    const statuses = await this.statuses(options);
+    const revision = Math.max(0, ...statuses.map((status) => status.revision));
+    const request = { revision, physical: true };
+    await this.call(statuses[0], METHODS.compact, request, 'compact', options).catch((error: unknown) => {
+      if (!/has been compacted/.test(String(error))) throw error; // somebody was faster
+    });
+    return revision;
+  }
+
+  async defragment(id: MemberId, options: CallOptions): Promise<void> {
+    const at = (await this.statuses(options)).find(({ memberId }) => memberId === id);
+    await this.call(at, METHODS.defragment, {}, 'defragment', options);
+  }
+
+  async endSpaceAlarm(options: CallOptions): Promise<void> {
+    const [at] = await this.statuses(options);
+    const { alarms } = await this.call(
+      at,
+      METHODS.alarm,
+      { action: 0, memberId: '0', alarm: NO_SPACE },
+      'alarms',
+      options,
+    );
+    for (const { memberId } of alarms)
+      await this.call(at, METHODS.disarm, { action: END, memberId, alarm: NO_SPACE }, 'end the alarm', options);
+  }
+
+  private async call<Request, Response>(
+    at: EtcdStatus | undefined,
+    method: EtcdMethod<Request, Response>,
+    request: Request,
+    what: string,
+    { timeoutMs }: CallOptions,
+  ): Promise<Response> {
+    if (at === undefined) throw new UnreachableError(`${what}: the member does not answer`, LOOK);
+    return this.client.call(at.endpoint, method, request, timeoutMs).catch((error: unknown) => {
+      throw toEtcdFailure(error, what, method.effect, LOOK);
+    });
+  }
+}

@@ -1,0 +1,136 @@
+import { z } from 'zod';
+import type { OthersQuestion, OtherVoter, VoterAnswer } from '../../../model/other-voters.ts';
+import { EtcdClient } from './etcd-client.ts';
+import { type EtcdMember, toEtcdMember } from './merge-members.ts';
+import { METHODS, toHexId } from './methods.ts';
+import type { OthersAccess } from '../../../live/others/access.ts';
+import { type Heard, hear, knock } from '../../../live/others/hear.ts';
+
+/** The members as the peer port lists them. */
+const MEMBERS = z.array(
+  z
+    .object({
+      id: z.string().regex(/^\d+$/),
+      name: z.string().default(''),
+      peerURLs: z.array(z.string()),
+      clientURLs: z.array(z.string()).nullish(),
+      isLearner: z.boolean().default(false),
+    })
+    .transform(({ id, peerURLs, clientURLs, ...rest }) => ({
+      ...rest,
+      id: toHexId(id),
+      peerUrls: peerURLs,
+      clientUrls: clientURLs ?? [],
+    })),
+);
+
+/**
+ * Asks each voter twice: its peer port for the member list, whose header names the cluster, and its client port for its
+ * status. If one port wants a certificate that is not at hand, the other may still answer.
+ */
+export function askEtcdVoters(
+  question: OthersQuestion,
+  access: OthersAccess,
+  signal: AbortSignal,
+): Promise<VoterAnswer[]> {
+  const isUrl = (text: string): boolean => /^https?:\/\/[^/]+\/?$/.test(text);
+  const ask = async (voter: OtherVoter): Promise<VoterAnswer> => {
+    const answers = await Promise.all([
+      ...voter.addresses.filter(isUrl).map(async (url) => {
+        const heard = await hear(`${url.replace(/\/$/, '')}/members`, { tls: access.tls, signal });
+        return judgePeerPort(voter, url, question.clusterId, heard);
+      }),
+      ...voter.clientAddresses.filter(isUrl).map((url) => askClientPort(voter, url, question, access, signal)),
+    ]);
+    return (
+      answers.find((answer) => answer.life === 'lives') ??
+      answers.find((answer) => answer.voters !== undefined) ??
+      answers.find((answer) => answer.life !== 'silent') ??
+      silent(voter)
+    );
+  };
+  return Promise.all(question.voters.map(ask));
+}
+
+/**
+ * The address comes from a disk and may belong to another machine by now. So the first attempt is anonymous, and the
+ * password is sent only to a server whose certificate is valid for that address.
+ */
+async function askClientPort(
+  voter: OtherVoter,
+  url: string,
+  { clusterId, timeoutMs }: OthersQuestion,
+  { tls, user }: OthersAccess,
+  signal: AbortSignal,
+): Promise<VoterAnswer> {
+  const endsAt = performance.now() + timeoutMs;
+  const leftMs = (): number => Math.max(1, endsAt - performance.now());
+  if (!(await knock(url.replace(/^https?:\/\/|\/$/g, ''), signal))) return silent(voter);
+  const base = { id: voter.id, address: url };
+  for (const options of [{ user: null, anyHostName: true }, ...(user === null ? [] : [{ user, requiresTls: true }])]) {
+    const client = new EtcdClient({ tls, ...options });
+    try {
+      const { header } = await client.call(url, METHODS.status, {}, leftMs());
+      const [cluster, member] = [toHexId(header?.clusterId ?? '0'), toHexId(header?.memberId ?? '0')];
+      const detail = `and is member ${member} of cluster ${cluster}`;
+      if (cluster !== clusterId) return { ...base, life: clusterId === null ? 'unidentified' : 'foreign', detail };
+      const list = await client.call(url, METHODS.memberList, { linearizable: false }, leftMs()).catch(() => null);
+      const voters = votersAmong(list?.members.map(toEtcdMember) ?? []);
+      return member === voter.id
+        ? { ...base, life: 'lives', detail: '', voters }
+        : { ...base, life: 'unidentified', detail, voters };
+    } catch {
+      // It may want a user, which the next attempt has.
+    } finally {
+      client.close();
+    }
+  }
+  return { ...base, life: 'unidentified', detail: 'and did not identify itself' };
+}
+
+function judgePeerPort(voter: OtherVoter, url: string, clusterId: string | null, heard: Heard): VoterAnswer {
+  if (heard.kind === 'silent') return silent(voter);
+  const base = { id: voter.id, address: url };
+  if (heard.kind === 'something') return { ...base, life: 'unidentified', detail: heard.why };
+  const named = String(heard.headers['x-etcd-cluster-id'] ?? '');
+  if (!/^[0-9a-f]{1,16}$/i.test(named)) return { ...base, life: 'unidentified', detail: 'and did not identify itself' };
+  if (clusterId === null) return { ...base, life: 'unidentified', detail: `and belongs to cluster ${named}` };
+  if (BigInt(`0x${named}`) !== BigInt(`0x${clusterId}`))
+    return { ...base, life: 'foreign', detail: `and belongs to another cluster, ${named}` };
+  const members = parseMembers(heard.body);
+  const voters = votersAmong(members);
+  // The server at an address is the member that the cluster itself lists there.
+  const there = members.find((member) => member.peerUrls.some((peer) => isSame(peer, url)));
+  if (there?.id === voter.id) return { ...base, life: 'lives', detail: '', voters };
+  const who = there === undefined ? 'is not listed at that address' : `is member ${there.id}`;
+  return { ...base, life: 'unidentified', detail: `and belongs to this cluster, but ${who}`, voters };
+}
+
+/** Ids are numbers of 64 bits there, which a double would round, so they are read as text. */
+function parseMembers(body: string): EtcdMember[] {
+  try {
+    return MEMBERS.parse(JSON.parse(body.replaceAll(/"id":\s*(\d{1,20})/g, '"id":"$1"')));
+  } catch {
+    return [];
+  }
+}
+
+function votersAmong(members: readonly EtcdMember[]): OtherVoter[] {
+  return members
+    .filter((member) => !member.isLearner)
+    .map(({ id, name, peerUrls, clientUrls }) => ({
+      id,
+      name: name || null,
+      addresses: peerUrls,
+      clientAddresses: clientUrls,
+    }));
+}
+
+function silent({ id }: OtherVoter): VoterAnswer {
+  return { id, life: 'silent', address: null, detail: '' };
+}
+
+function isSame(a: string, b: string): boolean {
+  const plain = (url: string): string => url.toLowerCase().replace(/\/$/, '');
+  return plain(a) === plain(b);
+}

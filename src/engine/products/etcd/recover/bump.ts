@@ -1,0 +1,138 @@
+import path from 'node:path';
+import { CorruptDataError, RefusedError } from '../../../errors.ts';
+import { copyFile } from '../../../system/copy.ts';
+import type { KubernetesFacts } from '../../../model/kubernetes.ts';
+import { BoltFile } from '../../../formats/bbolt/file.ts';
+import { holdsKubernetesKeys, writesKubernetesKeys } from '../disk/kubernetes.ts';
+import { FileSource } from '../../../system/file-source.ts';
+import { editBolt, type BucketEdit } from '../../../formats/bbolt/write/edit.ts';
+import { RevisionShift } from '../write/revision-shift.ts';
+import type { Decision, SourceDirectory } from '../../../disk/recovery-target.ts';
+import type { BumpParameters } from './parameters.ts';
+import type { RebuildBase } from './rebuild-base.ts';
+
+/** More writes than a cluster loses, and the amount that etcd's own guide to disaster recovery uses. */
+export const DEFAULT_BUMP = 1_000_000_000;
+
+/** Revisions are signed 64-bit numbers; ours stay exact. */
+const MAX_REVISION = Number.MAX_SAFE_INTEGER;
+
+/** The part of a member that a recovery keeps: a db, and the entries after it up to `keepTo`. */
+type KeptData = Pick<RebuildBase, 'db' | 'applied'> & { readonly keepTo: number };
+
+/** What happens to the revision if the member holds Kubernetes data; undefined for other data. */
+export function kubernetesFacts(
+  source: SourceDirectory,
+  kept: KeptData,
+  decision: Decision,
+): KubernetesFacts | undefined {
+  if (!isKubernetes(source, kept)) return undefined;
+  if (decision.bumpRevision !== null) return { revision: 'bumped' };
+  const { mayLoseWrites = true, isBumpOff = false } = decision.revisions ?? {};
+  if (!mayLoseWrites && kept.keepTo >= decision.keepTo) return { revision: 'unchanged' };
+  return { revision: isBumpOff ? 'may-go-back' : 'bumped' };
+}
+
+function isKubernetes({ dataDir, reading }: SourceDirectory, { db, applied, keepTo }: KeptData): boolean {
+  if (writesKubernetesKeys(reading, applied + 1, keepTo)) return true;
+  if (db === null) return false;
+  try {
+    using file = FileSource.open(path.join(dataDir, db), db);
+    return holdsKubernetesKeys(BoltFile.open(file));
+  } catch (error) {
+    if (error instanceof CorruptDataError) return false; // such a db is not kept
+    throw error;
+  }
+}
+
+/**
+ * The revision that a store continues from, so that watchers and caches that saw more than survived start over. Null if
+ * the revision stays. The default is counted from the highest revision that anything is known to have seen.
+ * @param db Where the db of the result is stored.
+ * @throws {RefusedError} `bump-without-revision`, `bump-out-of-range`.
+ */
+export function planBump(
+  db: string,
+  { content, applied }: RebuildBase,
+  decision: Decision,
+  kubernetes: KubernetesFacts | undefined,
+): BumpParameters | null {
+  if (decision.bumpRevision === null && kubernetes?.revision !== 'bumped') return null;
+  // An empty store is at revision 1.
+  const from = content === null ? 1 : content.revision;
+  const ahead = Math.max(0, (decision.revisions?.highestSeen ?? 0) - (from ?? 0));
+  const revision = raisedRevision(from, decision.bumpRevision ?? ahead + DEFAULT_BUMP);
+  return { db, revision, before: { revision: from ?? 1, compacted: content?.compactRevision ?? -1, applied } };
+}
+
+/** @throws {RefusedError} `bump-without-revision`, `bump-out-of-range`. */
+export function raisedRevision(revision: number | null, by: number): number {
+  if (revision === null)
+    throw new RefusedError(
+      'bump-without-revision',
+      'the revision of the db is unknown',
+      'Add --bump-revision 0, and restart every client afterwards',
+    );
+  if (by < 1 || revision + by > MAX_REVISION)
+    throw new RefusedError(
+      'bump-out-of-range',
+      `the revision cannot be raised by ${by}`,
+      `Give --bump-revision a number such as ${DEFAULT_BUMP}`,
+    );
+  return revision + by;
+}
+
+/**
+ * Returns a function that gives the payload of an entry as it has to be after the bump, or null if it stays. Call it in
+ * log order. Plans of earlier versions have no `before`: they were made only where no transaction was waiting.
+ */
+export function entryRewriter(
+  bump: BumpParameters | null,
+): (entry: { index: number; kind: string; data: Uint8Array }) => Buffer | null {
+  if (bump?.before === undefined) return () => null;
+  const { revision: from, compacted, applied } = bump.before;
+  const shift = new RevisionShift({ from, to: bump.revision, compacted });
+  return ({ index, kind, data }) => (kind === 'command' && index > applied ? shift.rewrite(data) : null);
+}
+
+/** What the bump does to the log and to the db, as lines of the plan. */
+export function bumpLines(
+  { reading }: SourceDirectory,
+  bump: BumpParameters | null,
+  keepTo: number,
+): { wal: string[]; db: string[] } {
+  if (bump?.before === undefined) return { wal: [], db: [] };
+  const { revision, before } = bump;
+  const rewrite = entryRewriter(bump);
+  let count = 0;
+  for (const record of before.applied < keepTo ? reading.records({ from: before.applied + 1, to: keepTo }) : [])
+    if (record.type === 'entry' && rewrite(record) !== null) count++;
+  return {
+    wal: count === 0 ? [] : [`~ in ${count} of them, the revisions that they name are raised with the store's`],
+    db: [
+      `+ revision ${revision}, empty, was ${before.revision}`,
+      `~ compacted up to revision ${revision} at the next start: watchers start over`,
+    ],
+  };
+}
+
+/**
+ * One empty revision behind the last one and a mark that all before it is compacted, as `etcdutl snapshot restore
+ * --bump-revision --mark-compacted` writes them.
+ * @see etcd v3.6.14, etcdutl/snapshot/v3_snapshot.go (modifyLatestRevision)
+ */
+export function bumpEdits(revision: number): BucketEdit[] {
+  const key = Buffer.alloc(17);
+  key.writeBigInt64BE(BigInt(revision), 0);
+  key[8] = 0x5f;
+  return [
+    { bucket: 'key', kind: 'append', key, value: Buffer.alloc(0) },
+    { bucket: 'meta', kind: 'set', items: [['scheduledCompactRev', key]] },
+  ];
+}
+
+/** Copies the db to its new place and changes the copy. */
+export async function buildDb(from: string, to: string, edits: readonly BucketEdit[]): Promise<void> {
+  await copyFile(from, to);
+  editBolt(to, edits);
+}

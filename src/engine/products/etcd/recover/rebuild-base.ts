@@ -1,0 +1,195 @@
+import path from 'node:path';
+import type { LogIndex, MemberId } from '../../../raft/core/types.ts';
+import type { MemberReading } from '../../../model/reading.ts';
+import { RefusedError } from '../../../errors.ts';
+import { readBackend } from '../disk/backend.ts';
+import type { EtcdDb } from '../disk/db/index.ts';
+import type { MemberParts } from '../disk/member-parts.ts';
+import type { SnapFile } from '../disk/snap-file.ts';
+import { FileSource } from '../../../system/file-source.ts';
+import { holdsV2Keys } from '../write/carried-store.ts';
+import type { SourceDirectory } from '../../../disk/recovery-target.ts';
+import { dbFault, pageFault } from './db-fault.ts';
+import { filesIn } from './layout.ts';
+import type { OversizedEntry } from './oversized.ts';
+import { firstV2Write } from './v2-writes.ts';
+
+/** What log and snapshot are written around. */
+export interface RebuildBase {
+  /** The db that is taken over, below the data directory; null: an empty one is made, and the log fills it. */
+  db: string | null;
+  content: EtcdDb | null;
+  /** Last entry that the db has applied. */
+  applied: LogIndex;
+  /** Where the new snapshot stands, never behind `applied`: the entries after it are taken over. */
+  index: LogIndex;
+  /** The `.snap` whose keys of the v2 API are taken over, below the data directory; null: there are none. */
+  store: string | null;
+  notes: string[];
+}
+
+/** Releases up to this one serve the v2 API, where it is switched on. */
+const LAST_MINOR_WITH_V2 = 5;
+const LAST_MINOR_WITH_V2_AS_USUAL = 3;
+
+/**
+ * Chooses what a member is rebuilt around: its db; where that cannot be used, nothing, if the log holds every entry
+ * from the first one on; else a db that a leader sent and that was not yet put in its place.
+ * @throws {RefusedError} `db-unusable` when there is none of them.
+ */
+export function rebuildBase(
+  source: SourceDirectory,
+  parts: MemberParts,
+  minor: number,
+  oversized: OversizedEntry | null,
+): RebuildBase {
+  const { startable } = source.reading.report;
+  const { db, name } = parts.backend;
+  const applied = db?.consistentIndex ?? 0;
+  const fault = dbFault(source, parts, 'rebuilt') ?? (applied === 0 ? 'its db has applied nothing' : null);
+  if (fault === null && db !== null && joins(parts, applied))
+    return { db: name, content: db, applied, ...withV2Keys(source, parts, { applied, minor, oversized }) };
+  const incomplete = whyIncomplete(source, parts);
+  if (incomplete === null) return fromFirstEntry(source, parts);
+  const received = receivedDb(source, parts);
+  if (received !== null) {
+    const note =
+      `The db is taken from ${received.name}, which a leader had sent: ` +
+      `${fault ?? 'the own one does not join the log'}.`;
+    const { notes, ...rest } = withV2Keys(source, parts, { applied: received.applied, minor, oversized });
+    return {
+      db: received.name,
+      content: received.content,
+      applied: received.applied,
+      ...rest,
+      notes: [note, ...notes],
+    };
+  }
+  const gap = startable.ok
+    ? `its db ends at entry ${applied}, and the log does not continue from there`
+    : startable.reason;
+  throw new RefusedError(
+    'db-unusable',
+    `${fault ?? gap}, and the log cannot replace it: ${incomplete}`,
+    'The keys are in the db alone: take another member as the source, or restore a snapshot file with snapshot restore',
+  );
+}
+
+/** Whether the log goes on where a db ends. Without entries behind it there is nothing to go on with. */
+function joins({ log: { survey } }: MemberParts, applied: LogIndex): boolean {
+  return survey.run.isEmpty || survey.run.first <= applied + 1;
+}
+
+/**
+ * Why the log does not hold everything that the cluster ever wrote, as the end of "it cannot replace the db: ..."; null
+ * when it does.
+ */
+function whyIncomplete({ reading }: SourceDirectory, { directory, log: { survey } }: MemberParts): string | null {
+  const { run } = survey;
+  if (directory.segments.length === 0 || run.isEmpty) return 'it is empty';
+  if (directory.segments[0]?.firstIndex !== 0 || run.first !== 1)
+    return `it begins with entry ${run.first}, not the first one`;
+  if (survey.metadataConflict) return 'its segments name different members or clusters';
+  if (survey.termFall) return `the term falls at entry ${survey.termFall.index}`;
+  // A restore puts the keys into the db, and begins the log with the members and a snapshot behind them.
+  let members = 0;
+  while (survey.confChanges[members]?.index === members + 1) members++;
+  if (reading.report.restored === true || (members > 0 && survey.snapshots.some(({ index }) => index === members)))
+    return 'the member was begun from a snapshot file, whose keys are not in the log';
+  return null;
+}
+
+/** The log alone: a server applies all of it to the empty db at its next start. */
+function fromFirstEntry({ reading }: SourceDirectory, parts: MemberParts): RebuildBase {
+  const isForeign = reading.findings.some(({ rule }) => rule === 'db-of-other-cluster');
+  const lost = isForeign ? 0 : (parts.backend.db?.consistentIndex ?? 0) - parts.log.survey.run.last;
+  const notes = [
+    'The db is rebuilt as well: the log holds every entry from the first one on, and etcd ' +
+      'applies them all at its next start.',
+  ];
+  if (lost > 0) notes.push(`The old db had applied ${lost} entries more than the log holds: they are lost.`);
+  return { db: null, content: null, applied: 1, index: 1, store: null, notes };
+}
+
+/** The newest `<index>.snap.db` that is sound and that the log goes on from. */
+function receivedDb(
+  { dataDir, reading }: SourceDirectory,
+  parts: MemberParts,
+): { name: string; applied: LogIndex; content: EtcdDb } | null {
+  const { snapDir, snapPrefix } = parts.directory;
+  if (snapDir === null) return null;
+  const files = filesIn(dataDir, snapPrefix.replace(/\/$/, '')).filter(({ name }) => name.endsWith('.snap.db'));
+  for (const { path: name } of files.reverse()) {
+    const backend = readBackend({ path: path.join(dataDir, name), name }, { depth: 'log' });
+    const applied = backend.db?.consistentIndex ?? 0;
+    if (backend.db === null || applied === 0 || !joins(parts, applied)) continue;
+    const members = backend.db.members.map(({ id }) => id);
+    if (!isOfCluster(reading, members) || pageFault(dataDir, name, 'rebuilt') !== null) continue;
+    return { name, applied, content: backend.db };
+  }
+  return null;
+}
+
+/**
+ * Keys of the v2 API are in no db, but in the newest `.snap` and in the entries behind it. Where there are any, the new
+ * snapshot takes them over and stands where the old one did, so that a start applies those entries as every start does;
+ * what the db has already, it skips.
+ */
+function withV2Keys(
+  { reading, dataDir }: SourceDirectory,
+  { snaps, usable, log: { survey } }: MemberParts,
+  { applied, minor, oversized }: { applied: LogIndex; minor: number; oversized: OversizedEntry | null },
+): Pick<RebuildBase, 'index' | 'store' | 'notes'> {
+  if (minor > LAST_MINOR_WITH_V2) return { index: applied, store: null, notes: [] };
+  const { run } = survey;
+  // One that the log names, before any other: files of another cluster may lie around.
+  const snap = [...usable, ...snaps].find(
+    ({ position, problem, confState }) =>
+      problem === null && position.index <= applied && isOfCluster(reading, confState?.voters ?? []),
+  );
+  const from = snap?.position.index ?? 0;
+  const hasKeys = snap !== undefined && holdsKeys(dataDir, snap);
+  const write = firstV2Write(reading, from + 1, applied);
+  const store = hasKeys ? (snap?.file ?? null) : null;
+  // Entries between the old snapshot and the new one are left out: none of them may be a write, where that can be had.
+  const least = Math.max(from, 1, run.isEmpty || run.last < applied ? applied : run.first - 1);
+  const behindOversized = oversized !== null && oversized.index <= applied ? oversized.index : 0;
+  const index = write === null ? applied : Math.min(applied, Math.max(least, write - 1, behindOversized));
+  const isUnread = run.isEmpty || run.first > from + 1;
+  const isBlind = isUnread && index > from && (snap === undefined || minor <= LAST_MINOR_WITH_V2_AS_USUAL);
+  if (!hasKeys && write === null) return { index, store, notes: isBlind ? [V2_UNKNOWN] : [] };
+  if (write !== null && index >= write)
+    return {
+      index,
+      store,
+      notes: [`${KEPT} as of entry ${from}: what was written to them up to entry ${index} is lost.`],
+    };
+  if (isUnread && index > from)
+    return {
+      index,
+      store,
+      notes: [
+        `${KEPT} as of entry ${from}: entries up to ${index} cannot be read, and what they wrote to them is lost.`,
+      ],
+    };
+  return { index, store, notes: [`${KEPT}.`] };
+}
+
+/** Whether members may be those of this cluster: one of them is known here, or none is on either side. */
+function isOfCluster({ report, configurations }: MemberReading, members: readonly MemberId[]): boolean {
+  const known = new Set([
+    report.memberId,
+    ...configurations.flatMap(({ voters, learners }) => [...voters, ...learners]),
+  ]);
+  return members.length === 0 || known.size <= 1 || members.some((id) => known.has(id));
+}
+
+const V2_UNKNOWN =
+  'Keys of the v2 API, where that was used, are lost: they were in snapshots and entries that ' +
+  'cannot be read. Those of v3 are in the db.';
+const KEPT = 'Keys of the v2 API are taken over';
+
+function holdsKeys(dataDir: string, { file }: SnapFile): boolean {
+  using source = FileSource.open(path.join(dataDir, file), file);
+  return holdsV2Keys(source);
+}

@@ -1,0 +1,49 @@
+import type { LogPosition } from '../../../raft/core/types.ts';
+import { crc32c } from '../../../raft/native/crc32c.ts';
+import type { StoredConfState } from '../disk/raft-messages.ts';
+import { writeFile } from './new-file.ts';
+import { bytesField, varint, varintField } from './protobuf.ts';
+import { encodeSnapshotMetadata } from './raft-messages.ts';
+
+/** Content that may be larger than memory: it is read twice, for the checksum and for the file. */
+export interface LongBytes {
+  readonly bytes: number;
+  /** A chunk is only used until the next one is asked for. */
+  chunks(): Iterable<Uint8Array>;
+}
+
+/**
+ * Writes a `.snap` file: snappb.snapshot {1 V crc, 2 L data} around a raftpb.Snapshot {1 L data, 2 L metadata} whose
+ * data is the v2 store.
+ */
+export function writeSnapFile(
+  file: string,
+  position: LogPosition,
+  confState: StoredConfState,
+  store: string | LongBytes,
+): void {
+  const content = typeof store === 'string' ? shortBytes(store) : store;
+  const before = lengthOf(1, content.bytes);
+  const after = bytesField(2, encodeSnapshotMetadata(confState, position));
+  const data = function* (): Generator<Uint8Array> {
+    yield before;
+    yield* content.chunks();
+    yield after;
+  };
+  let crc = 0;
+  for (const chunk of data()) crc = crc32c(chunk, crc);
+  writeFile(file, (writer) => {
+    writer.write(Buffer.concat([varintField(1, crc), lengthOf(2, before.length + content.bytes + after.length)]));
+    for (const chunk of data()) writer.write(Buffer.from(chunk));
+  });
+}
+
+function shortBytes(text: string): LongBytes {
+  const bytes = Buffer.from(text);
+  return { bytes: bytes.length, chunks: () => [bytes] };
+}
+
+/** What stands before the content of a field of bytes. */
+function lengthOf(field: number, bytes: number): Buffer {
+  return Buffer.concat([varint(field * 8 + 2), varint(bytes)]);
+}

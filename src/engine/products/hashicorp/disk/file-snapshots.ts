@@ -1,0 +1,312 @@
+import path from 'node:path';
+import { snapshotMetaSchema, type SnapshotMeta } from './snapshot-meta.ts';
+import type { LogIndex, LogPosition, Term } from '../../../raft/core/types.ts';
+import { UnreadableError } from '../../../errors.ts';
+import { finding, type Finding } from '../../../model/finding.ts';
+import type { SnapshotReport } from '../../../model/member-report.ts';
+import type { Progress } from '../../../model/reading.ts';
+import { Crc64 } from '../../../formats/crc64.ts';
+import { FileSource, isDirectory, listDirectory } from '../../../system/file-source.ts';
+import { decodeServers, learnersOf, toServers, votersOf, type RaftServer } from './configuration.ts';
+import { SNAPSHOT_NAME } from './program.ts';
+import { rqliteState, type RqliteStyle } from './rqlite-snapshots.ts';
+
+const MAX_META_BYTES = 4 << 20;
+/**
+ * More than any program keeps. Each is read in full for its checksum, so of a pile the search ends with the newest that
+ * are whole.
+ */
+const MAX_READ = 32;
+const ENOUGH_OF_A_PILE = 2;
+
+/** A snapshot as found on disk. `status` is `bad` for one that raft lists and cannot restore. */
+export interface FileSnapshot {
+  /** Directory (or file) name: raft calls it the ID. */
+  id: string;
+  /** Path below the member's directory. */
+  file: string;
+  term: Term;
+  index: LogIndex;
+  bytes: number;
+  status: SnapshotReport['status'];
+  servers: RaftServer[] | null;
+  configurationIndex: LogIndex;
+  mtimeMs: number;
+  /** Whether raft counts it among its snapshots: it skips one without a meta.json that it can read. */
+  isListed: boolean;
+  /** Only holds what came after an older snapshot (rqlite 10 and later). */
+  needsFull?: boolean;
+}
+
+/**
+ * How a program keeps its snapshots: `state.bin` and its CRC; rqlite's own layouts; or `passing`, where the directory
+ * holds nothing but what is on its way into the state file (Vault, which empties it at its next start).
+ */
+export type SnapshotStyle = 'checked' | RqliteStyle | 'passing';
+
+/**
+ * The snapshots of `<base>/snapshots`, newest first as raft selects them: directories only, `.tmp` skipped, sorted by
+ * (term, index, id) descending. Each `state.bin` is read once for its CRC-64; of very many only the newest by name.
+ */
+export function readFileSnapshots(
+  directory: string,
+  name: string,
+  style: SnapshotStyle,
+  findings: Finding[],
+  progress?: Progress,
+): FileSnapshot[] {
+  if (style === 'passing') return [];
+  const names = listDirectory(directory);
+  const unfinished = names.filter((id) => id.endsWith('.tmp'));
+  if (unfinished.length > 0) findings.push(unfinishedFinding(name, unfinished));
+  const ids = newestFirst(names.filter((id) => !id.endsWith('.tmp')));
+  const found: FileSnapshot[] = [];
+  for (const id of ids.slice(0, MAX_READ)) {
+    if (ids.length > MAX_READ && found.filter(isUsable).length === ENOUGH_OF_A_PILE) break;
+    const snapshot = readOne(path.join(directory, id), `${name}/${id}`, id, style, findings, progress);
+    if (snapshot !== null) found.push(snapshot);
+  }
+  if (ids.length > MAX_READ) findings.push(tooMany(name, ids.length, found.length));
+  found.sort((a, b) => b.term - a.term || b.index - a.index || (a.id < b.id ? 1 : -1));
+  if (style !== 'checked') completeStates(found, style, findings);
+  return found;
+}
+
+/** By the position in the name `<term>-<index>-<ms>`; what is called otherwise comes last. */
+function newestFirst(names: readonly string[]): string[] {
+  const keyed = names.map((id) => {
+    const [, term = -1, index = -1] = SNAPSHOT_NAME.exec(id) ?? [];
+    return { id, term: Number(term), index: Number(index) };
+  });
+  keyed.sort((a, b) => b.term - a.term || b.index - a.index || (a.id < b.id ? 1 : -1));
+  return keyed.map(({ id }) => id);
+}
+
+function unfinishedFinding(name: string, ids: readonly string[]): Finding {
+  const file = `${name}/${ids.at(-1)}`;
+  const message =
+    ids.length === 1
+      ? `${file} is a snapshot that was being written when the process stopped; raft skips it`
+      : `${ids.length} snapshots in ${name} were being written when the process stopped; raft skips them`;
+  return finding('snapshot-unfinished', 'info', message, { file });
+}
+
+function tooMany(name: string, count: number, read: number): Finding {
+  const message =
+    `${name} holds ${count} snapshots, and the server keeps a few: it ` +
+    `cannot remove the old ones. The newest ${read} were read`;
+  return finding('snapshots-pile-up', 'warn', message, {
+    file: name,
+    fix: 'Check owner, mode and attributes of the directory; the oldest can be moved away while the server is stopped',
+  });
+}
+
+function readOne(
+  directory: string,
+  file: string,
+  id: string,
+  style: Exclude<SnapshotStyle, 'passing'>,
+  findings: Finding[],
+  progress: Progress | undefined,
+): FileSnapshot | null {
+  if (!isDirectory(directory)) return null; // sidecar files of a program, a stray copy: raft looks at directories only
+  const meta = readMeta(path.join(directory, 'meta.json'), `${file}/meta.json`);
+  if (typeof meta === 'string') return withoutMeta(id, file, meta, findings);
+  if (meta.ID !== id && isDirectory(path.join(path.dirname(directory), meta.ID)) && SNAPSHOT_NAME.test(meta.ID)) {
+    const message = `${file} is a copy of ${meta.ID}: raft lists it as well, and opens ${meta.ID} for it`;
+    findings.push(finding('snapshot-copy', 'info', message, { file }));
+    return null;
+  }
+  const snapshot: FileSnapshot = {
+    id,
+    file,
+    term: meta.Term,
+    index: meta.Index,
+    bytes: 0,
+    status: 'bad',
+    servers: serversOf(meta),
+    configurationIndex: meta.Version >= 1 ? meta.ConfigurationIndex : meta.Index,
+    mtimeMs: 0,
+    isListed: meta.Version <= 1,
+  };
+  const flaw = verify(directory, meta, snapshot, style, progress);
+  if (flaw !== null) findings.push(badSnapshot(snapshot, flaw));
+  return snapshot;
+}
+
+/** Why a snapshot cannot be used, and the file of it that the finding points to. */
+interface Flaw {
+  readonly file: 'meta.json' | 'state.bin';
+  readonly problem: string;
+}
+
+function inMeta(problem: string): Flaw {
+  return { file: 'meta.json', problem };
+}
+
+function inState(problem: string): Flaw {
+  return { file: 'state.bin', problem };
+}
+
+function badSnapshot(snapshot: FileSnapshot, { file, problem }: Flaw): Finding {
+  return finding(
+    'snapshot-bad',
+    'error',
+    `snapshot ${snapshot.id} (index ${snapshot.index}) cannot be used: ${problem}`,
+    {
+      file: `${snapshot.file}/${file}`,
+      byteOffset: 0,
+      fix:
+        'Take the state from another snapshot or another member; keep this directory ' +
+        'until the cluster is whole again',
+    },
+  );
+}
+
+/** @returns What is wrong, as a string, when it cannot be read. */
+function readMeta(file: string, name: string): SnapshotMeta | string {
+  try {
+    using source = FileSource.open(file, name);
+    if (source.size > MAX_META_BYTES) return `meta.json has ${source.size} bytes`;
+    const parsed = snapshotMetaSchema.safeParse(JSON.parse(source.read(0, source.size).toString('utf8')));
+    if (parsed.success) return parsed.data;
+    return `meta.json: ${parsed.error.issues[0]?.path.join('.') ?? ''} ${parsed.error.issues[0]?.message ?? ''}`;
+  } catch (error) {
+    if (error instanceof UnreadableError) return `meta.json: ${error.problem}`;
+    return 'meta.json is not JSON';
+  }
+}
+
+/** Raft skips a directory whose meta.json it cannot read; the name still tells what is lost. */
+function withoutMeta(id: string, file: string, problem: string, findings: Finding[]): FileSnapshot | null {
+  const [, term, index] = SNAPSHOT_NAME.exec(id) ?? [];
+  if (term === undefined || index === undefined) {
+    findings.push(finding('snapshot-stray', 'info', `${file} is not a snapshot; raft skips it`, { file }));
+    return null;
+  }
+  findings.push(
+    finding('snapshot-without-meta', 'warn', `raft does not list the snapshot ${file}: ${problem}`, {
+      file: `${file}/meta.json`,
+      byteOffset: 0,
+      fix: 'Restore meta.json from a copy, or take the state from another snapshot or member',
+    }),
+  );
+  return {
+    id,
+    file,
+    term: Number(term),
+    index: Number(index),
+    bytes: 0,
+    status: 'bad',
+    servers: null,
+    configurationIndex: 0,
+    mtimeMs: 0,
+    isListed: false,
+  };
+}
+
+function serversOf(meta: SnapshotMeta): RaftServer[] | null {
+  if (meta.Version >= 1 && meta.Configuration) return toServers(meta.Configuration.Servers);
+  return meta.Peers ? decodeServers(Buffer.from(meta.Peers, 'base64')) : null;
+}
+
+/** Fills in size and status; returns why the snapshot is bad, null when it is not. */
+function verify(
+  directory: string,
+  meta: SnapshotMeta,
+  into: FileSnapshot,
+  style: Exclude<SnapshotStyle, 'passing'>,
+  progress: Progress | undefined,
+): Flaw | null {
+  if (meta.Version > 1) return inMeta(`meta.json has version ${meta.Version}; raft knows 0 and 1`);
+  if (meta.ID !== into.id)
+    return inMeta(`meta.json says ID ${JSON.stringify(meta.ID.slice(0, 80))}, the directory is ${into.id}`);
+  if (style !== 'checked') {
+    const { problem, ...state } = rqliteState(directory, meta, style);
+    Object.assign(into, state, { status: problem === null ? 'unverifiable' : 'bad' } satisfies Partial<FileSnapshot>);
+    return problem === null ? null : inMeta(problem);
+  }
+  try {
+    using source = FileSource.open(path.join(directory, 'state.bin'), `${into.file}/state.bin`);
+    into.bytes = source.size;
+    into.mtimeMs = source.mtimeMs;
+    if (!meta.CRC) return inMeta('meta.json has no CRC: a snapshot that was never finished');
+    if (meta.Size !== source.size) return inState(`state.bin has ${source.size} bytes, meta.json says ${meta.Size}`);
+    if (!crcOf(source, progress).equals(Buffer.from(meta.CRC, 'base64')))
+      return inState('the CRC of state.bin is not the one in meta.json');
+  } catch (error) {
+    if (error instanceof UnreadableError) return inState(`state.bin: ${error.problem}`);
+    throw error;
+  }
+  into.status = 'verified';
+  return null;
+}
+
+/**
+ * rqlite 10 builds an incremental snapshot on the nearest older full one. Versions 8 and 9 move the database of the one
+ * before to the newest when a crash came between the two (rqlite snapshot/store.go `check`, v9.4).
+ */
+function completeStates(found: readonly FileSnapshot[], style: RqliteStyle, findings: Finding[]): void {
+  const [newest, before] = found;
+  if (style === 'rqlite-8' && newest?.status === 'bad' && before?.status === 'unverifiable') {
+    newest.status = 'unverifiable';
+    const reported = findings.findIndex(
+      (finding) => finding.rule === 'snapshot-bad' && finding.file?.startsWith(`${newest.file}/`),
+    );
+    const message = `the state of ${newest.id} is still that of ${before.id}: rqlite moves it at its next start`;
+    findings.splice(reported, 1, finding('snapshot-unfinished', 'info', message, { file: newest.file }));
+  }
+  for (let at = found.length - 1; at >= 0; at--) {
+    const [snapshot, older] = [found[at] as FileSnapshot, found[at + 1]];
+    if (snapshot.status === 'bad' || snapshot.needsFull !== true || (older !== undefined && isUsable(older))) continue;
+    snapshot.status = 'bad';
+    findings.push(
+      badSnapshot(snapshot, inMeta('it only holds what came after an older snapshot, and that one is missing or bad')),
+    );
+  }
+}
+
+function crcOf(source: FileSource, progress: Progress | undefined): Buffer {
+  const crc = new Crc64();
+  let done = 0;
+  for (const chunk of source.chunks()) {
+    crc.update(chunk);
+    done += chunk.length;
+    progress?.(done, source.size, source.name);
+  }
+  return crc.digest();
+}
+
+/** Whether raft can start from it (one without a checksum cannot be checked here and counts as usable). */
+export function isUsable(snapshot: FileSnapshot): boolean {
+  return snapshot.status !== 'bad';
+}
+
+/**
+ * Whether a recovery made it: `RecoverCluster` writes ConfigurationIndex 1 whatever the log position (hashicorp/raft
+ * api.go). A cluster bootstrapped with several servers carries 1 as well, so only a lone server is taken for a
+ * recovery.
+ */
+export function isFromRecovery(snapshot: FileSnapshot): boolean {
+  return snapshot.configurationIndex === 1 && snapshot.servers?.length === 1;
+}
+
+/**
+ * Whether the log was begun anew behind such a snapshot: a recovery and a restore leave it empty, where a server keeps
+ * the entries before its own snapshots (`TrailingLogs`).
+ */
+export function isBegunAnew(snapshot: FileSnapshot, { first }: { first: LogPosition | null }): boolean {
+  return isFromRecovery(snapshot) && (first === null || first.index > snapshot.index);
+}
+
+export function toSnapshotReport(snapshot: FileSnapshot): SnapshotReport {
+  const { file, term, index, bytes, status, servers } = snapshot;
+  return {
+    file,
+    term,
+    index,
+    bytes,
+    status,
+    confState: servers && { voters: votersOf(servers), learners: learnersOf(servers) },
+  };
+}

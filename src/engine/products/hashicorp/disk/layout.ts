@@ -1,0 +1,259 @@
+import path from 'node:path';
+import { BoltFile } from '../../../formats/bbolt/file.ts';
+import { FileSource, isDirectory, isFile, listDirectory } from '../../../system/file-source.ts';
+import { META_FILE, parseSegmentFileName } from './raft-wal/meta.ts';
+import type { SnapshotStyle } from './file-snapshots.ts';
+import { isRqlite, isVault, markedProgram, rqliteSnapshots, SNAPSHOT_NAME, type Program } from './program.ts';
+import { holdsVaultLog } from './vault-log-probe.ts';
+
+export type { Program } from './program.ts';
+
+/** Where one member keeps its parts. All paths but `root` are below `root`, with forward slashes. */
+export interface RaftLayout {
+  program: Program;
+  /** The member's directory: findings name files below it. */
+  root: string;
+  store: 'raft-boltdb' | 'raft-wal';
+  /**
+   * Directory that the program hands to raft and looks for peers.json in; '' when it is `root` itself. rqlite: `raft`,
+   * beside its log.
+   */
+  raft: string;
+  /**
+   * Bolt file with the log; the directory of the segments for raft-wal. The file may be missing beside what is left of
+   * a known program.
+   */
+  log: string;
+  /** Bolt file with term and vote. */
+  stable: string;
+  snapshots: { directory: string; style: SnapshotStyle };
+  /** File with the server's own id, where the program keeps one. */
+  nodeId: string | null;
+  /** vault.db: the state machine that stands in for snapshots. */
+  vault: string | null;
+  /** Another store beside the live one, which is never read. `refuses`: the program does not start with both. */
+  other: { file: string; kind: 'stale' | 'ignored' | 'refuses' } | null;
+}
+
+const SPLIT_LOG = 'raft-log.db';
+const SPLIT_STABLE = 'raft-stable.db';
+const SINGLE = 'raft.db';
+const MIGRATION_MARKER = '.migration-in-progress';
+const MAX_PROBED_FILES = 16;
+const MAX_CLIMB = 3;
+
+/**
+ * The layout that `place` belongs to, null when it is none of the family. `place` is the program's data directory, its
+ * raft directory or wal directory, or one of the store's files; the outermost directory that explains it wins.
+ */
+export function findLayout(place: string): RaftLayout | null {
+  const file = isFile(place) ? place : null;
+  const directory = file === null ? place : path.dirname(place);
+  if (file !== null && !isStoreFile(file)) return null;
+  if (!isDirectory(directory)) return null;
+  for (const root of enclosing(directory)) {
+    const layout = layoutAt(root);
+    if (layout !== null && contains(layout, directory) && explains(layout, directory)) return layout;
+  }
+  return null;
+}
+
+/**
+ * A directory above belongs to a member only where a known program put it there: for an embedder in /var/lib/raft that
+ * would be all of /var/lib. Only the wal directory is surely a part of what holds it.
+ */
+function explains({ program, root }: RaftLayout, directory: string): boolean {
+  return (
+    program !== 'hashicorp/raft' || ['', 'wal'].includes(path.relative(path.resolve(root), path.resolve(directory)))
+  );
+}
+
+/** `directory` and those above it that belong to the same program, outermost first. */
+function enclosing(directory: string): string[] {
+  const roots = [directory];
+  for (
+    let at = directory;
+    roots.length <= MAX_CLIMB && ['wal', 'raft', 'server'].includes(path.basename(path.resolve(at)));
+  ) {
+    at =
+      path.isAbsolute(at) || path.basename(at) === path.basename(path.resolve(at))
+        ? path.dirname(at)
+        : path.join(at, '..');
+    roots.unshift(at);
+  }
+  return roots;
+}
+
+function contains(layout: RaftLayout, directory: string): boolean {
+  const log = path.resolve(layout.root, layout.store === 'raft-wal' ? `${layout.log}/x` : layout.log);
+  return log.startsWith(path.resolve(directory) + path.sep);
+}
+
+function isStoreFile(file: string): boolean {
+  const name = path.basename(file);
+  return (
+    [SINGLE, SPLIT_LOG, SPLIT_STABLE, META_FILE].includes(name) ||
+    parseSegmentFileName(name) !== null ||
+    holdsRaftBuckets(file)
+  );
+}
+
+/** The layout of a member whose data directory is `root` itself; null when it is none. */
+export function layoutAt(root: string): RaftLayout | null {
+  const has = (name: string): boolean => isFile(path.join(root, name));
+  if (isVault(root)) {
+    const snapshots = { directory: 'raft/snapshots', style: 'passing' } as const;
+    return withStore(root, 'raft', 'vault', { nodeId: 'node-id', vault: 'vault.db', snapshots });
+  }
+  if (has(SPLIT_LOG) || has(SPLIT_STABLE)) return splitLayout(root);
+  if (isRqlite(root)) return rqliteLayout(root);
+  return (
+    raftBelow(root, 'server', 'nomad') ??
+    raftBelow(root, '', has('node-id') || isDirectory(path.join(root, 'serf')) ? 'consul' : 'hashicorp/raft') ??
+    bareStore(root) ??
+    unnamedBolt(root)
+  );
+}
+
+/**
+ * The raft directory of Consul (`<data>/raft`) or Nomad (`<data>/server/raft`), or of an embedder that keeps one. The
+ * files in it say whose it is; where they are silent, its place does. What lies in a directory of that name may be a
+ * data directory of its own.
+ */
+function raftBelow(root: string, above: '' | 'server', byPlace: Program): RaftLayout | null {
+  const beside = path.join(root, above);
+  const raft = path.join(beside, 'raft');
+  if (!isDirectory(raft) || isVault(beside) || isRqlite(beside) || isVault(raft) || isRqlite(raft)) return null;
+  const program = markedProgram(raft, beside) ?? byPlace;
+  // Consul's data directory may be called server: then it begins there.
+  if (above === 'server' && program !== 'nomad') return null;
+  return withStore(root, above === '' ? 'raft' : 'server/raft', program, {
+    nodeId: above === '' ? 'node-id' : 'server/node-id',
+  });
+}
+
+/** A raft directory by itself, or a copy of one under another name. */
+function bareStore(root: string): RaftLayout | null {
+  const program = markedProgram(root, root);
+  if (program === null && holdsVaultLog(root))
+    return withStore(root, '', 'vault', { vault: 'vault.db', snapshots: { directory: 'snapshots', style: 'passing' } });
+  return withStore(root, '', program ?? 'hashicorp/raft', {});
+}
+
+/** rqlite keeps raft.db in its data directory, and peers.json alone below raft/. */
+function rqliteLayout(root: string): RaftLayout | null {
+  const directory = rqliteSnapshots(root);
+  const snapshots = {
+    directory: directory ?? 'snapshots',
+    style: directory === null ? 'checked' : directory === 'rsnapshots' ? 'rqlite-8' : 'rqlite-10',
+  } as const;
+  const layout = withStore(root, '', 'rqlite', { snapshots });
+  return layout && { ...layout, raft: 'raft' };
+}
+
+type Extras = Partial<Pick<RaftLayout, 'nodeId' | 'vault' | 'snapshots'>>;
+
+function withStore(root: string, below: string, program: Program, extras: Extras): RaftLayout | null {
+  const at = (name: string): string => (below === '' ? name : `${below}/${name}`);
+  const bolt = isFile(path.join(root, at(SINGLE)));
+  const wal = [at('wal'), ...(below === '' ? ['.'] : [])].find((directory) =>
+    isWalDirectory(path.join(root, directory)),
+  );
+  const base = {
+    program,
+    root,
+    raft: below,
+    snapshots: extras.snapshots ?? { directory: snapshotsBeside(root, wal === '.' ? '.' : below), style: 'checked' },
+    nodeId: extras.nodeId ?? null,
+    vault: extras.vault ?? null,
+  } as const;
+  if (!bolt && wal === undefined && !isLeftOf(base)) return null;
+  if (!bolt && wal !== undefined) {
+    return {
+      ...base,
+      store: 'raft-wal',
+      log: wal,
+      stable: wal === '.' ? META_FILE : `${wal}/${META_FILE}`,
+      other: null,
+    };
+  }
+  // Nomad opens raft.db by default and never looks at wal/, except in the middle of a change from one to the other.
+  const isChanging = program === 'nomad' && isFile(path.join(root, at(MIGRATION_MARKER)));
+  const other = wal === undefined ? null : ({ file: wal, kind: isChanging ? 'refuses' : 'ignored' } as const);
+  return { ...base, store: 'raft-boltdb', log: at(SINGLE), stable: at(SINGLE), other };
+}
+
+/**
+ * Whether a known program's directory is there but for its log: its snapshots, or what it puts beside them at its first
+ * start.
+ */
+function isLeftOf({
+  program,
+  root,
+  raft,
+  snapshots,
+}: Pick<RaftLayout, 'program' | 'root' | 'raft' | 'snapshots'>): boolean {
+  if (program === 'hashicorp/raft') return false; // an embedder calls its log what it likes
+  if (program === 'vault' || isFile(path.join(root, raft, 'peers.info'))) return true;
+  return listDirectory(path.join(root, snapshots.directory)).some((name) => SNAPSHOT_NAME.test(name));
+}
+
+/** A bare wal directory has its snapshots beside or in it. */
+function snapshotsBeside(root: string, below: string): string {
+  if (below === '.' && !isDirectory(path.join(root, 'snapshots')) && isDirectory(path.join(root, '..', 'snapshots')))
+    return '../../../workflows/snapshot';
+  return below === '' || below === '.' ? 'snapshots' : `${below}/snapshots`;
+}
+
+function splitLayout(root: string): RaftLayout {
+  const stale = isFile(path.join(root, SINGLE)) ? ({ file: SINGLE, kind: 'stale' } as const) : null;
+  return {
+    program: 'hashicorp/raft',
+    root,
+    raft: '',
+    store: 'raft-boltdb',
+    log: SPLIT_LOG,
+    stable: SPLIT_STABLE,
+    snapshots: { directory: 'snapshots', style: 'checked' },
+    nodeId: isFile(path.join(root, 'node-id')) ? 'node-id' : null,
+    vault: null,
+    other: stale,
+  };
+}
+
+/** Any Bolt file with both buckets: embedders choose their own names. */
+function unnamedBolt(root: string): RaftLayout | null {
+  const names = listDirectory(root)
+    .filter((name) => name.endsWith('.db'))
+    .slice(0, MAX_PROBED_FILES);
+  const name = names.find((candidate) => holdsRaftBuckets(path.join(root, candidate)));
+  if (name === undefined) return null;
+  const snapshots = { directory: 'snapshots', style: 'checked' } as const;
+  return {
+    program: 'hashicorp/raft',
+    root,
+    raft: '',
+    store: 'raft-boltdb',
+    log: name,
+    stable: name,
+    snapshots,
+    nodeId: null,
+    vault: null,
+    other: null,
+  };
+}
+
+function isWalDirectory(directory: string): boolean {
+  if (!isDirectory(directory)) return false;
+  return listDirectory(directory).some((name) => name === META_FILE || parseSegmentFileName(name) !== null);
+}
+
+function holdsRaftBuckets(file: string): boolean {
+  try {
+    using source = FileSource.open(file);
+    const names = BoltFile.open(source).bucketNames();
+    return names.includes('logs') && names.includes('conf');
+  } catch {
+    return false; // not a Bolt file, or not readable: then it is not recognised by content
+  }
+}

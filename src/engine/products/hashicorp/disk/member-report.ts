@@ -1,0 +1,161 @@
+import path from 'node:path';
+import type { Finding } from '../../../model/finding.ts';
+import { emptyLog, type Health, type MemberReport } from '../../../model/member-report.ts';
+import type { MemberReading, ReadOptions } from '../../../model/reading.ts';
+import { toChanges, toConfState } from '../../../disk/configurations.ts';
+import { damageReport, memberReport } from '../../../disk/member-report.ts';
+import { heldLock } from '../../../system/process-locks.ts';
+import { grownFinding } from './bolt-findings.ts';
+import { idsAreAddresses, toStored } from './configuration.ts';
+import {
+  isBegunAnew,
+  isFromRecovery,
+  isUsable,
+  readFileSnapshots,
+  toSnapshotReport,
+  type FileSnapshot,
+} from './file-snapshots.ts';
+import { gossipFiles } from './gossip-files.ts';
+import { keystoreFiles } from './keystore-files.ts';
+import type { RaftLayout } from './layout.ts';
+import { configurationFindings, logFindings } from './log-findings.ts';
+import { scanLog } from './log-scan.ts';
+import type { StoreParts } from './log-store.ts';
+import { termBehindLog, toHardState } from './stable-store.ts';
+import { readNodeId, strangerFinding } from './node-id.ts';
+import { serverStart, type ServerStartFacts } from './server-start.ts';
+import { startFindings } from './start-findings.ts';
+import { whyNotStartable, type StartFacts } from './startable.ts';
+import { easeFindings, fitTogether, type Fit } from './snapshot-fit.ts';
+import { digestOfStore } from './store-digest.ts';
+import { fromRecovery, logMissing, otherStore } from './store-findings.ts';
+import { readVaultFile } from './vault-file.ts';
+import { waitingPeers } from './waiting-peers.ts';
+
+/** What the parts of a store say together; the same for raft-boltdb and raft-wal. */
+export function readMember(
+  layout: RaftLayout,
+  parts: StoreParts,
+  findings: Finding[],
+  options: ReadOptions,
+): MemberReading {
+  const vault = layout.vault === null ? null : readVaultFile(layout, layout.vault, parts, options);
+  findings.push(...(vault?.findings ?? []));
+  const snapshots = [...(vault?.snapshot ? [vault.snapshot] : []), ...snapshotsOf(layout, findings, options)];
+  const scan = scanLog(parts.log?.records({}, false) ?? [], {
+    snapshotIndex: snapshots.find(isUsable)?.index ?? 0,
+    newestFile: parts.log?.newestFile ?? '',
+  });
+  const fit = fitTogether(layout, snapshots, scan);
+  const { usable, configuration, lastEntry } = fit;
+  easeFindings(findings, fit.spare);
+  if (parts.isLogGone) findings.push(logMissing(layout, usable, parts.opening?.starts === false));
+  else if (parts.log !== null) findings.push(...logFindings(scan, parts.log, fit.base, findings));
+  const voters = configuration?.servers.filter(({ suffrage }) => suffrage === 0).length;
+  if (parts.logFile !== null) findings.push(...grownFinding(parts.logFile, scan, voters));
+  findings.push(...fit.findings, ...configurationFindings(configuration), ...otherStore(layout));
+  const hardState = toHardState(parts.stable, layout.stable, findings);
+  findings.push(...termBehindLog(parts.stable, hardState, lastEntry, layout.stable));
+  const facts = { ...fit, layout, parts, scan, snapshots, hardState, vault };
+  const owner = ownerOf(facts, findings);
+  const report = assemble(facts, owner.memberId);
+  const start = serverStart({ ...facts, ...owner });
+  if (report.running === null) [report.serverStarts, report.serverSays] = [start.starts, start.says];
+  findings.push(...startFindings(report, layout.program, findings));
+  // What keeps the server down is no mere note, whatever file it lies in.
+  if (report.health === 'ok' && findings.some((finding) => finding.severity === 'error')) report.health = 'damaged';
+  if (usable !== undefined && isFromRecovery(usable) && !fit.isBornAlone) findings.push(fromRecovery(usable));
+  const records: MemberReading['records'] = (range = {}) => parts.log?.records(range, true) ?? [].values();
+  return {
+    report,
+    findings,
+    configurations: toChanges(fit.history.map(toStored)),
+    records,
+    storeDigest: () => digestOfStore(layout),
+  };
+}
+
+function snapshotsOf(layout: RaftLayout, findings: Finding[], options: ReadOptions): FileSnapshot[] {
+  const { directory, style } = layout.snapshots;
+  return readFileSnapshots(path.join(layout.root, directory), directory, style, findings, options.progress);
+}
+
+type Facts = Fit & StartFacts;
+
+/** Whose data it is, and what the files that tell it do to a start. */
+function ownerOf(
+  { layout, scan, base, configuration, isBornAlone }: Facts,
+  findings: Finding[],
+): Pick<ServerStartFacts, 'beforeRaft' | 'peers' | 'servers' | 'nodeIdText'> & { memberId: string | null } {
+  const servers = configuration?.servers ?? [];
+  const known = servers.map(({ id }) => id);
+  const nodeId = readNodeId(layout, servers);
+  // No other server has ever been in its configuration, so the data is that server's. With raft protocol 2 node-id does
+  // not count.
+  const isOnlyServer = isBornAlone && (nodeId.id === null || idsAreAddresses(servers));
+  const memberId = isOnlyServer ? (known[0] ?? null) : nodeId.id;
+  const peers = waitingPeers(layout, { memberId, servers, hasChunks: scan.lastChunk > base });
+  const gossip = gossipFiles(layout);
+  const keystore = keystoreFiles(layout);
+  findings.push(...nodeId.findings, ...gossip.findings, ...keystore.findings, ...peers.findings);
+  if (!idsAreAddresses(servers)) findings.push(...strangerFinding(layout, nodeId.id, servers));
+  return {
+    memberId,
+    servers,
+    beforeRaft: nodeId.start ?? gossip.start ?? keystore.start,
+    peers: peers.start,
+    nodeIdText: nodeId.id,
+  };
+}
+
+function assemble(facts: Facts, memberId: string | null): MemberReport {
+  const { layout, parts, scan, snapshots, usable, configuration, hardState, lastEntry, isBornAlone } = facts;
+  const vaultIndex = facts.vault?.appliedIndex ?? null;
+  const commitFloor = Math.max(
+    0,
+    vaultIndex ?? 0,
+    // Alone, a server commits what it writes.
+    isBornAlone ? lastEntry.index : 0,
+    ...snapshots.filter((s) => isUsable(s) && !isFromRecovery(s)).map((s) => s.index),
+  );
+  return memberReport({
+    place: layout.root,
+    mtimes: [...parts.files, ...snapshots].map((file) => file.mtimeMs),
+    store: layout.store,
+    software: { name: layout.program, version: null },
+    memberId,
+    hardState,
+    log: scan.log.entries > 0 ? scan.log : emptyLog(facts.base + 1),
+    snapshots: snapshots.map(toSnapshotReport),
+    lastEntry,
+    appliedIndex: vaultIndex,
+    commitFloor,
+    confState: configuration && toConfState(toStored(configuration), commitFloor),
+    state: facts.vault?.state ?? null,
+    damage: scan.damage.map(damageReport),
+    health: healthOf(facts),
+    checked: layout.store === 'raft-wal' ? 'checksums' : 'structure',
+    running: heldLock(parts.files),
+    whyNotStartable: whyNotStartable(facts),
+    ...(usable !== undefined && !isBornAlone && isBegunAnew(usable, scan) && { restored: true }),
+  });
+}
+
+function healthOf({ parts, scan, snapshots, spare, hardState, lastEntry, vault }: Facts): Health {
+  if (parts.log === null) return 'unreadable';
+  const { first, last, holes } = scan;
+  const needed = snapshots.filter((snapshot) => !spare.includes(snapshot));
+  const base = needed.find(isUsable)?.index ?? 0;
+  const isBehind = last !== null && last.index > base;
+  const hasGap = isBehind && ((first?.index ?? 0) > base + 1 || holes.some((hole) => hole.to > base));
+  const isDamaged =
+    parts.damaged ||
+    vault?.findings.some(({ severity }) => severity === 'error') === true ||
+    scan.damagedPlaces + scan.termDrops.length + scan.badConfigurations.length > 0 ||
+    parts.stable.problem !== null ||
+    hardState.currentTerm < lastEntry.term ||
+    hasGap ||
+    needed.some(({ status }) => status === 'bad');
+  if (isDamaged) return 'damaged';
+  return parts.torn ? 'torn-tail' : 'ok';
+}

@@ -1,0 +1,121 @@
+import path from 'node:path';
+import { finding, type Finding } from '../../../model/finding.ts';
+import { idChoices } from '../../../model/member-report.ts';
+import { FileSource, isDirectory } from '../../../system/file-source.ts';
+import type { RaftServer } from './configuration.ts';
+import type { RaftLayout } from './layout.ts';
+import { fileState } from './log-store.ts';
+import { PROGRAM_NAMES, type ServerStart } from './program.ts';
+
+const MAX_ID_BYTES = 256;
+const UUID = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/;
+const UUID_BYTES = 36;
+
+/** The server's own id as far as a file says it, spelled as the server spells it. */
+export interface NodeId {
+  id: string | null;
+  findings: Finding[];
+  /** Null where the start does not depend on it. */
+  start: ServerStart | null;
+}
+
+const NONE: NodeId = { id: null, findings: [], start: null };
+
+/**
+ * The id is in no store; some programs keep it in a file. Consul and Nomad lower-case it, leave the file as it is, and
+ * end where it is not a UUID (Consul agent/agent.go `setupNodeID`, 1.8.7; Nomad command/agent/agent.go `setupNodeID`).
+ * `servers` are those of the newest configuration: the server has run with the id of one of them.
+ */
+export function readNodeId({ root, nodeId: file, program }: RaftLayout, servers: readonly RaftServer[]): NodeId {
+  if (file === null) return NONE;
+  let text: string;
+  try {
+    using source = FileSource.open(path.join(root, file), file);
+    text = source.read(0, MAX_ID_BYTES).toString('utf8').trim();
+  } catch {
+    if (program !== 'consul' && program !== 'nomad') return NONE;
+    if (fileState(path.join(root, file)) === 'missing') return absent(file, program, servers);
+    return isDirectory(path.join(root, file))
+      ? inTheWay(file, program)
+      : { ...NONE, start: { starts: null, says: null } };
+  }
+  if (servers.some((server) => server.id === text)) return { ...NONE, id: text };
+  if (program !== 'consul' && program !== 'nomad') return /^[\x21-\x7e]+$/.test(text) ? { ...NONE, id: text } : NONE;
+  const id = text.toLowerCase();
+  return UUID.test(id) ? { ...NONE, id } : refused(file, program, text);
+}
+
+/** What a server prints that finds itself in no configuration; it comes up, and never leads or votes. */
+export const WAITS_WORDS = 'not part of stable configuration, aborting election';
+
+/**
+ * The id then comes from an option of the server, or is made at its start. One that never ran is in no configuration
+ * anyway.
+ */
+function absent(file: string, program: 'consul' | 'nomad', servers: readonly RaftServer[]): NodeId {
+  if (servers.length === 0) return NONE;
+  const name = PROGRAM_NAMES[program];
+  const option = program === 'consul' ? ', unless its configuration sets node_id' : '';
+  const message =
+    `${file} is missing. At its next start ${name} makes a new id${option}. No configuration lists that id, so the ` +
+    `server waits for a leader to add it: "${WAITS_WORDS}"`;
+  const fix =
+    servers.length === 1
+      ? `Before you start it, write ${servers[0]?.id} into ${file}`
+      : `Before you start it, write its id into ${file}. The servers are ${choices(servers)}`;
+  return { ...NONE, findings: [finding('node-id-missing', 'warn', message, { file, fix })] };
+}
+
+/**
+ * The file is in order, and names a server that the newest configuration does not: that of another machine, or of one
+ * that was removed.
+ */
+export function strangerFinding(
+  { nodeId: file, program }: RaftLayout,
+  memberId: string | null,
+  servers: readonly RaftServer[],
+): Finding[] {
+  const isGiven = program === 'consul' || program === 'nomad';
+  if (!isGiven || file === null || memberId === null || servers.length === 0) return [];
+  if (servers.some(({ id }) => id === memberId)) return [];
+  const message =
+    `${file} says ${memberId}, which the newest configuration does not list: ${PROGRAM_NAMES[program]} ` +
+    `starts, and waits for a leader to add it: "${WAITS_WORDS}"`;
+  const fix =
+    `If this is the disk of ${servers.length === 1 ? 'the' : 'a'} listed server, write its ` +
+    `id into ${file}: ${choices(servers)}`;
+  return [finding('node-id-unlisted', 'warn', message, { file, fix })];
+}
+
+function choices(servers: readonly RaftServer[]): string {
+  return idChoices(servers.map(({ id, address }) => ({ id, name: null, addresses: [address] })));
+}
+
+function inTheWay(file: string, program: 'consul' | 'nomad'): NodeId {
+  const says = program === 'consul' ? 'failed to setup node ID' : 'setting up server node ID failed';
+  const message = `${file} is a directory: ${PROGRAM_NAMES[program]} does not start: "${says}"`;
+  const findings = [
+    finding('node-id-invalid', 'error', message, { file, fix: 'Put the file with the id in its place' }),
+  ];
+  return { id: null, findings, start: { starts: false, says } };
+}
+
+function refused(file: string, program: 'consul' | 'nomad', text: string): NodeId {
+  const isCut = /^.{8}-.{4}-.{4}-.{4}-.{12}$/.test(text);
+  const why =
+    Buffer.byteLength(text.toLowerCase()) !== UUID_BYTES
+      ? 'uuid string is wrong length'
+      : isCut
+        ? 'encoding/hex: invalid byte'
+        : 'uuid is improperly formatted';
+  const says = program === 'consul' ? why : 'setting up server node ID failed';
+  const message =
+    `${file} holds ${JSON.stringify(text.slice(0, 80))}, which is not a ` +
+    `UUID: ${PROGRAM_NAMES[program]} does not start: "${says}"`;
+  const fix = `Write the server's id into it, as the newest configuration names it`;
+  return {
+    id: null,
+    findings: [finding('node-id-invalid', 'error', message, { file, fix })],
+    start: { starts: false, says },
+  };
+}

@@ -1,0 +1,257 @@
+import path from 'node:path';
+import zlib from 'node:zlib';
+import { CorruptDataError, InspectorError, UnreadableError } from '../../../errors.ts';
+import { finding, type Finding } from '../../../model/finding.ts';
+import type { StateReport } from '../../../model/member-report.ts';
+import type { ReadOptions } from '../../../model/reading.ts';
+import type { BoltProblem } from '../../../formats/bbolt/check.ts';
+import { BoltFile } from '../../../formats/bbolt/file.ts';
+import type { BoltBucket } from '../../../formats/bbolt/types.ts';
+import { FileSource, isFile } from '../../../system/file-source.ts';
+import { ProtobufError } from '../../../formats/protobuf.ts';
+import { lostMetaFindings } from './bolt-findings.ts';
+import type { FileSnapshot } from './file-snapshots.ts';
+import type { RaftLayout } from './layout.ts';
+import { danglingLink, fileState, type StoreParts } from './log-store.ts';
+import type { ServerStart } from './program.ts';
+import { vaultLag, type VaultLag } from './vault-lag.ts';
+import { checkVaultPages, DATA_BUCKET } from './vault-pages.ts';
+import { replayVaultLog, type VaultReplay } from './vault-replay.ts';
+import { decodeVaultState } from './vault-state.ts';
+
+const LISTED_PROBLEMS = 5;
+const FROM_ELSEWHERE =
+  'Recover from another member. If there is none, restore a backup: keep this directory, initialize a new Vault in an ' +
+  'empty one, and run vault operator raft snapshot restore -force <file>';
+const FROM_THE_LOG =
+  'Do not start Vault on it. If the other members are intact, replace this one; otherwise recover plan rebuilds ' +
+  'vault.db from the log';
+const NOT_INITIALIZED = 'Vault comes up as a new server that is not initialized';
+
+/** What vault.db is worth. Vault has no snapshot files: this one file holds everything that it has applied. */
+export interface VaultFile {
+  /** The file in the place of a snapshot; null when it cannot be used, or has applied nothing. */
+  snapshot: FileSnapshot | null;
+  /** How far it says that it is, even if its content is damaged. */
+  appliedIndex: number | null;
+  /** Null when its content was not read, or is damaged. */
+  state: StateReport | null;
+  /** What it does to the start of the server; null for nothing. */
+  start: ServerStart | null;
+  /** Why no recovery can begin with this member; null when the file is sound, or the log can rebuild it. */
+  whyNotStartable: string | null;
+  findings: Finding[];
+}
+
+/** Why the file cannot be used. */
+interface Loss {
+  rule:
+    | 'vault-state-missing'
+    | 'vault-state-unreadable'
+    | 'vault-state-damaged'
+    | 'vault-state-differs'
+    | 'vault-state-older';
+  /** Completes "vault.db ". */
+  what: string;
+  details: { message: string; byteOffset: number | null }[];
+  starts: false | null;
+  /** Set when the log must not be used to rebuild the file, however complete it is. */
+  bar?: { reason: string; fix: string };
+}
+
+const SOUND: VaultFile = {
+  snapshot: null,
+  appliedIndex: null,
+  state: null,
+  start: null,
+  whyNotStartable: null,
+  findings: [],
+};
+
+/** Reads every page of vault.db, unless `options.depth` is `log`, and compares the content with the log. */
+export function readVaultFile(layout: RaftLayout, file: string, parts: StoreParts, options: ReadOptions): VaultFile {
+  const place = path.join(layout.root, file);
+  if (!isFile(place) && layout.raft === '') return withoutDirectory(file);
+  if (fileState(place) !== 'other') return lost(file, absence(place, file), replayLog(parts), null);
+  let snapshot: FileSnapshot | null = null;
+  try {
+    using source = FileSource.open(place, file);
+    parts.files.push(source); // a process that holds it alone is at work too
+    const bolt = BoltFile.open(source);
+    snapshot = decodeVaultState(source, bolt);
+    if (options.depth === 'log') return { ...SOUND, snapshot, appliedIndex: snapshot?.index ?? null };
+    return readContent({ source, bolt, snapshot }, parts, options);
+  } catch (error) {
+    if (!(error instanceof InspectorError || error instanceof ProtobufError)) throw error;
+    return lost(file, unreadable(file, error), replayLog(parts), snapshot?.index ?? null);
+  }
+}
+
+function replayLog(parts: StoreParts, applied = 0): VaultReplay {
+  return replayVaultLog(parts.log?.records({}, false) ?? [], applied);
+}
+
+function readContent(
+  { source, bolt, snapshot }: { source: FileSource; bolt: BoltFile; snapshot: FileSnapshot | null },
+  parts: StoreParts,
+  options: ReadOptions,
+): VaultFile {
+  const file = source.name;
+  const applied = snapshot?.index ?? 0;
+  const pages = checkVaultPages(bolt, file, options.progress);
+  const replay = replayLog(parts, applied);
+  const differing = pages.problems.length === 0 && snapshot !== null ? differingKeys(bolt, snapshot, replay) : [];
+  const isExact = pages.problems.length === 0 && !mayBeAhead(bolt, applied, replay);
+  const state = { revision: null, keys: null, hash: null, bytes: source.size };
+  const sound = { ...SOUND, snapshot, appliedIndex: snapshot?.index ?? null, state };
+  // A running server reuses pages while they are read, which looks like damage.
+  if (bolt.movedOn()) {
+    const message = `${file} changed while it was read, so its content was not checked`;
+    return {
+      ...sound,
+      findings: [finding('state-not-read', 'warn', message, { file, fix: 'Stop Vault and ask again' })],
+    };
+  }
+  if (pages.problems.length > 0)
+    return lost(file, damaged(file, pages.problems, pages.stopsOpening), replay, sound.appliedIndex);
+  if (differing.length > 0) return lost(file, contradicted(file, differing), replay, sound.appliedIndex);
+  if (snapshot === null && replay.behind.commands > 0)
+    return lost(file, emptiness(file, 'holds no data'), replay, null);
+  const lag = snapshot && vaultLag(snapshot, replay);
+  if (lag?.isFault && replay.whyIncomplete === null) return lost(file, older(file, lag), replay, applied);
+  const isNeeded = replay.zeroed !== null && replay.zeroed.index > applied;
+  return {
+    ...sound,
+    state: { ...state, keys: pages.keys, hash: isExact ? pages.hash : null },
+    ...((isNeeded || lag?.isFault) && { start: { starts: null, says: null } }),
+    ...(isNeeded && {
+      whyNotStartable: `entry ${replay.zeroed?.index} is damaged, and ${file} has not applied it yet`,
+    }),
+    findings: [...lostMetaFindings(file, bolt), ...zeroedFindings(replay, isNeeded), ...lagFindings(file, lag)],
+  };
+}
+
+/** The entries whose writes vault.db has applied and does not hold. A key that is written again later is left out. */
+function differingKeys(bolt: BoltFile, applied: FileSnapshot, { writes, termAt }: VaultReplay): number[] {
+  // After a snapshot from the leader, the log may end earlier, or in entries of an older term that were never committed.
+  if (termAt === null || termAt < applied.term) return [];
+  const bucket = bolt.bucket(DATA_BUCKET);
+  const differing: number[] = [];
+  for (const [key, { index, crc }] of writes) {
+    if (index > applied.index) continue;
+    if (storedCrc(bucket, key) !== crc) differing.push(index);
+  }
+  return differing.sort((a, b) => a - b);
+}
+
+/**
+ * When it takes a snapshot, Vault stores the index at which the snapshot began, and may have applied more by then. Such
+ * a state cannot be compared with that of another member.
+ */
+function mayBeAhead(bolt: BoltFile, applied: number, { writes }: VaultReplay): boolean {
+  const bucket = bolt.bucket(DATA_BUCKET);
+  for (const [key, { index, crc }] of writes) if (index > applied && storedCrc(bucket, key) === crc) return true;
+  return false;
+}
+
+function storedCrc(bucket: BoltBucket | null, key: string): number | null {
+  const value = bucket?.get(Buffer.from(key, 'latin1')) ?? null;
+  return value && zlib.crc32(value);
+}
+
+function zeroedFindings({ zeroed }: VaultReplay, isNeeded: boolean): Finding[] {
+  if (zeroed === null) return [];
+  const { index, file, byteOffset } = zeroed;
+  const message = `a value in entry ${index} is partly overwritten with zeros`;
+  const fix = isNeeded
+    ? 'Do not start Vault on it. Recover from another member if there is one'
+    : 'This member has applied the entry already. Replace it before a new member copies its log';
+  return [finding('log-value-zeroed', isNeeded ? 'error' : 'warn', message, { file, byteOffset, fix })];
+}
+
+/** The file is kept: the log holds every entry after it, but too few to rebuild it. */
+function lagFindings(file: string, lag: VaultLag | null): Finding[] {
+  if (lag === null) return [];
+  const applies = `Vault applies the rest after it is unsealed with the keys that were valid when ${file} was written`;
+  const fix = lag.isFault ? `Use the newer ${file} or another member if there is one. Otherwise ${applies}` : applies;
+  return [finding('vault-state-behind', lag.isFault ? 'error' : 'warn', `${file} ${lag.what}`, { file, fix })];
+}
+
+function older(file: string, { what }: VaultLag): Loss {
+  return { rule: 'vault-state-older', what, details: [{ message: `${file} ${what}`, byteOffset: null }], starts: null };
+}
+
+/** A copy of the log alone can be looked at, and nothing is wrong with it. */
+function withoutDirectory(file: string): VaultFile {
+  const whyNotStartable = `this is only the log of a Vault server: name the data directory, which holds ${file} and raft/`;
+  return { ...SOUND, start: { starts: null, says: null }, whyNotStartable };
+}
+
+function absence(place: string, file: string): Loss {
+  if (fileState(place) === 'empty') return emptiness(file, 'is empty');
+  const target = danglingLink(place);
+  if (target === null) return { ...emptiness(file, 'is missing'), rule: 'vault-state-missing' };
+  const what = `is a link to ${target}, which does not exist`;
+  return {
+    rule: 'vault-state-missing',
+    what,
+    details: [{ message: `${file} ${what}`, byteOffset: null }],
+    starts: null,
+    bar: { reason: 'its disk may not be mounted', fix: `Mount what belongs at ${target}, and check again` },
+  };
+}
+
+function emptiness(file: string, what: string): Loss {
+  const details = [{ message: `${file} ${what}. ${NOT_INITIALIZED}`, byteOffset: null }];
+  return { rule: 'vault-state-unreadable', what, details, starts: null };
+}
+
+function unreadable(file: string, error: InspectorError | ProtobufError): Loss {
+  const isCorrupt = error instanceof CorruptDataError;
+  const problem = isCorrupt || error instanceof UnreadableError ? error.problem : error.message;
+  const details = [{ message: `${file} cannot be read: ${problem}`, byteOffset: isCorrupt ? error.byteOffset : 0 }];
+  const loss: Loss = { rule: 'vault-state-unreadable', what: 'cannot be read', details, starts: false };
+  if (!(error instanceof UnreadableError)) return loss;
+  const fix = `Find out why ${file} cannot be read, and check again. If it is lost, move it out of the directory`;
+  return { ...loss, starts: null, bar: { reason: 'its content may still be intact', fix } };
+}
+
+function damaged(file: string, problems: readonly BoltProblem[], stopsOpening: boolean): Loss {
+  const details = problems
+    .slice(0, LISTED_PROBLEMS)
+    .map(({ problem, byteOffset }) => ({ message: `${file} is damaged: ${problem}`, byteOffset }));
+  return { rule: 'vault-state-damaged', what: 'is damaged', details, starts: stopsOpening ? false : null };
+}
+
+function contradicted(file: string, indexes: readonly number[]): Loss {
+  const keys = indexes.length === 1 ? '1 key differs' : `${indexes.length} keys differ`;
+  const message =
+    `${file} does not hold what the log wrote: ${keys}, the first from entry ${indexes[0]}. ` +
+    'One of the two files is damaged, or comes from another cluster';
+  const fix =
+    'Recover from another member. If there is none, work on a copy: move the file that you do not trust out of it ' +
+    `(${file}, or the log in raft/), and run recover pick on the copy. Otherwise restore a backup`;
+  return {
+    rule: 'vault-state-differs',
+    what: 'and the log contradict each other',
+    details: [{ message, byteOffset: null }],
+    starts: null,
+    bar: { reason: 'neither has checksums that would show which is right', fix },
+  };
+}
+
+function lost(file: string, loss: Loss, replay: VaultReplay, appliedIndex: number | null): VaultFile {
+  const end = replay.last?.index ?? 0;
+  const tooShort = end < (appliedIndex ?? 0) ? `the log ends at ${end}, before entry ${appliedIndex}` : null;
+  const obstacle = loss.bar?.reason ?? replay.whyIncomplete ?? tooShort;
+  const fix = loss.bar?.fix ?? (obstacle === null ? FROM_THE_LOG : FROM_ELSEWHERE);
+  return {
+    ...SOUND,
+    appliedIndex,
+    start: { starts: loss.starts, says: null },
+    whyNotStartable: obstacle && `${file} ${loss.what}, and it cannot be rebuilt because ${obstacle}`,
+    findings: loss.details.map(({ message, byteOffset }) =>
+      finding(loss.rule, 'error', message, { file, byteOffset, fix }),
+    ),
+  };
+}

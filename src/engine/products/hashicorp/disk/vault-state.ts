@@ -1,0 +1,78 @@
+import path from 'node:path';
+import { InspectorError } from '../../../errors.ts';
+import { BoltFile } from '../../../formats/bbolt/file.ts';
+import { FileSource } from '../../../system/file-source.ts';
+import { ProtobufError, ProtobufReader, WIRE } from '../../../formats/protobuf.ts';
+import type { RaftServer, Suffrage } from './configuration.ts';
+import type { FileSnapshot } from './file-snapshots.ts';
+
+/**
+ * Vault's state machine file as the snapshot it stands in for: bucket `config` holds the last applied position and the
+ * configuration as protobuf (vault physical/raft/types.proto: `latest_indexes` {1 term, 2 index}, `latest_config` {1
+ * index, 2 repeated {1 suffrage, 2 id, 3 address}}). Null when it has applied nothing. The data is not read.
+ * @throws {CorruptDataError | ProtobufError} When that bucket is damaged.
+ */
+export function decodeVaultState(source: FileSource, bolt: BoltFile): FileSnapshot | null {
+  const bucket = bolt.bucket('config');
+  const position = numbers(bucket?.get('latest_indexes') ?? Buffer.alloc(0));
+  const config = configuration(bucket?.get('latest_config') ?? Buffer.alloc(0));
+  const [term, index] = [position.get(1) ?? 0, position.get(2) ?? 0];
+  if (index === 0) return null;
+  return {
+    id: source.name,
+    file: source.name,
+    term,
+    index,
+    bytes: source.size,
+    status: 'unverifiable',
+    ...config,
+    mtimeMs: source.mtimeMs,
+    isListed: true,
+  };
+}
+
+/** As `decodeVaultState`, and null when the file cannot be read. */
+export function readVaultState(root: string, file: string): FileSnapshot | null {
+  try {
+    using source = FileSource.open(path.join(root, file), file);
+    return decodeVaultState(source, BoltFile.open(source));
+  } catch (error) {
+    if (error instanceof InspectorError || error instanceof ProtobufError) return null;
+    throw error;
+  }
+}
+
+function counter(reader: ProtobufReader): number {
+  const value = reader.high * 0x1_0000_0000 + reader.low;
+  if (!Number.isSafeInteger(value)) throw new ProtobufError('a counter beyond 2^53');
+  return value;
+}
+
+function numbers(message: Uint8Array): Map<number, number> {
+  const found = new Map<number, number>();
+  for (const reader = new ProtobufReader(message); reader.next();)
+    if (reader.wire === WIRE.varint) found.set(reader.field, counter(reader));
+  return found;
+}
+
+function configuration(message: Uint8Array): { configurationIndex: number; servers: RaftServer[] | null } {
+  const servers: RaftServer[] = [];
+  let index = 0;
+  for (const reader = new ProtobufReader(message); reader.next();) {
+    if (reader.field === 1 && reader.wire === WIRE.varint) index = counter(reader);
+    if (reader.field === 2 && reader.wire === WIRE.bytes)
+      servers.push(server(message.subarray(reader.from, reader.to)));
+  }
+  return { configurationIndex: index, servers: servers.length > 0 ? servers : null };
+}
+
+function server(message: Uint8Array): RaftServer {
+  const found: RaftServer = { id: '', address: '', suffrage: 0 };
+  for (const reader = new ProtobufReader(message); reader.next();) {
+    const text = (): string => Buffer.from(message.subarray(reader.from, reader.to)).toString('utf8');
+    if (reader.field === 1 && reader.wire === WIRE.varint) found.suffrage = Math.min(2, counter(reader)) as Suffrage;
+    if (reader.field === 2 && reader.wire === WIRE.bytes) found.id = text();
+    if (reader.field === 3 && reader.wire === WIRE.bytes) found.address = text();
+  }
+  return found;
+}

@@ -1,0 +1,380 @@
+import type { z } from 'zod';
+import { RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
+import type { MembershipChange } from '../../../raft/core/configuration.ts';
+import type { MemberId } from '../../../raft/core/types.ts';
+import type {
+  CallOptions,
+  ChangeOptions,
+  ChangeOutcome,
+  KvAccess,
+  LiveCluster,
+  SnapshotOffer,
+} from '../../../live/cluster.ts';
+import type { Connection } from '../../../live/connection.ts';
+import {
+  type LeaderView,
+  type LiveMember,
+  type MemberList,
+  memberOf,
+  nameOf,
+  toleranceOf,
+} from '../../../live/member-list.ts';
+import { hintOf } from '../../../live/failures.ts';
+import { refuseMixed } from '../../../live/mixed-clusters.ts';
+import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoints.ts';
+import { ConsulKv } from './consul-kv.ts';
+import { Contacts, isRunning } from './contacts.ts';
+import { viewOf } from './endpoint-views.ts';
+import { isLeaderless, refusalOf, silenceOf } from './failures.ts';
+import type { HttpAnswer, HttpClient, HttpRequest } from './http-client.ts';
+import { openApi } from './open-api.ts';
+import {
+  alike,
+  CONFIGURATION,
+  type HashicorpKind,
+  HEALTH,
+  type Product,
+  PRODUCTS,
+  type ServerHealth,
+} from './products.ts';
+import { withScope } from './scope.ts';
+import { downloadSnapshot } from './snapshot-download.ts';
+
+/** How long one endpoint may take for a look, so that the next one gets its turn. */
+const LOOK_MS = 2000;
+/** Right after an election Consul has no health of its servers yet. */
+const HEALTH_POLL_MS = 250;
+
+type Configuration = z.output<typeof CONFIGURATION>;
+
+/**
+ * A running Consul, Nomad or Vault cluster, over the HTTP API of any of its agents, which pass requests on to the
+ * leader. Servers find each other and become voters by themselves there; see `membership-plan.ts`.
+ */
+export class HashicorpCluster implements LiveCluster {
+  private readonly product: Product;
+  private readonly contacts = new Contacts();
+  readonly choosesLeader: boolean;
+
+  constructor(
+    readonly kind: HashicorpKind,
+    private readonly client: HttpClient,
+    private readonly endpoints: readonly string[],
+    private readonly named: Pick<Connection, 'scope' | 'isNamed'> = {},
+  ) {
+    this.product = PRODUCTS[kind];
+    this.choosesLeader = this.product.choosesLeader;
+  }
+
+  async memberList(options: CallOptions): Promise<MemberList> {
+    const endsAt = performance.now() + options.timeoutMs;
+    const { servers, index, unread } = await this.configuration(options);
+    const left = (): CallOptions => ({ timeoutMs: Math.max(1, endsAt - performance.now()) });
+    const leader = servers?.find((server) => server.leader)?.id ?? null;
+    const [healths, clusterId] = await Promise.all([
+      leader === null ? new Map<string, ServerHealth>() : this.healths(left()),
+      this.clusterId(left()),
+    ]);
+    const last = leader === null ? undefined : healths.get(leader);
+    const members = (servers ?? []).map((server): LiveMember => {
+      const health = healths.get(server.id);
+      const silentMs = health === undefined ? null : this.contacts.silenceOf(health);
+      const matchIndex = health?.lastIndex ?? null;
+      const lag = last?.lastIndex == null || matchIndex === null ? null : Math.max(0, last.lastIndex - matchIndex);
+      return {
+        id: server.id,
+        name: server.name,
+        addresses: [server.address],
+        role: server.voter ? 'voter' : 'learner',
+        isLeader: server.id === leader,
+        matchIndex,
+        lag,
+        version: health?.version ?? null,
+        healthy: health?.healthy === true && silentMs === null,
+        lastContactMs: silentMs ?? health?.lastContactMs ?? null,
+        problem: problemOf(health, lag, leader !== null, silentMs),
+      };
+    });
+    const { quorum, failuresTolerated } = toleranceOf(members);
+    return {
+      clusterId,
+      leader,
+      term: Math.max(0, ...[...healths.values()].map((health) => health.term)),
+      // Autopilot tells the last entry of each log; what the leader's holds is committed within a heartbeat.
+      commitIndex: last?.lastIndex ?? 0,
+      members,
+      pendingChange: null,
+      configurationIndex: index,
+      removedIds: [],
+      quorum,
+      failuresTolerated,
+      ...(this.named.isNamed === true && unread.length > 0 && { unreadEndpoints: unread }),
+    };
+  }
+
+  async leader(options: CallOptions): Promise<LeaderView> {
+    const list = await this.memberList(options);
+    const name = list.leader === null ? null : nameOf(list, list.leader);
+    return { leader: list.leader, ...(name === null ? {} : { name }), term: list.term, since: null };
+  }
+
+  async changeMembership(change: MembershipChange, { timeoutMs }: ChangeOptions): Promise<ChangeOutcome> {
+    const { product } = this;
+    const endsAt = performance.now() + timeoutMs;
+    const left = (): CallOptions => ({ timeoutMs: Math.max(1, endsAt - performance.now()) });
+    const list = await this.memberList({ timeoutMs });
+    const member = memberOf(list, change.id);
+    const done: ChangeOutcome = { index: null, term: list.term, id: change.id };
+    if (change.kind === 'remove' && member === undefined) return done;
+    if (change.kind === 'promote' && member?.role === 'voter') return done;
+    if (change.kind !== 'remove')
+      throw new RefusedError(
+        'not-supported',
+        `${change.kind} ${change.id}: ${product.title} does this by itself`,
+        change.kind === 'promote'
+          ? `A server gets its vote after about 10 s of good health: raft-inspector member wait ${change.id}`
+          : 'Start the server at its address with the same data',
+      );
+    const what = `remove ${nameOf(list, change.id)}`;
+    const look = async (): Promise<ServerHealth | undefined> => (await this.healths(left())).get(change.id);
+    if (product.leave !== null && (member?.healthy === true || (await isRunning(look))))
+      throw new RefusedError('still-running', `${what}: it is running, and would rejoin`, product.leave);
+    const { path, ...call } = product.remove(change.id);
+    await this.any(what, path, { ...call, ...left() }, 'possible');
+    return done;
+  }
+
+  async transferLeadership(to: MemberId | null, options: CallOptions): Promise<{ leader: MemberId; term: number }> {
+    const { product } = this;
+    const endsAt = performance.now() + options.timeoutMs;
+    const list = await this.memberList(options);
+    const target =
+      to ?? list.members.find(({ role, isLeader, healthy }) => role === 'voter' && !isLeader && healthy)?.id;
+    if (list.leader === null || target === undefined)
+      throw new RefusedError(
+        'transfer-target',
+        'no other voter is up',
+        'Start another one: raft-inspector member list',
+      );
+    const { path, ...call } = product.handOver(target);
+    const left = (): CallOptions => ({ timeoutMs: Math.max(1, endsAt - performance.now()) });
+    try {
+      await this.any('leader stepdown', path, { ...call, ...left() }, 'possible');
+    } catch (error) {
+      if (!(error instanceof RefusedError) || error.rule !== 'not-supported') throw error;
+      const version = memberOf(list, list.leader)?.version ?? '';
+      throw new RefusedError(
+        'not-supported',
+        `${product.title} ${version} cannot hand over the leadership; ${product.handsOverSince} and newer can`,
+        'Restart the leader instead: the others elect a new one, and writes wait for up to 20 s',
+        { cause: error },
+      );
+    }
+    // Between two leaders nobody answers.
+    for (;;) {
+      const after = await this.leader(left()).catch((error: unknown) => {
+        if (!(error instanceof UnreachableError) || performance.now() >= endsAt) throw error;
+        return null;
+      });
+      if (after !== null && after.leader !== null && after.leader !== list.leader)
+        return { leader: after.leader, term: after.term };
+      if (performance.now() >= endsAt)
+        throw new RefusedError('transfer-timeout', 'no other server took over in time', hintOf('transfer-timeout'));
+      await new Promise((resolve) => setTimeout(resolve, HEALTH_POLL_MS));
+    }
+  }
+
+  async probe(options: CallOptions): Promise<void> {
+    await this.any('probe', this.product.probe, options, 'none', [404]);
+  }
+
+  async takeSnapshot({ timeoutMs }: CallOptions): Promise<SnapshotOffer> {
+    const { client, endpoints } = this;
+    const product = { ...this.product, snapshot: withScope(this.product.snapshot, this.named.scope ?? {}) };
+    const list = await this.memberList({ timeoutMs });
+    if (list.leader === null)
+      throw new UnreachableError('take a snapshot: the cluster has no leader', 'raft-inspector member list');
+    return {
+      id: 'of the leader',
+      member: list.leader,
+      memberName: nameOf(list, list.leader),
+      index: null,
+      term: null,
+      chunks: () => downloadSnapshot({ client, product, endpoints }, timeoutMs),
+    };
+  }
+
+  kv(): KvAccess {
+    if (this.kind === 'consul')
+      return new ConsulKv((what, path, request, effect, also) => this.any(what, path, request, effect, also));
+    throw new UsageError(
+      `${this.product.title} keeps no keys and values that this tool can write`,
+      'kv commands work on etcd, Consul and the embedded engine',
+    );
+  }
+
+  close(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  /**
+   * Who is a member, from the leader; without one, as the servers that answer know it.
+   * @throws {RefusedError} `mixed-clusters`.
+   */
+  private async configuration({ timeoutMs }: CallOptions): Promise<Configuration & { unread: UnreadEndpoint[] }> {
+    const what = 'member list';
+    const { configuration, anonymous } = this.product;
+    const limit = { timeoutMs: Math.min(timeoutMs, LOOK_MS) };
+    const look = async (endpoint: string): Promise<Configuration> => {
+      const knowsStale = this.kind !== 'vault';
+      // Without a leader a server holds the question back for 7 s; what it knows itself it says at once.
+      const agreed = await this.ask(endpoint, what, configuration, limit, 'none').catch((error: unknown) => {
+        if (!knowsStale) throw error;
+        return null;
+      });
+      const answer =
+        agreed === null || (knowsStale && isLeaderless(agreed))
+          ? await this.ask(endpoint, what, `${configuration}?stale`, limit, 'none')
+          : agreed;
+      if (answer.status === 404) throw this.foreign(endpoint);
+      if (answer.status !== 200) throw refusalOf(answer, what, this.product);
+      return this.read(CONFIGURATION, answer, endpoint);
+    };
+    const { endpoints } = this;
+    const askOpenly = (endpoint: string): Promise<HttpAnswer | null> =>
+      this.ask(endpoint, what, anonymous.path, limit, 'none').catch(() => null);
+    const [looks, open] = await Promise.all([
+      Promise.allSettled(endpoints.map(look)),
+      Promise.all(endpoints.length > 1 ? endpoints.map(askOpenly) : []),
+    ]);
+    const seen = looks.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
+    const [first] = seen;
+    const telling = mostTelling(looks);
+    // Of another product: it would get its turn when the others are busy.
+    const isForeign = telling instanceof RefusedError && telling.rule === 'not-supported';
+    if (isForeign) throw telling;
+    const unread: UnreadEndpoint[] = [];
+    const views = looks.map((result, at) => {
+      const endpoint = endpoints[at] ?? '';
+      if (result.status === 'rejected') unread.push(unreadEndpoint(endpoint, result.reason));
+      else if (!result.value.servers?.length) unread.push({ endpoint, problem: 'it knows no servers' });
+      return viewOf(endpoint, result.status === 'fulfilled' ? result.value : null, open[at] ?? null, this.product);
+    });
+    refuseMixed(views);
+    if (first === undefined) throw telling;
+    return { ...(seen.find(({ servers }) => servers?.some((server) => server.leader)) ?? first), unread };
+  }
+
+  private async healths({ timeoutMs }: CallOptions): Promise<Map<string, ServerHealth>> {
+    const endsAt = performance.now() + timeoutMs;
+    for (;;) {
+      const left = { timeoutMs: Math.max(1, endsAt - performance.now()) };
+      // 429 with an answer: it is not well, and says how.
+      const answer = await this.any('health of the servers', this.product.health, left, 'none', [429]);
+      const { servers } = this.read(HEALTH, answer, this.endpoints[0] ?? '');
+      if (servers !== null) return new Map(servers.map((server) => [server.id, server]));
+      if (performance.now() + HEALTH_POLL_MS >= endsAt)
+        throw new UnreachableError(
+          'health of the servers: the leader is new and does not know yet',
+          'Run it again in a few seconds',
+        );
+      await new Promise((resolve) => setTimeout(resolve, HEALTH_POLL_MS));
+    }
+  }
+
+  /** What the operator types to confirm: the datacenter, the region, or the cluster's id. */
+  private async clusterId(options: CallOptions): Promise<string> {
+    const { path, read } = this.product.identity;
+    // An agent names its own region, also when it passes requests on to another one.
+    if (this.named.scope?.region != null) return this.named.scope.region;
+    try {
+      // Vault answers with the state of the node that was asked.
+      const answer = await this.any('identity', path, options, 'none', [429, 472, 473]);
+      return read(alike(JSON.parse(answer.body))) ?? this.kind;
+    } catch {
+      return this.kind; // a token may list the members and not read the agent
+    }
+  }
+
+  private read<T>(schema: z.ZodType<T>, { body }: HttpAnswer, endpoint: string): T {
+    let value: unknown = null;
+    try {
+      value = JSON.parse(body);
+    } catch {
+      // Not JSON: refused below.
+    }
+    const parsed = schema.safeParse(alike(value));
+    if (parsed.success) return parsed.data;
+    throw this.foreign(endpoint);
+  }
+
+  private foreign(endpoint: string): RefusedError {
+    return new RefusedError(
+      'not-supported',
+      `${endpoint} does not answer like ${this.product.title}`,
+      'Check the address and --cluster-kind',
+    );
+  }
+
+  /** Asks the endpoints in turn until one answers. A call that may have taken effect is sent once only. */
+  private async any(
+    what: string,
+    path: string,
+    request: HttpRequest,
+    effect: 'none' | 'possible',
+    also: readonly number[] = [],
+  ): Promise<HttpAnswer> {
+    const endsAt = performance.now() + request.timeoutMs;
+    let failure: unknown = null;
+    for (const [at, endpoint] of this.endpoints.entries()) {
+      const leftMs = Math.max(1, endsAt - performance.now());
+      const timeoutMs = effect === 'none' ? leftMs / (this.endpoints.length - at) : leftMs;
+      try {
+        const answer = await this.ask(endpoint, what, path, { ...request, timeoutMs }, effect);
+        if ((answer.status >= 200 && answer.status < 300) || also.includes(answer.status)) return answer;
+        failure = refusalOf(answer, what, this.product, effect);
+      } catch (error) {
+        failure = error;
+      }
+      if (!(failure instanceof UnreachableError)) break;
+    }
+    throw failure;
+  }
+
+  private ask(
+    endpoint: string,
+    what: string,
+    path: string,
+    request: HttpRequest,
+    effect: 'none' | 'possible',
+  ): Promise<HttpAnswer> {
+    return this.client.ask(`${endpoint}${withScope(path, this.named.scope ?? {})}`, request).catch((error: unknown) => {
+      throw silenceOf(error, what, endpoint, effect);
+    });
+  }
+}
+
+function problemOf(
+  health: ServerHealth | undefined,
+  lag: number | null,
+  hasLeader: boolean,
+  silentMs: number | null,
+): string | null {
+  if (silentMs !== null) return `its leader has not heard of it for ${Math.round(silentMs / 1000)} s`;
+  if (health?.healthy === true) return null;
+  if (health === undefined) return hasLeader ? 'the leader does not know it' : 'not known without a leader';
+  if (!health.isAlive) return 'it does not answer the other servers';
+  return lag !== null && lag > 0 ? `it is ${lag} entries behind` : 'its leader calls it unhealthy';
+}
+
+/** A refusal says more than silence. */
+function mostTelling(looks: readonly PromiseSettledResult<unknown>[]): unknown {
+  const failures = looks.flatMap((look) => (look.status === 'rejected' ? [look.reason as unknown] : []));
+  return failures.find((failure) => !(failure instanceof UnreachableError)) ?? failures[0];
+}
+
+/** @throws {UsageError} When an endpoint is none. */
+export function openHashicorpCluster(kind: HashicorpKind, connection: Connection): HashicorpCluster {
+  const { client, urls } = openApi(kind, connection);
+  return new HashicorpCluster(kind, client, urls, connection);
+}

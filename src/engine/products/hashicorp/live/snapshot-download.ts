@@ -1,0 +1,68 @@
+import { setTimeout } from 'node:timers/promises';
+import { RefusedError, UnreachableError } from '../../../errors.ts';
+import { refusalOf, silenceOf } from './failures.ts';
+import { answerOf, type HttpClient } from './http-client.ts';
+import type { Product } from './products.ts';
+
+const WHAT = 'download a snapshot';
+/** hashicorp/raft takes none between a change of members and the next entry. An idle Nomad writes one each minute. */
+const NOT_YET = /cannot take snapshot now/i;
+const RETRY_MS = 1000;
+
+interface Servers {
+  readonly client: HttpClient;
+  readonly product: Product;
+  readonly endpoints: readonly string[];
+}
+
+/** A snapshot of the leader, through the first endpoint that gives one. */
+export async function* downloadSnapshot(servers: Servers, timeoutMs: number): AsyncGenerator<Buffer> {
+  const { endpoint, body } = await begin(servers, performance.now() + timeoutMs);
+  try {
+    yield* body;
+  } catch (error) {
+    throw silenceOf(error, WHAT, endpoint, 'none');
+  }
+}
+
+async function begin(servers: Servers, endsAt: number): Promise<{ endpoint: string; body: AsyncIterable<Buffer> }> {
+  let failure: UnreachableError | undefined;
+  for (const endpoint of servers.endpoints) {
+    try {
+      return { endpoint, body: await open(servers, `${endpoint}${servers.product.snapshot}`, endsAt) };
+    } catch (error) {
+      if (!(error instanceof UnreachableError)) throw error;
+      failure = error;
+      if (performance.now() + RETRY_MS >= endsAt) break;
+    }
+  }
+  throw failure;
+}
+
+async function open(servers: Servers, url: string, endsAt: number): Promise<AsyncIterable<Buffer>> {
+  const silent = (error: unknown): never => {
+    throw silenceOf(error, WHAT, url, 'none');
+  };
+  const response = await servers.client.open(url, { timeoutMs: endsAt - performance.now() }).catch(silent);
+  if (response.statusCode === 200) return response;
+  const answer = await answerOf(response).catch(silent);
+  // A standby of Vault names the active node: the token goes there only when the operator named it as well.
+  const { location } = answer.headers;
+  const named = servers.endpoints.find((endpoint) => location?.startsWith(`${endpoint}/`) === true);
+  if (answer.status === 307 && location !== undefined && named !== undefined && !url.startsWith(named))
+    return await open(servers, location, endsAt);
+  if (location !== undefined)
+    throw new RefusedError(
+      'not-leader',
+      `${WHAT}: this member is a standby`,
+      `Name the active one: --endpoint ${new URL(location).origin}`,
+    );
+  if (!NOT_YET.test(answer.body)) throw refusalOf(answer, WHAT, servers.product);
+  if (performance.now() + RETRY_MS >= endsAt)
+    throw new UnreachableError(
+      `${WHAT}: the members have just changed, and the server takes no snapshot before its next write`,
+      'Run it again in a minute, or with a longer --timeout',
+    );
+  await setTimeout(RETRY_MS);
+  return await open(servers, url, endsAt);
+}

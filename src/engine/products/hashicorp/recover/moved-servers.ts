@@ -1,0 +1,87 @@
+import { RefusedError, type RuleId } from '../../../errors.ts';
+import type { MemberReport } from '../../../model/member-report.ts';
+import { decodeServers, type RaftServer } from '../disk/configuration.ts';
+import type { RaftLayout } from '../disk/layout.ts';
+import { decodeMsgpackLog } from '../disk/msgpack-log.ts';
+import { LOG_TYPE } from '../disk/raft-log.ts';
+import { encodeConfiguration, encodePeers, withLogData } from '../write/msgpack-bytes.ts';
+import { decodeBinaryLog } from '../disk/raft-wal/codec.ts';
+import { withBinaryData } from '../write/wal-segment.ts';
+import type { Decision } from '../../../disk/recovery-target.ts';
+import { addressProblem } from './own-server.ts';
+import { givesUuids } from './server-ids.ts';
+
+/** New address of each server by the id it has in the configuration. */
+export type Moves = Readonly<Record<string, string>>;
+
+/**
+ * A server at its new address. Where its id is its address, as with raft protocol 2 and rqlite's default, the id
+ * follows.
+ */
+export function moved(server: RaftServer, moves: Moves): RaftServer {
+  const address = Object.hasOwn(moves, server.id) ? (moves[server.id] as string) : server.address;
+  return { ...server, id: server.id === server.address ? address : server.id, address };
+}
+
+/**
+ * The addresses as the operator gave them, checked against the configuration in force.
+ * @throws {RefusedError} `addresses-incomplete`, `address-invalid`, `raft-protocol-unknown`.
+ */
+export function movesOf(layout: RaftLayout, { confState }: MemberReport, decision: Decision): Moves {
+  const members = confState?.members ?? [];
+  const given = Object.entries(decision.newAddresses ?? {});
+  const idOf = (word: string): string | undefined =>
+    members.find(({ id }) => (givesUuids(layout) ? id.toLowerCase() === word.toLowerCase() : id === word))?.id;
+  const names = members.map(({ id, addresses }) => `${id} (now ${addresses[0] ?? 'no address'})`).join(', ');
+  const refuse = (rule: RuleId, message: string): never => {
+    throw new RefusedError(rule, message, `Give host:port of the Raft port for each voter: ${names}`);
+  };
+  const moves: Record<string, string> = {};
+  for (const [word, address] of given) {
+    const id = idOf(word) ?? word; // another member's disk may know a server that joined later
+    const problem = addressProblem(address);
+    if (problem !== null)
+      refuse('address-invalid', `the address ${JSON.stringify(address)} of server ${id} cannot be used: ${problem}`);
+    moves[id] = address;
+  }
+  const missing = members.filter(({ id, role }) => role === 'voter' && !Object.hasOwn(moves, id)).map(({ id }) => id);
+  if (missing.length > 0) refuse('addresses-incomplete', `no new address was given for ${missing.join(', ')}`);
+  const after = members.map(({ id, addresses }) => moves[id] ?? addresses[0]);
+  const twice = after.find((address, at) => after.indexOf(address) < at);
+  if (twice !== undefined) refuse('address-invalid', `two servers would have the address ${twice}`);
+  const areAddresses = members.every(({ id, addresses }) => id === addresses[0]);
+  if (givesUuids(layout) && areAddresses && decision.raftProtocol !== 2)
+    throw new RefusedError(
+      'raft-protocol-unknown',
+      'the ids are addresses, as with raft protocol 2; with protocol 3 each server has another id, which this data does not hold',
+      'For servers set to protocol 2: --raft-protocol 2. Otherwise recover one server alone, and let the others join it',
+    );
+  return moves;
+}
+
+/**
+ * An entry as it is stored, with each server at its new address where it is a configuration; any other stays as it is.
+ */
+export function movedEntry(value: Uint8Array, moves: Moves): Uint8Array {
+  const log = decodeMsgpackLog(value);
+  if (typeof log === 'string') return value;
+  const data = movedData(log.type, log.data, moves);
+  return data === null ? value : withLogData(value, log, data);
+}
+
+/** The same for raft-wal's own encoding. */
+export function movedBinaryEntry(payload: Uint8Array, moves: Moves): Uint8Array {
+  const log = decodeBinaryLog(payload);
+  if (typeof log === 'string') return payload;
+  const data = movedData(log.type, log.data, moves);
+  return data === null ? payload : withBinaryData(payload, log, data);
+}
+
+/** Null where the entry names no servers. Old peer changes name them by their addresses alone. */
+function movedData(type: number, data: Uint8Array, moves: Moves): Buffer | null {
+  const isOld = type === LOG_TYPE.addPeer || type === LOG_TYPE.removePeer;
+  if (type !== LOG_TYPE.configuration && !isOld) return null;
+  const servers = decodeServers(data)?.map((server) => moved(server, moves)) ?? null;
+  if (servers === null) return null;
+  return isOld ? encodePeers(servers) : encodeConfiguration(servers);
+}

@@ -1,0 +1,135 @@
+import { RefusedError } from '../../../errors.ts';
+import { idChoices, type MemberInfo, type MemberReport } from '../../../model/member-report.ts';
+import type { RaftServer } from '../disk/configuration.ts';
+import type { RaftLayout } from '../disk/layout.ts';
+import type { Decision } from '../../../disk/recovery-target.ts';
+import { givesUuids, isUuid, newUuid, protocolOf, storedNodeId } from './server-ids.ts';
+
+type Voter = RaftServer & { suffrage: 0 };
+
+/** The source as its newest configuration names it, and as the new one does. */
+export interface OwnServer {
+  old: Voter;
+  server: Voter;
+  /** What the program's `node-id` file has to say, where it does not say it yet; null: it stays as it is. */
+  nodeId: string | null;
+  /** What a reviewer should know about it. */
+  notes: string[];
+}
+
+type Asked = Pick<Decision, 'serverId' | 'selfAddress' | 'raftProtocol' | 'randomHex'>;
+
+/**
+ * Which server the source is. No store of the family says it: the id comes from the program's `node-id` file or from
+ * the operator, whose word wins. It is spelled as the server itself will spell it, since one that does not find itself
+ * in the configuration waits forever.
+ * @throws {RefusedError} `server-id-unknown`; `server-id-not-in-configuration`; `address-invalid`.
+ */
+export function ownServer(layout: RaftLayout, report: MemberReport, asked: Asked): OwnServer {
+  const member = memberOf(layout, report, asked);
+  const address = asked.selfAddress ?? member.addresses[0] ?? '';
+  const problem = addressProblem(address);
+  if (problem !== null)
+    throw new RefusedError(
+      'address-invalid',
+      `the address ${JSON.stringify(address)} of server ${member.id} cannot be used: ${problem}`,
+      'Give host:port of the Raft port with --self-address',
+    );
+  const old: Voter = { id: member.id, address: member.addresses[0] ?? address, suffrage: 0 };
+  const id = idFor(layout, report, { old, address, asked });
+  // A file that is missing or says another id would make the server another one at its next start.
+  const isNodeIdRight = !givesUuids(layout) || !isUuid(id) || storedNodeId(layout) === id;
+  return {
+    old,
+    server: { id, address, suffrage: 0 },
+    nodeId: isNodeIdRight ? null : id,
+    notes: notesOn(layout, report, { id, old, role: member.role }),
+  };
+}
+
+/** The operator may spell an id in any case where the program lower-cases it. */
+function sameId(value: string | null, other: string): boolean {
+  return value?.toLowerCase() === other.toLowerCase();
+}
+
+function memberOf(layout: RaftLayout, report: MemberReport, asked: Asked): MemberInfo {
+  const members = report.confState?.members ?? [];
+  const hint =
+    `Add --id ${report.label}=<server id>. ` +
+    (members.length === 0 ? 'The newest configuration lists no servers' : `The servers are ${idChoices(members)}`);
+  const id = asked.serverId ?? report.memberId;
+  if (id === null)
+    throw new RefusedError('server-id-unknown', `${report.path} does not say which server it belongs to`, hint);
+  const isSame = givesUuids(layout)
+    ? (member: MemberInfo) => sameId(member.id, id)
+    : (member: MemberInfo) => member.id === id;
+  const member = members.find(isSame) ?? byAddress(layout, members, asked.selfAddress);
+  if (member !== undefined) return member;
+  // A renamed server: its own file says so, and the address is given.
+  if (sameId(report.memberId, id) && asked.selfAddress !== null)
+    return { id, name: null, addresses: [asked.selfAddress], role: 'voter' };
+  throw new RefusedError(
+    'server-id-not-in-configuration',
+    `server ${id} is not in the newest configuration: started with this id, it would wait forever`,
+    hint,
+  );
+}
+
+/** Under raft protocol 2 the configuration has addresses for ids, and says nothing of the id in `node-id`. */
+function byAddress(
+  layout: RaftLayout,
+  members: readonly MemberInfo[],
+  selfAddress: string | null,
+): MemberInfo | undefined {
+  if (!givesUuids(layout) || !members.every(({ id, addresses }) => id === addresses[0])) return undefined;
+  return members.length === 1 ? members[0] : members.find(({ id }) => id === selfAddress);
+}
+
+function idFor(
+  layout: RaftLayout,
+  report: MemberReport,
+  { old, address, asked }: { old: Voter; address: string; asked: Asked },
+): string {
+  if (!givesUuids(layout)) return old.id;
+  if (protocolOf(layout, report, asked.raftProtocol) < 3) return address;
+  const stated = [asked.serverId, old.id, storedNodeId(layout)].find((value) => isUuid(value ?? ''));
+  if (stated) return stated.toLowerCase();
+  // A server has run with any other id that stands in a configuration.
+  return old.id === old.address ? newUuid(asked.randomHex) : old.id;
+}
+
+function notesOn(
+  layout: RaftLayout,
+  report: MemberReport,
+  { id, old, role }: { id: string; old: Voter; role: 'voter' | 'learner' },
+): string[] {
+  const notes: string[] = [];
+  if (!givesUuids(layout) && report.memberId !== null && report.memberId !== id) {
+    notes.push(
+      `The data names the server ${report.memberId}, --id names it ${id}. Start it with the id ` +
+        `${id}: with any other it waits forever.`,
+    );
+  }
+  if (givesUuids(layout) && old.id === old.address)
+    notes.push(
+      isUuid(id)
+        ? `The data was written with raft protocol 2. The plan is for protocol 3, today's default, ` +
+            `and names the server ${id}. If it is set to protocol 2: --raft-protocol 2.`
+        : 'The plan is for a server that is set to raft protocol 2, and names it by its ' +
+            'address. One that runs protocol 3 waits forever: --raft-protocol 3.',
+    );
+  if (role === 'learner') notes.push(`${old.id} was not a voter; the plan makes it one.`);
+  return notes;
+}
+
+/**
+ * Why servers of this family would not take the address; null when they would. It is that of the Raft port, without a
+ * scheme.
+ */
+export function addressProblem(address: string): string | null {
+  if (address.includes('://')) return 'it has a scheme, which belongs to HTTP addresses';
+  const match = /^(?:\[[0-9a-fA-F:.%]+\]|[^:\s[\]/"\\]+):(\d{1,5})$/.exec(address);
+  if (match === null) return 'it is not host:port';
+  const port = Number(match[1]);
+  return port >= 1 && port <= 65_535 ? null : `${port} is not a valid port`;
+}

@@ -1,0 +1,156 @@
+import { spawnSync } from 'node:child_process';
+import fs from 'node:fs';
+import path from 'node:path';
+import type { LogIndex, LogPosition, Term } from '../../../raft/core/types.ts';
+import { CheckFailedError, RefusedError, UnreadableError, UsageError } from '../../../errors.ts';
+import type { CheckLine } from '../../../model/check-line.ts';
+import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
+import { Crc64 } from '../../../formats/crc64.ts';
+import { FileSource, isDirectory, isFile } from '../../../system/file-source.ts';
+import type { RaftServer } from '../disk/configuration.ts';
+import { raftBoltdbReader } from '../disk/raft-boltdb/reader.ts';
+import { rewriteBoltStore } from '../write/bolt-store.ts';
+import { snapshotId, writeSnapshot, writeSynced } from '../write/snapshot-files.ts';
+import { addressProblem } from './own-server.ts';
+import { isUuid } from './server-ids.ts';
+
+/** The one server of the restored cluster. */
+export interface ConsulIdentity {
+  readonly id: string;
+  /** `host:port` of its Raft port. */
+  readonly address: string;
+}
+
+/** How every state of Consul begins: a msgpack map with the index of its last write. */
+const STATE_BEGINS = Buffer.from('\x81\xa9LastIndex', 'latin1');
+
+/** Whether a snapshot directory of a FileSnapshotStore is Consul's; its state says so wherever it lies. */
+export function isConsulSnapshot(directory: string): boolean {
+  const state = path.join(directory, 'state.bin');
+  if (!isFile(state)) return false;
+  using source = FileSource.open(state);
+  return source.read(0, STATE_BEGINS.length).equals(STATE_BEGINS);
+}
+
+/**
+ * The server as Consul itself will spell it: it lower-cases its id, and ends when that is not a UUID.
+ * @throws {UsageError} When Consul would not start, or would wait forever.
+ */
+export function consulIdentity(id: string | undefined, address: string | undefined): ConsulIdentity {
+  const hint = 'Give its id and Raft address: --id <the content of its node-id file> --address 10.0.0.11:8300';
+  if (id === undefined || address === undefined)
+    throw new UsageError('the server that the restored data is for has to be named', hint);
+  if (!isUuid(id))
+    throw new UsageError(`Consul does not start with the id ${JSON.stringify(id)}: it is not a UUID`, hint);
+  const problem = addressProblem(address);
+  if (problem !== null) throw new UsageError(`the address ${JSON.stringify(address)} cannot be used: ${problem}`, hint);
+  return { id: id.toLowerCase(), address };
+}
+
+export interface RestoredConsul {
+  readonly server: ConsulIdentity;
+  readonly position: LogPosition;
+}
+
+/**
+ * A Consul server's data directory from an archive of `consul snapshot save` or from a snapshot directory: the snapshot
+ * in its place with the one server as its configuration, an empty log whose current term is the snapshot's, and the
+ * node id. The server leads alone when it starts.
+ * @see hashicorp/raft v1.7.3, api.go (tryRestoreSingleSnapshot): the newest snapshot's configuration holds where no log
+ * is
+ */
+export function buildConsul(
+  file: string,
+  report: SnapshotFileReport,
+  server: ConsulIdentity,
+  into: string,
+  now: Date,
+): RestoredConsul {
+  if (report.index === null || report.term === null)
+    throw new RefusedError(
+      'bad-snapshot',
+      `${report.path} does not say which entry it ends with`,
+      'Take another snapshot: raft-inspector snapshot verify shows which are sound',
+    );
+  const position: LogPosition = { term: report.term, index: report.index };
+  const raft = path.join(into, 'raft');
+  fs.mkdirSync(path.join(raft, 'snapshots'), { recursive: true, mode: 0o755 });
+  const state = path.join(into, 'state.bin');
+  if (isDirectory(file)) fs.copyFileSync(path.join(file, 'state.bin'), state, fs.constants.COPYFILE_EXCL);
+  else unpackState(file, state, report.path);
+  const servers: RaftServer[] = [{ suffrage: 0, id: server.id, address: server.address }];
+  writeSnapshot(path.join(raft, 'snapshots', snapshotId(position, now.getTime())), position, servers, {
+    file: state,
+    name: file,
+    crc: crcOf(state),
+  });
+  fs.rmSync(state);
+  rewriteBoltStore(null, path.join(raft, 'raft.db'), 'raft.db', {
+    keepTo: 0 as LogIndex,
+    coveredTo: 0 as LogIndex,
+    append: null,
+    currentTerm: position.term as Term,
+  });
+  writeSynced(path.join(into, 'node-id'), server.id, 0o600);
+  return { server, position };
+}
+
+/** Reads the directory back. @throws {CheckFailedError} When it is not what was meant. */
+export function checkConsul(directory: string, restored: RestoredConsul): CheckLine[] {
+  const { report, findings } = raftBoltdbReader.read(directory, { depth: 'full' });
+  const wrong = findings.filter((finding) => finding.severity === 'error');
+  const [snapshot] = report.snapshots;
+  const lines: CheckLine[] = [
+    {
+      name: 'health',
+      ok: report.health === 'ok' && wrong.length === 0,
+      detail: wrong[0]?.message ?? `reads back: ${report.health}`,
+    },
+    {
+      name: 'voters',
+      ok: report.confState?.voters.length === 1 && report.confState.voters[0] === restored.server.id,
+      detail: `voters: ${report.confState?.voters.join(', ') ?? 'none'}`,
+    },
+    {
+      name: 'snapshot',
+      ok: snapshot?.status === 'verified' && snapshot.index === restored.position.index,
+      detail: `snapshot ${snapshot?.term}/${snapshot?.index}, ${snapshot?.status}`,
+    },
+  ];
+  const failed = lines.find((line) => line.ok === false);
+  if (failed !== undefined)
+    throw new CheckFailedError(
+      `the restored data failed a check: ${failed.name}: ${failed.detail}`,
+      'Nothing was left behind. This is a bug: report it with the snapshot',
+    );
+  return lines;
+}
+
+/** The archive was verified to its last byte: it holds a plain file of that name. */
+function unpackState(file: string, into: string, shown: string): void {
+  const fd = fs.openSync(into, 'wx', 0o600);
+  try {
+    const done = spawnSync('tar', ['--extract', '--gzip', '--to-stdout', '--file', file, 'state.bin'], {
+      stdio: ['ignore', fd, 'pipe'],
+      encoding: 'utf8',
+      env: { PATH: process.env['PATH'] ?? '/usr/bin:/bin', LC_ALL: 'C' },
+    });
+    if (done.error !== undefined)
+      throw new UnreadableError(shown, `tar cannot be run: ${done.error.message}`, 'Install tar');
+    if (done.status !== 0)
+      throw new UnreadableError(
+        shown,
+        `tar cannot unpack it: ${done.stderr.split('\n')[0] ?? ''}`,
+        'Is there room for it unpacked?',
+      );
+  } finally {
+    fs.closeSync(fd);
+  }
+}
+
+function crcOf(file: string): string {
+  using source = FileSource.open(file);
+  const crc = new Crc64();
+  for (const chunk of source.chunks()) crc.update(chunk);
+  return crc.digest().toString('base64');
+}

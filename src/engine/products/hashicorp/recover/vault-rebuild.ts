@@ -1,0 +1,133 @@
+import fs from 'node:fs';
+import path from 'node:path';
+import { z } from 'zod';
+import { RefusedError } from '../../../errors.ts';
+import type { LogPosition } from '../../../raft/core/types.ts';
+import { assess } from '../../../model/assessment.ts';
+import type { CheckLine } from '../../../model/check-line.ts';
+import type { FileChange } from '../../../model/plan.ts';
+import type { MemberReading } from '../../../model/reading.ts';
+import { decodeServers, type RaftServer } from '../disk/configuration.ts';
+import type { RaftLayout } from '../disk/layout.ts';
+import { DATA_BUCKET } from '../disk/vault-pages.ts';
+import { replayVaultLog, VaultCommands, type LastWrite } from '../disk/vault-replay.ts';
+import { writeFreshBolt, type BoltPair } from '../../../formats/bbolt/write/fresh-file.ts';
+import { encodeVaultConfiguration, encodeVaultPosition } from '../write/vault-config.ts';
+import { change } from './log-edit.ts';
+import { counter, insidePath } from './log-edit-parameters.ts';
+
+/** The values of this many bytes are collected in one pass over the log. */
+const BATCH_BYTES = 64 << 20;
+
+/** The vault.db that is written anew from the log. */
+export const vaultRebuildSchema = z.strictObject({ file: insidePath, keys: counter });
+export type VaultRebuild = z.output<typeof vaultRebuildSchema>;
+
+/** Whether the file in which the server keeps its state is missing or damaged. */
+export function isStateLost({ report, findings }: MemberReading): boolean {
+  return assess(report, findings).isStateLost;
+}
+
+/**
+ * Vault cannot rebuild vault.db by itself, because it needs the keyring in that file before it reads its log. The log
+ * holds the values as they are stored, already encrypted, so replaying it needs no key.
+ * @throws {RefusedError} `not-startable` when the entries up to `kept` do not give the whole state.
+ */
+export function planVaultRebuild(layout: RaftLayout, reading: MemberReading, kept: LogPosition): VaultRebuild | null {
+  if (layout.vault === null || !isStateLost(reading)) return null;
+  const { startable } = reading.report;
+  if (!startable.ok)
+    throw new RefusedError(
+      'not-startable',
+      startable.reason,
+      'Choose another source with --source, or restore a backup',
+    );
+  const { writes, whyIncomplete } = replayVaultLog(reading.records({ to: kept.index }));
+  if (whyIncomplete !== null)
+    throw new RefusedError(
+      'not-startable',
+      `${layout.vault} cannot be rebuilt from the entries up to ${kept.index}: ${whyIncomplete}`,
+      'Give --in-doubt keep',
+    );
+  return { file: layout.vault, keys: liveKeys(writes).length };
+}
+
+/** Addresses are changed in place, on members that are otherwise sound. @throws {RefusedError} `not-startable`. */
+export function refuseLostState(reading: MemberReading): void {
+  if (!isStateLost(reading)) return;
+  throw new RefusedError(
+    'not-startable',
+    `no server can start from this data: ${assess(reading.report, reading.findings).whyNotWhole}`,
+    'Give the other members their new addresses, then replace this one',
+  );
+}
+
+export function vaultRebuildChange(dataDir: string, { file, keys }: VaultRebuild, kept: LogPosition): FileChange {
+  return change(dataDir, file, [`+ ${keys} keys, replayed from entries 1..${kept.index} of the log`]);
+}
+
+export function buildVaultState(source: MemberReading, into: string, { file }: VaultRebuild, kept: LogPosition): void {
+  const { writes } = replayVaultLog(source.records({ to: kept.index }));
+  const { index, servers } = newestConfiguration(source, kept);
+  const config: BoltPair[] = [
+    [Buffer.from('latest_config'), encodeVaultConfiguration(index, servers)],
+    [Buffer.from('latest_indexes'), encodeVaultPosition(kept)],
+  ];
+  fs.mkdirSync(into, { recursive: true });
+  const buckets = [
+    { name: 'config', items: config },
+    { name: DATA_BUCKET, items: pairsOf(source, liveKeys(writes), kept) },
+  ];
+  writeFreshBolt(path.join(into, file), buckets, { freelist: 'none' });
+}
+
+/** The reader has compared each key with the log by now; this adds that none is missing and none is extra. */
+export function vaultRebuildLine(
+  { report }: MemberReading,
+  { file, keys }: VaultRebuild,
+  kept: LogPosition,
+): CheckLine {
+  const ok = report.state?.keys === keys && report.appliedIndex === kept.index;
+  const found = `${report.state?.keys ?? 'no'} keys at entry ${report.appliedIndex ?? 0}`;
+  return { name: file, ok, detail: ok ? `${found}, as in the log` : `${found}, planned ${keys} at ${kept.index}` };
+}
+
+function liveKeys(writes: ReadonlyMap<string, LastWrite>): [string, LastWrite][] {
+  return [...writes].filter(([, { crc }]) => crc !== null).sort(([a], [b]) => (a < b ? -1 : 1));
+}
+
+function* pairsOf(source: MemberReading, keys: readonly [string, LastWrite][], kept: LogPosition): Generator<BoltPair> {
+  let batch = new Map<string, LastWrite>();
+  let bytes = 0;
+  for (const [key, write] of keys) {
+    batch.set(key, write);
+    bytes += write.bytes;
+    if (bytes < BATCH_BYTES) continue;
+    yield* readValues(source, batch, kept);
+    [batch, bytes] = [new Map(), 0];
+  }
+  yield* readValues(source, batch, kept);
+}
+
+function readValues(source: MemberReading, batch: ReadonlyMap<string, LastWrite>, kept: LogPosition): BoltPair[] {
+  const commands = new VaultCommands();
+  const values = new Map<string, Buffer>();
+  for (const record of source.records({ to: kept.index })) {
+    if (record.type !== 'entry') continue;
+    for (const { key, value } of commands.writesOf(record) ?? [])
+      if (value !== null && batch.get(key)?.index === record.index) values.set(key, Buffer.from(value));
+  }
+  return [...batch.keys()].flatMap((key): BoltPair[] => {
+    const value = values.get(key);
+    return value === undefined ? [] : [[Buffer.from(key, 'latin1'), value]];
+  });
+}
+
+function newestConfiguration(source: MemberReading, kept: LogPosition): { index: number; servers: RaftServer[] } {
+  const index = source.configurations.findLast(
+    (change) => change.source === 'log' && change.index <= kept.index,
+  )?.index;
+  for (const record of source.records({ from: index ?? 1, to: index ?? 1 }))
+    if (record.type === 'entry') return { index: record.index, servers: decodeServers(record.data) ?? [] };
+  return { index: 0, servers: [] };
+}

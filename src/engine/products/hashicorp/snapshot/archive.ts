@@ -1,0 +1,259 @@
+import crypto from 'node:crypto';
+import { CorruptDataError } from '../../../errors.ts';
+import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
+import type { FileSource } from '../../../system/file-source.ts';
+import type { SnapshotMeta } from '../disk/snapshot-meta.ts';
+import type { VerifyOptions } from '../../../disk/snapshots/options.ts';
+import { blankReport, CheckList, concluded, SEALED_CHECK, type Verified } from '../../../disk/snapshots/check-list.ts';
+import { readAsItIs, readGzip } from '../../../formats/archives/gzip.ts';
+import { VaultMarkSink } from '../../../disk/snapshots/origin.ts';
+import { checkContent, formatVersionOf, MAX_META_BYTES, metaFields, parseMeta } from './snapshot-meta.ts';
+import { type ContentDepth, StateCounter } from './state-content.ts';
+import type { StateContent } from './part-counter.ts';
+import { readTar, type EntrySink, type TarEntry } from '../../../formats/archives/tar.ts';
+
+const SMALL_FILES: Readonly<Record<string, number>> = {
+  'meta.json': MAX_META_BYTES,
+  SHA256SUMS: 64 * 1024,
+  'SHA256SUMS.sealed': 1 << 20,
+};
+const SUMS = 'SHA256SUMS';
+const SEALED = 'SHA256SUMS.sealed';
+
+type ContentOptions = { readonly depth: ContentDepth } & Pick<VerifyOptions, 'records'>;
+
+/** What an archive held, hashed as it went by. */
+interface Contents {
+  small: Map<string, Buffer>;
+  digests: Map<string, string>;
+  stateBytes: number | null;
+  state: StateContent | null;
+  /** What was counted of a state that never came to its end. */
+  counter: StateCounter | null;
+  /** Where each file's content began, in packed bytes: the place a finding names. */
+  offsets: Map<string, number>;
+  /** When the server wrote meta.json into the archive. */
+  writtenMs: number | null;
+}
+
+/**
+ * A gzip-compressed tar of `meta.json`, `state.bin` and `SHA256SUMS`, as Consul, Nomad and (with `SHA256SUMS.sealed`)
+ * Vault save it (consul snapshot/archive.go 1.8 to 1.20, vault physical/raft/snapshot.go). One pass, memory flat.
+ */
+export async function verifyArchive(source: FileSource, path: string, options: VerifyOptions = {}): Promise<Verified> {
+  const list = new CheckList(source.name);
+  const contents: Contents = {
+    small: new Map(),
+    digests: new Map(),
+    stateBytes: null,
+    state: null,
+    counter: null,
+    offsets: new Map(),
+    writtenMs: null,
+  };
+  const markSink = options.readsOrigin === true ? new VaultMarkSink() : undefined;
+  const isPacked = source.read(0, 1)[0] === 0x1f;
+  const reading = isPacked ? readGzip(source) : readAsItIs(source);
+  let trailingBytes = 0;
+  try {
+    const open = (entry: TarEntry) =>
+      openEntry(entry, contents, {
+        file: source.name,
+        at: reading.position(),
+        depth: options.depth ?? 'count',
+        records: options.records ?? markSink,
+      });
+    const chunks = reported(reading.chunks, () => options.progress?.(reading.position(), source.size, source.name));
+    ({ trailingBytes } = await readTar(chunks, source.name, reading.position, open));
+    if (isPacked) list.pass('archive', 'gzip and tar read to their ends');
+    else
+      list.unknown(
+        'archive',
+        'is the tar of a snapshot without its gzip, which no restore takes',
+        'Pack it again: gzip',
+      );
+  } catch (error) {
+    if (!(error instanceof CorruptDataError)) throw error;
+    list.fail('archive', error.problem, error.byteOffset);
+  }
+  const format = formatOf(contents);
+  if (trailingBytes > 0) checkTrailing(list, format, trailingBytes, source.size);
+  const meta = checkMeta(list, contents);
+  checkSums(list, contents, format);
+  if (contents.state !== null)
+    checkContent(list, contents.state, meta, { file: source.name, byteOffset: contents.offsets.get('state.bin') ?? 0 });
+  const origin = format === 'vault-archive' && markSink !== undefined ? { vaultMarks: markSink.marks } : {};
+  return { ...concluded(reportOf(path, format, source, contents, meta), list), origin };
+}
+
+async function* reported(chunks: AsyncIterable<Buffer>, report: () => void): AsyncGenerator<Buffer> {
+  for await (const chunk of chunks) {
+    report();
+    yield chunk;
+  }
+}
+
+function reportOf(
+  path: string,
+  format: SnapshotFileReport['format'],
+  source: FileSource,
+  contents: Contents,
+  meta: SnapshotMeta | null,
+): SnapshotFileReport {
+  const blank = blankReport(path, format, source.size);
+  const { state, writtenMs } = contents;
+  // Vault has no time in the id of a snapshot.
+  const written = writtenMs === null ? null : new Date(writtenMs).toISOString();
+  return {
+    ...blank,
+    ...(meta === null ? {} : metaFields(meta)),
+    parts: state?.parts ?? [],
+    formatVersion: state === null ? (meta?.Version ?? null) : formatVersionOf(state, meta),
+    takenAt: (meta && metaFields(meta).takenAt) ?? written,
+  };
+}
+
+/** Any file beyond the known four is refused, as the servers do: nothing is ever unpacked, whatever its name says. */
+function openEntry(
+  entry: TarEntry,
+  contents: Contents,
+  { file, at, ...content }: { file: string; at: number } & ContentOptions,
+): EntrySink {
+  const isState = entry.name === 'state.bin';
+  const limit = isState ? Number.MAX_SAFE_INTEGER : SMALL_FILES[entry.name];
+  const shown = JSON.stringify(entry.name.slice(0, 120));
+  if (limit === undefined || !(isState || Object.hasOwn(SMALL_FILES, entry.name))) {
+    const isOutside = entry.name.startsWith('/') || entry.name.split('/').includes('..');
+    throw new CorruptDataError(
+      file,
+      at,
+      isOutside ? `holds ${shown}, a path that leads outside` : `holds ${shown}, which no snapshot has`,
+    );
+  }
+  if (contents.offsets.has(entry.name)) throw new CorruptDataError(file, at, `holds ${shown} twice`);
+  if (entry.size > limit) throw new CorruptDataError(file, at, `${shown} has ${entry.size} bytes, limit ${limit}`);
+  contents.offsets.set(entry.name, at);
+  if (entry.name === 'meta.json') contents.writtenMs = entry.modifiedMs;
+  return isState ? stateSink(contents, content) : smallSink(entry.name, contents);
+}
+
+function stateSink(contents: Contents, { depth, records }: ContentOptions): EntrySink {
+  const hash = crypto.createHash('sha256');
+  const counter = new StateCounter(depth, records);
+  contents.counter = counter;
+  let bytes = 0;
+  return {
+    write(chunk) {
+      hash.update(chunk);
+      counter.write(chunk);
+      bytes += chunk.length;
+    },
+    end() {
+      contents.digests.set('state.bin', hash.digest('hex'));
+      contents.stateBytes = bytes;
+      contents.state = counter.end();
+    },
+  };
+}
+
+function smallSink(name: string, contents: Contents): EntrySink {
+  const held: Buffer[] = [];
+  return {
+    write: (chunk) => void held.push(Buffer.from(chunk)),
+    end() {
+      const bytes = Buffer.concat(held);
+      contents.small.set(name, bytes);
+      contents.digests.set(name, crypto.createHash('sha256').update(bytes).digest('hex'));
+    },
+  };
+}
+
+function formatOf(contents: Contents): SnapshotFileReport['format'] {
+  const kind = (contents.state ?? contents.counter?.end())?.kind;
+  if (contents.offsets.has(SEALED) || kind === 'vault') return 'vault-archive';
+  if (kind === 'consul') return 'consul-archive';
+  return kind === 'nomad' ? 'nomad-archive' : 'raft-archive';
+}
+
+/** Consul and Nomad refuse plain bytes behind the tar (consul snapshot/archive.go `concludeGzipRead`). */
+function checkTrailing(list: CheckList, format: string, trailingBytes: number, size: number): void {
+  const detail = `${trailingBytes} bytes follow the end of the tar`;
+  if (format === 'vault-archive') list.note('snapshot-trailing-bytes', 'warn', detail, 'Find out what repacked it');
+  else list.fail('trailing', `${detail}: a restore would refuse it`, size);
+}
+
+function checkMeta(list: CheckList, contents: Contents): SnapshotMeta | null {
+  const bytes = contents.small.get('meta.json');
+  if (bytes === undefined) {
+    if (!isBroken(list)) list.fail('meta', 'meta.json is missing', null);
+    return null;
+  }
+  const meta = parseMeta(bytes);
+  const at = contents.offsets.get('meta.json') ?? 0;
+  if (typeof meta === 'string') {
+    list.fail('meta', meta, at);
+    return null;
+  }
+  if (meta.Version > 1) list.fail('meta', `meta.json has version ${meta.Version}, known are 0 and 1`, at);
+  else list.pass('meta', `version ${meta.Version}, term ${meta.Term}, index ${meta.Index}`);
+  if (contents.stateBytes !== null) checkSize(list, meta, contents.stateBytes, contents.offsets.get('state.bin') ?? 0);
+  return meta;
+}
+
+function checkSize(list: CheckList, meta: SnapshotMeta, bytes: number, at: number): void {
+  if (meta.Size === bytes) list.pass('size', `state.bin has ${bytes} bytes`);
+  else list.fail('size', `state.bin has ${bytes} bytes, meta.json says ${meta.Size}`, at);
+}
+
+/** Of an archive that could not be read to its end, what is missing says nothing new. */
+function isBroken(list: CheckList): boolean {
+  return list.checks.some((check) => check.name === 'archive' && check.ok === false);
+}
+
+/** Both files must be listed and match; lines are `<hex>  <name>` in any order. */
+function checkSums(list: CheckList, contents: Contents, format: string): void {
+  const sums = contents.small.get(SUMS);
+  if (sums === undefined) {
+    if (!isBroken(list)) list.fail('sha256', 'SHA256SUMS is missing: the archive is not whole', null);
+    return;
+  }
+  const listed = new Map(
+    sums
+      .toString('latin1')
+      .split('\n')
+      .map((line) => /^([0-9a-fA-F]{64}) [ *](.+)$/.exec(line))
+      .filter((match) => match !== null)
+      .map((match) => [match[2] as string, (match[1] as string).toLowerCase()]),
+  );
+  for (const name of ['meta.json', 'state.bin']) {
+    const digest = contents.digests.get(name);
+    const at = contents.offsets.get(name) ?? null;
+    if (digest === undefined) list.fail('sha256', `${name} is missing or cut short`, at);
+    else if (!listed.has(name))
+      list.fail('sha256', `SHA256SUMS does not list ${name}`, contents.offsets.get(SUMS) ?? null);
+    else if (listed.get(name) !== digest)
+      list.fail('sha256', `the SHA-256 of ${name} is not the one in SHA256SUMS`, at);
+    else list.pass('sha256', `${name} matches SHA256SUMS`);
+  }
+  if (format === 'vault-archive') checkSeal(list, contents);
+}
+
+function checkSeal(list: CheckList, { small, offsets }: Contents): void {
+  const [sealed, at] = [small.get(SEALED), offsets.get(SEALED) ?? null];
+  if (sealed === undefined) list.fail(SEALED_CHECK, `${SEALED} is missing: an interrupted download`, null);
+  else if (sealed.every((byte) => byte === 0))
+    list.fail(
+      SEALED_CHECK,
+      `${SEALED} ${sealed.length === 0 ? 'is empty' : 'holds only zeros'}, so Vault cannot restore it`,
+      at,
+    );
+  else if (isCutShort(sealed)) list.fail(SEALED_CHECK, `${SEALED} is cut short, so Vault cannot restore it`, at);
+  else list.skip(SEALED_CHECK, `only the seal of the Vault can open ${SEALED}`);
+}
+
+/** The file is a protobuf message. Its usual first field is the ciphertext: tag 0x0a, a varint length, the bytes. */
+function isCutShort(sealed: Buffer): boolean {
+  if (sealed[0] !== 0x0a) return false;
+  const [, low = 0x80, high = 1] = sealed;
+  return sealed.length < (low < 0x80 ? 2 + low : 3 + (low & 0x7f) + 128 * (high & 0x7f));
+}

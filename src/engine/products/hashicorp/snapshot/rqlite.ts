@@ -1,0 +1,123 @@
+import path from 'node:path';
+import { UnreadableError } from '../../../errors.ts';
+import { crc32c } from '../../../raft/native/crc32c.ts';
+import { FileSource, isDirectory, isFile, listDirectory } from '../../../system/file-source.ts';
+import type { SnapshotMeta } from '../disk/snapshot-meta.ts';
+import { rqliteState } from '../disk/rqlite-snapshots.ts';
+import { blankReport, CheckList, concluded, type Verified } from '../../../disk/snapshots/check-list.ts';
+import { MAX_META_BYTES, metaFields, parseMeta, takenAtOf } from './snapshot-meta.ts';
+
+// rqlite keeps SQLite files where hashicorp/raft has state.bin (rqlite snapshot/DESIGN.md, v10; snapshot/store.go, v8
+// and v9):
+//
+//   v8, v9  rsnapshots/<id>/meta.json  and beside the directory  rsnapshots/<id>.db
+//   v10     wsnapshots/<id>/meta.json, data.db (full) and *.wal (what came after), each with <file>.crc32
+const STORES = ['rsnapshots', 'wsnapshots'];
+const FULL = 'data.db';
+const MAX_SIDECAR_BYTES = 1024;
+
+/** Whether a directory with a meta.json is rqlite's: by what lies in it, or by the name of the store it lies in. */
+export function isRqliteSnapshot(directory: string): boolean {
+  if (isFile(path.join(directory, 'state.bin'))) return false;
+  const store = path.basename(path.dirname(path.resolve(directory)));
+  return STORES.includes(store) || filesInside(directory).length > 0 || isFile(fileBeside(directory));
+}
+
+function filesInside(directory: string): string[] {
+  const names = listDirectory(directory).filter((name) => name === FULL || name.endsWith('.wal'));
+  return names.map((name) => path.join(directory, name));
+}
+
+function fileBeside(directory: string): string {
+  return `${path.resolve(directory)}.db`;
+}
+
+/**
+ * One snapshot of an rqlite store. Only those of v10 carry checksums; an older one is unverifiable when nothing is
+ * wrong with it.
+ */
+export function verifyRqliteSnapshot(directory: string, name: string): Verified {
+  const list = new CheckList(name);
+  const meta = readMeta(list, directory, name);
+  const bytes = meta === null ? 0 : checkState(list, directory, name, meta);
+  return concluded(
+    {
+      ...blankReport(directory, 'rqlite-snapshot', bytes),
+      ...(meta === null ? {} : metaFields(meta)),
+      takenAt: takenAtOf(path.basename(path.resolve(directory))),
+    },
+    list,
+  );
+}
+
+function readMeta(list: CheckList, directory: string, name: string): SnapshotMeta | null {
+  const file = `${name}/meta.json`;
+  try {
+    using source = FileSource.open(path.join(directory, 'meta.json'), file);
+    const meta = parseMeta(source.read(0, MAX_META_BYTES));
+    if (typeof meta !== 'string') {
+      list.pass('meta', `version ${meta.Version}, term ${meta.Term}, index ${meta.Index}`);
+      return meta;
+    }
+    list.fail('meta', meta, 0, { file });
+  } catch (error) {
+    if (!(error instanceof UnreadableError)) throw error;
+    list.fail('meta', `meta.json: ${error.problem}`, null, { file });
+  }
+  return null;
+}
+
+/** What `inspect member` looks at as well, and the checksums, for which the files are read through. */
+function checkState(list: CheckList, directory: string, name: string, meta: SnapshotMeta): number {
+  const inside = filesInside(directory);
+  const { bytes, problem, needsFull } = rqliteState(directory, meta, inside.length > 0 ? 'rqlite-10' : 'rqlite-8');
+  if (problem !== null) {
+    list.fail('state', problem, null);
+    return bytes;
+  }
+  if (needsFull) checkBase(list, directory);
+  for (const file of inside.length > 0 ? inside : [fileBeside(directory)]) checkSum(list, file, name);
+  return bytes;
+}
+
+/** Write-ahead logs alone say only what changed since the snapshot before them. */
+function checkBase(list: CheckList, directory: string): void {
+  const store = path.dirname(path.resolve(directory));
+  const id = path.basename(path.resolve(directory));
+  const older = listDirectory(store).filter((name) => isDirectory(path.join(store, name)) && isOlder(name, id));
+  const full = older.find((name) => isFile(path.join(store, name, FULL)));
+  if (full === undefined) list.fail('base', 'holds changes only, and the full snapshot before it is missing', null);
+  else list.pass('base', `holds the changes since ${full}`);
+}
+
+function isOlder(name: string, than: string): boolean {
+  const [a, b] = [name, than].map((text) => text.split('-').map(Number));
+  const at = a?.findIndex((part, index) => part !== b?.[index]) ?? -1;
+  return !name.endsWith('.tmp') && at >= 0 && (a?.[at] ?? 0) < (b?.[at] ?? 0);
+}
+
+function checkSum(list: CheckList, from: string, name: string): void {
+  const wanted = sumIn(`${from}.crc32`);
+  const file = path.basename(from);
+  if (wanted === null)
+    return list.unknown('checksum', `${file} carries no checksum`, "Save one with rqlite's own backup, and keep both");
+  using source = FileSource.open(from, `${name}/${file}`);
+  let sum = 0;
+  for (const chunk of source.chunks()) sum = crc32c(chunk, sum);
+  if (sum === wanted) list.pass('crc32c', `${file} matches its checksum`);
+  else list.fail('crc32c', `the CRC-32C of ${file} is not the one in ${file}.crc32`, 0, { file: source.name });
+}
+
+/** `{"crc":"1a2b3c4d","type":"castagnoli"}` (rqlite snapshot/sidecar, v10); null for none, or for another kind. */
+function sumIn(sidecar: string): number | null {
+  try {
+    using source = FileSource.open(sidecar);
+    const text = source.read(0, MAX_SIDECAR_BYTES).toString('utf8');
+    const { crc, type } = JSON.parse(text) as { crc?: unknown; type?: unknown };
+    return type === 'castagnoli' && typeof crc === 'string' && /^[0-9a-f]{8}$/.test(crc)
+      ? Number.parseInt(crc, 16)
+      : null;
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,66 @@
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { z } from 'zod';
+import { UsageError } from '../../errors.ts';
+import { readTextFile } from '../../system/text-file.ts';
+import { withBoundedAliases } from '../../system/yaml-aliases.ts';
+
+const MAX_CONFIG_BYTES = 1024 * 1024;
+
+const texts = z.union([z.string().transform((text) => [text]), z.array(z.string()).min(1)]);
+
+/** A cluster as the configuration file names it: the flags that would name it on the command line. */
+const PROFILE = z.strictObject({
+  endpoint: texts.optional(),
+  'cluster-kind': z.enum(['etcd', 'consul', 'nomad', 'vault', 'native']).optional(),
+  region: z.string().optional(),
+  cacert: z.string().optional(),
+  cert: z.string().optional(),
+  key: z.string().optional(),
+  'token-file': z.string().optional(),
+});
+
+const CONFIG = z.strictObject({ profiles: z.record(z.string(), PROFILE) });
+
+export type Profile = z.output<typeof PROFILE>;
+
+/** Where the configuration file lies: `~/.config/raft-inspector/config.yaml`, or as XDG_CONFIG_HOME has it. */
+export function configFile(env: NodeJS.ProcessEnv): string {
+  const home = env['XDG_CONFIG_HOME'] || path.join(env['HOME'] || os.homedir(), '.config');
+  return path.join(home, 'raft-inspector/config.yaml');
+}
+
+/** @throws {UsageError} When there is no such profile, or the file is wrong: with the field. */
+export async function readProfile(name: string, env: NodeJS.ProcessEnv): Promise<Profile> {
+  const { load } = await import('js-yaml');
+  const file = configFile(env);
+  if (!fs.existsSync(file))
+    throw new UsageError(
+      `there is no profile ${name}: ${file} does not exist`,
+      `Create it: profiles: { ${name}: { endpoint: https://10.0.0.11:2379 } }`,
+    );
+  let value: unknown;
+  try {
+    value = withBoundedAliases(load(readTextFile(file, MAX_CONFIG_BYTES)));
+  } catch (cause) {
+    const [reason = ''] = (cause as Error).message.split('\n');
+    throw new UsageError(`${file} cannot be read: ${reason}`, 'It is YAML: see docs/stores.md', { cause });
+  }
+  const config = CONFIG.safeParse(value);
+  if (!config.success) {
+    const [issue] = config.error.issues;
+    throw new UsageError(
+      `${file}: ${[issue?.path.join('.'), issue?.message].filter(Boolean).join(': ')}`,
+      'A profile holds endpoint, cluster-kind, region, cacert, cert, key and token-file',
+    );
+  }
+  const { profiles } = config.data;
+  const profile = Object.hasOwn(profiles, name) ? profiles[name] : undefined;
+  if (profile === undefined)
+    throw new UsageError(`${file} has no profile ${name}`, `It has ${Object.keys(profiles).join(', ') || 'none'}`);
+  const at = (place: string | undefined): string | undefined =>
+    place === undefined ? undefined : path.resolve(path.dirname(file), place.replace(/^~(?=\/)/, env['HOME'] ?? '~'));
+  const { cacert, cert, key, 'token-file': tokenFile } = profile;
+  return { ...profile, cacert: at(cacert), cert: at(cert), key: at(key), 'token-file': at(tokenFile) };
+}

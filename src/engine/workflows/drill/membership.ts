@@ -1,0 +1,90 @@
+import { RefusedError } from '../../errors.ts';
+import { waitForMember } from '../../live/caught-up.ts';
+import { JOINS_BY_ITSELF, type LiveCluster } from '../../live/cluster.ts';
+import { memberNamed, type MemberList } from '../../live/member-list.ts';
+import { type MembershipRequest, planMembership } from '../membership/plan.ts';
+import { runMembership } from '../membership/run.ts';
+import { NO_JOURNAL } from '../membership/step-journal.ts';
+import type { DrillStage } from './stage/drill-stage.ts';
+
+const ASK_MS = 5000;
+const ANSWER_MS = 60_000;
+
+/** No drill replaces a member: it adds and removes. */
+export type DrilledChange = Exclude<MembershipRequest, { kind: 'replace' }>;
+
+export function memberList(stage: DrillStage): Promise<MemberList> {
+  return stage.live((cluster) => answerOf(stage, cluster));
+}
+
+/** Members that are busy with a drill may not answer the first time. */
+function answerOf(stage: DrillStage, cluster: LiveCluster): Promise<MemberList> {
+  return stage.until('an answer from the members', () => cluster.memberList({ timeoutMs: ASK_MS }), ANSWER_MS);
+}
+
+/** A step of its own: `member add|promote|remove ... --execute`. Rejects with the error that ends the command. */
+export function changeMembers(stage: DrillStage, request: DrilledChange, timeoutMs: number): Promise<void> {
+  const change = async (cluster: LiveCluster): Promise<void> => {
+    const plan = planMembership(request, await answerOf(stage, cluster), stage.kind);
+    const { failure } = await runMembership(cluster, plan, { timeoutMs, journal: NO_JOURNAL, ...paceOf(stage) });
+    if (failure !== null) throw failure;
+  };
+  const words = [request.kind, request.id, ...(request.kind === 'add' ? [request.address] : [])].join(' ');
+  return stage.recorder.step(`raft-inspector member ${words}${stage.flags} --execute`, () => stage.live(change));
+}
+
+/**
+ * Adds a member that is in no configuration yet, waits until it has caught up, and gives it a vote. Each step is timed.
+ * @param settings What a recovery plan says to start it with.
+ */
+export async function growBy(
+  stage: DrillStage,
+  name: string,
+  timeoutMs: number,
+  settings: readonly string[] = [],
+): Promise<void> {
+  const endsAt = stage.nowMs() + timeoutMs;
+  const address = await stage.prepare(name);
+  stage.members.push(name);
+  if (JOINS_BY_ITSELF.has(stage.kind)) {
+    await stage.join(name, settings);
+    await waitFor(stage, name, address, timeoutMs);
+    await stage.until(`the vote of ${name}`, () => isVoter(stage, name), Math.max(1, endsAt - stage.nowMs()));
+    stage.voting.add(name);
+    return;
+  }
+  await changeMembers(stage, { kind: 'add', id: name, name, address }, timeoutMs);
+  await stage.join(name, settings);
+  for (;;) {
+    await waitFor(stage, name, address, Math.max(1, endsAt - stage.nowMs()));
+    try {
+      await changeMembers(stage, { kind: 'promote', id: name }, timeoutMs);
+      break;
+    } catch (error) {
+      // Under load it may have fallen behind again in the very moment: it is waited for once more, as an operator does.
+      if (!(error instanceof RefusedError) || error.rule !== 'learner-lagging' || stage.nowMs() > endsAt) throw error;
+    }
+  }
+  stage.voting.add(name);
+}
+
+/** Such clusters give a server its vote by themselves, once it has been well for some time. */
+async function isVoter(stage: DrillStage, name: string): Promise<boolean> {
+  const member = memberNamed(await memberList(stage), name);
+  return member?.role === 'voter';
+}
+
+async function waitFor(stage: DrillStage, name: string, address: string, timeoutMs: number): Promise<void> {
+  await stage.recorder.step(`raft-inspector member wait ${name}${stage.flags}`, () =>
+    stage.live(async (cluster) => {
+      // Some clusters give ids of their own.
+      const { members } = await answerOf(stage, cluster);
+      const id = members.find(({ addresses }) => addresses.includes(address))?.id ?? name;
+      await waitForMember(cluster, id, { timeoutMs, ...paceOf(stage) });
+    }),
+  );
+}
+
+function paceOf(stage: DrillStage): { readonly nowMs: () => number; readonly pause: (ms: number) => Promise<void> } {
+  return { nowMs: () => performance.now(), pause: (ms) => stage.pause(ms) };
+}

@@ -1,0 +1,213 @@
+import { randomBytes } from 'node:crypto';
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { RefusedError, UsageError } from '../../errors.ts';
+import type { DrillRecord, FollowUp } from '../../model/drill-record.ts';
+import type { DrillFile } from './drill-file.ts';
+import { FieldError } from './field-error.ts';
+import { finish } from './finish.ts';
+import { HISTORY_FILE, HistoryFile } from './history-file.ts';
+import { checkTargets, faultsOf } from './presets.ts';
+import { randomOf } from './random.ts';
+import { type Acted, type Outcome, recordOf } from './record.ts';
+import { Recorder } from './recorder.ts';
+import type { Scenario, ScenarioResult } from './scenario.ts';
+import { clusterOf } from './scenarios/given-backup.ts';
+import { refuseEngine, scenarioOf, takesFaults } from './scenarios/index.ts';
+import type { DrillSource } from './source.ts';
+import { stagingTemplate } from './template.ts';
+import { ConsulStage } from '../../products/hashicorp/consul-stage.ts';
+import { EtcdStage } from '../../products/etcd/stage.ts';
+import { LabStage } from './stage/lab-stage.ts';
+import { DrillStage } from './stage/drill-stage.ts';
+import { type StagingCluster, StagingStage } from './stage/staging-stage.ts';
+import { MOST_KEYS } from './staging/staging-keys.ts';
+import {
+  type ClusterStage,
+  CouldNotRunError,
+  InterruptedError,
+  type StageOptions,
+  type ToolPlace,
+} from './stage/stage.ts';
+
+export interface DrillOptions {
+  readonly tool: ToolPlace;
+  readonly signal: AbortSignal;
+  /** Called as each phase begins. */
+  readonly onPhase?: ((name: string) => void) | undefined;
+  /** Action items of the last run of this scenario. */
+  readonly lastFollowUps?: readonly FollowUp[] | undefined;
+  /** The operator's own cluster to run on; left out: one is made for the drill. */
+  readonly staging?: (StagingCluster & { readonly command: string }) | undefined;
+  /** Called while the files of the run are still there. */
+  readonly keep?: ((record: DrillRecord, files: RunFiles) => void) | undefined;
+}
+
+/** What a run leaves besides its record; removed when `runDrill` settles. */
+export interface RunFiles {
+  readonly history: string;
+}
+
+type Filled = StageOptions['file'];
+
+/** How long what an interrupted run was at has to notice that its cluster is gone. */
+const ABANDON_MS = 2000;
+
+/**
+ * Runs a drill from its first step to the last, and takes back what it did, whatever happens in between: members of its
+ * own are ended, those of the operator's cluster started again.
+ * @throws {UsageError} For a scenario or fault that does not exist. @throws {InterruptedError} When the operator ended
+ * it.
+ */
+export async function runDrill(source: DrillSource, options: DrillOptions): Promise<DrillRecord> {
+  const scenario = scenarioOf(source.file.scenario);
+  const { staging, tool, signal, onPhase } = options;
+  const file = staging === undefined ? checked(source, scenario) : onStaging(source.file, staging);
+  const text =
+    staging === undefined || source.name !== null
+      ? source.text
+      : stagingTemplate(scenario.name, file.engine, staging.command);
+  const scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-drill-'));
+  const { seed } = file;
+  const { snapshotEntries } = scenario;
+  const recorder = new Recorder(undefined, onPhase);
+  const nodes = Array.from({ length: file.nodes }, (_, at) => `n${at + 1}`);
+  const head = { seed, nodes, version: tool.version };
+  const history = new HistoryFile(path.join(scratch, HISTORY_FILE), head, recorder.nowMs);
+  const shared = { file, scratch, tool, recorder, history, random: randomOf(seed), signal, snapshotEntries };
+  const stage = staging === undefined ? new STAGES[file.engine](shared) : new StagingStage(shared, staging);
+  signal.addEventListener('abort', () => onPhase?.(stage.lastAct()), { once: true });
+  const acting = act(stage, scenario);
+  try {
+    const outcome = await outcomeOf(stage, untilAborted(acting, signal));
+    const endMs = recorder.nowMs();
+    await stage.down();
+    history.close();
+    const cluster = staging === undefined ? null : { id: staging.list.clusterId, command: staging.command };
+    const { lastFollowUps = [] } = options;
+    const record = recordOf({ text, scenario, stage, outcome, endMs, lastFollowUps, cluster });
+    options.keep?.(record, { history: history.file });
+    return record;
+  } finally {
+    await stage.down().catch(() => undefined); // it is down already, or its supervisor is gone: nothing is left to end
+    await Promise.race([
+      acting.catch(() => undefined),
+      new Promise((resolve) => setTimeout(resolve, ABANDON_MS).unref()),
+    ]);
+    fs.rmSync(scratch, { recursive: true, force: true, maxRetries: 3 });
+  }
+}
+
+/** @throws {UsageError} With the place in the drill file, where there is one. */
+function checked({ file, text, name }: DrillSource, scenario: Scenario): Filled {
+  try {
+    return filledIn(file, scenario);
+  } catch (error) {
+    throw error instanceof FieldError && name !== null ? error.in(name, text) : error;
+  }
+}
+
+/** The cluster says how many members there are, and nobody knows its timing. */
+function onStaging(file: DrillFile, { cluster, list }: StagingCluster): Filled {
+  const { kind } = cluster;
+  return {
+    ...file,
+    // For its limits: Nomad and Vault have the Raft of Consul.
+    engine: kind === 'etcd' || kind === 'native' ? kind : 'consul',
+    nodes: list.members.length,
+    timing: 'calm',
+    seed: file.seed ?? newSeed(),
+    load: { ...file.load, keys: MOST_KEYS },
+  };
+}
+
+function newSeed(): string {
+  return String(randomBytes(3).readUIntBE(0, 3));
+}
+
+function filledIn(file: DrillFile, scenario: Scenario): Filled {
+  const { name } = scenario;
+  const nodes = file.nodes ?? scenario.nodes;
+  const refuse = (field: keyof DrillFile, problem: string, hint: string): never => {
+    throw new FieldError([field], problem, hint);
+  };
+  if (file.faults.length > 0 && !takesFaults(name))
+    refuse('faults', `${name} follows a fixed script and does not take faults`, 'Use scenario: faults');
+  if (name === 'faults' && file.faults.length === 0)
+    refuse('faults', 'the scenario faults needs a list of faults', 'See: raft-inspector drill init faults');
+  if (file.backup !== undefined && scenario.takesBackup !== true)
+    refuse('backup', `${name} does not start from a backup`, 'Use scenario: backup-only');
+  refuseEngine(scenario, file.engine);
+  if (file.machine !== undefined && file.engine !== 'native')
+    refuse('machine', `machine is for the embedded engine, not for ${file.engine}`, 'Leave machine out');
+  if (file.machine !== undefined && scenario.machines?.includes(file.machine) === false)
+    refuse('machine', `${name} does not run with ${file.machine}`, `Use machine: ${scenario.machines.join(' or ')}`);
+  if (nodes < scenario.nodes)
+    refuse('nodes', `${name} needs at least ${scenario.nodes} members, but nodes is ${nodes}`, 'Leave nodes out');
+  if (nodes !== scenario.nodes && scenario.scales !== true)
+    refuse('nodes', `${name} always runs with ${scenario.nodes} members, but nodes is ${nodes}`, 'Leave nodes out');
+  checkTargets(faultsOf(file), nodes);
+  return {
+    ...file,
+    nodes,
+    timing: file.timing ?? scenario.timing,
+    seed: file.seed ?? newSeed(),
+  };
+}
+
+const STAGES = { native: LabStage, etcd: EtcdStage, consul: ConsulStage } as const;
+
+async function act(stage: ClusterStage, scenario: Scenario): Promise<Acted> {
+  const { recorder } = stage;
+  const { backup } = stage.file;
+  const clusterId = backup !== undefined && stage instanceof DrillStage ? await clusterOf(stage, backup) : undefined;
+  await recorder.phase('prepare', () => stage.up(clusterId));
+  // A backup has to be recovered from before clients can write.
+  if (backup === undefined) await recorder.phase('load', () => stage.load());
+  const result = await runOn(stage, scenario);
+  if (result === undefined) throw new CouldNotRunError(`${scenario.name} does not run on ${stage.software}`);
+  return { result, finish: await recorder.phase('verify', () => finish(stage, result.beyondReach ?? new Set())) };
+}
+
+async function runOn(
+  stage: ClusterStage,
+  { run, runAnywhere, runOnCluster }: Scenario,
+): Promise<ScenarioResult | undefined> {
+  if (stage instanceof LabStage) return run(stage);
+  return stage instanceof DrillStage ? runAnywhere?.(stage) : runOnCluster?.(stage);
+}
+
+/** An operator who ends a run waits for none of its steps. @throws {InterruptedError} */
+function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  const aborted = new Promise<never>((_, reject) => {
+    const stop = (): void => reject(new InterruptedError('interrupted'));
+    if (signal.aborted) stop();
+    else signal.addEventListener('abort', stop, { once: true });
+  });
+  return Promise.race([work, aborted]);
+}
+
+/** How a run ended, whatever ended it. @throws {InterruptedError} */
+async function outcomeOf({ traffic, options }: ClusterStage, acting: Promise<Acted>): Promise<Outcome> {
+  const failed = (kind: 'could-not-run' | 'fail', message: string, acted: Acted | null = null): Outcome => ({
+    acted,
+    failure: { kind, message },
+  });
+  const brokenOff = (error: Error): Outcome =>
+    failed('could-not-run', `the clients of the drill stopped: ${error.message}`);
+  try {
+    const acted = await acting;
+    if (traffic.failure !== null) return brokenOff(traffic.failure);
+    if (!traffic.overflow) return { acted, failure: null };
+    return failed('could-not-run', 'too many operations to check: lower the rate, or shorten the drill', acted);
+  } catch (error) {
+    if (options.signal.aborted || error instanceof InterruptedError) throw new InterruptedError('interrupted');
+    if (traffic.failure !== null) return brokenOff(traffic.failure);
+    const message = error instanceof Error ? error.message : String(error);
+    if (error instanceof CouldNotRunError || error instanceof UsageError) return failed('could-not-run', message);
+    if (error instanceof RefusedError && error.rule === 'lab-down')
+      return failed('could-not-run', `the practice cluster stopped: ${message}`);
+    return failed('fail', message);
+  }
+}

@@ -1,0 +1,151 @@
+import type { LabMemberStatus } from '../../lab/orders.ts';
+import { examine } from '../../recover/pick/pick.ts';
+import { type Outage, rescue, survey } from '../rescue.ts';
+import { heldBy, readingOf } from '../ground-truth.ts';
+import { pickOne } from '../random.ts';
+import { NOTHING_LOST, type Scenario, type ScenarioResult, USUAL } from '../scenario.ts';
+import { LabStage } from '../stage/lab-stage.ts';
+import type { DrillStage } from '../stage/drill-stage.ts';
+import { CouldNotRunError } from '../stage/stage.ts';
+
+/** Between the loss of the majority and the end of the survivors: clients notice, and what is on its way arrives. */
+const BEFORE_SURVIVORS_MS = 250;
+
+/** Roles of a member that asks for votes, or was refused them. */
+const CAMPAIGNS: ReadonlySet<string> = new Set(['pre-candidate', 'candidate', 'removed']);
+
+/** How the majority died, and who is left. */
+export interface Loss extends Outage {
+  readonly dead: string[];
+  readonly survivors: string[];
+  readonly firstAt: number;
+}
+
+/**
+ * Kills the majority with SIGKILL: one member after the other, each loss survived until the last one, or all in one
+ * moment. Then it ends the rest and the traffic.
+ * @param chosen Members that must be among the dead.
+ */
+export async function loseMajority(stage: DrillStage, chosen: readonly string[] = []): Promise<Loss> {
+  const { recorder, file, members, traffic } = stage;
+  const dead = [...new Set([await stage.leader(), ...chosen])];
+  while (dead.length < Math.ceil(members.length / 2)) dead.push(stage.memberBut(dead));
+  const survivors = members.filter((id) => !dead.includes(id));
+  const killedAt: number[] = [];
+  let goneAt = 0;
+  const lostBy = `${dead.at(-1)} killed`;
+  await recorder.phase('lose the majority', async () => {
+    for (const ids of file.kill === 'at-once' ? [dead] : dead.map((id) => [id])) {
+      // Until the last one the others go on: writes acknowledged meanwhile are on every disk that is left.
+      if (killedAt.length > 0) {
+        await stage.acknowledgedAfter(goneAt + 30); // by another leader: what the old one answered last may arrive late
+        await stage.pause(400);
+      }
+      killedAt.push(await stage.kill(ids));
+      goneAt = stage.nowMs();
+    }
+    recorder.setZero(killedAt.at(-1) ?? 0, `${lostBy}: the majority is gone`);
+    await stage.pause(BEFORE_SURVIVORS_MS);
+    await stage.kill(survivors, 'SIGKILL', `kill -9 ${survivors.join(', ')}, so that their files no longer change`);
+  });
+  await recorder.phase('stop traffic', () => traffic.stop());
+  const event = `${['1st', '2nd', '3rd'][dead.length - 1] ?? `${dead.length}th`} member killed`;
+  return { dead, survivors, firstAt: killedAt[0] ?? 0, lostAt: killedAt.at(-1) ?? 0, lostBy, event };
+}
+
+async function run(stage: DrillStage): Promise<ScenarioResult> {
+  const original = [...stage.members];
+  const obstacle = stage.whyNoGrowth();
+  if (obstacle !== null) throw new CouldNotRunError(obstacle);
+  const loss = await loseMajority(stage);
+  const { dead, survivors } = loss;
+  const { found, plan, outcome } = await rescue(stage, loss, {
+    disks: stage.disksOf(survivors),
+    afterIdentify: () => checkWholeTruth(stage, original),
+  });
+  if (stage instanceof LabStage) await checkOldMember(stage, dead);
+  const atOnce = stage.file.kill === 'at-once';
+  return {
+    ...outcome,
+    election: atOnce ? null : stage.election(loss.firstAt, 'the leader killed first', loss.lostAt),
+    broken: [
+      `${dead.join(', ')} of ${original.length} members were killed with SIGKILL under load,`,
+      `${atOnce ? 'at once' : 'one after the other'}, and ${survivors.join(', ')} right after.`,
+    ].join(' '),
+    done: [
+      `Traffic was stopped, and a cluster of one was built from the disk of ${found.report.source} and checked.`,
+      `Clients were let back in ${stage.file.reopen === 'after-check' ? 'before' : 'after'}`,
+      `${plan.joins.map(({ member }) => stage.memberMeant(member)).join(', ')} joined one at a time.`,
+    ].join(' '),
+    proven: 'Every acknowledged write on a surviving disk is still there, exactly once, and all members agree.',
+  };
+}
+
+/** The disks of the dead can still be read here: with all of them nothing is lost, and the pick has to prove it. */
+async function checkWholeTruth(stage: DrillStage, original: readonly string[]): Promise<void> {
+  const all = await survey(stage, stage.disksOf(original));
+  const { source, loss } = examine(all.map(({ evidence }) => evidence)).report;
+  const missing = source === null ? null : (await heldBy(stage, readingOf(all, source))).lacks.size;
+  stage.recorder.check(
+    'with every disk the pick proves that nothing is lost, and it is so',
+    loss.verdict === 'none' && missing === 0,
+    `source ${source ?? 'none'}, loss ${loss.verdict} (${loss.proof}), ${missing ?? '?'} acknowledged writes missing`,
+  );
+}
+
+/** An old member that comes back is not let in, and changes nothing. */
+async function checkOldMember(stage: LabStage, dead: readonly string[]): Promise<void> {
+  const { recorder } = stage;
+  const id = pickOne(dead, stage.options.random);
+  await recorder.phase('return of an old member', async () => {
+    const leader = await stage.leader();
+    const before = await stage.member(leader);
+    await stage.start(id);
+    // Until it has tried: one that asks for no votes proves nothing.
+    const hasTried = stage.seen([id], ({ role }) => CAMPAIGNS.has(role ?? ''));
+    await stage.arranged(`${id} campaigning`, hasTried);
+    await stage.pause(1000);
+    const old = await stage.member(id);
+    const after = await stage.member(leader);
+    const { ok, detail } = judgeOldMember(old, before, after);
+    recorder.check('an old member that returns is refused', ok, detail);
+    await stage.kill([id]);
+  });
+}
+
+type Seen = Pick<LabMemberStatus, 'id' | 'state' | 'role' | 'leader' | 'term' | 'appliedIndex'>;
+
+/**
+ * Whether an old member that was started again stays out. One that does not run has tried nothing: that proves nothing.
+ * @param before The new leader when it was started. @param after The same a moment later.
+ */
+export function judgeOldMember(old: Seen, before: Seen, after: Seen) {
+  const isOut = old.role !== 'leader' && old.leader === null && (old.appliedIndex ?? 0) <= (before.appliedIndex ?? 0);
+  // Whatever it asks for comes with a term of the old lineage, far below the new one: it cannot even raise a term.
+  const isBelow = (old.term ?? 0) < (after.term ?? 0);
+  return {
+    ok: old.state === 'running' && old.role !== null && isOut && isBelow,
+    detail: [
+      `${old.id} ${old.state}, ${old.role ?? 'no role'}, leader ${old.leader ?? 'none'}, term ${old.term ?? '-'}`,
+      `the cluster is at term ${after.term ?? '-'}`,
+    ].join('; '),
+  };
+}
+
+function quorumLoss(nodes: 3 | 5): Scenario {
+  return {
+    ...USUAL,
+    name: `quorum-loss-${nodes}`,
+    topic: 'loss of the majority',
+    title: `${nodes} members lose their majority permanently`,
+    seconds: nodes === 3 ? 25 : 40,
+    nodes,
+    scales: true,
+    limits: { rtoMs: 60_000, ...NOTHING_LOST, electionMs: 1000 },
+    run,
+    runAnywhere: run,
+  };
+}
+
+export const quorumLoss3 = quorumLoss(3);
+export const quorumLoss5 = quorumLoss(5);

@@ -1,0 +1,173 @@
+import path from 'node:path';
+import { CorruptDataError, PartialError } from '../../../errors.ts';
+import { removeTree, syncPath } from '../../../system/durable.ts';
+import type { ApplyReport } from '../../../model/apply-report.ts';
+import type { RecoveryPlan } from '../../../model/plan.ts';
+import { makeBackup } from './backup.ts';
+import { holds } from './build.ts';
+import { applyInto } from './into.ts';
+import { type ApplyStepId, backupOf } from './journal.ts';
+import { type Looked, lookBeforeApply } from './look.ts';
+import { othersAreDown } from './others.ts';
+import { backupFor, notInUse } from './place-checks.ts';
+import { asOnlyRun, type Prepared, refuse, Run, stepOf } from './run-steps.ts';
+import { removeOtherStaging, removeStaging } from './staged.ts';
+import { isSwapped, refuseMovedOn, swapDirectory, swapFiles, swapState } from './swap.ts';
+import { type ApplyOptions, filesOf, movedOn } from './workplace.ts';
+import { type ApplyWorld, type Job, jobOf } from './world.ts';
+
+const STEPS: readonly ApplyStepId[] = ['backup', 'build', 'check', 'swap'];
+
+/**
+ * Checks everything an apply depends on, and returns what it would do, what blocks it, and the apply itself: backup,
+ * build aside, check, swap by rename, each step between two durable lines of the journal. The next run finishes one
+ * that was cut off. Nothing is created before every check has passed. The run throws:
+ * @throws {RefusedError} A rule blocks it. @throws {DriftError} The data is not what the plan was made for.
+ * @throws {CheckFailedError} The build is not as planned; nothing was swapped. @throws {PartialError} Run it again.
+ */
+export async function prepareApply(
+  plan: RecoveryPlan,
+  options: ApplyOptions,
+  world: ApplyWorld,
+): Promise<Prepared<ApplyReport>> {
+  const job = jobOf(plan, options, world);
+  const looked = await lookBeforeApply(job);
+  const preview = previewOf(job, looked);
+  return {
+    preview,
+    errors: looked.checks.errors,
+    async run(onStep) {
+      refuse(looked.checks);
+      if (options.into !== undefined) return applyInto(job, preview, onStep);
+      return asOnlyRun(job.work, world, async () => {
+        const run = new ApplyRun('apply', job, onStep);
+        if (run.journal.lines.length === looked.journal.lines.length) {
+          // The operator may have taken a while to confirm.
+          if (!looked.isPast) notInUse(job.dataDir, world);
+          return run.go(preview);
+        }
+        // Another run has come in between: from here on the lock keeps it so.
+        const anew = await lookBeforeApply(job);
+        refuse(anew.checks);
+        return run.go(previewOf(job, anew));
+      });
+    },
+  };
+}
+
+/** Checks, and applies if nothing blocks it. */
+export async function applyPlan(plan: RecoveryPlan, options: ApplyOptions, world: ApplyWorld): Promise<ApplyReport> {
+  return (await prepareApply(plan, options, world)).run();
+}
+
+function previewOf({ plan, dataDir, options: { into } }: Job, looked: Looked): ApplyReport {
+  const { begun, isPast, already, checks, neededBytes, freeBytes } = looked;
+  const finished = begun.lines.filter((line) => line.event === 'done');
+  const detailOf = (id: ApplyStepId): string => finished.findLast((line) => line.step === id)?.detail ?? '';
+  return {
+    planId: plan.planId,
+    state: begun.state === 'applied' && isPast && checks.errors.length === 0 ? 'already-applied' : 'preview',
+    dataDir,
+    result: into ?? dataDir,
+    backup: into === undefined ? backupOf(plan, begun) : null,
+    // Elsewhere there is nothing to back up.
+    steps: STEPS.filter((id) => id !== 'backup' || into === undefined).map((id) =>
+      already.includes(id) ? stepOf(id, 'already', detailOf(id)) : stepOf(id, 'not-started'),
+    ),
+    ...checks.report,
+    neededBytes,
+    freeBytes,
+  };
+}
+
+class ApplyRun extends Run<ApplyWorld> {
+  async go(preview: ApplyReport): Promise<ApplyReport> {
+    const { job, state: before } = this;
+    const { plan, dataDir, work, lifted } = job;
+    const { digest, tool } = plan;
+    if (before.state === 'applied') {
+      await this.cleanUp();
+      return preview;
+    }
+    // A backup that is not whole may go elsewhere in the next run: its disk may have been full.
+    const backup = backupFor(job, before);
+    if (before.state !== 'applying' || before.backup?.path !== backup)
+      this.note({ event: 'begin', digest, dataDir, work, backup, overrides: [...lifted], tool });
+    if (this.state.swapStarted)
+      this.taken.push(...this.state.done.map((id) => stepOf(id, 'already', 'by the run before')));
+    else {
+      await this.backUp();
+      removeOtherStaging(job);
+      await this.build(job.staging, 'links');
+    }
+    await this.swap();
+    this.note({ event: 'applied' });
+    await this.cleanUp();
+    const state = before.state === 'applying' ? 'resumed' : 'applied';
+    return { ...preview, state, backup: backupOf(plan, this.state), ...this.soFar };
+  }
+
+  private async backUp(): Promise<void> {
+    const { job, state } = this;
+    const isWhole = state.done.includes('backup');
+    await this.step('backup', async () => {
+      if (!isWhole) await makeBackup(job, state.backup?.path ?? '');
+      const { sha256 } = await this.wholeBackup();
+      return {
+        detail: `${filesOf(job.plan.files.length)}, sha256 equal`,
+        status: isWhole ? 'already' : 'done',
+        noted: { manifest: sha256 },
+      };
+    });
+  }
+
+  private async swap(): Promise<void> {
+    const { job } = this;
+    const { plan, swap, dataDir, ops, world } = job;
+    const { result, swapStarted } = this.state;
+    const after = result ?? [];
+    const isDone = swapStarted && (await isSwapped(job, after));
+    if (!isDone) {
+      // A server may have been started since it was looked for, here or elsewhere.
+      notInUse(dataDir, world);
+      await othersAreDown(job, 'begun');
+      // Between two renames there is no data directory: finish that first.
+      if (swapState(job) !== 'gap') await this.wholeBackup();
+      // Last, as reading a large backup takes a while.
+      await refuseMovedOn(job);
+    }
+    const exchange = async (): Promise<{ detail: string; status?: 'already' }> => {
+      if (isDone && !(await holds(dataDir, after, ops)))
+        return { detail: 'by the run before; a server has written to it since', status: 'already' };
+      if (swap.kind === 'directory') swapDirectory(job, swap);
+      else await swapFiles(job, { changes: plan.changes, before: plan.files, after, mainFile: job.blocked });
+      if (!(await holds(dataDir, after, ops)))
+        throw movedOn(
+          job,
+          `${dataDir} is not what was swapped in: something writes to it`,
+          'Find out what, then bring the original back',
+        );
+      const what = swap.kind === 'directory' ? path.join(dataDir, swap.path) : filesOf(plan.changes.length);
+      return { detail: `${what} exchanged` };
+    };
+    await this.step('swap', exchange, swap.kind === plan.swap.kind ? {} : { byFile: true });
+  }
+
+  /** What was swapped away goes only while the backup holds it. */
+  private async cleanUp(): Promise<void> {
+    const { ops, away, work } = this.job;
+    removeStaging(this.job);
+    if (ops.facts(away) !== null) {
+      await this.wholeBackup().catch((cause: unknown) => {
+        if (!(cause instanceof CorruptDataError)) throw cause;
+        throw new PartialError(
+          `the result is in place, and the backup is damaged: the original is kept in ${away}`,
+          'Copy that directory to a safe place: it is the only one that is whole',
+          { cause },
+        );
+      });
+      removeTree(ops, away);
+    }
+    syncPath(ops, work);
+  }
+}

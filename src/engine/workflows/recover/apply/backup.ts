@@ -1,0 +1,209 @@
+import crypto from 'node:crypto';
+import path from 'node:path';
+import { z } from 'zod';
+import { CorruptDataError, PartialError } from '../../../errors.ts';
+import { copyFile, keepFacts } from '../../../system/copy.ts';
+import { makeDirectories, readSmallFile, removeTree, replaceDurably, syncPath } from '../../../system/durable.ts';
+import type { FileOps } from '../../../system/file-ops.ts';
+import { hashFile, listTree, type TreeFile } from '../../../system/tree.ts';
+import type { RecoveryPlan } from '../../../model/plan.ts';
+import { syncTree } from './build.ts';
+import { jsonOf } from './journal.ts';
+import { copyVerified, removeStaging } from './staged.ts';
+import { isInside } from './workplace.ts';
+import type { Job } from './world.ts';
+
+const FORMAT = 'raft-inspector/backup';
+const MANIFEST = 'manifest.json';
+const MAX_MANIFEST_BYTES = 64 * 1024 ** 2;
+
+const digest = z.string().regex(/^[0-9a-f]{64}$/);
+
+/** A file or directory as it was; the root is the entry with an empty path. */
+const entrySchema = z.object({
+  /** Joined to a directory and written to: it must not lead out of it. */
+  path: z.string().refine((below) => below === '' || below.split('/').every((part) => !/^\.{0,2}$/.test(part))),
+  kind: z.enum(['file', 'directory']),
+  mode: z.int(),
+  uid: z.int(),
+  gid: z.int(),
+  /** Nanoseconds since 1970, as digits: they do not fit a JSON number. */
+  mtimeNs: z.string().regex(/^-?\d+$/),
+  bytes: z.int().nullable(),
+  sha256: digest.nullable(),
+});
+const manifestSchema = z.object({
+  format: z.literal(FORMAT),
+  version: z.literal(1),
+  planId: z.string(),
+  dataDir: z.string(),
+  entries: z.array(entrySchema.refine(({ kind, sha256 }) => kind === 'directory' || sha256 !== null)),
+});
+type BackupEntry = z.infer<typeof entrySchema>;
+type BackupManifest = z.infer<typeof manifestSchema>;
+
+/** A whole, verified backup. */
+export type Backup = Readonly<Awaited<ReturnType<typeof verifyBackup>>>;
+
+/**
+ * Whether the backup may hold a hard link to a file instead of a copy: only if no server can write to it after the swap
+ * has begun. One file is swapped in a single step, and a directory behind the start blocker. With several files, a
+ * run that is cut off leaves some old ones in use, and a server started then would write into the backup.
+ */
+export function mayLink(plan: Pick<RecoveryPlan, 'changes' | 'swap'>, file: string): boolean {
+  return (
+    (plan.swap.kind === 'directory' || plan.changes.length === 1) &&
+    plan.changes.some((change) => change.path === file && change.kind !== 'create')
+  );
+}
+
+/**
+ * Copies the data directory into `place`: files named by their digest, verified after they were written, then the
+ * manifest. Whole copies from a run that was cut off are kept; nothing is ever removed.
+ * @throws {PartialError} When a copy is not what was read: the source changed meanwhile, or the disk lies.
+ */
+export async function makeBackup({ plan, dataDir, ops, options: { progress } }: Job, place: string): Promise<void> {
+  makeDirectories(ops, place, 0o700);
+  for (const name of ops.list(place)) if (name.endsWith('.part')) removeTree(ops, path.join(place, name));
+  const planned = new Map(plan.files.map((file) => [file.path, file]));
+  const total = plan.files.reduce((sum, file) => sum + file.bytes, 0);
+  const entries: BackupEntry[] = [entryOf('', dataDir, ops)];
+  let bytes = 0;
+  for (const { path: below, facts } of listTree(dataDir, ops)) {
+    const file = facts.kind === 'file' ? planned.get(below) : null;
+    if (file === undefined) throw changing(path.join(dataDir, below), 'appeared while the backup was made');
+    if (file !== null) {
+      const kept = path.join(place, file.sha256);
+      await keepFile(path.join(dataDir, below), kept, mayLink(plan, below) ? 'link' : 'copy', ops);
+      progress?.((bytes += file.bytes), total, 'backup');
+    }
+    entries.push(entryOf(below, dataDir, ops, file));
+  }
+  syncPath(ops, place);
+  const manifest: BackupManifest = { format: FORMAT, version: 1, planId: plan.planId, dataDir, entries };
+  // The plan lies in it, so that the backup alone is enough for an undo.
+  replaceDurably(ops, path.join(place, 'plan.json'), `${JSON.stringify(plan, null, 2)}\n`, 0o600);
+  replaceDurably(ops, path.join(place, MANIFEST), `${JSON.stringify(manifest, null, 1)}\n`, 0o600);
+}
+
+/**
+ * Reads a backup and every file in it: the one that the journal names, whose manifest it may know already.
+ * @throws {CorruptDataError} When something is not what the manifest says.
+ */
+export async function verifyBackup(
+  backup: { readonly path: string; readonly manifest: string | null } | null,
+  planId: string,
+  ops: FileOps,
+) {
+  const place = backup?.path ?? '';
+  const file = path.join(place, MANIFEST);
+  const hint = 'Nothing was changed. If the backup was moved, bring it back to this place, or a copy of it';
+  const broken = (problem: string): CorruptDataError => new CorruptDataError(file, 0, problem, hint);
+  const bytes = readSmallFile(ops, file, MAX_MANIFEST_BYTES);
+  if (bytes === null) throw broken('the backup has no manifest');
+  const sha256 = crypto.createHash('sha256').update(bytes).digest('hex');
+  if (backup?.manifest != null && sha256 !== backup.manifest)
+    throw broken('the manifest of the backup is not the one that the journal names');
+  const manifest = parseManifest(bytes);
+  if (manifest === null || manifest.planId !== planId) throw broken('this is not the manifest of that backup');
+  for (const sum of new Set(manifest.entries.flatMap((entry) => entry.sha256 ?? []))) {
+    const kept = path.join(place, sum);
+    if (ops.facts(kept)?.kind !== 'file') throw broken(`file ${sum} is missing in the backup`);
+    if ((await hashFile(kept, ops)).sha256 !== sum)
+      throw new CorruptDataError(
+        kept,
+        0,
+        'this file of the backup has other content than its name says',
+        'Was a server started on the old files? Nothing was changed now',
+      );
+  }
+  /** `sha256` of the manifest, which names the digest of every file. */
+  return { path: place, manifest, sha256 };
+}
+
+/** Of which directory the backup is that lies there; null when there is none that is whole. */
+export function ownerOf(place: string, ops: FileOps): string | null {
+  const file = path.join(place, MANIFEST);
+  const bytes = ops.facts(file)?.kind === 'file' ? readSmallFile(ops, file, MAX_MANIFEST_BYTES) : null;
+  return bytes === null ? null : (parseManifest(bytes)?.dataDir ?? null);
+}
+
+/**
+ * Copies what the backup holds of `scope`, files and whole directories below the data directory, to the staging
+ * directory. All of it is durable when this returns.
+ */
+export async function restoreFrom(job: Job, backup: Backup, scope: readonly string[]): Promise<void> {
+  const { staging, ops } = job;
+  const { entries } = backup.manifest;
+  // With the directories that they lie in.
+  const isMeant = (file: string): boolean =>
+    scope.some((named) => isInside(`/${file}`, `/${named}`) || isInside(`/${named}`, `/${file}`));
+  removeStaging(job);
+  ops.makeDirectory(staging, 0o700);
+  for (const { path: below, kind, sha256 } of entries) {
+    if (below === '' || !isMeant(below)) continue;
+    const to = path.join(staging, below);
+    makeDirectories(ops, kind === 'directory' ? to : path.dirname(to), 0o700);
+    if (sha256 !== null) await copyVerified(path.join(backup.path, sha256), to, sha256, ops);
+  }
+  dressTree(staging, entries, ops);
+  syncTree(staging, ops);
+}
+
+/** Restores owner, mode and time of change, the innermost first: what happens in a directory changes its time. */
+export function dressTree(root: string, entries: readonly BackupEntry[], ops: FileOps): void {
+  for (const entry of entries.toSorted((a, b) => b.path.length - a.path.length)) {
+    const place = path.join(root, entry.path);
+    const now = ops.facts(place);
+    const was = { ...entry, mtimeNs: BigInt(entry.mtimeNs) };
+    const kept = ['mode', 'uid', 'gid', 'mtimeNs'] as const;
+    if (now?.kind !== entry.kind || kept.every((key) => now[key] === was[key])) continue;
+    keepFacts(place, was, ops);
+    syncPath(ops, place);
+  }
+}
+
+/** The name of `kept` is the digest of its content. */
+async function keepFile(file: string, kept: string, how: 'copy' | 'link', ops: FileOps): Promise<void> {
+  const isWhole = async (place: string): Promise<boolean> =>
+    (await hashFile(place, ops)).sha256 === path.basename(kept);
+  const isKept = ops.facts(kept)?.kind === 'file';
+  // Equal content under two names: when one of them stays in use, the copy serves both.
+  const isShared = isKept && ops.facts(kept)?.inode === ops.facts(file)?.inode;
+  if (isKept && !(isShared && how === 'copy') && (await isWhole(kept))) return;
+  const aside = `${kept}.part`;
+  removeTree(ops, aside);
+  if (how === 'copy' || !linked(file, aside, ops)) await copyFile(file, aside, ops);
+  if (!(await isWhole(aside))) throw changing(file, 'has other content than a moment ago');
+  ops.rename(aside, kept);
+}
+
+/** Makes a hard link. False where `to` is on another filesystem, or this user may not link the file. */
+export function linked(file: string, to: string, ops: FileOps): boolean {
+  try {
+    ops.link(file, to);
+    return true;
+  } catch (error) {
+    if (['EXDEV', 'EPERM', 'EMLINK', 'ENOTSUP', 'EOPNOTSUPP'].includes((error as NodeJS.ErrnoException).code ?? ''))
+      return false;
+    throw error;
+  }
+}
+
+function entryOf(below: string, root: string, ops: FileOps, file: TreeFile | null = null): BackupEntry {
+  const facts = ops.facts(path.join(root, below));
+  if (facts === null) throw changing(path.join(root, below), 'went away while the backup was made');
+  const { mode, uid, gid, mtimeNs } = facts;
+  const { bytes = null, sha256 = null } = file ?? {};
+  const kind = facts.kind === 'directory' ? 'directory' : 'file';
+  return { path: below, kind, mode, uid, gid, mtimeNs: String(mtimeNs), bytes, sha256 };
+}
+
+function changing(file: string, what: string): PartialError {
+  const hint = 'Something still writes to the directory: stop it, and make a new plan. The backup so far is kept';
+  return new PartialError(`${file} ${what}`, hint);
+}
+
+function parseManifest(bytes: Buffer): BackupManifest | null {
+  return manifestSchema.safeParse(jsonOf(bytes.toString('utf8'))).data ?? null;
+}

@@ -1,0 +1,254 @@
+import path from 'node:path';
+import { detectReader } from '../../../products/readers.ts';
+import { readPermitted } from '../../../disk/permission.ts';
+import { RefusedError, UsageError } from '../../../errors.ts';
+import { keepOwner } from '../../../system/copy.ts';
+import { makeDirectories, removeTree, renameDurably, replaceDurably, syncPath } from '../../../system/durable.ts';
+import { isNotData } from '../../../system/not-data.ts';
+import type { StoreName } from '../../../model/member-report.ts';
+import { type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
+import { encodeFence } from '../../../raft/native/fence-record.ts';
+import { FENCE_FILE } from '../../../raft/native/layout.ts';
+import { refuseFenceWithoutLog } from '../plan/data-directory.ts';
+import { memberScope } from '../plan/scope.ts';
+import { findMainFile } from '../../../disk/main-file.ts';
+import { holdsData, type InnerFence, isHalfMovedOut, moveBack, moveOut } from './fence-inside.ts';
+import { Journal, type JournalEvent } from './journal.ts';
+import { notInUse } from './place-checks.ts';
+import { asOnlyRun, systemFailure } from './run-steps.ts';
+import { removeOtherStaging, type Site } from './staged.ts';
+import { listDirectories } from './volumes.ts';
+import { freeName, STAGING, workFor, type Workplace, workplaceAt } from './workplace.ts';
+import { type LocalWorld, REAL_WORLD } from './world.ts';
+
+/** The answer of `recover fence`. */
+export interface FenceReport {
+  state: 'preview' | 'fenced' | 'already-fenced' | 'lifted' | 'not-fenced';
+  dataDir: string;
+  /**
+   * `file`: the embedded engine does not start where the fence file lies. `rename`: the data has a new name, and the
+   * data directory is empty. A server starts on it as a new one: disable its unit or manifest until it is to join.
+   */
+  how: 'file' | 'rename';
+  /** The fence file, or where the data is now. */
+  fence: string;
+  member: string | null;
+  clusterId: string | null;
+  planId: string | null;
+}
+
+export interface FenceRequest {
+  readonly dataDir: string;
+  readonly plan: RecoveryPlan | null;
+  /** `found`: the plan was not named, but lies here; one of another cluster does not count then. Default `named`. */
+  readonly planIs?: 'named' | 'found';
+  /** Takes a fence away instead. */
+  readonly lift: boolean;
+  readonly act: boolean;
+}
+
+/**
+ * Keeps the data of a member that must not come back from being started: not a byte of it is changed, and the fence can
+ * be lifted. Where the data is moved away, an empty data directory with the same owner and mode stays for a new member.
+ * The next run finishes one that was cut off.
+ * @throws {RefusedError} `process-running`, `fence-source`, `other-cluster`, `not-empty`, `no-data-directory`.
+ */
+export async function fence(request: FenceRequest, world: LocalWorld = REAL_WORLD): Promise<FenceReport> {
+  const { lift } = request;
+  const looked = await lookAt(request, world).catch((error: unknown) => {
+    throw systemFailure(error, 'before');
+  });
+  const { report, plan, site, moved, mainFile } = looked;
+  if (report.state !== 'preview' || !request.act) return report;
+  const { dataDir, work, ops } = site;
+  const { how, fence: place, planId } = report;
+  return asOnlyRun(work, world, async () => {
+    const journal = Journal.read(site.journal, ops);
+    const note = (event: JournalEvent): unknown => journal.append(planId ?? '', world.now(), event);
+    // Each line comes before its change: it says where the data went.
+    if (how === 'file') {
+      note(lift ? { event: 'unfenced' } : { event: 'fenced', to: place });
+      if (lift) ops.unlink(place);
+      else layFile(site, fenceText(report, plan, world.now()));
+      syncPath(ops, dataDir);
+    } else if (path.dirname(place) === work) {
+      const inner = { to: place, mainFile };
+      if (moved?.unfinished === 'fence') await moveOut(site, inner);
+      if (lift) note({ event: 'unfenced' });
+      if (lift || moved?.unfinished === 'lift') await moveBack(site, inner);
+      if (!lift && moved?.unfinished !== 'fence') {
+        note({ event: 'fenced', ...inner });
+        await moveOut(site, inner);
+      }
+    } else if (lift) {
+      note({ event: 'unfenced' });
+      removeEmpty(site, dataDir);
+      renameDurably(ops, place, dataDir);
+    } else {
+      if (moved === null) {
+        note({ event: 'fenced', to: place });
+        renameDurably(ops, dataDir, place);
+      }
+      leaveEmpty(site, place);
+    }
+    return { ...report, state: lift ? 'lifted' : 'fenced' };
+  });
+}
+
+/** The file is written aside first, so the data directory holds the whole fence or none. */
+function layFile(site: Site, text: string): void {
+  const { dataDir, work, ops } = site;
+  const home = workFor(site, FENCE_FILE);
+  const part = path.join(home, home === work ? '' : STAGING, 'fence');
+  makeDirectories(ops, path.dirname(part), 0o700);
+  replaceDurably(ops, part, text, 0o644);
+  renameDurably(ops, part, path.join(dataDir, FENCE_FILE));
+  if (home !== work) removeOtherStaging(site);
+}
+
+/** The server's user is rarely allowed to create its data directory, so an empty one takes the place of the old one. */
+function leaveEmpty({ dataDir, work, ops }: Site, fenced: string): void {
+  const [empty, facts] = [path.join(work, 'empty'), ops.facts(fenced)];
+  removeTree(ops, empty);
+  ops.makeDirectory(empty, 0o700);
+  if (facts !== null) keepOwner(empty, facts, ops);
+  syncPath(ops, empty);
+  renameDurably(ops, empty, dataDir);
+}
+
+/** Removes a directory that holds only directories. The system refuses if a file has appeared in it. */
+function removeEmpty(site: Site, directory: string): void {
+  if (site.ops.facts(directory)?.kind !== 'directory') return;
+  for (const name of site.ops.list(directory)) removeEmpty(site, path.join(directory, name));
+  site.ops.removeDirectory(directory);
+}
+
+/** The data of an earlier fence, and what has become of the data directory since. */
+interface Moved extends InnerFence {
+  /** What a run that was cut off was doing. */
+  readonly unfinished: 'fence' | 'lift' | null;
+  /** Whether a server has written new data to the data directory since. */
+  readonly isReused: boolean;
+}
+
+/** Null if no data is fenced. The disk may be mounted elsewhere by now, so the journal gives only the last name. */
+function findMoved(site: Site): Moved | null {
+  const { dataDir, work, ops } = site;
+  const lines = Journal.read(site.journal, ops).lines;
+  const line = lines.findLast((line) => line.event === 'fenced');
+  if (line === undefined || path.basename(line.to) === FENCE_FILE) return null;
+  const isInner = line.mainFile !== undefined;
+  const to = path.join(isInner ? work : path.dirname(dataDir), path.basename(line.to));
+  const moved = { to, mainFile: line.mainFile ?? null, isReused: false };
+  const isLifting = lines.findLastIndex((line) => line.event === 'unfenced') > lines.indexOf(line);
+  if (isInner && !isLifting && isHalfMovedOut(site, moved)) return { ...moved, unfinished: 'fence' };
+  if (ops.facts(to) === null) return null;
+  if (isInner && isLifting) return { ...moved, unfinished: 'lift' };
+  const unfinished = ops.facts(dataDir) === null ? 'fence' : null;
+  return { ...moved, unfinished, isReused: holdsData(dataDir, ops) };
+}
+
+/** The workplace of a directory without a plan: its files say where the data is. */
+function siteOf(dataDir: string, store: StoreName | null, world: LocalWorld): Site {
+  const { ops } = world;
+  const root = workplaceAt(dataDir, {}, world).dataDir;
+  const namesIn = (below: string): string[] => ops.list(path.join(root, below)).filter((name) => !isNotData(name));
+  const files = (store === null ? [] : listDirectories(root, ops)).flatMap((below) =>
+    namesIn(below).map((name) => ({ path: path.join(below, name) })),
+  );
+  const mainFile = store === null ? null : findMainFile(store, files);
+  return { ...workplaceAt(dataDir, { mainFile, scope: memberScope(root) ?? undefined }, world), ops };
+}
+
+async function lookAt({ dataDir, plan: given, planIs, lift }: FenceRequest, world: LocalWorld) {
+  const { ops } = world;
+  const first = siteOf(dataDir, null, world);
+  const facts = ops.facts(first.dataDir);
+  const earlier = findMoved(first);
+  if (facts === null && earlier === null)
+    throw new UsageError(`${dataDir} does not exist`, 'Name the data directory of the member that must not come back');
+  if (facts !== null && facts.kind !== 'directory')
+    throw new UsageError(`${dataDir} is not a directory`, 'Name the data directory of the member');
+  if (lift && earlier?.isReused === true)
+    throw new RefusedError(
+      'not-empty',
+      `${first.dataDir} holds new data, and the fenced data in ${earlier.to} would replace it`,
+      'Nothing was changed. Stop the server and move the new data to another directory, then lift the fence',
+    );
+  const moved = earlier?.isReused === false ? earlier : null;
+  const identity = await world.identify(moved?.to ?? first.dataDir);
+  if (identity === null && moved === null) {
+    readPermitted(() => detectReader(first.dataDir)); // says so when only the rights are missing
+    const hint = 'Name the data directory of the member. Known formats: raft-inspector inspect stores';
+    throw new UsageError(`${dataDir}: holds no Raft data`, hint);
+  }
+  const { store = null, clusterId = null, memberId = null } = identity ?? {};
+  const site = moved === null ? siteOf(dataDir, store, world) : first;
+  const isForeign = given !== null && (isOfAnother(given, clusterId) || isOtherSystem(given.store, store));
+  const plan = planIs === 'found' && isForeign && !isSource(given, site) ? null : given;
+  const isNative = moved === null && store === 'native';
+  const file = path.join(site.dataDir, FENCE_FILE);
+  const isFenced = moved !== null || (isNative && ops.facts(file) !== null);
+  const isDue = lift === isFenced || (moved?.unfinished ?? null) !== null;
+  const name = site.canBeRenamed ? `${site.dataDir}.fenced` : path.join(site.work, 'fenced');
+  const report: FenceReport = {
+    state: isDue ? 'preview' : lift ? 'not-fenced' : 'already-fenced',
+    dataDir: site.dataDir,
+    how: isNative ? 'file' : 'rename',
+    fence: isNative ? file : (moved?.to ?? freeName(`${name}${plan === null ? '' : `-${shortPlanId(plan)}`}`, ops)),
+    member: memberId,
+    clusterId,
+    planId: plan?.planId ?? null,
+  };
+  if (isDue) {
+    if (!lift && moved === null && memberId === null) refuseFenceWithoutLog(site.dataDir);
+    if (plan !== null && !lift) refuseSurvivor(plan, site, report);
+    for (const place of [site.dataDir, ...(moved === null ? [] : [moved.to])]) notInUse(place, world);
+  }
+  return { report, plan, site, moved, mainFile: moved === null ? site.mainFile : moved.mainFile };
+}
+
+function isOfAnother({ cluster, newClusterId }: RecoveryPlan, clusterId: string | null): boolean {
+  return clusterId !== null && cluster.clusterId !== null && ![cluster.clusterId, newClusterId].includes(clusterId);
+}
+
+/** Members of one cluster keep their logs in one kind of store; only those of hashicorp/raft may differ. */
+function isOtherSystem(planned: string, found: string | null): boolean {
+  return found !== null && found !== planned && !(planned.startsWith('raft-') && found.startsWith('raft-'));
+}
+
+function isSource(plan: RecoveryPlan, at: Workplace): boolean {
+  return plan.dataDir !== null && path.resolve(plan.dataDir) === at.dataDir;
+}
+
+function refuseSurvivor(plan: RecoveryPlan, at: Workplace, { member, clusterId }: FenceReport): void {
+  const isItsSource = isSource(plan, at);
+  const what = isItsSource ? 'the source of the plan' : `that of ${member}, which is the whole cluster after it`;
+  if (!isItsSource && isOfAnother(plan, clusterId))
+    throw new RefusedError(
+      'other-cluster',
+      `${at.dataDir} belongs to cluster ${clusterId}; the plan is about ${plan.cluster.clusterId}`,
+      'Name a directory of that cluster, or no plan',
+    );
+  if (isItsSource || plan.outcome.voters.some((voter) => voter === member))
+    throw new RefusedError(
+      'fence-source',
+      `${at.dataDir} is ${what}`,
+      'Name the directory of a member that does not come back',
+    );
+}
+
+function fenceText({ clusterId }: FenceReport, plan: RecoveryPlan | null, now: Date): string {
+  const why =
+    plan === null
+      ? 'fenced by an operator: this member must not come back'
+      : `plan ${shortPlanId(plan)} made a cluster of one of ${plan.source}; this disk is older. ` +
+        'Set it aside and join again';
+  return encodeFence({
+    why,
+    clusterId: plan?.cluster.clusterId ?? clusterId,
+    generation: plan?.outcome.generation ?? null,
+    planId: plan?.planId ?? null,
+    at: now.toISOString(),
+  });
+}

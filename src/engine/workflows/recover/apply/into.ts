@@ -1,0 +1,152 @@
+import { spawnSync } from 'node:child_process';
+import fs from 'node:fs';
+import path from 'node:path';
+import { PartialError, UsageError } from '../../../errors.ts';
+import { keepOwner } from '../../../system/copy.ts';
+import { removeTree, syncPath } from '../../../system/durable.ts';
+import { REAL_FILES } from '../../../system/file-ops.ts';
+import { linkNew } from '../../../system/new-file.ts';
+import { isNotData } from '../../../system/not-data.ts';
+import { homesOf, namesIn, settle, waitingIn } from '../../../system/settle.ts';
+import { differences, fingerprintTree } from '../../../system/tree.ts';
+import type { ApplyReport } from '../../../model/apply-report.ts';
+import { buildResult, resultOf } from './build.ts';
+import { asOnlyRun, type Found, type OnStep, Run, systemFailure } from './run-steps.ts';
+import { unlessDenied } from './volumes.ts';
+import { isArchive, isInside } from './workplace.ts';
+import type { Job } from './world.ts';
+
+/**
+ * Builds the result of a plan somewhere else and leaves the source untouched: beside the target, which gets its name
+ * when it is whole and checked. There is nothing to back up, and nothing to undo.
+ * @throws {UsageError} When something of that name exists and is not this very result.
+ */
+export async function applyInto(job: Job, preview: ApplyReport, onStep?: OnStep): Promise<ApplyReport> {
+  const { ops, world } = job;
+  const target = path.resolve(preview.result);
+  const { home } = placeFor(target, job);
+  const staging = path.join(home, 'new');
+  const run = new Run('into', job, onStep);
+  const build = async (): Promise<ApplyReport['state']> => {
+    const waiting = waitingIn(ops, home);
+    if (waiting !== null) {
+      await run.step('swap', async () => {
+        settle(ops, home, waiting, target);
+        return { detail: `${target} is whole: it was built by the run before` };
+      });
+      return 'resumed';
+    }
+    if (!isFree(job, target)) {
+      if (placeFor(target, job).names !== null && (await isResult(job, target, home, staging)))
+        return 'already-applied';
+      throw taken(target);
+    }
+    await run.build(staging, 'copies');
+    await run.step('swap', async () => {
+      // It may have taken hours: a server may have been started there.
+      if (!isFree(job, target)) throw taken(target);
+      if (isArchive(target)) pack(staging, target);
+      else {
+        const built = ops.facts(staging);
+        if (built !== null && path.dirname(home) === target) {
+          keepOwner(target, built, ops);
+          syncPath(ops, target);
+        }
+        settle(ops, home, staging, target);
+      }
+      return { detail: `${target} is whole` };
+    });
+    return 'applied';
+  };
+  // Alone, as a second run would clean up what this one builds.
+  return asOnlyRun(home, world, async () => {
+    try {
+      return { ...preview, state: await build(), result: target, ...run.soFar };
+    } catch (error) {
+      throw systemFailure(error, waitingIn(ops, home) === null ? 'before' : 'within');
+    } finally {
+      // The next run finishes a result that is whole and only half moved.
+      if (waitingIn(ops, home) === null) removeTree(ops, home);
+    }
+  });
+}
+
+/** What exists may be this very result, built before: only the run itself, which builds it again, can compare. */
+export function freePlace(job: Job, target: string): Found {
+  const { ops } = job;
+  if (ops.facts(target) === null) return `the result goes to ${target}`;
+  const { home, names } = placeFor(target, job);
+  if (waitingIn(ops, home) !== null) return `the result was built in ${target} and is moved up`;
+  if (names?.length === 0) return `the result goes to ${target}, which is empty`;
+  const tops = new Set(resultOf(job.plan).map((file) => file.split('/')[0]));
+  if (names?.every((name) => tops.has(name)))
+    return { ok: null, detail: `${target} exists already: it must be this very result` };
+  throw taken(target);
+}
+
+/** Nothing there, or an empty directory. */
+function isFree(job: Job, target: string): boolean {
+  return job.ops.facts(target) === null || placeFor(target, job).names?.length === 0;
+}
+
+/**
+ * Where a result for another place is built: beside it, or inside if a rename cannot replace it, as with a mount
+ * point. `names`: what the directory holds already;
+ * null if it is not a directory, or the result is an archive.
+ */
+export function placeFor(target: string, { shortId, ops, world }: Job): { home: string; names: string[] | null } {
+  const suffix = `.ri-${shortId}`;
+  const [beside, inside] = homesOf(target, suffix);
+  const facts = ops.facts(target);
+  if (facts?.kind !== 'directory') return { home: beside, names: null };
+  const isMount = facts.device !== ops.facts(path.dirname(target))?.device || world.mountsIn(target).length > 0;
+  const mayRename = (): boolean => (world.checkWritable(path.dirname(target)), !ops.list(target).some(isNotData));
+  const isFilled = isMount || !unlessDenied(mayRename, false);
+  return { home: isFilled ? inside : beside, names: isArchive(target) ? null : namesIn(ops, target, suffix) };
+}
+
+function taken(target: string): UsageError {
+  const hint = 'Name a new or an empty directory with --into: nothing is ever overwritten';
+  return new UsageError(`${target} exists already`, hint);
+}
+
+/** Equal files and parameters give an equal result: it is built once more and compared. */
+async function isResult(job: Job, target: string, home: string, staging: string): Promise<boolean> {
+  const { ops } = job;
+  const there = (await fingerprintTree(target, { ops })).filter(
+    (file) => !isInside(path.join(target, file.path), home),
+  );
+  const result = await buildResult(job, staging, 'links').catch((error: unknown) => {
+    // Another filesystem than the source's: names cannot be shared.
+    if ((error as NodeJS.ErrnoException).code !== 'EXDEV') throw error;
+    return buildResult(job, staging, 'copies');
+  });
+  return differences(result, there).length === 0;
+}
+
+/** Packs a directory's content, holes and owners kept, into a new file, whole or not at all. */
+function pack(directory: string, file: string): void {
+  const part = `${directory}.part`;
+  fs.rmSync(part, { force: true });
+  try {
+    // Only its owner may read what is in it: tar alone would go by the umask.
+    fs.closeSync(fs.openSync(part, 'wx', 0o600));
+    const done = spawnSync(
+      'tar',
+      ['--create', '--gzip', '--sparse', '--numeric-owner', '--file', part, '--directory', directory, '.'],
+      { encoding: 'utf8', env: { PATH: process.env['PATH'] ?? '/usr/bin:/bin', LC_ALL: 'C' } },
+    );
+    if (done.error !== undefined)
+      throw new PartialError(`tar cannot be run: ${done.error.message}`, 'Install tar, or give --into a directory');
+    if (done.status !== 0)
+      throw new PartialError(
+        `tar failed: ${done.stderr.split('\n')[0] ?? ''}`,
+        'Nothing was left behind. Is there room? Or give --into a directory',
+      );
+    syncPath(REAL_FILES, part);
+    linkNew(part, file);
+  } finally {
+    fs.rmSync(part, { force: true });
+  }
+  syncPath(REAL_FILES, path.dirname(file));
+}

@@ -1,0 +1,227 @@
+import path from 'node:path';
+import { z } from 'zod';
+import { CorruptDataError, RefusedError } from '../../../errors.ts';
+import { readSmallFile, syncPath } from '../../../system/durable.ts';
+import type { FileOps } from '../../../system/file-ops.ts';
+import type { RecoveryStatus } from '../../../model/apply-report.ts';
+import { isRecord } from '../../../model/is-record.ts';
+import { shortPlanId } from '../../../model/plan.ts';
+import { unlessDenied } from './volumes.ts';
+
+const MAX_JOURNAL_BYTES = 256 * 1024 ** 2;
+
+const text = z.string();
+const maybeText = text.optional();
+const texts = z.array(text).readonly();
+const files = z.array(z.object({ path: text, bytes: z.number(), sha256: text })).readonly();
+const applyStep = z.enum(['backup', 'build', 'check', 'swap']);
+const undoStep = z.enum(['check', 'restore']);
+
+/** What an undo exchanges: the changed files, one directory below the data directory, or all of it. */
+const undoManner = z.object({
+  kind: z.enum(['files', 'directory']),
+  /** Of `directory`: below the data directory, empty for all of it. */
+  path: text,
+  /** Where the present data is kept; null if it is only what the apply built. */
+  setAside: text.nullable(),
+});
+
+/** The fields of each kind of line, as later steps rely on them. */
+const journalEvent = z.discriminatedUnion('event', [
+  z.object({
+    event: z.literal('begin'),
+    digest: text,
+    dataDir: text,
+    /** The work directory at that time. Earlier versions leave it out: theirs was `<dataDir>.ri`. */
+    work: maybeText,
+    backup: text,
+    overrides: texts,
+    tool: maybeText,
+  }),
+  /** `byFile`: a swap that renames no directory, whatever the plan says. */
+  z.object({ event: z.literal('started'), step: applyStep, byFile: z.boolean().optional() }),
+  z.object({ event: z.literal('done'), step: applyStep, detail: text, manifest: maybeText, result: files.optional() }),
+  z.object({ event: z.literal('failed'), step: applyStep, detail: text }),
+  z.object({ event: z.literal('applied') }),
+  z.object({ event: z.literal('undo'), manner: undoManner, from: files, overrides: texts }),
+  z.object({ event: z.literal('undo-started'), step: undoStep }),
+  z.object({ event: z.literal('undo-done'), step: undoStep, detail: text }),
+  /** `overrides` where the plan was only abandoned: there was no undo to begin. */
+  z.object({ event: z.literal('undone'), overrides: texts.optional() }),
+  /** `mainFile` where the data is moved out of a directory that cannot be renamed. */
+  z.object({ event: z.literal('fenced'), to: text, mainFile: text.nullable().optional() }),
+  z.object({ event: z.literal('unfenced') }),
+]);
+
+export type ApplyStepId = z.infer<typeof applyStep>;
+export type UndoStepId = z.infer<typeof undoStep>;
+export type UndoManner = Readonly<z.infer<typeof undoManner>>;
+export type JournalEvent = z.infer<typeof journalEvent>;
+/** `plan` is the whole id. */
+export type JournalLine = JournalEvent & { at: string; plan: string };
+
+/** Where a plan stands after each of these events. */
+const STATES: Readonly<Partial<Record<JournalEvent['event'], RecoveryStatus['state']>>> = {
+  begin: 'applying',
+  applied: 'applied',
+  undo: 'undoing',
+  undone: 'undone',
+};
+
+/** Where a plan stands on one data directory, according to its journal. */
+export type JournalState = Readonly<ReturnType<Journal['stateOf']>>;
+
+/**
+ * What was done to one data directory, in order, and by which plan: one JSON document a line, durable before the next
+ * step. This one, kept with the data, is the authority; the copy in the case directory is for people. An unfinished
+ * last line was never acted on.
+ */
+export class Journal {
+  private constructor(
+    private readonly ops: FileOps,
+    private readonly file: string,
+    readonly lines: JournalLine[],
+    private wholeBytes: number,
+  ) {}
+
+  /** Reads; nothing is created. @throws {CorruptDataError} When a line in it is not one of ours. */
+  static read(file: string, ops: FileOps): Journal {
+    const { lines, wholeBytes } = parse(file, ops);
+    const moved = lines.map((line) => relocate(line, path.dirname(file), ops));
+    return new Journal(ops, file, moved, wholeBytes);
+  }
+
+  /** A plan may have been applied and undone several times: only what follows the last `begin` counts. */
+  stateOf(planId: string) {
+    const all = this.lines.filter((line) => line.plan === planId);
+    const begin = all.findLast((line) => line.event === 'begin');
+    const lines = begin === undefined ? [] : all.slice(all.indexOf(begin));
+    const finished = lines.filter((line) => line.event === 'done');
+    // What is built anew is not what was built before.
+    const rebuilt = lines.findLastIndex((line) => line.event === 'started' && line.step === 'build');
+    const valid = finished.filter((line) => line.step === 'backup' || lines.indexOf(line) > rebuilt);
+    return {
+      state: lines.map((line) => STATES[line.event]).findLast((state) => state !== undefined) ?? 'planned',
+      /** Steps of the apply that are known finished. */
+      done: [...new Set(valid.map((line) => line.step))],
+      swapStarted: lines.some((line) => line.event === 'started' && line.step === 'swap'),
+      /** Whether that swap goes file by file, where the plan would swap a directory. */
+      byFile: lines.some((line) => line.event === 'started' && line.byFile === true),
+      /** The backup's directory, and the digest of its manifest once it is whole. */
+      backup: begin === undefined ? null : { path: begin.backup, manifest: lastOf(finished, 'manifest') },
+      /** All files of the directory as the apply leaves it; null before its check. */
+      result: lastOf(finished, 'result'),
+      /** An undo that has begun: how, and what was there before it. */
+      undo: lines.findLast((line) => line.event === 'undo') ?? null,
+      lines,
+    };
+  }
+
+  /** The plan that was last begun on this directory, if it is another one and was not undone. */
+  otherThan(planId: string): Pick<RecoveryStatus, 'planId' | 'state'> | null {
+    const last = this.lines.findLast((line) => line.event === 'begin');
+    if (last === undefined || last.plan === planId) return null;
+    const { state } = this.stateOf(last.plan);
+    return state === 'undone' ? null : { planId: last.plan, state };
+  }
+
+  /** Appends a line and makes it durable. An unfinished line of a run that was killed is cut off first. */
+  append(plan: string, at: Date, event: JournalEvent): JournalLine {
+    const line: JournalLine = { at: at.toISOString(), plan, ...event };
+    const bytes = Buffer.from(`${JSON.stringify(line)}\n`);
+    const before = this.ops.facts(this.file);
+    const fd = this.ops.open(this.file, 'append', 0o600);
+    try {
+      if (before !== null && before.bytes > this.wholeBytes) this.ops.truncate(fd, this.wholeBytes);
+      this.ops.write(fd, bytes, null);
+      this.ops.fsync(fd);
+    } finally {
+      this.ops.close(fd);
+    }
+    if (before === null) syncPath(this.ops, path.dirname(this.file));
+    this.wholeBytes += bytes.length;
+    this.lines.push(line);
+    return line;
+  }
+}
+
+/**
+ * A line with its paths as they are now. The disk may have been moved or mounted elsewhere since the line was written,
+ * and what is in the work directory has moved with the journal. A `--backup-dir` may have moved with it or not.
+ */
+function relocate(line: JournalLine, work: string, ops: FileOps): JournalLine {
+  if (line.event === 'undo' && line.manner.setAside !== null)
+    return { ...line, manner: { ...line.manner, setAside: path.join(work, path.basename(line.manner.setAside)) } };
+  if (line.event !== 'begin') return line;
+  const below = path.relative(line.work ?? `${line.dataDir}.ri`, line.backup);
+  const moved = path.join(work, below);
+  if (moved === line.backup) return line;
+  const isThere = (place: string): boolean => unlessDenied(() => ops.facts(place) !== null, false);
+  const hasMoved = below.split(path.sep)[0] !== '..' || (!isThere(line.backup) && isThere(moved));
+  return hasMoved ? { ...line, backup: moved } : line;
+}
+
+/** The backup of a plan, once it is whole. */
+export function backupOf(plan: Pick<RecoveryStatus, 'planId'>, { backup }: JournalState): RecoveryStatus['backup'] {
+  return backup?.manifest == null ? null : { id: shortPlanId(plan), path: backup.path, sha256: backup.manifest };
+}
+
+/** What the last line that has it says. */
+function lastOf<Line, Key extends keyof Line>(lines: readonly Line[], key: Key): NonNullable<Line[Key]> | null {
+  return lines.findLast((line) => line[key] !== undefined)?.[key] ?? null;
+}
+
+function parse(file: string, ops: FileOps): { lines: JournalLine[]; wholeBytes: number } {
+  const lines: JournalLine[] = [];
+  const bytes = content(file, ops);
+  let from = 0;
+  for (let end = bytes.indexOf(10, from); end >= 0; end = bytes.indexOf(10, from)) {
+    const line = lineOf(bytes.toString('utf8', from, end), file);
+    if (line === null)
+      throw new CorruptDataError(
+        file,
+        from,
+        'a line of the journal cannot be read',
+        'The backup beside it holds every file, named by its hash; its manifest.json says which is which',
+      );
+    lines.push(line);
+    from = end + 1;
+  }
+  return { lines, wholeBytes: from };
+}
+
+function content(file: string, ops: FileOps): Buffer {
+  try {
+    return readSmallFile(ops, file, MAX_JOURNAL_BYTES) ?? Buffer.alloc(0);
+  } catch (cause) {
+    if (!(cause instanceof RangeError)) throw cause;
+    const hint = 'Another file is where the journal belongs. Find out what it is before you continue';
+    throw new CorruptDataError(file, 0, cause.message, hint, { cause });
+  }
+}
+
+/**
+ * Null when it is not one of ours.
+ * @throws {RefusedError} `journal-newer` for an event that this version does not know.
+ */
+function lineOf(text: string, file: string): JournalLine | null {
+  const value = jsonOf(text);
+  if (!isRecord(value) || !['plan', 'event', 'at'].every((name) => typeof value[name] === 'string')) return null;
+  const { error } = journalEvent.safeParse(value);
+  if (error === undefined) return value as unknown as JournalLine;
+  if (error.issues[0]?.path[0] !== 'event') return null;
+  throw new RefusedError(
+    'journal-newer',
+    `${file} has an event "${String(value['event']).slice(0, 40)}", which this version does not know`,
+    'Continue with the version of raft-inspector that wrote it, or a newer one',
+  );
+}
+
+/** Undefined for what is not JSON. */
+export function jsonOf(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}

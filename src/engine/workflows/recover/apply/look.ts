@@ -1,0 +1,225 @@
+import path from 'node:path';
+import { DriftError, RefusedError } from '../../../errors.ts';
+import { differences } from '../../../system/tree.ts';
+import type { ApplyRefusal } from '../../../model/apply-report.ts';
+import { type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
+import { shellQuote } from '../../../model/shell-quote.ts';
+import { lastRehearsal } from '../case/case-results.ts';
+import { lintPlan } from '../plan/lint.ts';
+import { filesNow, holds } from './build.ts';
+import { Journal, type JournalState } from './journal.ts';
+import { othersAreDown } from './others.ts';
+import { enoughSpace, notInUse, rightPlace, type Room, roomsFor } from './place-checks.ts';
+import { Checks, type Found } from './run-steps.ts';
+import { isSwapped, refuseMovedOn } from './swap.ts';
+import { MOVED_ON, someOf, undoCommand } from './workplace.ts';
+import { type ApplyWorld, type Job, jobOf, type LocalWorld, REAL_WORLD } from './world.ts';
+
+/** The result of all checks before an apply. */
+export type Looked = Awaited<ReturnType<typeof lookBeforeApply>>;
+
+/** All checks, for the preview as for the run. Nothing is created. */
+export async function lookBeforeApply(job: Job<ApplyWorld>) {
+  const { plan, shortId, dataDir, options, world, ops } = job;
+  const journal = Journal.read(job.journal, ops);
+  const begun = journal.stateOf(plan.planId);
+  const checks = new Checks(world);
+  let rooms: readonly Room[] = [];
+  const isInPlace = options.into === undefined;
+  const hasSwapped = begun.state !== 'undone' && (begun.swapStarted || begun.undo !== null);
+  const isPast = isInPlace && (isOther(plan, begun) || hasSwapped);
+  // A backup that is whole is only verified again; what was built before the swap began is built anew.
+  const goesOn = isInPlace && !isPast && begun.state === 'applying';
+  const already = isPast ? begun.done : begun.done.filter((id) => goesOn && id === 'backup');
+  if (isPast) await checks.add('result', () => lookAtResult(job, begun, checks));
+  else {
+    await checks.add('in use', () => notInUse(dataDir, world));
+    if (isInPlace) await checks.add('others', () => othersAreDown(job));
+    const isPlaced = await checks.add('place', () => rightPlace(job, begun));
+    const isEqual = await checks.add('files', () => filesAsPlanned(job, begun));
+    await checks.add('member', () => memberAsPlanned(job, isEqual));
+    await checks.add('space', () => enoughSpace((rooms = roomsFor(job, isPlaced ? begun : null))));
+    await checks.add('rehearsed', () => lastRehearsal(plan, options.caseDir));
+    await checks.add('plan', () => soundPlan(job));
+    await checks.add('source', () => verifiedSource(job));
+    await checks.add('loss', () => acceptedLoss(job));
+    if (isInPlace) await checks.add('other plans', () => noOtherPlan(job, journal));
+    const where = already.length === 0 ? 'with the backup' : 'after the backup';
+    if (goesOn) await checks.add('journal', () => `plan ${shortId} was begun and cut off: goes on ${where}`);
+  }
+  const [room = { neededBytes: 0, freeBytes: ops.freeBytes(path.dirname(dataDir)) }] = rooms;
+  return {
+    checks,
+    journal,
+    /** What the journal said of the plan. */
+    begun,
+    /** Whether this very plan had begun to swap, so that the data is no longer as planned. */
+    isPast,
+    /** Steps that need not be taken again. */
+    already,
+    neededBytes: room.neededBytes,
+    freeBytes: room.freeBytes,
+  };
+}
+
+/**
+ * What an apply of a new plan would refuse because of where its data is: mounts, permissions, owners, free space and
+ * earlier plans. Nothing is created, and no other member is asked.
+ */
+export async function predictRefusals(plan: RecoveryPlan, world: LocalWorld = REAL_WORLD): Promise<ApplyRefusal[]> {
+  const checks = new Checks(world);
+  await checks.add('journal', async () => {
+    const job = jobOf(plan, { caseDir: null, overrides: [] }, world);
+    const journal = Journal.read(job.journal, job.ops);
+    await checks.add('place', () => rightPlace(job, journal.stateOf(plan.planId)));
+    await checks.add('space', () => enoughSpace(roomsFor(job, null)));
+    await checks.add('other plans', () => noOtherPlan(job, journal));
+    return '';
+  });
+  return checks.report.refusals;
+}
+
+/** `recover pick` over the places a plan was made from: the source is where it lies now. */
+function pickCommand({ plan: { why, source }, dataDir }: Job): string {
+  const others = why.ranking.filter((member) => member.label !== source && member.path !== '');
+  const places = [`${source}=${dataDir}`, ...others.map((member) => `${member.label}=${member.path}`)];
+  return ['raft-inspector recover pick', ...places.map(shellQuote)].join(' ');
+}
+
+/** Whether it was another plan, sealed anew under the same id, that was begun here. */
+function isOther(plan: RecoveryPlan, { lines, state }: JournalState): boolean {
+  const begin = lines.find((line) => line.event === 'begin');
+  return begin !== undefined && begin.digest !== plan.digest && state !== 'undone';
+}
+
+/** @throws {RefusedError} `other-plan`. */
+export function refuseOther({ plan, shortId, dataDir }: Job, begun: JournalState): void {
+  if (!isOther(plan, begun)) return;
+  throw new RefusedError(
+    'other-plan',
+    `another plan of the same id ${shortId} was begun on ${dataDir}`,
+    `It lies in its backup. To undo it: raft-inspector recover undo --data ${dataDir}`,
+  );
+}
+
+/** How the swap of this very plan stands. */
+async function lookAtResult(job: Job<ApplyWorld>, begun: JournalState, checks: Checks): Promise<Found> {
+  const { shortId: name, dataDir, ops } = job;
+  refuseOther(job, begun);
+  if (begun.state === 'undoing')
+    throw new RefusedError(
+      'undo-unfinished',
+      `an undo of plan ${name} was begun and is not finished`,
+      'Finish it first',
+      { next: [undoCommand(job, '--execute')] },
+    );
+  if (begun.state === 'applied') {
+    if (begun.result !== null && (await holds(dataDir, begun.result, ops)))
+      return `plan ${name} is applied, and every file is as it left it`;
+    const hint = 'The server has run on it, as intended';
+    throw new DriftError(MOVED_ON, `plan ${name} was applied, and ${dataDir} has changed since`, hint);
+  }
+  if (await isSwapped(job, begun.result ?? [])) return `plan ${name} was swapped in, and only its last line is missing`;
+  await checks.add('in use', () => notInUse(dataDir, job.world));
+  await checks.add('others', () => othersAreDown(job, 'begun'));
+  await refuseMovedOn(job);
+  return `the exchange of plan ${name} was cut off, and continues`;
+}
+
+async function filesAsPlanned(job: Job, { state }: JournalState): Promise<Found> {
+  const { plan, shortId, dataDir, ops } = job;
+  if (ops.facts(dataDir)?.kind !== 'directory')
+    throw new DriftError(
+      'drift',
+      `${dataDir} is not a directory`,
+      'Name the data directory of this member with --data',
+      [dataDir],
+    );
+  const rows = differences(plan.files, await filesNow(job));
+  if (rows.length === 0) return `${plan.files.length} of ${plan.files.length} files as in the evidence`;
+  const odd = rows.map((row) => `${row.path} ${row.what}`);
+  throw new DriftError(
+    'drift',
+    `${dataDir} is not what plan ${shortId} was made for: ${someOf(odd, '; ')}`,
+    'A server ran on it, or it is another copy. Pick and plan again from what is there now',
+    rows.map((row) => row.path),
+    // A plan that was begun blocks the next one.
+    { next: [...(state === 'applying' ? [undoCommand(job, '--override', MOVED_ON)] : []), pickCommand(job)] },
+  );
+}
+
+/** Equal files are the same member; only if they differ is the identity read. */
+async function memberAsPlanned({ plan, dataDir, world }: Job, isEqual: boolean): Promise<Found> {
+  const { source, cluster } = plan;
+  const name = `member ${source}${cluster.clusterId === null ? '' : ` of ${cluster.clusterId}`}`;
+  if (isEqual) return name;
+  const identity = await world.identify(dataDir);
+  if (identity === null) return { ok: null, detail: `${name}: what lies there cannot be read` };
+  const { clusterId, memberId } = identity;
+  const member = cluster.members.find((member) => member.name === source || member.id === source)?.id;
+  const belongs = (found: string, planned: string): string =>
+    `${dataDir} belongs to ${found}; the plan is for ${planned}`;
+  const hint = 'Name the directory that the plan was made from with --data';
+  if (cluster.clusterId !== null && clusterId !== null && clusterId !== cluster.clusterId)
+    throw new RefusedError('other-cluster', belongs(`cluster ${clusterId}`, cluster.clusterId), hint);
+  if (member !== undefined && memberId !== null && memberId !== member)
+    throw new RefusedError('other-member', belongs(`member ${memberId}`, member), hint);
+  return name;
+}
+
+function soundPlan({ plan, shortId, world }: Job): Found {
+  // A certain loss has a check of its own, which can be lifted here as well.
+  const [wrong, ...more] = lintPlan(plan, world.now()).filter(
+    (finding) => finding.severity === 'error' && finding.rule !== 'certain-loss',
+  );
+  if (wrong === undefined) return `plan ${shortId} is whole`;
+  throw new RefusedError(
+    'plan-lint',
+    `${wrong.message}${more.length > 0 ? `; and ${more.length} more` : ''}`,
+    'See all of it: raft-inspector recover lint. Then make the plan again',
+  );
+}
+
+function verifiedSource(job: Job): Found {
+  const { why, source } = job.plan;
+  const ranked = why.ranking.find((member) => member.label === source);
+  if (ranked?.disqualified === null) return `source ${source}: ${ranked.health}`;
+  throw new RefusedError(
+    'unverified-source',
+    `the source ${source} ${ranked === undefined ? 'was not examined' : ranked.disqualified}`,
+    'Pick and plan again',
+    { next: [pickCommand(job)] },
+  );
+}
+
+function acceptedLoss({ plan, lifted }: Job): Found {
+  const { loss } = plan.why;
+  if (loss.verdict !== 'certain' || lifted.has('certain-loss')) return `loss ${loss.verdict}`;
+  throw new RefusedError(
+    'certain-loss',
+    `this plan certainly loses acknowledged writes: ${loss.statement}`,
+    'Look for one more disk first. If this is the best there is: --override certain-loss, which is recorded',
+  );
+}
+
+/** An earlier recovery that the server has run on is history: undoing it would throw away every write since. */
+async function noOtherPlan({ plan, lifted, dataDir, ops }: Job, journal: Journal): Promise<Found> {
+  const other = journal.otherThan(plan.planId);
+  if (other === null) return 'no other plan is active here';
+  const name = shortPlanId(other);
+  const isDone = other.state === 'applied';
+  const { result } = journal.stateOf(other.planId);
+  if (isDone && (result === null || !(await holds(dataDir, result, ops))))
+    return `plan ${name} was applied here earlier, and the data has changed since`;
+  if (isDone && lifted.has('other-plan')) return `after plan ${name}, as --override other-plan says`;
+  throw new RefusedError(
+    'other-plan',
+    isDone
+      ? `plan ${name} was applied to this directory, and no server has run on the result`
+      : `plan ${name} was begun on this directory and is not finished (${other.state})`,
+    isDone
+      ? 'Undo it first, which loses nothing; or apply this plan on top of it with --override other-plan'
+      : 'Finish it or undo it first. This cannot be overridden',
+    { next: [undoCommand({ named: [name] }, ...(isDone ? [] : ['--execute']))] },
+  );
+}

@@ -1,0 +1,169 @@
+import { z } from 'zod';
+import { followMembership } from '../../../products/etcd/disk/membership.ts';
+import { readParts } from '../../../products/etcd/disk/reader.ts';
+import { membershipSources } from '../../../products/etcd/disk/store-rules.ts';
+import { InspectorError, RefusedError } from '../../../errors.ts';
+import type { OtherVoter, VoterAnswer } from '../../../model/other-voters.ts';
+import { keepsVoters, ownApi, type RecoveryPlan } from '../../../model/plan.ts';
+import { listOf } from '../pick/present-quorum.ts';
+import type { Found } from './run-steps.ts';
+import type { ApplyWorld, Job } from './world.ts';
+
+/** All of them together: the addresses of dead hosts often answer nothing at all. */
+const ASK_MS = 2000;
+/** Longer member lists from the network are not believed. */
+const MAX_VOTERS = 64;
+
+/** A voter, and what answered at its addresses. */
+type Asked = VoterAnswer & { readonly name: string };
+
+/**
+ * Asks the voters whether they are running. A member recovered in place makes them believe that their cluster removed
+ * them: they stop permanently, with all writes they acknowledged meanwhile.
+ * @param stage Whether this plan has begun to change the directory.
+ * @throws {RefusedError} `others-alive` while a majority of the voters runs. Nothing lifts it.
+ * @throws {RefusedError} `others-unidentified` while something answers at the addresses of a majority.
+ */
+export async function othersAreDown(job: Job<ApplyWorld>, stage: 'before' | 'begun' = 'before'): Promise<Found> {
+  const { plan, dataDir, world } = job;
+  const voters = plan.cluster.members.filter((member) => member.role === 'voter');
+  const isOther = ({ id }: { id: string }): boolean =>
+    keepsVoters(plan) ? id !== plan.outcome.memberId : plan.fences.some((fence) => fence.id === id);
+  if (voters.length === 0) return { ok: null, detail: 'not checked, because the data does not list the voters' };
+  if (!voters.some(isOther)) return 'no other voter is known';
+  const known = plan.store === 'etcd' ? world.clientAddresses(dataDir) : null;
+  // The source's own address is asked too: this directory may be a copy of a member that is running.
+  const onDisk = await ask(
+    job,
+    voters.map((voter) => ({ ...voter, clientAddresses: known?.get(voter.id) ?? [] })),
+  );
+  if (usesNewAddresses(plan, onDisk)) return 'the running voters already use the new addresses of this plan';
+  const changed = changedVoters(onDisk);
+  const configurations = changed === undefined ? [onDisk] : [onDisk, await ask(job, changed)];
+  for (const asked of configurations) refuseLivingMajority(job, asked, stage);
+  const unidentified = configurations.find((asked) => isMajority(asked, 'lives', 'unidentified'));
+  if (unidentified !== undefined && !job.lifted.has('others-unidentified')) throw unidentifiedError(plan, unidentified);
+
+  const alive = onDisk.filter((voter) => voter.life === 'lives');
+  const [are, them] = alive.length === 1 ? ['is', 'it'] : ['are', 'them'];
+  const minority =
+    `${namesOf(alive)} ${are} alive, ${alive.length} of ${voters.length} voters and no majority: ` +
+    `stop ${them} first${keepsVoters(plan) ? '' : `, this recovery removes ${them}`}`;
+  const found = [
+    ...(alive.length === 0 ? [] : [minority]),
+    ...onDisk.filter(({ life }) => life === 'unidentified' || life === 'foreign').map(describeStranger),
+    ...(unidentified === undefined ? [] : ['accepted with --override others-unidentified']),
+  ];
+  if (found.length > 0) return { ok: null, detail: found.join('; ') };
+  return `no other voter answers (${namesOf(onDisk.filter(isOther))})`;
+}
+
+async function ask({ plan, world }: Job<ApplyWorld>, voters: readonly OtherVoter[]): Promise<Asked[]> {
+  const answers = await world.askOthers({
+    store: plan.store,
+    product: plan.product,
+    clusterId: plan.cluster.clusterId,
+    voters: voters.map(withoutLocalAddresses),
+    timeoutMs: ASK_MS,
+  });
+  return answers.map((answer) => ({ ...answer, name: voters.find(({ id }) => id === answer.id)?.name ?? answer.id }));
+}
+
+/** The new address of each server, by id, in the parameters of a plan that keeps the voters. */
+const MOVES = z.record(z.string(), z.string());
+
+/**
+ * Whether the running cluster already has the addresses that this plan gives. The plan was then applied on the other
+ * hosts first, and this member needs the same change to find them.
+ */
+function usesNewAddresses(plan: RecoveryPlan, onDisk: readonly Asked[]): boolean {
+  if (!keepsVoters(plan)) return false;
+  const moves = MOVES.safeParse(plan.parameters['moves']).data ?? {};
+  const isAtNewAddress = ({ id, addresses }: OtherVoter): boolean => addresses.includes(moves[id] ?? '');
+  const hasMoved = ({ id }: OtherVoter): boolean =>
+    plan.cluster.members.some((member) => member.id === id && !member.addresses.includes(moves[id] ?? ''));
+  const views = onDisk.map(({ voters = [] }) => voters).filter((voters) => voters.length > 0);
+  return views.length > 0 && views.every((voters) => voters.every(isAtNewAddress) && voters.some(hasMoved));
+}
+
+/** The voters that a running member has, if they are not those of the disk: a majority of them may be serving. */
+function changedVoters(onDisk: readonly Asked[]): readonly OtherVoter[] | undefined {
+  const isSame = (voters: readonly OtherVoter[]): boolean =>
+    voters.length === onDisk.length && voters.every(({ id }) => onDisk.some((voter) => voter.id === id));
+  return onDisk
+    .map(({ voters = [] }) => voters)
+    .find((voters) => voters.length > 0 && voters.length <= MAX_VOTERS && !isSame(voters));
+}
+
+function isMajority(asked: readonly Asked[], ...lives: VoterAnswer['life'][]): boolean {
+  return asked.filter(({ life }) => lives.includes(life)).length > asked.length / 2;
+}
+
+function refuseLivingMajority({ plan, shortId }: Job, asked: readonly Asked[], stage: 'before' | 'begun'): void {
+  if (!isMajority(asked, 'lives')) return;
+  const alive = asked.filter(({ life }) => life === 'lives');
+  const who =
+    asked.length === 1
+      ? `${namesOf(alive)} is alive and is now the only voter`
+      : `${namesOf(alive)} are alive, a majority of the ${asked.length} voters`;
+  const undo = `First undo what was begun: raft-inspector recover undo ${shortId} --execute. `;
+  throw new RefusedError(
+    'others-alive',
+    `${who}: this cluster needs no recovery, and one on ${plan.source} could stop it permanently. Nothing changed.`,
+    `${stage === 'begun' ? undo : ''}Start ${plan.source} as it is, or replace it: raft-inspector member replace. ` +
+      'To build a separate cluster from it: recover apply --into <new directory>. ' +
+      'No --override lifts this while they answer',
+  );
+}
+
+function unidentifiedError(plan: RecoveryPlan, asked: readonly Asked[]): RefusedError {
+  const answering = asked
+    .filter(({ life }) => life === 'lives' || life === 'unidentified')
+    .map((voter) => (voter.life === 'lives' ? `${voter.name} is alive` : describeStranger(voter)));
+  const identify =
+    ownApi(plan) === null
+      ? 'To identify them, add --cacert, --cert and --key. recover plan and recover bootstrap also read these ' +
+        "from the server's configuration with --from <file>"
+      : "To identify them, add --endpoint with a running server's HTTP API, and --cacert, --cert, --key and " +
+        '--token-file as far as it needs them';
+  return new RefusedError(
+    'others-unidentified',
+    `a majority of the ${asked.length} voters may be running: ${answering.join('; ')}. ` +
+      `If they are, a recovery on ${plan.source} could stop the cluster permanently. Nothing changed.`,
+    `${identify}. If you have checked that they do not belong to this cluster, add --override others-unidentified`,
+  );
+}
+
+function describeStranger({ address, name, detail }: Asked): string {
+  return `something answers at ${address} (${name}), ${detail}`;
+}
+
+function namesOf(voters: readonly Asked[]): string {
+  return listOf(voters.map(({ name }) => name).sort());
+}
+
+const LOCAL = /^https?:\/\/(?:localhost|127\.|\[::1\])/i;
+
+/** What a member of another host calls localhost is this host's own server. */
+function withoutLocalAddresses(voter: OtherVoter): OtherVoter {
+  if (voter.addresses.some((address) => LOCAL.test(address))) return voter;
+  return { ...voter, clientAddresses: voter.clientAddresses.filter((url) => !LOCAL.test(url)) };
+}
+
+/**
+ * The client addresses of etcd members, by member id, as log and snapshot of a data directory have them; empty where it
+ * cannot be read. Its database lists them from etcd 3.6 on.
+ */
+export function etcdClientAddresses(dataDir: string): ReadonlyMap<string, readonly string[]> {
+  try {
+    const parts = readParts(dataDir, { depth: 'log' });
+    const { members } = followMembership(membershipSources(parts)).membership;
+    const listed = [...(parts.backend.db?.members ?? []), ...members.values()];
+    return new Map(
+      listed.filter(({ clientUrls }) => clientUrls.length > 0).map(({ id, clientUrls }) => [id, clientUrls]),
+    );
+  } catch (error) {
+    if (!(error instanceof InspectorError) && (error as NodeJS.ErrnoException).code === undefined) throw error;
+    return new Map();
+  }
+}

@@ -1,0 +1,182 @@
+import path from 'node:path';
+import { RefusedError } from '../../../errors.ts';
+import type { FileOps } from '../../../system/file-ops.ts';
+import { listFiles, listTree, type TreeName } from '../../../system/tree.ts';
+import type { ApplyReport } from '../../../model/apply-report.ts';
+import { mayLink, ownerOf } from './backup.ts';
+import { otherFilesystem } from './build.ts';
+import { freePlace, placeFor } from './into.ts';
+import type { JournalState } from './journal.ts';
+import type { Found } from './run-steps.ts';
+import { mountOf } from './volumes.ts';
+import { isInside, isNearWork, realPlace, refuseInside, workFor } from './workplace.ts';
+import type { Job, LocalWorld } from './world.ts';
+
+/** @throws {RefusedError} `process-running`, naming it and how to stop it. */
+export function notInUse(dataDir: string, world: Pick<LocalWorld, 'useOf'>): Found {
+  const { users, hidden } = world.useOf(dataDir);
+  const [user, ...more] = users;
+  if (user !== undefined) {
+    const who = user.pid === null ? 'a process' : `${user.command ?? 'a process'} (pid ${user.pid})`;
+    throw new RefusedError(
+      'process-running',
+      `${who} has ${user.file} open${more.length > 0 ? `, and ${more.length} more` : ''}. Nothing changed.`,
+      user.stop.join('\n') || 'Stop the server that works on this directory, and whatever would start it again',
+    );
+  }
+  const unseen = hidden === 0 ? '' : ` (${hidden} processes of other users could not be looked into; no lock is held)`;
+  return `no process uses the directory${unseen}`;
+}
+
+/**
+ * Where the backup goes: one that was begun stays in its place, unless it is not whole and another one was requested.
+ * @throws {RefusedError} `backup-inside` when that is inside the data directory, or of what a run removes.
+ */
+export function backupFor(job: Job, begun: JournalState): string {
+  const { backupDir } = job.options;
+  const kept = keptBackup(job, begun);
+  if (kept !== null) return kept;
+  const place = path.join(backupDir === undefined ? job.work : path.resolve(backupDir), job.shortId);
+  refuseInside(place, job, '--backup-dir');
+  return place;
+}
+
+/** The backup that a run was cut off with, if this one continues it. */
+function keptBackup({ options }: Job, { state, backup, done }: JournalState): string | null {
+  const continues = state === 'applying' && (options.backupDir === undefined || done.includes('backup'));
+  return continues ? (backup?.path ?? null) : null;
+}
+
+/** Whether everything can be written to its place. */
+export function rightPlace(job: Job, begun: JournalState): Found {
+  const { dataDir, work, ops, world } = job;
+  const facts = ops.facts(dataDir);
+  if (facts?.kind === 'link')
+    throw new RefusedError(
+      'symlink',
+      `${dataDir} is a symbolic link that leads nowhere`,
+      'Name the data directory with --data',
+    );
+  if (job.options.into !== undefined) {
+    refuseInside(path.resolve(job.options.into), job, '--into');
+    return freePlace(job, path.resolve(job.options.into));
+  }
+  const place = backupFor(job, begun);
+  const owner = ownerOf(place, ops);
+  // The manifest names the directory as it was called then, and the disk may have moved since.
+  const isOwn = isInside(place, work) || (begun.state === 'applying' && begun.done.includes('backup'));
+  if (owner !== null && owner !== dataDir && !isOwn)
+    throw new RefusedError(
+      'backup-taken',
+      `${place} holds the backup of ${owner}, on which the same plan was applied`,
+      'Name another directory with --backup-dir: a backup is never written over',
+    );
+  const link = [work, place, path.dirname(place)].find((name) => ops.facts(name)?.kind === 'link');
+  if (link !== undefined)
+    throw new RefusedError(
+      'symlink',
+      `${link} is a symbolic link`,
+      'A backup must not lie behind a link: replace it with a directory, or name another one with --backup-dir',
+    );
+  if (facts !== null) {
+    const names = [{ path: '', facts }, ...(facts.kind === 'directory' ? listTree(dataDir, ops) : [])];
+    const mounted = job.plan.changes.find((change) => job.mounts.includes(change.path));
+    if (mounted !== undefined) throw otherFilesystem(path.join(dataDir, mounted.path));
+    for (const used of new Set([work, ...job.plan.changes.map((change) => workFor(job, change.path))]))
+      world.checkWritable(ops.facts(used)?.kind === 'directory' ? used : path.dirname(used));
+    refuseOwners(names, job);
+  }
+  return `the backup goes to ${place}`;
+}
+
+/** A server does not start if it cannot read the new files. */
+function refuseOwners(names: readonly TreeName[], { dataDir, world: { user } }: Job): void {
+  const other = names.find(({ facts }) => user && (facts.uid !== user.uid || !user.groups.includes(facts.gid)));
+  if (other === undefined) return;
+  const { uid, gid } = other.facts;
+  throw new RefusedError(
+    'not-possible',
+    `${path.join(dataDir, other.path)} belongs to user ${uid}, group ${gid}: only root can give files away`,
+    `Run it as root, or as that user: new files would belong to user ${user?.uid}. Nothing was changed`,
+  );
+}
+
+/** Room for the journal, the manifest and directories. */
+const SPARE_BYTES = 256 * 1024;
+
+/** What one filesystem, on which `directory` lies, has to take. */
+export interface Room extends Readonly<Pick<ApplyReport, 'neededBytes' | 'freeBytes'>> {
+  readonly directory: string;
+}
+
+/**
+ * What an apply writes, by filesystem: that of the result, then those of the backup and of other mount points in the
+ * data directory. What a run that was cut off has left takes no more room: it is kept, or removed first.
+ * @param begun Null if there is no place to look for that.
+ */
+export function roomsFor(job: Job, begun: JournalState | null): readonly Room[] {
+  const { plan, dataDir, ops, options } = job;
+  const { into, backupDir } = options;
+  const allocated = (file: string): number => ops.facts(path.join(dataDir, file))?.allocatedBytes ?? 0;
+  const mayShare = into === undefined && backupDir === undefined;
+  const isApart = (file: string): boolean => into === undefined && !isNearWork(job, file);
+  let [copies, built] = [0, 0];
+  const needs: [directory: string, bytes: number][] = [];
+  for (const { path: file } of plan.files) {
+    if (!mayShare || !mayLink(plan, file) || isApart(file)) copies += allocated(file);
+    // The result is checked as a whole directory, and a file on another filesystem cannot be linked into it.
+    if (isApart(file) && !plan.changes.some((change) => change.path === file)) built += allocated(file);
+  }
+  for (const { path: file, kind, bytesBefore, bytesAfter } of plan.changes) {
+    const bytes = kind === 'remove' ? 0 : allocated(file) + Math.max(0, (bytesAfter ?? 0) - (bytesBefore ?? 0));
+    built += bytes;
+    if (isApart(file)) needs.push([path.join(dataDir, mountOf(job.mounts, file) ?? ''), bytes]);
+  }
+  if (begun !== null) {
+    const kept = into === undefined ? keptBackup(job, begun) : placeFor(path.resolve(into), job).home;
+    copies = Math.max(0, copies - leftIn(kept, job));
+    if (into === undefined) built = Math.max(0, built - leftIn(job.staging, job));
+  }
+  const target = path.resolve(into ?? dataDir);
+  // An empty directory that takes the result may be a filesystem of its own.
+  const places = into === undefined ? [] : [path.dirname(target), target];
+  const isOwn = places.length > 0 && places.every((place) => ops.facts(place)?.kind === 'directory');
+  const home = isOwn ? target : path.dirname(into === undefined ? job.work : target);
+  const there = into === undefined && backupDir !== undefined ? existing(realPlace(backupDir), ops) : home;
+  const rooms = new Map<number | undefined, Room>();
+  for (const [place, bytes] of [[home, built], [there, copies], ...needs] as const) {
+    const device = ops.facts(place)?.device;
+    const room = rooms.get(device) ?? { directory: place, neededBytes: SPARE_BYTES, freeBytes: ops.freeBytes(place) };
+    rooms.set(device, { ...room, neededBytes: room.neededBytes + bytes });
+  }
+  return [...rooms.values()];
+}
+
+/** Bytes of the files in a directory. Those that are links to the data take none. */
+function leftIn(directory: string | null, { plan, dataDir, ops }: Job): number {
+  if (directory === null || ops.facts(directory)?.kind !== 'directory') return 0;
+  const data = new Set(plan.files.map((file) => ops.facts(path.join(dataDir, file.path))?.inode));
+  const own = listFiles(directory, ops).filter(({ facts }) => !data.has(facts.inode));
+  return own.reduce((sum, { facts }) => sum + facts.allocatedBytes, 0);
+}
+
+/** @throws {RefusedError} `no-space`. */
+export function enoughSpace(rooms: readonly Room[]): Found {
+  const short = rooms.find(({ freeBytes, neededBytes }) => freeBytes !== null && freeBytes < neededBytes);
+  if (short !== undefined)
+    throw new RefusedError(
+      'no-space',
+      `${short.freeBytes} bytes are free in ${short.directory}, about ${short.neededBytes} are needed`,
+      'Free some, or put the backup elsewhere with --backup-dir, or build the result elsewhere with --into',
+    );
+  const known = rooms.filter((room) => room.freeBytes !== null);
+  if (known.length === 0) return { ok: null, detail: 'free space is not known' };
+  const where = (room: Room): string => (rooms.length === 1 ? '' : ` in ${room.directory}`);
+  return known.map((room) => `${room.freeBytes} bytes free, ${room.neededBytes} needed${where(room)}`).join('; ');
+}
+
+/** The nearest directory that is there already. */
+function existing(directory: string, ops: FileOps): string {
+  const above = path.dirname(directory);
+  return ops.facts(directory) !== null || above === directory ? directory : existing(above, ops);
+}

@@ -1,0 +1,237 @@
+import path from 'node:path';
+import { byPrecedence, InspectorError, PartialError, RefusedError, UnreachableError } from '../../../errors.ts';
+import { makeDirectories } from '../../../system/durable.ts';
+import type { TreeFile } from '../../../system/tree.ts';
+import type { AppliedStep, ApplyRefusal, ApplyReport } from '../../../model/apply-report.ts';
+import type { CheckLine } from '../../../model/check-line.ts';
+import { type Backup, verifyBackup } from './backup.ts';
+import { buildResult, checkResult, otherFilesystem } from './build.ts';
+import { Journal, type JournalEvent, type JournalState } from './journal.ts';
+import { JOURNAL } from './workplace.ts';
+import type { Job, LocalWorld } from './world.ts';
+
+/** What a check that passed found; `ok` null if it could not be made. Empty: not worth a line. */
+export type Found = string | Pick<CheckLine, 'ok' | 'detail'>;
+
+/** Milliseconds since now. */
+function stopwatch({ nowMs }: LocalWorld): () => number {
+  const startedAt = nowMs();
+  return () => Math.round(nowMs() - startedAt);
+}
+
+/** The checks before anything is done. Each reports what it found, or throws what blocks the run; the others go on. */
+export class Checks {
+  private readonly lines: CheckLine[] = [];
+  private readonly thrown: InspectorError[] = [];
+  private readonly elapsedMs: () => number;
+
+  constructor(world: LocalWorld) {
+    this.elapsedMs = stopwatch(world);
+  }
+
+  /** The strongest first. */
+  get errors(): readonly InspectorError[] {
+    return this.thrown.toSorted((a, b) => byPrecedence(a.exitCode, b.exitCode));
+  }
+
+  /** What a preview says of them. */
+  get report(): Pick<ApplyReport, 'checks' | 'refusals' | 'durationMs'> {
+    return { checks: this.lines, refusals: this.errors.map(refusalOf), durationMs: this.elapsedMs() };
+  }
+
+  /** Whether it passed. */
+  async add(name: string, look: () => Found | Promise<Found>): Promise<boolean> {
+    try {
+      const found = await look();
+      if (typeof found !== 'string') this.lines.push({ name, ...found });
+      else if (found !== '') this.lines.push({ name, ok: true, detail: found });
+      return true;
+    } catch (cause) {
+      const error = systemFailure(cause, 'before');
+      if (!(error instanceof InspectorError)) throw error;
+      this.thrown.push(error);
+      this.lines.push({ name, ok: false, detail: error.message });
+      return false;
+    }
+  }
+}
+
+/** Called as each step begins, and as it ends with its result. */
+export type OnStep = (id: string, status: 'started' | 'done' | 'failed', step?: AppliedStep) => void;
+
+/** What a change would do, what blocks it, and the change itself, which relies on the checks made here. */
+export interface Prepared<Report> {
+  readonly preview: Report;
+  /** The strongest first; with one of them `run` does nothing but throw it. */
+  readonly errors: readonly InspectorError[];
+  run(onStep?: OnStep): Promise<Report>;
+}
+
+/** @throws {InspectorError} The strongest of what blocks it. */
+export function refuse({ errors: [error] }: { readonly errors: readonly InspectorError[] }): void {
+  if (error !== undefined) throw error;
+}
+
+/** An error as a report holds it. */
+export function refusalOf(error: InspectorError): ApplyRefusal {
+  const rule = 'rule' in error ? String(error.rule) : error.code.toLowerCase().replaceAll('_', '-');
+  return { rule, exit: error.exitCode, message: error.message, hint: error.hint };
+}
+
+/** A step as a report holds it. */
+export function stepOf(id: string, status: AppliedStep['status'], detail = '', durationMs = 0): AppliedStep {
+  return { id, kind: id, status, durationMs, detail };
+}
+
+/** What a step did, in a few words, and what its line in the journal holds besides. */
+interface Done {
+  readonly detail: string;
+  readonly status?: 'done' | 'already';
+  readonly noted?: object;
+}
+
+/**
+ * One run, its steps reported and timed. In place, each stands between two lines of the journal; `into` another place
+ * there is nothing to undo.
+ */
+export class Run<World extends LocalWorld = LocalWorld> {
+  readonly journal: Journal;
+  readonly taken: AppliedStep[] = [];
+  private readonly elapsedMs: () => number;
+  private backup: Backup | null = null;
+
+  constructor(
+    private readonly kind: 'apply' | 'undo' | 'into',
+    protected readonly job: Job<World>,
+    private readonly onStep: OnStep | undefined,
+  ) {
+    this.journal = Journal.read(job.journal, job.ops);
+    this.elapsedMs = stopwatch(job.world);
+  }
+
+  get state(): JournalState {
+    return this.journal.stateOf(this.job.plan.planId);
+  }
+
+  /** What a report says of the run so far. */
+  get soFar(): Pick<ApplyReport, 'steps' | 'durationMs'> {
+    return { steps: this.taken, durationMs: this.elapsedMs() };
+  }
+
+  /** Read back from the disk, once in a run. @throws {CorruptDataError} */
+  protected async wholeBackup(): Promise<Backup> {
+    return (this.backup ??= await verifyBackup(this.state.backup, this.job.plan.planId, this.job.ops));
+  }
+
+  note(event: JournalEvent): void {
+    const { plan, dataDir, options, world } = this.job;
+    const line = this.journal.append(plan.planId, world.now(), event);
+    if (options.caseDir === null) return;
+    // The lists of files are for machines.
+    const { at, plan: planId, ...words } = { ...line, result: undefined, from: undefined };
+    world.tell(options.caseDir, `${JSON.stringify({ at, plan: planId, dataDir, ...words })}\n`);
+  }
+
+  /** @param noted What the line that starts the step holds besides. */
+  async step(id: string, work: () => Promise<Done>, noted: object = {}): Promise<void> {
+    const elapsedMs = stopwatch(this.job.world);
+    const note = (event: string, more: object = {}): void => {
+      const name = this.kind === 'undo' ? `undo-${event}` : event;
+      if (this.kind !== 'into') this.note({ event: name, step: id, ...more } as unknown as JournalEvent);
+    };
+    const end = (status: AppliedStep['status'], detail: string): void => {
+      this.taken.push(stepOf(id, status, detail, elapsedMs()));
+      this.onStep?.(id, status === 'failed' ? 'failed' : 'done', this.taken.at(-1));
+    };
+    this.onStep?.(id, 'started');
+    let done: Done;
+    try {
+      note('started', noted);
+      done = await work();
+      note('done', { detail: done.detail, ...done.noted });
+    } catch (error) {
+      const detail = error instanceof Error ? error.message : String(error);
+      if (this.kind === 'apply') quietly(() => note('failed', { detail }));
+      end('failed', detail);
+      throw error;
+    }
+    end(done.status ?? 'done', done.detail);
+  }
+
+  /** Builds the result in `staging` and checks it there. */
+  async build(staging: string, unchanged: 'links' | 'copies'): Promise<void> {
+    const { job } = this;
+    let result: TreeFile[] = [];
+    await this.step('build', async () => {
+      result = await buildResult(job, staging, unchanged).catch((error: unknown) => {
+        throw (error as NodeJS.ErrnoException).code === 'EXDEV' ? otherFilesystem(job.dataDir) : error;
+      });
+      const removed = job.plan.changes.filter(({ kind }) => kind === 'remove').length;
+      const differ = `${job.plan.changes.length - removed} of ${result.length} files differ`;
+      return { detail: removed === 0 ? differ : `${differ}, ${removed} removed` };
+    });
+    await this.step('check', async () => {
+      return { detail: await checkResult(job, staging, result), noted: { result } };
+    });
+  }
+}
+
+/** Does what need not succeed: on a full disk even the line that says so may not fit. */
+function quietly(work: () => void): void {
+  try {
+    work();
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === undefined) throw error;
+  }
+}
+
+/** Runs `work` as the only run in `place`, a directory that is removed again if it was created for nothing. */
+export async function asOnlyRun<T>(place: string, world: LocalWorld, work: () => Promise<T>): Promise<T> {
+  const { ops } = world;
+  const isNew = ops.facts(place) === null;
+  let lock: { release(): void } | null = null;
+  try {
+    makeDirectories(ops, path.dirname(place), 0o755);
+    makeDirectories(ops, place, 0o700);
+    lock = world.lock(place);
+    return await work();
+  } catch (error) {
+    throw systemFailure(error, ops.facts(path.join(place, JOURNAL)) === null ? 'before' : 'within');
+  } finally {
+    lock?.release();
+    // Another run may have come into it by now: only an empty directory can be removed.
+    if (isNew) quietly(() => ops.removeDirectory(place));
+  }
+}
+
+const CONTINUES = 'Nothing is lost, and the next run continues where this one stopped.';
+const FREE_SPACE = `${CONTINUES} Free some space first`;
+const AS_OWNER = 'Run it as root, or as the user that owns the directory and the one above it';
+
+const WORDS: Readonly<Record<string, readonly [problem: string, hint: string]>> = {
+  ENOSPC: ['the disk is full', FREE_SPACE],
+  EDQUOT: ['the quota is used up', FREE_SPACE],
+  EROFS: [
+    'the filesystem is mounted read-only',
+    'Mount it writable (a failing disk remounts itself read-only: copy it first), or use --into',
+  ],
+  EACCES: ['no permission', AS_OWNER],
+  EPERM: ['not permitted', AS_OWNER],
+  EIO: [
+    'an I/O error',
+    'The disk may be failing: copy it with ddrescue, and work on the copy. Nothing that was there is gone',
+  ],
+};
+
+/** A system error in the operator's words: a refusal `before` anything was done, `within` a run a partial one. */
+export function systemFailure(error: unknown, when: 'before' | 'within'): unknown {
+  const { code, path: file } = error as NodeJS.ErrnoException;
+  if (error instanceof UnreachableError && when === 'within')
+    return new PartialError(error.message, `${CONTINUES} Give it a longer --timeout`, { cause: error });
+  if (error instanceof InspectorError || typeof code !== 'string') return error;
+  const [problem, hint] = WORDS[code] ?? [`${code} from the system`, `${CONTINUES} Remove the cause first`];
+  const message = `${problem}${file === undefined ? '' : ` at ${file}`}`;
+  return when === 'before'
+    ? new RefusedError('not-possible', `${message}; nothing was changed`, hint, { cause: error })
+    : new PartialError(message, hint, { cause: error });
+}

@@ -1,0 +1,168 @@
+import path from 'node:path';
+import { RefusedError, UsageError } from '../../../errors.ts';
+import { readSmallFile } from '../../../system/durable.ts';
+import { type FileOps, REAL_FILES } from '../../../system/file-ops.ts';
+import { isRecord } from '../../../model/is-record.ts';
+import type { RecoveryStatus } from '../../../model/apply-report.ts';
+import { type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
+import { MAX_PLAN_BYTES, parsePlan } from '../../../model/plan-schema.ts';
+import { plansOfEach } from '../plan/copies.ts';
+import { CASE_JOURNAL, planFiles, planIn } from '../case/case-files.ts';
+import { backupOf, Journal, jsonOf, type JournalLine, type JournalState } from './journal.ts';
+import { isBlocked } from './block-start.ts';
+import { swapState } from './swap.ts';
+import { THIS_MACHINE } from './volumes.ts';
+import { type ApplyOptions, workplaceAt } from './workplace.ts';
+import { type Placed, placePlan } from './world.ts';
+
+/** Where a plan stands on its data directory, from its journal. Only reads. */
+export function recoveryStatus(
+  plan: RecoveryPlan,
+  options: Pick<ApplyOptions, 'dataDir'>,
+  ops: FileOps = REAL_FILES,
+): RecoveryStatus {
+  const job = placePlan(plan, options, { ...THIS_MACHINE, ops });
+  const journaled = Journal.read(job.journal, ops).stateOf(plan.planId);
+  return {
+    planId: plan.planId,
+    dataDir: job.dataDir,
+    state: journaled.state,
+    lastStep: lastStep(job, journaled),
+    backup: backupOf(plan, journaled),
+    events: journaled.lines.map((line) => ({ at: line.at, event: line.event, detail: detailOf(line) })),
+  };
+}
+
+function lastStep(job: Placed, { state, swapStarted, lines }: JournalState): string | null {
+  const { swap } = job;
+  if ((state === 'applying' || state === 'undoing') && isBlocked(job, job.mainFile)) {
+    const [step, verb] = state === 'applying' ? ['swap', 'apply'] : ['restore', 'undo'];
+    return `${step}, cut off half-way: the server cannot start until you finish it with recover ${verb} --execute`;
+  }
+  if (state === 'applying' && swapStarted && swap.kind === 'directory') {
+    const live = path.join(job.dataDir, swap.path);
+    const found = swapState(job);
+    if (found === 'gap')
+      return `swap, cut off half-way: ${live} is absent. Finish before you start anything: recover apply --execute`;
+    if (found === 'foreign') return `swap, cut off half-way, and a new ${live} has appeared since`;
+  }
+  const last = lines.findLast((line) => line.event === 'done' || line.event === 'undo-done');
+  return last?.step ?? null;
+}
+
+function detailOf(line: JournalLine): string {
+  const lifted = (overrides: readonly string[] = []): string =>
+    overrides.length === 0 ? '' : `override ${overrides.join(', ')}`;
+  switch (line.event) {
+    case 'begin':
+      return [`on ${line.dataDir}, backup in ${line.backup}`, lifted(line.overrides)].filter(Boolean).join(', ');
+    case 'undo':
+      return line.manner.setAside === null ? '' : `what was there is kept in ${line.manner.setAside}`;
+    case 'undone':
+      return lifted(line.overrides);
+    case 'fenced':
+      return line.to;
+    default:
+      return [...('step' in line ? [line.step] : []), ...('detail' in line ? [line.detail] : [])].join(': ');
+  }
+}
+
+/** A plan of a case that can be undone or continued. */
+export interface Undoable extends Readonly<Pick<RecoveryStatus, 'planId' | 'dataDir' | 'state'>> {
+  readonly file: string;
+  /** When its journal was last written. */
+  readonly at: string | null;
+  readonly backup: string | null;
+}
+
+/** The plans of a case that were begun, newest first. Those whose directory is elsewhere are left out. */
+export async function undoable(caseDir: string): Promise<Undoable[]> {
+  const found: Undoable[] = [];
+  for (const file of planFiles(caseDir)) {
+    const plan = await planIn(file);
+    if (plan === null) continue; // it must not hide the others
+    for (const disk of plansOfEach(plan)) {
+      const place = directoryOf(disk, plan, caseDir);
+      if (place === undefined) continue;
+      const { planId, dataDir, state, events, backup } = recoveryStatus(disk, { dataDir: place });
+      if (state === 'planned') continue;
+      found.push({ planId, file, dataDir, state, at: events.at(-1)?.at ?? null, backup: backup?.path ?? null });
+    }
+  }
+  return found.sort((a, b) => ((a.at ?? '') < (b.at ?? '') ? 1 : -1));
+}
+
+/** The plans of a case that were begun on a disk that is no longer there. */
+export async function lostPlans(caseDir: string): Promise<UsageError[]> {
+  const plans = await Promise.all(planFiles(caseDir).map((file) => planIn(file)));
+  return plans.flatMap((plan) => {
+    const dataDir = plan === null ? null : lostDirectory(plan, caseDir);
+    return plan === null || dataDir === null ? [] : [journalLost(plan, dataDir)];
+  });
+}
+
+/** Where one disk of a plan lies, if known. With several, only the plan says: the case's journal has one directory. */
+export function directoryOf(disk: RecoveryPlan, { copies }: RecoveryPlan, caseDir: string | null): string | undefined {
+  const isOne = copies === undefined || disk.dataDir === null;
+  return (isOne && caseDir !== null ? lastDirectory(disk, caseDir) : disk.dataDir) ?? undefined;
+}
+
+const MAX_CASE_BYTES = 64 * 1024 ** 2;
+
+/** Where the plan was applied: the directory that the case's own copy of the journal names last, else the plan's. */
+export function lastDirectory(plan: RecoveryPlan, caseDir: string): string | null {
+  return recordedDirectory(plan, caseDir) ?? plan.dataDir;
+}
+
+/** Where the case says that a plan was begun, if its journal is no longer there: the disk was moved or unmounted. */
+export function lostDirectory(plan: RecoveryPlan, caseDir: string): string | null {
+  const dataDir = plan.copies === undefined ? recordedDirectory(plan, caseDir) : null;
+  return dataDir !== null && recoveryStatus(plan, { dataDir }).state === 'planned' ? dataDir : null;
+}
+
+/** The error for a plan whose journal is not in {@link lostDirectory}. */
+export function journalLost(plan: RecoveryPlan, dataDir: string): UsageError {
+  return new UsageError(
+    `plan ${shortPlanId(plan)} was begun on ${dataDir}, and its journal is no longer there`,
+    'If the disk was moved or mounted elsewhere, name the data directory with --data. ' +
+      `If only the data directory was moved, move ${path.basename(dataDir)}.ri next to it first`,
+  );
+}
+
+function recordedDirectory(plan: RecoveryPlan, caseDir: string): string | null {
+  let text = '';
+  try {
+    text = readSmallFile(REAL_FILES, path.join(caseDir, CASE_JOURNAL), MAX_CASE_BYTES)?.toString('utf8') ?? '';
+  } catch {
+    // The journal beside the data is the one that counts; this copy is for people.
+  }
+  for (const line of text.split('\n').toReversed()) {
+    const value = jsonOf(line);
+    if (isRecord(value) && value['plan'] === plan.planId && typeof value['dataDir'] === 'string')
+      return value['dataDir'];
+  }
+  return null;
+}
+
+/**
+ * The plan that was last begun on a data directory, from its backup: an undo needs nothing else.
+ * @throws {RefusedError} `nothing-to-undo` when none was, or its backup is not there.
+ */
+export async function planBeside(dataDir: string): Promise<RecoveryPlan> {
+  const at = workplaceAt(dataDir);
+  const begun = Journal.read(at.journal, REAL_FILES).lines.findLast((line) => line.event === 'begin');
+  if (begun === undefined)
+    throw new RefusedError(
+      'nothing-to-undo',
+      `no plan was begun on ${at.dataDir}`,
+      'Name the directory as it was given to recover apply',
+    );
+  const file = path.join(begun.backup, 'plan.json');
+  const bytes = readSmallFile(REAL_FILES, file, MAX_PLAN_BYTES);
+  if (bytes !== null) return parsePlan(bytes.toString('utf8'), file);
+  throw new RefusedError(
+    'nothing-to-undo',
+    `the backup of plan ${begun.plan.slice(0, 6)} holds no plan: it was cut off, and nothing was changed`,
+    'Name the plan file: raft-inspector recover undo <plan.json>',
+  );
+}

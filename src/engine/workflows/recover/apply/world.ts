@@ -1,0 +1,162 @@
+import fs from 'node:fs';
+import path from 'node:path';
+import { DataLock } from '../../../raft/adapters/data-lock.ts';
+import { thisHost } from '../../../raft/adapters/host-facts.ts';
+import { InspectorError, RefusedError } from '../../../errors.ts';
+import type { StoreName } from '../../../model/member-report.ts';
+import type { AskOthers } from '../../../model/other-voters.ts';
+import { type RecoveryPlan, shortPlanId, type Swap } from '../../../model/plan.ts';
+import type { MemberReading } from '../../../model/reading.ts';
+import { LOCK_FILE } from '../../../raft/native/layout.ts';
+import { openPlaces } from '../../../places/open.ts';
+import { CASE_JOURNAL } from '../case/case-files.ts';
+import { memberOps } from '../plan/scope.ts';
+import { targetOfKind } from '../../../products/targets.ts';
+import { useOf } from '../../../places/directory-use.ts';
+import { Journal } from './journal.ts';
+import { type Machine, THIS_MACHINE } from './volumes.ts';
+import { type ApplyOptions, followLink, workplaceOf } from './workplace.ts';
+
+/** This machine, which is all that an undo needs. Tests put their own in its place. */
+export type LocalWorld = Readonly<typeof REAL_WORLD>;
+
+/**
+ * What an apply needs besides: the other members of the cluster. There is no default for it, so that no caller leaves
+ * the question out by mistake.
+ */
+export interface ApplyWorld extends LocalWorld {
+  /** The client addresses of members, by id, as far as a data directory has them. */
+  clientAddresses(dataDir: string): ReadonlyMap<string, readonly string[]>;
+  readonly askOthers: AskOthers;
+}
+
+export const REAL_WORLD = {
+  ...THIS_MACHINE,
+  now: (): Date => new Date(),
+  /** Monotonic milliseconds. */
+  nowMs: (): number => performance.now(),
+  useOf,
+  /** The user whose files these will be; null for root, which can give them to anyone. */
+  user: thisUser(),
+  /** One run at a time works on one data directory. @throws {RefusedError} `apply-running`. */
+  lock(work: string): { release(): void } {
+    try {
+      const lock = DataLock.take(work);
+      removeOrphans(work);
+      return lock;
+    } catch (error) {
+      if (!(error instanceof RefusedError)) throw error;
+      throw new RefusedError(
+        'apply-running',
+        `another run is using this directory (${error.reason})`,
+        'Wait until it has ended; if it hangs, stop it and run this again: it continues where that one stopped',
+        { cause: error },
+      );
+    }
+  },
+  targetOf: targetOfKind,
+  /** Which member the data belongs to; null when it cannot be read. */
+  async identify(
+    dataDir: string,
+  ): Promise<{ store: StoreName; clusterId: string | null; memberId: string | null } | null> {
+    return (await readingOf(dataDir, 'report'))?.report ?? null;
+  },
+  /** Whether clients have written since a plan was applied; null if the log does not show it. */
+  async hasWritesSince(dataDir: string, plan: Pick<RecoveryPlan, 'outcome' | 'target'>): Promise<boolean | null> {
+    const reading = await readingOf(dataDir, 'records');
+    return reading === null ? null : hasWrites(reading, plan);
+  },
+  /** The copy of a journal line that the case keeps, for people. */
+  tell(caseDir: string, line: string): void {
+    try {
+      if (fs.existsSync(caseDir)) fs.appendFileSync(path.join(caseDir, CASE_JOURNAL), line, { mode: 0o600 });
+    } catch {
+      // The journal beside the data is the one that counts; a case on a full disk must not stop a recovery.
+    }
+  },
+};
+
+function thisUser(): { uid: number; groups: readonly number[] } | null {
+  const uid = process.geteuid?.() ?? 0;
+  return uid === 0 ? null : { uid, groups: [process.getegid?.() ?? -1, ...(process.getgroups?.() ?? [])] };
+}
+
+/** One plan at work on one data directory: what every step of an apply or undo goes by. */
+export type Job<World extends LocalWorld = LocalWorld> = Readonly<ReturnType<typeof jobOf<World>>>;
+
+/** A plan, where its data is, and how its result is swapped in there. */
+export type Placed = Readonly<ReturnType<typeof placePlan>>;
+
+export function placePlan(plan: RecoveryPlan, options: Pick<ApplyOptions, 'dataDir' | 'named'>, machine: Machine) {
+  const at = workplaceOf(plan, options, machine);
+  const begun = Journal.read(at.journal, machine.ops).stateOf(plan.planId);
+  // Earlier versions swapped a directory by two renames. Such a swap is finished the way it was begun.
+  const isOfEarlier = begun.state === 'applying' && begun.swapStarted && !begun.byFile;
+  const swap: Swap = isOfEarlier ? plan.swap : { kind: 'files' };
+  return {
+    ...at,
+    plan,
+    /** File by file, unless an earlier version has begun to swap a directory. */
+    swap,
+    /** The file that the start blocker replaces during a swap of files that only work together; otherwise null. */
+    blocked: plan.swap.kind === 'directory' ? at.mainFile : null,
+    /** The machine's, in which the data directory holds the member of the plan and nothing else. */
+    ops: memberOps(plan, at.dataDir, machine.ops),
+  };
+}
+
+export function jobOf<World extends LocalWorld>(plan: RecoveryPlan, options: ApplyOptions, world: World) {
+  return {
+    ...placePlan(plan, options, world),
+    /** Of the plan, as messages and directories name it. */
+    shortId: shortPlanId(plan),
+    options: options.into === undefined ? options : { ...options, into: followLink(options.into) },
+    world,
+    /** Rules that were lifted, now or for the plan. */
+    lifted: new Set([...options.overrides, ...plan.overrides.map((override) => override.rule)]),
+  };
+}
+
+/** For an apply to a copy, which harms no cluster: no address is contacted. */
+export const OFFLINE_WORLD: ApplyWorld = {
+  ...REAL_WORLD,
+  clientAddresses: () => new Map(),
+  askOthers: ({ voters }) =>
+    Promise.resolve(voters.map(({ id }) => ({ id, life: 'silent', address: null, detail: '' }))),
+};
+
+/** The file that a run wrote before it linked it as the lock, and left when it was killed in between. */
+function removeOrphans(work: string): void {
+  for (const name of fs.readdirSync(work)) {
+    const pid = new RegExp(`^${LOCK_FILE}(?:\\.stale)?\\.(\\d+)$`).exec(name)?.[1];
+    if (pid !== undefined && thisHost.startTicksOf(Number(pid)) === null)
+      fs.rmSync(path.join(work, name), { force: true });
+  }
+}
+
+async function readingOf(dataDir: string, need: 'report' | 'records'): Promise<MemberReading | null> {
+  try {
+    const [member] = await openPlaces([dataDir], { depth: 'log', need });
+    return member?.kind === 'reading' ? member.reading : null;
+  } catch (error) {
+    if (error instanceof InspectorError) return null;
+    throw error;
+  }
+}
+
+/** A server that only started has written entries of its own: its term, its configuration, its attributes. */
+function hasWrites(reading: MemberReading, plan: Pick<RecoveryPlan, 'outcome' | 'target'>): boolean | null {
+  const { report } = reading;
+  const { index, term } = plan.outcome.lastEntry;
+  // A newer snapshot may cover writes that are no longer in the log.
+  if (report.snapshots.some((snapshot) => snapshot.index > index)) return null;
+  const kind = targetOfKind(plan.target);
+  let isJoined =
+    report.log.entries === 0 && report.snapshots.some((snapshot) => snapshot.index === index && snapshot.term === term);
+  for (const record of reading.records({ from: index })) {
+    if (record.type === 'damage') return null;
+    if (record.index === index) isJoined = record.term === term;
+    else if (!['noop', 'confChange'].includes(record.kind) && kind.isHousekeeping?.(record.data) !== true) return true;
+  }
+  return isJoined ? false : null;
+}

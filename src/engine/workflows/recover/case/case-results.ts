@@ -1,0 +1,72 @@
+import fs from 'node:fs';
+import path from 'node:path';
+import { replaceDurably } from '../../../system/durable.ts';
+import { REAL_FILES } from '../../../system/file-ops.ts';
+import type { RecoveryPlan } from '../../../model/plan.ts';
+import type { RehearsalReport, VerifyReport } from '../../../model/verify-report.ts';
+import { mayKeepIn } from './case-files.ts';
+
+/** What `recover rehearse` and `recover verify` leave in the case directory. */
+export const REHEARSAL_FILE = 'rehearsal.json';
+export const VERIFICATION_FILE = 'verification.json';
+const MAX_BYTES = 8 * 1024 ** 2;
+
+interface Results {
+  readonly [REHEARSAL_FILE]: RehearsalReport;
+  readonly [VERIFICATION_FILE]: VerifyReport;
+}
+
+/**
+ * Keeps a result in a case that exists, and says whether it could; the one before is replaced. What was found out does
+ * not hang on it.
+ */
+export function keepResult<Name extends keyof Results>(caseDir: string, name: Name, report: Results[Name]): boolean {
+  if (!mayKeepIn(caseDir)) return false;
+  try {
+    replaceDurably(REAL_FILES, path.join(caseDir, name), `${JSON.stringify(report, null, 2)}\n`, 0o600);
+    return true;
+  } catch {
+    // A full disk or a read-only case must not hide the result.
+    return false;
+  }
+}
+
+/**
+ * The last result about this very plan; null when there is none that can be read. The time is that of the file: it was
+ * written at the end.
+ */
+export function resultOf<Name extends keyof Results>(
+  caseDir: string | null,
+  name: Name,
+  { planId }: Pick<RecoveryPlan, 'planId'>,
+): { readonly at: Date; readonly report: Partial<Results[Name]> } | null {
+  try {
+    const file = path.join(caseDir ?? '', name);
+    const stat = fs.statSync(file);
+    if (caseDir === null || !stat.isFile() || stat.size > MAX_BYTES) return null;
+    const report = JSON.parse(fs.readFileSync(file, 'utf8')) as Partial<Results[Name]> | null;
+    return report?.planId === planId ? { at: stat.mtime, report } : null;
+  } catch {
+    return null;
+  }
+}
+
+/** When this very plan was rehearsed, and what came of it; a plan may be applied unrehearsed, and then that is said. */
+export function lastRehearsal(plan: RecoveryPlan, caseDir: string | null): { ok: boolean | null; detail: string } {
+  const found = resultOf(caseDir, REHEARSAL_FILE, plan);
+  const verdict = found?.report.verdict;
+  if (found === null || verdict === undefined) return { ok: null, detail: 'not rehearsed' };
+  const isPassed = verdict === 'pass';
+  return { ok: isPassed || null, detail: `rehearsed ${found.at.toISOString()}${isPassed ? '' : `: ${verdict}`}` };
+}
+
+/** The state that a rehearsal of this very plan ended with; null when none passed. */
+export function passedRehearsal(
+  caseDir: string,
+  plan: Pick<RecoveryPlan, 'planId'>,
+): Pick<RehearsalReport, 'stateHash' | 'revision' | 'compactRevision'> | null {
+  const report = resultOf(caseDir, REHEARSAL_FILE, plan)?.report;
+  if (report?.verdict !== 'pass') return null;
+  const { stateHash = null, revision = null, compactRevision = null } = report;
+  return { stateHash, revision, compactRevision };
+}

@@ -1,0 +1,202 @@
+import type { LogIndex, Term } from '../../../raft/core/types.ts';
+import type { Evidence } from '../../../model/evidence.ts';
+import type { MemberReport } from '../../../model/member-report.ts';
+import type { IndexRange } from '../../../model/pick-report.ts';
+import type { PairComparison } from './divergence.ts';
+import { describeRivals, rivalLineages } from './rival-lineages.ts';
+import { isStateComparable, stateDifference } from './states.ts';
+
+export interface ComparedPair {
+  a: string;
+  b: string;
+  commonPrefixEnd: LogIndex | null;
+  divergesAt: LogIndex | null;
+  aTerm: number | null;
+  bTerm: number | null;
+  onlyInA: IndexRange | null;
+  onlyInB: IndexRange | null;
+}
+
+/** A property of Raft as far as the disks show it; `holds` null when they cannot. */
+export interface Invariant {
+  name: string;
+  holds: boolean | null;
+  where: string;
+}
+
+/** The answer of `recover compare`. */
+export interface CompareReport {
+  pairs: ComparedPair[];
+  invariants: Invariant[];
+}
+
+/** Pairs and the properties that must hold across members of one cluster (Raft Figure 3). */
+export function compareMembers(evidences: readonly Evidence[], pairs: readonly PairComparison[]): CompareReport {
+  return {
+    pairs: pairs.map(({ a, b, commonPrefixEnd, divergesAt, aTerm, bTerm, onlyInA, onlyInB }) => ({
+      a,
+      b,
+      commonPrefixEnd,
+      divergesAt,
+      aTerm,
+      bTerm,
+      onlyInA,
+      onlyInB,
+    })),
+    invariants: [
+      oneCluster(evidences),
+      logMatching(pairs),
+      committedAgree(evidences, pairs),
+      contiguous(evidences),
+      termsNeverFall(evidences),
+      commitInLog(evidences),
+      oneVotePerTerm(evidences),
+      statesEqual(evidences),
+    ],
+  };
+}
+
+function verdict(name: string, broken: readonly string[], fine: string): Invariant {
+  return { name, holds: broken.length === 0, where: broken.length === 0 ? fine : broken.join('; ') };
+}
+
+function oneCluster(evidences: readonly Evidence[]): Invariant {
+  const ids = new Set(evidences.map((evidence) => evidence.report.clusterId).filter((id) => id !== null));
+  if (ids.size === 0) return { name: 'one-cluster', holds: null, where: 'the store keeps no cluster id' };
+  if (ids.size > 1) return verdict('one-cluster', [[...ids].join(', ')], '');
+  const rivals = rivalLineages(evidences.map(({ report }) => report));
+  return verdict('one-cluster', rivals.length > 0 ? [describeRivals(rivals)] : [], `${[...ids][0]}`);
+}
+
+/** Equal index and term mean equal entries, and equal logs up to there (Raft §5.3). */
+function logMatching(pairs: readonly PairComparison[]): Invariant {
+  const broken = pairs
+    .filter((pair) => pair.conflict)
+    .map((pair) => `${pair.a} and ${pair.b} differ in entry ${pair.conflict?.index} of term ${pair.conflict?.term}`);
+  const rejoined = pairs.filter(
+    (pair) =>
+      pair.divergesAt !== null &&
+      pair.reordered.length === 0 &&
+      pair.conflict === null &&
+      pair.onlyInA === null &&
+      pair.onlyInB === null,
+  );
+  broken.push(
+    ...rejoined.map(
+      (comparison) => `${comparison.a} and ${comparison.b} part at ${comparison.divergesAt} and agree later`,
+    ),
+  );
+  const reordered = pairs.filter((pair) => pair.reordered.length > 0);
+  const note =
+    reordered.length > 0
+      ? `servers in another order at ${reordered[0]?.reordered.map((configuration) => configuration.index).join(', ')}: harmless`
+      : 'equal (index, term), equal entry';
+  return verdict('log-matching', broken, note);
+}
+
+/** Where logs part, at most one side can know its entry committed (Raft §5.4.3). */
+function committedAgree(evidences: readonly Evidence[], pairs: readonly PairComparison[]): Invariant {
+  const reports = new Map(evidences.map(({ report }) => [report.label, report]));
+  const broken = pairs
+    .filter(({ a, b, splitsAt }) => {
+      const [own, other] = [reports.get(a), reports.get(b)];
+      if (splitsAt === null || own === undefined || other === undefined) return false;
+      const from = Math.max(firstOfOwnBranch(own), firstOfOwnBranch(other));
+      const floor = Math.min(own.commitFloor, other.commitFloor);
+      if (splitsAt >= from) return splitsAt <= floor;
+      // They part among leftover entries, so what counts is whether they agree behind those.
+      return floor >= from && termAt(own, floor) !== termAt(other, floor);
+    })
+    .map(({ a, b, splitsAt }) => `${a} and ${b} both know different entries committed from ${splitsAt} on`);
+  return verdict('committed-entries-agree', broken, 'no two members know different entries committed');
+}
+
+/**
+ * hashicorp/raft keeps the old log when it installs a leader's snapshot. Entries before a gap, or up to a snapshot that
+ * the log does not lead to, may be those of a deposed leader, and the snapshot does not prove them committed.
+ */
+function firstOfOwnBranch(report: MemberReport): LogIndex {
+  if (report.hardState.commitIndex !== null) return 0;
+  const installed = report.snapshots.filter(
+    ({ index, term, status }) => status !== 'bad' && termAt(report, index) !== term,
+  );
+  return Math.max(report.log.firstIndex, ...installed.map(({ index }) => index + 1));
+}
+
+function termAt({ log }: MemberReport, index: LogIndex): Term | undefined {
+  return log.termRuns.find(({ first, last }) => first <= index && index <= last)?.term;
+}
+
+function contiguous(evidences: readonly Evidence[]): Invariant {
+  const broken = evidences.flatMap(({ report }) =>
+    report.damage
+      .filter((range) => range.fromIndex !== null)
+      .map(
+        (range) =>
+          `${report.label} lacks ${range.fromIndex}${range.toIndex === range.fromIndex ? '' : `-${range.toIndex ?? '?'}`}`,
+      ),
+  );
+  const gaps = evidences
+    .filter(({ report: { log } }) => log.entries !== log.lastIndex - log.firstIndex + 1)
+    .map((evidence) => `${evidence.report.label} has holes`);
+  return verdict('contiguous', [...broken, ...gaps], 'no holes');
+}
+
+function termsNeverFall(evidences: readonly Evidence[]): Invariant {
+  const broken = evidences.flatMap(({ report }) =>
+    report.log.termRuns.flatMap((run, at) =>
+      at > 0 && run.term < (report.log.termRuns[at - 1]?.term ?? 0) ? [`${report.label} at ${run.first}`] : [],
+    ),
+  );
+  return verdict('terms-never-fall', broken, 'within each log');
+}
+
+function commitInLog(evidences: readonly Evidence[]): Invariant {
+  const broken = evidences
+    .filter(({ report }) => report.commitFloor > report.lastEntry.index)
+    .map(
+      ({ report }) =>
+        `${report.label} knows ${report.commitFloor} committed, its log ends at ${report.lastEntry.index}`,
+    );
+  return verdict('commit-within-log', broken, 'applied and committed entries are in the log');
+}
+
+/**
+ * Two members can vote differently in a term; a member that leads it has a majority, so at most one of its name can
+ * win.
+ */
+function oneVotePerTerm(evidences: readonly Evidence[]): Invariant {
+  const broken: string[] = [];
+  const known = new Map<string, { label: string; votedFor: string }>();
+  for (const { report } of evidences) {
+    const { votedFor, currentTerm } = report.hardState;
+    if (votedFor === null || report.memberId === null) continue;
+    const before = known.get(`${report.memberId} ${currentTerm}`);
+    if (before && before.votedFor !== votedFor)
+      broken.push(`${before.label} and ${report.label} are one member, with two votes in term ${currentTerm}`);
+    known.set(`${report.memberId} ${currentTerm}`, { label: report.label, votedFor });
+  }
+  return verdict('one-vote-per-term', broken, 'each member voted once in its current term');
+}
+
+/**
+ * State machines that applied the same entries are equal (Raft §5.4.3), by the rule that `recover pick` judges them by.
+ */
+function statesEqual(evidences: readonly Evidence[]): Invariant {
+  const reports = evidences
+    .map((evidence) => evidence.report)
+    .filter((report) => report.state !== null && report.appliedIndex !== null);
+  const pairs = reports.flatMap((a, at) => reports.slice(at + 1).map((b) => ({ a, b, how: stateDifference(a, b) })));
+  const broken = pairs.flatMap(({ a, b, how }) => (how === null ? [] : [`${a.label} and ${b.label} ${how}`]));
+  const compared = pairs.filter(({ a, b }) => isStateComparable(a, b));
+  if (broken.length > 0 || compared.length > 0)
+    return verdict(
+      'states-equal',
+      broken,
+      `at ${[...new Set(compared.map(({ a }) => a.state?.revision ?? a.appliedIndex))].join(', ')}`,
+    );
+  const where = reports.some((report) => report.state?.hash != null)
+    ? 'no two state machines stand at the same revision'
+    : 'no state was read';
+  return { name: 'states-equal', holds: null, where };
+}

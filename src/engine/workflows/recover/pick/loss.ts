@@ -1,0 +1,380 @@
+import type { LogIndex } from '../../../raft/core/types.ts';
+import type { DoubtSummary, Evidence } from '../../../model/evidence.ts';
+import type { LossReport, LossVerdict } from '../../../model/pick-report.ts';
+import type { OperatorFacts } from './facts.ts';
+import { listOf } from './present-quorum.ts';
+import type { ProofReport } from './proof.ts';
+import type { Ranking } from './rank.ts';
+import type { Survey } from './survey.ts';
+import { lastHeld, type SurveyedMember, termAt } from './surveyed-member.ts';
+
+const VERDICTS: Record<ProofReport['proof'], LossVerdict> = {
+  proven: 'none',
+  'proven-if-torn': 'none',
+  conditional: 'possible',
+  bounded: 'possible',
+  'best-effort': 'unknown',
+};
+
+/** Something committed that the source lacks for certain. */
+interface CertainLoss {
+  from: LogIndex;
+  to: LogIndex | null;
+  statement: string;
+}
+
+export interface LossQuestion {
+  source: Survey;
+  /** All disks of the cluster, the source among them. */
+  kin: readonly Survey[];
+  ranking: Ranking;
+  proof: ProofReport;
+  facts: OperatorFacts;
+  running: readonly string[];
+  /** Names of voters that were not read. */
+  unread: readonly string[];
+  /** How many of the disks read belong to a server that is not identified. */
+  nameless: number;
+  /** How a key from the data may be shown. */
+  showKey: (key: string) => string;
+  /** Set where the floor does not show how far the source's entries are the committed ones. */
+  safeTo?: LogIndex;
+}
+
+/** What recovering from the source loses, in numbers and in the operator's words. */
+export function assessLoss(question: LossQuestion): LossReport {
+  const { source, ranking, facts, running } = question;
+  const { member } = source;
+  // Never proven while a member runs: it may acknowledge more this very moment.
+  const proof: ProofReport['proof'] = running.length > 0 ? 'best-effort' : question.proof.proof;
+  const floor = ranking.floor.index;
+  const reach = reachOf(source);
+  const certain = certainLoss(source, ranking, facts);
+  const safeTo = question.safeTo ?? Math.min(floor, reach);
+  const last = Math.max(lastHeld(member).index, safeTo);
+  const inDoubt = last > safeTo ? { from: safeTo + 1, to: last, entries: last - safeTo } : null;
+  const base = { floor, safeTo, inDoubt };
+  if (certain) {
+    return {
+      verdict: 'certain',
+      proof: 'certain-loss',
+      statement: certain.statement,
+      why: certainWhy(question),
+      ...base,
+      missing: { from: certain.from, to: certain.to },
+    };
+  }
+  const missing =
+    proof === 'bounded'
+      ? question.proof.missing
+      : proof === 'best-effort' && question.proof.unclear === undefined
+        ? { from: last + 1, to: null }
+        : null;
+  return {
+    verdict: VERDICTS[proof],
+    proof,
+    statement: statementOf(proof, question, base, missing),
+    why: whyOf(proof, question),
+    ...base,
+    missing,
+  };
+}
+
+/**
+ * How far a disk reaches: what a sound state machine applied is not lost where the log ends earlier, nor are whole
+ * entries behind damage that join it.
+ */
+export function reachOf({ member }: Survey): LogIndex {
+  return Math.max(lastHeld(member).index, member.appliedIndex ?? 0);
+}
+
+function certainLoss(source: Survey, ranking: Ranking, facts: OperatorFacts): CertainLoss | null {
+  const { member, evidence } = source;
+  const reach = reachOf(source);
+  const { label } = member;
+  const seen = facts.seenRevision;
+  const end = evidence.report.revisionAtEnd;
+  if (seen !== undefined && end !== null && seen > end) {
+    const lost = lostWords('Revision', end + 1, seen);
+    return { from: reach + 1, to: null, statement: lost(`you saw ${seen}, and ${label}'s log ends at ${end}`) };
+  }
+  for (const position of facts.acked ?? []) {
+    const own = termAt(member, position.index);
+    if (position.index > reach || (own !== null && own !== position.term)) {
+      const from = Math.min(reach + 1, position.index);
+      return {
+        from,
+        to: position.index,
+        statement:
+          `Entry ${position.index} of term ${position.term} is lost: ` +
+          `a client saw it acknowledged, and ${label} does not hold it.`,
+      };
+    }
+  }
+  const { floor } = ranking;
+  const held = floor.index <= member.last.index ? termAt(member, floor.index) : null;
+  if (floor.index <= reach && (held === null || floor.term === null || held === floor.term)) return null;
+  const from = Math.min(reach + 1, floor.index);
+  const lost = lostWords('Entry', from, floor.index);
+  const by = floor.provenBy.length > 0 ? `${listOf(floor.provenBy)} ${prove(floor.provenBy)}` : 'you saw';
+  const has = reach < floor.index ? `ends at ${reach}` : 'holds another entry there';
+  return { from, to: floor.index, statement: lost(`${by} ${floor.index} committed, and ${label} ${has}`) };
+}
+
+/** `Entries 71-92 are lost: <why>. Another disk may still hold them.` */
+export function lostWords(what: 'Entry' | 'Revision', from: number, to: number, other = 'Another disk') {
+  const many = what === 'Entry' ? 'Entries' : 'Revisions';
+  const [subject, it] = from === to ? [`${what} ${from} is`, 'it'] : [`${many} ${from}-${to} are`, 'them'];
+  return (why: string): string => `${subject} lost: ${why}. ${other} may still hold ${it}.`;
+}
+
+function certainWhy({ ranking }: LossQuestion): string {
+  const by = ranking.floor.provenBy;
+  return by.length > 0
+    ? `no disk that can be started holds all that ${listOf(by)} ${prove(by)} committed`
+    : 'no disk that was read holds all that you saw committed';
+}
+
+function prove(members: readonly string[]): string {
+  return members.length === 1 ? 'proves' : 'prove';
+}
+
+function counted(question: LossQuestion): string {
+  const weakest = question.proof.weakest;
+  if (weakest?.counted === 0 && question.nameless > 0)
+    return (
+      `${question.nameless} ${question.nameless === 1 ? 'disk' : 'disks'} read, but not which of the ` +
+      `${weakest.voters} voters wrote ${question.nameless === 1 ? 'it' : 'them'}`
+    );
+  return weakest ? `${weakest.counted} of ${weakest.voters} voters read` : 'no configuration could be read';
+}
+
+function aloneWords({ member }: Survey): string {
+  const from = aloneSince(member);
+  return from === null
+    ? `${member.label} is the only voter its data has ever known, so everything committed is on it`
+    : `${member.label} is the only voter since ${from}: nothing committed from there on is missing. If ` +
+        'a recovery made it so, only the disks of the earlier voters show whether they held more';
+}
+
+/** Where a cluster of several became one of one; null where it always was. */
+function aloneSince({ configurations }: SurveyedMember): LogIndex | null {
+  const shared = configurations.findLast((configuration) => configuration.voters.length > 1);
+  return shared === undefined
+    ? null
+    : (configurations.find((configuration) => configuration.index > shared.index)?.index ?? null);
+}
+
+/** There never was another disk to read. */
+function isOnlyVoter({ source, proof }: LossQuestion): boolean {
+  return proof.weakest?.voters === 1 && source.member.role === 'voter' && proof.leftBehind === undefined;
+}
+
+/** Only what starts is called whole; a log can be complete on a disk that is not. */
+function logWords({ proof, kin }: LossQuestion, many: number): string {
+  const isWhole = kin
+    .filter((survey) => proof.counted.includes(survey.member.label))
+    .every((survey) => survey.assessment.isWhole);
+  if (isWhole) return many === 2 ? 'both whole' : 'all whole';
+  return many === 2 ? 'and it is known where both logs ended' : 'and it is known where all their logs ended';
+}
+
+function whyOf(proof: ProofReport['proof'], question: LossQuestion): string {
+  const { running, source } = question;
+  if (running.length > 0)
+    return (
+      `${listOf(running)} ${running.length === 1 ? 'is' : 'are'} running: the data may ` +
+      `have changed since it was read`
+    );
+  const many = question.proof.weakest?.counted ?? 0;
+  switch (proof) {
+    case 'proven':
+      if (question.proof.weakest?.voters === 1) return aloneWords(source);
+      return (
+        `${counted(question)}, ${logWords(question, many)}: no committed entry can ` +
+        `be missing from the ${many === 2 ? 'newer' : 'newest'} of them`
+      );
+    case 'proven-if-torn':
+      return (
+        `${counted(question)}; this holds if the unfinished last record was never acknowledged. ` +
+        'That is the usual case, but damage to an acknowledged record looks the same'
+      );
+    case 'conditional':
+      if (question.proof.unopened !== undefined)
+        return (
+          `${counted(question)}, which is enough for the proof, but ${listOf(question.proof.unopened)} ` +
+          'could not be read. Fix that, or leave it out if its data is gone'
+        );
+      if (question.proof.outvoted !== undefined)
+        return (
+          `${counted(question)}, so no committed entry can be missing; this holds for the ` +
+          `data if ${question.proof.outvoted}`
+        );
+      return (
+        `${counted(question)}, half of them, and you vouch that no membership ` +
+        'change was started: every quorum includes a disk that was read'
+      );
+    case 'bounded':
+      return `a majority shows how far its logs went, but a damaged disk went further than ${source.member.label}`;
+    case 'best-effort':
+      if (question.proof.unclear !== undefined) return question.proof.unclear;
+      if (question.proof.leftBehind) return leftBehindWords(source, question.proof.leftBehind);
+      if (isOnlyVoter(question))
+        return (
+          `${source.member.label} is the only voter, so no other disk holds ` +
+          `more${source.whyNot === null ? '' : `; ${source.whyNot}`}`
+        );
+      return (
+        `${counted(question)}, ` +
+        `${question.proof.weakest ? `${question.proof.weakest.quorum} would prove it` : 'so nothing can be proven'}: no upper bound exists`
+      );
+  }
+}
+
+function leftBehindWords({ member: { label, recoveredAt } }: Survey, others: readonly string[]): string {
+  const hold = `${others.join(', ')} ${others.length === 1 ? 'holds' : 'hold'}`;
+  return recoveredAt === 0
+    ? `${label} was made a cluster of its own, and its log no longer shows whether it had all that ${hold}`
+    : `${hold} entries after ${recoveredAt} that ${label} was recovered without: ` +
+        `whether they were committed is unknown`;
+}
+
+function statementOf(
+  proof: ProofReport['proof'],
+  question: LossQuestion,
+  base: Pick<LossReport, 'safeTo' | 'inDoubt'>,
+  missing: LossReport['missing'],
+): string {
+  const { label } = question.source.member;
+  const doubt = doubtWords(question.source.evidence.doubt, base.inDoubt, question.showKey);
+  switch (proof) {
+    case 'proven':
+    case 'proven-if-torn':
+      if (question.proof.weakest?.voters === 1 && aloneSince(question.source.member) !== null)
+        return (
+          `No write acknowledged since ${label} became the only voter is missing ` +
+          'from it. Only the disks of the earlier voters show whether they held more.'
+        );
+      return (
+        `No acknowledged write is missing from ${label}` +
+        (doubt === null ||
+        keepsNoCommit(question.source.evidence) ||
+        isOnlyNoops(question.source.evidence.doubt, base.inDoubt)
+          ? '.'
+          : `; ${doubt} is kept, though it may never have been acknowledged.`)
+      );
+    case 'conditional':
+      if (question.proof.unopened !== undefined)
+        return (
+          `No acknowledged write is missing from ${label}, provided that ${listOf(question.proof.unopened)} did not go on ` +
+          'as a cluster of its own. It could not be read: fix that, or leave it out if its data is gone.'
+        );
+      if (question.proof.outvoted !== undefined)
+        return `No acknowledged write is missing from ${label}, provided that ${question.proof.outvoted}.`;
+      return (
+        `No acknowledged write is missing from ${label}, provided that no ` +
+        'membership change was started after the newest one it shows.'
+      );
+    case 'bounded':
+      return `At most entries ${missing?.from}-${missing?.to} may be missing from ${label}.`;
+    case 'best-effort': {
+      if (question.proof.unclear !== undefined)
+        return (
+          `All committed entries may be in ${label}, but the state it built from them may be ` +
+          `wrong: ${question.proof.unclear}.`
+        );
+      const isOnly = isOnlyVoter(question);
+      const safe =
+        base.safeTo === 0
+          ? 'No entry is known to be committed'
+          : `${safeWords(question.source.evidence.doubt, base.safeTo)} is safe`;
+      const kept =
+        doubt === null
+          ? ''
+          : isOnlyNoops(question.source.evidence.doubt, base.inDoubt)
+            ? `; ${doubt} is kept, and holds no client data`
+            : keepsNoCommit(question.source.evidence)
+              ? `; ${doubt} is kept, and most of it was certainly committed`
+              : `; ${doubt} is kept, and may have been acknowledged`;
+      if (isOnly) return `${safe}${kept}; anything ${label} wrote after that is lost, unless a copy turns up.`;
+      return (
+        `${safe}${kept}; it is unknown what ` +
+        `${question.unread.length > 0 ? listOf(question.unread) : 'other disks'} committed after that.`
+      );
+    }
+  }
+}
+
+/** Whether the store has no commit index at all, so that most of what is "in doubt" was surely committed. */
+export function keepsNoCommit({ report }: Evidence): boolean {
+  return report.store !== 'etcd' && report.hardState.commitIndex === null;
+}
+
+/** `1-554 (revision 512)`. */
+export function safeWords(doubt: DoubtSummary | null, safeTo: LogIndex): string {
+  const revision =
+    doubt?.revisions && doubt.from === safeTo + 1
+      ? ` (revision ${doubt.revisions.exact ? '' : 'about '}${doubt.revisions.before})`
+      : '';
+  return `1-${safeTo}${revision}`;
+}
+
+/** `555 (put /seq/00334, 256 B)` or `466-665 (200 puts under /lostwrite/)`; null when nothing is in doubt. */
+export function doubtWords(
+  doubt: DoubtSummary | null,
+  range: { from: LogIndex; to: LogIndex } | null,
+  showKey: (key: string) => string,
+): string | null {
+  if (!range) return null;
+  const where = range.from === range.to ? `${range.from}` : `${range.from}-${range.to}`;
+  const within = doubt && summaryOf(doubt, range);
+  const what = within && contentWords(within, showKey);
+  return what === null ? where : `${where} (${what})`;
+}
+
+/** Entries that leaders write when they begin: no client waits for them. */
+export function isOnlyNoops(doubt: DoubtSummary | null, range: { from: LogIndex; to: LogIndex } | null): boolean {
+  const within = doubt && range && summaryOf(doubt, range);
+  return within?.single === null && within.ops.length > 0 && within.ops.every(({ op }) => op === 'noop');
+}
+
+/** What a summary tells of a part of its range; null where it does not tell which of its entries are in that part. */
+function summaryOf(doubt: DoubtSummary, { from, to }: { from: LogIndex; to: LogIndex }): DoubtSummary | null {
+  if (doubt.from === from && doubt.to === to) return doubt;
+  if (from < doubt.from || to > doubt.to) return null;
+  const { single, ops, prefixes, entries } = doubt;
+  if (single !== null) return single.index >= from && single.index <= to ? doubt : null;
+  const isEach = (counted: readonly { entries: number }[]): boolean =>
+    counted.length === 1 && counted[0]?.entries === entries && entries === doubt.to - doubt.from + 1;
+  if (!isEach(ops)) return null;
+  const count = to - from + 1;
+  return {
+    ...doubt,
+    entries: count,
+    ops: ops.map(({ op }) => ({ op, entries: count })),
+    prefixes: isEach(prefixes) ? prefixes : [],
+  };
+}
+
+const SHOWN_OPERATIONS = 3;
+
+/** What a range holds: the one entry in full, else counts per operation and the folders touched. */
+export function contentWords(doubt: DoubtSummary, showKey: (key: string) => string): string | null {
+  const { single } = doubt;
+  if (single) {
+    const key = single.key === null ? '' : ` ${showKey(single.key)}`;
+    return `${single.op}${key}${single.valueBytes === null ? '' : `, ${single.valueBytes} B`}`;
+  }
+  const ops = doubt.ops.slice(0, SHOWN_OPERATIONS).map(({ op, entries }) => `${entries} ${plural(op, entries)}`);
+  if (ops.length === 0) return null;
+  const others = doubt.ops.slice(SHOWN_OPERATIONS).reduce((sum, { entries }) => sum + entries, 0);
+  if (others > 0) ops.push(`${others} ${others === 1 ? 'other' : 'others'}`);
+  const shown = doubt.prefixes.slice(0, 2).map(({ prefix }) => showKey(prefix));
+  const under = shown.length > 0 ? ` under ${shown.join(', ')}${doubt.prefixes.length > 2 ? ' and others' : ''}` : '';
+  return `${ops.join(', ')}${others > 0 && under !== '' ? ',' : ''}${under}`;
+}
+
+function plural(op: string, entries: number): string {
+  if (entries === 1 || !/^[a-z]/.test(op) || op.endsWith('ed')) return op;
+  return op.endsWith('y') ? `${op.slice(0, -1)}ies` : /(s|x|ch)$/.test(op) ? op : `${op}s`;
+}

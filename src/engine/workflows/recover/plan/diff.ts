@@ -1,0 +1,82 @@
+import { isRecord } from '../../../model/is-record.ts';
+import type { RecoveryPlan } from '../../../model/plan.ts';
+
+/** One thing in which two plans differ. */
+export interface PlanDifference {
+  /** `keepTo`, `files member/snap/db`. */
+  field: string;
+  /** Null: the plan has none. */
+  a: string | null;
+  b: string | null;
+}
+
+/** Every plan has its own; they say nothing of what would be done. The steps follow from the rest. */
+const OWN: ReadonlySet<string> = new Set([
+  'format',
+  'version',
+  'planId',
+  'createdAt',
+  'tool',
+  'madeBy',
+  'digest',
+  'rollback',
+  'steps',
+]);
+const MAX_TEXT = 200;
+
+/** What names a thing in a list: the first of these that it has. */
+const NAMES = ['path', 'label', 'id', 'member'];
+
+/** What two plans decide differently, field by field, in the order in which a plan lists them. */
+export function diffPlans(a: RecoveryPlan, b: RecoveryPlan): PlanDifference[] {
+  const [left, right] = [decisionsOf(a), decisionsOf(b)];
+  const fields = new Set([...Object.keys(left), ...Object.keys(right)]);
+  return [...fields].flatMap((name) => differencesIn(name, left[name], right[name]));
+}
+
+function decisionsOf(plan: RecoveryPlan): Record<string, unknown> {
+  const overrides = plan.overrides.map((override) => override.rule);
+  // Evidence says when it was collected, so its digest is new each time; whether the disk is the same, the files tell.
+  const evidence = plan.evidence.map((value) => value.label);
+  return Object.fromEntries(Object.entries({ ...plan, evidence, overrides }).filter(([name]) => !OWN.has(name)));
+}
+
+function differencesIn(field: string, a: unknown, b: unknown): PlanDifference[] {
+  if (JSON.stringify(a) === JSON.stringify(b)) return [];
+  if (isTextList(a) && isTextList(b)) {
+    const gone = a.filter((text) => !b.includes(text)).map((text) => ({ field, a: text, b: null }));
+    const added = b.filter((text) => !a.includes(text)).map((text) => ({ field, a: null, b: text }));
+    if (gone.length + added.length > 0) return [...gone, ...added];
+  }
+  const [left, right] = [partsOf(a), partsOf(b)];
+  if (left === null || right === null) return [{ field, a: show(a), b: show(b) }];
+  const names = new Set([...left.keys(), ...right.keys()]);
+  return [...names].flatMap((name) => differencesIn(`${field}${name}`, left.get(name), right.get(name)));
+}
+
+/**
+ * What a value is compared by, part for part, and how each part is called behind the value's own name; null: as a
+ * whole. In a list of things with a name it is that name, so that one file more is one line.
+ */
+function partsOf(value: unknown): ReadonlyMap<string, unknown> | null {
+  if (isRecord(value)) return new Map(Object.entries(value).map(([name, part]) => [`.${name}`, part]));
+  if (!Array.isArray(value)) return null;
+  const parts = new Map<string, unknown>();
+  for (const item of value as unknown[]) {
+    const key = isRecord(item) ? NAMES.find((name) => typeof item[name] === 'string') : undefined;
+    if (!isRecord(item) || key === undefined) return null;
+    const { [key]: name, ...others } = item;
+    parts.set(` ${String(name)}`, others);
+  }
+  return parts;
+}
+
+function isTextList(value: unknown): value is string[] {
+  return Array.isArray(value) && value.every((value) => typeof value === 'string');
+}
+
+function show(value: unknown): string | null {
+  if (value === null || value === undefined) return null;
+  const text = isTextList(value) ? value.join(' ') : typeof value === 'string' ? value : JSON.stringify(value);
+  return text.length > MAX_TEXT ? `${text.slice(0, MAX_TEXT)}...` : text;
+}

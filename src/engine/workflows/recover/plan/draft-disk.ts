@@ -1,0 +1,102 @@
+import { RefusedError } from '../../../errors.ts';
+import type { FileOps } from '../../../system/file-ops.ts';
+import { fingerprintTree, listFiles } from '../../../system/tree.ts';
+import type { MemberReading } from '../../../model/reading.ts';
+import type { MemberReport } from '../../../model/member-report.ts';
+import type { FileFingerprint } from '../../../model/plan.ts';
+import { MAX_PLAN_FILES } from '../../../model/plan-limits.ts';
+import type { SurveyedDisk } from '../pick/open-survey.ts';
+import { targetFor } from '../../../products/targets.ts';
+import type { Decision, SourceDirectory, TargetDraft } from '../../../disk/recovery-target.ts';
+import { dataDirectoryOf } from './data-directory.ts';
+import type { PlanRequest } from './request.ts';
+import { memberOps, memberScope } from './scope.ts';
+
+/** A disk with all that would be done to it. */
+export interface DraftedDisk {
+  disk: SurveyedDisk;
+  source: SourceDirectory;
+  decision: Decision;
+  draft: TargetDraft;
+  files: FileFingerprint[];
+  /** See `RecoveryPlan.scope`; null: all of the directory. */
+  scope: string[] | null;
+  /** Bytes that its files take on disk. */
+  allocated: number;
+}
+
+/**
+ * Works out what changes on one disk, and marks each of its files.
+ * @throws {RefusedError} With the rule that stands in the way; `process-running` when its files change meanwhile.
+ */
+export async function draftDisk(request: PlanRequest, disk: SurveyedDisk, decision: Decision): Promise<DraftedDisk> {
+  const source = sourceOf(disk, request.disks);
+  const scope = memberScope(source.dataDir);
+  const ops = memberOps(scope === null ? {} : { scope }, source.dataDir);
+  const before = listing(source.dataDir, ops);
+  const draft = await (request.targets ?? targetFor)(source).draft(source, decision);
+  const files = await fingerprintTree(source.dataDir, { ops, progress: request.progress });
+  const { report, collectedAt } = disk.evidence;
+  refuseChanged(report, before, listing(source.dataDir, ops), collectedAt, decision.now);
+  return { disk, source, decision, draft, files, scope, allocated: before.allocatedBytes };
+}
+
+function sourceOf(disk: SurveyedDisk, disks: readonly SurveyedDisk[]): SourceDirectory {
+  const { report } = disk.evidence;
+  if (disk.reading === null || disk.place === null) {
+    const twin = disks.find(
+      (disk) =>
+        disk.reading !== null &&
+        report.memberId !== null &&
+        disk.evidence.report.memberId === report.memberId &&
+        disk.evidence.report.clusterId === report.clusterId,
+    );
+    const hint =
+      twin === undefined
+        ? `Run it where they are: raft-inspector recover plan ${report.path}, with the evidence of the others as further places`
+        : `Leave that evidence out: ${twin.evidence.report.label} is of the same member, with its files`;
+    throw new RefusedError(
+      'evidence-only',
+      `${report.label} is known from evidence only, and a plan needs its files`,
+      hint,
+    );
+  }
+  return { dataDir: dataDirectoryOf(report, disk.place), reading: disk.reading as MemberReading };
+}
+
+interface Listing {
+  allocatedBytes: number;
+  newestMs: number;
+  /** Equal listings mean that nothing was written meanwhile. */
+  key: string;
+}
+
+function listing(dataDir: string, ops: FileOps): Listing {
+  const files = listFiles(dataDir, ops);
+  if (files.length > MAX_PLAN_FILES)
+    throw new RefusedError(
+      'too-many-files',
+      `${dataDir} holds ${files.length} files, more than the ${MAX_PLAN_FILES} a plan lists`,
+      'Is it the data directory of one member? Name that',
+    );
+  return {
+    allocatedBytes: files.reduce((sum, file) => sum + file.facts.allocatedBytes, 0),
+    newestMs: Math.max(0, ...files.map((file) => Number(file.facts.mtimeNs / 1_000_000n))),
+    key: files.map(({ path, facts }) => `${path} ${facts.bytes} ${facts.inode} ${facts.mtimeNs}`).join('\n'),
+  };
+}
+
+/**
+ * A lock tells of most running servers; what changes under our eyes tells of the rest. @throws {RefusedError}
+ * `process-running`.
+ */
+function refuseChanged(member: MemberReport, before: Listing, after: Listing, collectedAt: string, now: Date): void {
+  // A time ahead of this clock says nothing; one after the survey, up to now, does.
+  const isNewer = after.newestMs > Date.parse(collectedAt) && after.newestMs <= now.getTime();
+  if (before.key === after.key && !isNewer) return;
+  throw new RefusedError(
+    'process-running',
+    `the files of ${member.label} changed while they were read: something writes to them`,
+    'Stop the server, or whatever copies into that directory, and plan again',
+  );
+}

@@ -1,0 +1,122 @@
+import { EXIT, InspectorError, RefusedError } from '../../../errors.ts';
+import type { StoreName } from '../../../model/member-report.ts';
+import type { LossReport, PickReport, RankedMember } from '../../../model/pick-report.ts';
+import type { DirectoryUser } from '../../../places/directory-use.ts';
+import type { PickOutcome } from '../pick/pick-outcome.ts';
+import { ifMoved } from '../pick/advice.ts';
+import type { Survey } from '../pick/survey.ts';
+import type { OVERRIDES } from '../../../rules/overrides.ts';
+
+export type PlanOverride = (typeof OVERRIDES)['recover plan'][number];
+
+/** No disk can be the source: `recover pick` says why for each. */
+export class NoSourceError extends InspectorError {
+  readonly code = 'NO_CANDIDATE';
+  readonly exitCode = EXIT['no-candidate'];
+}
+
+/** Whether a rule was lifted; asking is what makes it one that is recorded. */
+export type Lifts = (rule: PlanOverride) => boolean;
+
+/** The surveyed disks of the cluster that is meant; those of other clusters are left out. */
+export function kinOf({ ranking, surveys }: PickOutcome): Survey[] {
+  return ranking.order.flatMap((candidate) => surveys.find((survey) => survey.member === candidate.member) ?? []);
+}
+
+/**
+ * @param userOf Who has a member's directory open, where it is on this machine.
+ * @throws {RefusedError} `process-running`: a member that runs may acknowledge more this very moment.
+ */
+export function refuseRunning(kin: readonly Survey[], userOf: (label: string) => DirectoryUser | null): void {
+  const running = kin.map(({ evidence }) => evidence.report).filter((report) => report.running !== null);
+  const [first] = running;
+  if (first === undefined) return;
+  const user = userOf(first.label);
+  const whose = running
+    .map((label) => `${label.label}${label.running?.pid == null ? '' : ` (pid ${label.running.pid})`}`)
+    .join(', ');
+  throw new RefusedError(
+    'process-running',
+    `${whose} ${running.length === 1 ? 'is' : 'are'} ` +
+      `running${user === null ? '' : `: ${user.command ?? 'a process'} has ${user.file} open`}. ` +
+      `${running.length === 1 ? 'Its' : 'Their'} data may change, so nothing can be planned`,
+    user !== null && user.stop.length > 0
+      ? user.stop.join('\n')
+      : 'Stop it first. A unit: systemctl stop. A static pod comes back when killed: ' +
+          'move its manifest away and wait about 20 s. Then plan again',
+  );
+}
+
+/**
+ * The source: the pick's, or another one that the operator insists on. None that is disqualified, so none below what is
+ * known committed.
+ * @throws {NoSourceError} When the pick names none. @throws {RefusedError} `source-disqualified`, `below-floor`,
+ * `other-source`, `no-such-source`.
+ */
+export function chooseSource(
+  report: PickReport,
+  { ranking }: PickOutcome,
+  asked: string | undefined,
+  lifts: Lifts,
+): RankedMember {
+  if (report.source === null)
+    throw new NoSourceError(
+      `no source can be named. ${report.loss.statement}`,
+      'raft-inspector recover pick with the same places and --explain says why for each disk',
+    );
+  const wanted = asked ?? report.source;
+  const ranked = report.ranking.find((member) => member.label === wanted);
+  if (ranked === undefined)
+    throw new RefusedError(
+      'no-such-source',
+      `no surveyed disk is called ${wanted}`,
+      `Labels here: ${report.ranking.map((member) => member.label).join(', ')}`,
+    );
+  if (ranked.disqualified !== null)
+    throw new RefusedError(
+      'source-disqualified',
+      `${wanted} cannot be the source: it ${ranked.disqualified}`,
+      `The pick is ${report.source}; leave --source out`,
+    );
+  // The ranking lets such a disk stand where it would have lost anyway; to insist on it is another thing.
+  const lacks = ranking.order.find((candidate) => candidate.member.label === wanted)?.lacks ?? null;
+  if (lacks)
+    throw new RefusedError(
+      'below-floor',
+      `${wanted} lacks entry ${lacks.index}, which ${lacks.provenBy.join(', ') || 'you'} proved committed and another disk holds`,
+      `The pick is ${report.source}; leave --source out`,
+    );
+  if (wanted !== report.source && !lifts('other-source')) {
+    throw new RefusedError(
+      'other-source',
+      `${wanted} is not the disk that recovers most: that is ${report.source}`,
+      `Leave --source out. If ${report.source} cannot be used, add --override other-source; the plan then lists the loss`,
+    );
+  }
+  return ranked;
+}
+
+/** @throws {RefusedError} `certain-loss`. */
+export function refuseCertainLoss(loss: LossReport, lifts: Lifts): void {
+  if (loss.verdict !== 'certain' || lifts('certain-loss')) return;
+  throw new RefusedError(
+    'certain-loss',
+    `committed data would certainly be lost. ${loss.statement}`,
+    'Look for another disk before anything else. To accept the loss: --override certain-loss',
+  );
+}
+
+/** A majority that is whole needs no recovery, only to be started. @throws {RefusedError} `quorum-present`. */
+export function refusePresentQuorum({ nothingToRecover }: PickReport, store: StoreName, lifts: Lifts): void {
+  if (nothingToRecover === undefined || lifts('quorum-present')) return;
+  const isOne = nothingToRecover.start.length === 1;
+  throw new RefusedError(
+    'quorum-present',
+    `${nothingToRecover.statement}. Nothing has to be recovered`,
+    isOne
+      ? 'Start it with its name and address, on another machine if need be. If its address changed: ' +
+          '--self-address <address>. If that is impossible: --override quorum-present'
+      : 'Start them with their names and addresses, on other machines if need be. ' +
+          `${ifMoved(store)}. If that is impossible: --override quorum-present`,
+  );
+}

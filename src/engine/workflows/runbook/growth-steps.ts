@@ -1,0 +1,114 @@
+import { JOINS_BY_ITSELF } from '../../live/cluster.ts';
+import { mdBlock, mdText } from '../../model/markdown-text.ts';
+import { calledIn, liveKind, type RecoveryPlan } from '../../model/plan.ts';
+import { type Blank, blank, type RunbookStep } from './runbook.ts';
+import { CATCH_UP, type RunbookWords, startedBy, WITH_CATCH_UP } from './words.ts';
+
+/** What `--confirm` takes of an id. */
+const CONFIRM_CHARS = 8;
+
+/** For a member whose address the plan does not tell. */
+export function addressBlank(member: string, at: number): Blank {
+  return blank(`ADDRESS_${at + 1}`, '<address>', `where the other members reach ${member}`);
+}
+
+/** One new member after the other: a step on a page; in a program one for each thing that happens. */
+export function grow(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
+  return plan.joins.map((join, at) => {
+    const called = calledIn(plan)(join.member);
+    const name = mdText(called);
+    const id = idFor(
+      plan.joins.map(({ member }) => calledIn(plan)(member)),
+      at,
+    );
+    const settings = mdBlock(join.settings, 'text').join('\n');
+    const guesses = joinsByItself(plan) ? ['The ports to join at are guesses: the data does not store them.'] : [];
+    const { announce, vote } = joinCommands(plan, at, words);
+    const outcome = {
+      expect: 'it is a voter, healthy and caught up',
+      otherwise: 'leave the cluster as it is and find out why; never add the next one before',
+    };
+    const add: RunbookStep = { id: `add-${id}`, title: `Add ${name}`, text: [], commands: announce, isResumable: true };
+    const start: RunbookStep = {
+      id: `start-${id}`,
+      title: `Start ${name}`,
+      text: [
+        'On its host, after its old data was set aside, with these settings; any others stay as they were:',
+        settings,
+        ...guesses,
+      ],
+      ...startedBy(called, words),
+    };
+    const wait: RunbookStep = {
+      id: `vote-${id}`,
+      title: `Make ${name} a voter`,
+      text: [],
+      commands: vote,
+      timeout: WITH_CATCH_UP,
+      ...outcome,
+      isResumable: true,
+    };
+    // Members of the embedded engine are spoken to before they are taken in; etcd refuses strangers.
+    const inOrder = plan.store === 'native' ? [start, add, wait] : [add, start, wait];
+    const pieces = inOrder.filter((piece) => piece === start || piece.commands?.length !== 0);
+    const order =
+      announce.length === 0
+        ? 'start it, and it joins'
+        : plan.store === 'native'
+          ? 'start it first, then add it'
+          : 'the first command announces it, then start it';
+    return {
+      id: `add-${id}`,
+      title: `Add ${name}`,
+      text: [
+        `One at a time, after its old data was set aside: ${order}. Its settings, on its own host; any others stay as they were:`,
+        settings,
+        ...guesses,
+      ],
+      commands: pieces.flatMap(({ commands = [] }) => commands),
+      ...outcome,
+      pieces,
+    };
+  });
+}
+
+function joinsByItself(plan: RecoveryPlan): boolean {
+  const kind = liveKind(plan);
+  return kind !== null && JOINS_BY_ITSELF.has(kind);
+}
+
+/** A member's name where it can be part of an id; its place elsewhere, and where two ids would be equal. */
+function idFor(names: readonly string[], at: number): string {
+  const idOf = (name: string, place: number): string =>
+    /^[A-Za-z0-9][A-Za-z0-9._-]{0,31}$/.test(name) ? name : `member-${place + 1}`;
+  const ids = names.map(idOf);
+  return (new Set(ids).size === ids.length ? ids[at] : undefined) ?? `member-${at + 1}`;
+}
+
+/**
+ * Before it counts, and until it does: a learner first; once it runs and has caught up, a voter. Servers that join and
+ * vote by themselves are only waited for, by their address: with an empty directory they get another id.
+ */
+function joinCommands(plan: RecoveryPlan, at: number, words: RunbookWords): { announce: string[]; vote: string[] } {
+  const { connection, quote } = words;
+  const { member = '' } = plan.joins[at] ?? {};
+  if (connection === null) return { announce: [], vote: [] };
+  const line = (typed: string): string => `raft-inspector member ${typed} ${connection}`.trimEnd();
+  const address = addressOf(plan, at, words);
+  if (joinsByItself(plan)) return { announce: [], vote: [line(`wait ${address} --timeout ${CATCH_UP}`)] };
+  const name = quote(member);
+  const { clusterId } = plan.outcome;
+  // The id confirms where the change leaves no margin.
+  const confirm = clusterId === null ? '' : ` --confirm ${quote(clusterId.slice(0, CONFIRM_CHARS))}`;
+  return {
+    announce: [line(`add ${name}${words.isLab === true ? '' : ` ${address}`} --execute`)],
+    vote: [line(`wait ${name} --timeout ${CATCH_UP}`), line(`promote ${name} --execute${confirm}`)],
+  };
+}
+
+/** Where a member was reached before; a place to fill in for a new one. */
+function addressOf({ joins, fences }: RecoveryPlan, at: number, { quote }: RunbookWords): string {
+  const { member = '', address } = joins[at] ?? {};
+  const known = fences.find((fence) => fence.member === member)?.addresses[0] ?? address;
+  return known === undefined ? addressBlank(member, at).typed : quote(known);
+}

@@ -1,0 +1,192 @@
+import { type ClusterKind, JOINS_BY_ITSELF } from '../../live/cluster.ts';
+import { type HashicorpKind, PRODUCTS } from '../../products/hashicorp/live/products.ts';
+import { type LiveMember, type MemberList, nameOf } from '../../live/member-list.ts';
+import type { MembershipPlan } from '../membership/plan.ts';
+import { fileNameFor } from '../../model/file-names.ts';
+import { mdBlock, mdCode, mdTable, mdText } from '../../model/markdown-text.ts';
+import { joinCaution, retireWords } from '../../model/old-members.ts';
+import type { Blank, Runbook, RunbookStep } from './runbook.ts';
+import { CATCH_UP, liveCommand, type LiveWords, saveStep, startedBy, WITH_CATCH_UP } from './words.ts';
+
+/** A member that gives way to a new one, as the cluster stands now. */
+export interface Replacement {
+  readonly kind: ClusterKind;
+  readonly list: MemberList;
+  readonly old: LiveMember;
+  readonly name: string;
+  readonly address: string;
+  /** The steps that the cluster takes, in the order that keeps the majority. */
+  readonly plan: MembershipPlan;
+  /** The command that starts the new member; empty where a practice cluster does it. */
+  readonly start: readonly string[];
+}
+
+interface Words extends LiveWords {
+  /** What `connection` leaves to the operator. */
+  readonly blanks?: readonly Blank[];
+  readonly start?: string | undefined;
+  readonly quote: (word: string) => string;
+}
+
+/** The replacement of one member of this very cluster: its real names, ids and addresses are in the commands. */
+export function replaceRunbook(replacement: Replacement, words: Words): Runbook {
+  const { kind, list, old, name, address, plan } = replacement;
+  const oldName = nameOf(list, old.id);
+  const typed = [oldName, name, address].map(words.quote).join(' ');
+  const others = list.members.filter(({ id }) => id !== old.id).map(({ id }) => mdText(nameOf(list, id)));
+  const state = old.healthy ? 'up: it stays until the new member is a voter' : `down: ${old.problem ?? 'no answer'}`;
+  return {
+    title: `replace ${mdText(oldName)} by ${name === oldName ? 'a new member of that name' : mdText(name)}`,
+    before: [
+      ...mdTable(
+        ['', ''],
+        [
+          ['Cluster', `${mdCode(list.clusterId)}, ${kind}, with ${others.join(', ') || 'no other member'}`],
+          ['Old member', `${mdText(oldName)}, id ${mdCode(old.id)}, ${old.addresses.map(mdCode).join(', ')}`],
+          ['It is', mdText(state)],
+          ['New member', `${mdText(name)}, ${mdCode(address)}`],
+        ],
+      ),
+      '',
+    ],
+    steps: [
+      ...(old.healthy ? [] : [gone(oldName)]),
+      saveStep(`before-replace-${fileNameFor(list.clusterId)}-${fileNameFor(old.id)}`, words),
+      {
+        id: 'preview',
+        title: 'Preview',
+        text: ['The members before and after, and the steps in between. The steps below are the same ones.'],
+        commands: [liveCommand(`member replace ${typed}`, words)],
+        isResumable: true,
+        expect: 'PREVIEW, exit 0',
+        otherwise: 'the cluster has changed since this runbook was made: make it again',
+      },
+      ...changes(replacement, words),
+      {
+        id: 'healthy',
+        title: 'All members are well',
+        text: [],
+        wait: liveCommand('member list', words),
+        timeout: '5m',
+        expect: `${plan.after.voters.length} voters, all healthy`,
+        otherwise: 'the list says which member is down; its log says why',
+      },
+    ],
+    after: [
+      '## Stop half-way',
+      '',
+      'You can stop after any step: the cluster serves with the members that it has then. ' +
+        `${mdCode(liveCommand('member list', words))} shows them.`,
+    ],
+    blanks: words.blanks ?? [],
+  };
+}
+
+function gone(name: string): RunbookStep {
+  return {
+    id: 'gone',
+    title: `${mdText(name)} cannot return`,
+    text: ['A member that was removed can never come back with its data. If its disk is sound, start it instead.'],
+    gate: `Is ${mdText(name)} gone permanently? Who confirms it?`,
+  };
+}
+
+function changes(replacement: Replacement, words: Words): RunbookStep[] {
+  const { kind, plan, name, address, old } = replacement;
+  const member = words.quote(name);
+  const confirm = `--execute --confirm ${words.confirm}`;
+  const vote: RunbookStep = {
+    id: 'vote',
+    title: `Make ${mdText(name)} a voter`,
+    text: ['Once it holds what the others hold.'],
+    commands: [
+      liveCommand(`member wait ${member} --timeout ${CATCH_UP}`, words),
+      liveCommand(`member promote ${member} ${confirm}`, words),
+    ],
+    isResumable: true,
+    timeout: WITH_CATCH_UP,
+    expect: 'it is a voter, healthy and caught up',
+    otherwise: 'read its log; the cluster serves without it meanwhile',
+  };
+  return plan.steps
+    .filter(({ isDone }) => !isDone)
+    .flatMap(({ kind: change, target }): RunbookStep[] => {
+      switch (change) {
+        case 'remove':
+          return remove(old, target, replacement, words);
+        case 'add-learner': {
+          const add: RunbookStep = {
+            id: 'add',
+            title: `Add ${mdText(name)}`,
+            text: ['As a learner: it gets the data and does not vote yet.'],
+            commands: [liveCommand(`member add ${member} ${words.quote(address)} --execute`, words)],
+            isResumable: true,
+            expect: 'it is a member, exit 0',
+            otherwise: 'the refusal names the rule and what to do',
+          };
+          // Members of the embedded engine are spoken to before they are taken in; etcd refuses strangers.
+          return kind === 'native' ? [start(replacement, words), add] : [add, start(replacement, words)];
+        }
+        case 'wait':
+          return JOINS_BY_ITSELF.has(kind)
+            ? [start(replacement, words), { ...vote, commands: vote.commands?.slice(0, 1) ?? [] }]
+            : [];
+        default:
+          return change === 'promote' ? [vote] : [];
+      }
+    });
+}
+
+function start({ name, kind, start: lines }: Replacement, words: Words): RunbookStep {
+  return {
+    id: 'start',
+    title: `Start ${mdText(name)}`,
+    text:
+      lines.length === 0
+        ? []
+        : [
+            `On its host, with an empty data directory. ${mdText(`${joinCaution(kind)}. Paths, ports and certificate names below are guesses:`)}`,
+            mdBlock(lines, 'sh').join('\n'),
+          ],
+    ...startedBy(name, words),
+    expect: 'it runs, and stays up',
+    otherwise: 'its log says why',
+  };
+}
+
+/** One that is up leaves last: where gossip would bring it back, its server is stopped before, else after. */
+function remove(old: LiveMember, target: string, { kind, list }: Replacement, words: Words): RunbookStep[] {
+  const name = mdText(nameOf(list, old.id));
+  const leave = old.healthy && JOINS_BY_ITSELF.has(kind) ? PRODUCTS[kind as HashicorpKind].leave : null;
+  const stop: RunbookStep = {
+    id: 'stop-old',
+    title: `Stop ${name}`,
+    text: [`${leave ?? 'Stop its server'}. ${mdText(`On its host: ${retireWords(kind, 'it')}.`)}`],
+    isDone: `Is the server of ${name} stopped permanently?`,
+  };
+  const flags = ['--ignore-not-found', ...(old.healthy ? [] : ['--if-down'])].join(' ');
+  const gone: RunbookStep = {
+    id: 'remove',
+    title: `Remove ${name}`,
+    text: [],
+    // By its id: a new member may have its name by now.
+    commands: [
+      liveCommand(`member remove ${words.quote(target)} ${flags} --execute --confirm ${words.confirm}`, words),
+    ],
+    isResumable: true,
+    expect: 'it is no longer a member, exit 0',
+    otherwise: 'the refusal names the rule and what to do',
+  };
+  if (!old.healthy) return [gone];
+  if (leave === null) return [gone, stop];
+  const noticed: RunbookStep = {
+    id: 'old-down',
+    title: `The cluster sees that ${name} is down`,
+    text: ['Gossip can take a minute to notice. This command is a preview, and changes nothing.'],
+    wait: liveCommand(`member remove ${words.quote(target)} --ignore-not-found --if-down`, words),
+    timeout: '5m',
+    expect: 'exit 0',
+    otherwise: 'its server still runs, or was started again',
+  };
+  return [stop, noticed, gone];
+}

@@ -1,0 +1,202 @@
+import { CheckFailedError, DeclinedError, RefusedError, UnreachableError } from '../../errors.ts';
+import { showDuration } from '../../model/measure-words.ts';
+import { lastWordsIn, lastWordsOf, runOnce, standingOf } from '../steps/command-once.ts';
+import { tryCommand } from '../steps/try-command.ts';
+import type { FileStep, RunbookFile } from './runbook-file.ts';
+import { digestOf, isOver, keyOf, type RunbookEvent, type RunbookJournal } from './runbook-journal.ts';
+import { waitCommand } from './words.ts';
+
+/** How one run of a runbook goes. */
+export interface RunbookRun {
+  readonly journal: RunbookJournal;
+  /** Variables of the runbook, filled in. */
+  readonly values: Readonly<Record<string, string>>;
+  /** What the commands find besides. */
+  readonly env: Readonly<Record<string, string>>;
+  readonly directory: string;
+  /** Take one step and stop. */
+  readonly oneStep: boolean;
+  /** Steps that the operator did by hand. */
+  readonly skip: readonly string[];
+  /** Steps to run again although nobody knows how far they came. */
+  readonly repeat: readonly string[];
+  /** Who answers, for the journal. */
+  readonly by: string;
+  /** A person's answer; null when there is nobody to ask. */
+  readonly ask: (step: FileStep, question: string) => Promise<string | null>;
+  readonly begun: (step: FileStep) => void;
+  readonly command: (text: string) => void;
+  readonly output: (text: string) => void;
+  readonly progress: (text: string) => void;
+}
+
+const COMMAND_MS = 3_600_000;
+const WAIT_MS = 10 * 60_000;
+const CHECK_MS = 5 * 60_000;
+const POLL_MS = 1000;
+const HEALTHY = 'raft-inspector member list';
+
+/**
+ * Takes the steps in order. What is done is in the journal before the next one begins, and a command that an earlier
+ * run began is waited for, so that nothing runs twice however often this is killed.
+ * @throws {CheckFailedError} When a step fails. @throws {DeclinedError} When a question has no answer.
+ * @throws {UnreachableError} When something did not come in time. @throws {RefusedError} `cut-off`.
+ */
+export async function runRunbook({ steps }: RunbookFile, run: RunbookRun): Promise<void> {
+  const { journal } = run;
+  for (const step of steps) {
+    if (isOver(journal.events, step.id)) continue;
+    if (run.skip.includes(step.id)) {
+      refuseAtWork(step, run);
+      journal.add({ event: 'skipped', step: step.id, by: run.by });
+    } else {
+      run.begun(step);
+      await takeStep(step, run);
+    }
+    if (run.oneStep) return;
+  }
+}
+
+/** The next step must not begin beside a command that outlived its run. @throws {RefusedError} `runbook-running`. */
+function refuseAtWork(step: FileStep, { journal, values }: RunbookRun): void {
+  for (const command of step.run) {
+    const standing = standingOf(journal.commandFile(step, keyOf(command, values)));
+    if (standing.state === 'running')
+      throw new RefusedError(
+        'runbook-running',
+        `${step.id}: its command is still at work (process ${standing.pid})`,
+        `Wait for it, or end it before you skip the step: kill -- -${standing.pid}`,
+      );
+  }
+}
+
+async function takeStep(step: FileStep, run: RunbookRun): Promise<void> {
+  const { journal } = run;
+  const { id, ask } = step;
+  const own = journal.events.filter((event) => event.step === id);
+  const digest = digestOf(step, run.values);
+  if (own.findLast((event) => event.digest !== undefined)?.digest !== digest)
+    journal.add({ event: 'begun', step: id, digest });
+  await checkBefore(step, own, run);
+  for (const command of step.run) {
+    const key = keyOf(command, run.values);
+    if (!own.some((event) => event.event === 'ran' && event.key === key)) await takeCommand(step, command, key, run);
+  }
+  if (step.wait !== undefined) await waitFor(step, step.wait, run);
+  await check(step, step.after, run);
+  if (ask !== undefined && !own.some(({ event }) => event === 'answered')) {
+    const answer = (await run.ask(step, ask))?.trim() ?? '';
+    if (answer === '') throw new DeclinedError(`${id} waits for an answer: ${ask}`, '');
+    if (/^no?$/i.test(answer)) throw new DeclinedError(`the answer to ${id} was no: ${ask}`, '');
+    journal.add({ event: 'answered', step: id, answer, by: run.by });
+  }
+  journal.add({ event: 'done', step: id });
+}
+
+/** What holds before a step may not hold any more once its commands began: it is not asked again. One that is new is. */
+async function checkBefore(step: FileStep, own: readonly RunbookEvent[], run: RunbookRun): Promise<void> {
+  const begun = own.slice(0, own.findLastIndex(({ event }) => event === 'started') + 1);
+  const open = step.before.filter(
+    (command) => !begun.some(({ event, key }) => event === 'checked' && key === keyOf(command, run.values)),
+  );
+  await check(step, open, run);
+  for (const command of open)
+    run.journal.add({ event: 'checked', step: step.id, command, key: keyOf(command, run.values) });
+}
+
+async function takeCommand(step: FileStep, command: string, key: string, run: RunbookRun): Promise<void> {
+  const { journal } = run;
+  const { id } = step;
+  if (standingOf(journal.commandFile(step, key)).state === 'cut-off') {
+    if (!step.resumable && !run.repeat.includes(id)) throw cutOff(step);
+    journal.add({ event: 'failed', step: id, detail: 'cut off' });
+  }
+  const file = journal.commandFile(step, key);
+  const timeoutMs = step.timeout ?? COMMAND_MS;
+  run.command(command);
+  journal.add({ event: 'started', step: id, command, key });
+  const end = await runOnce({
+    command,
+    env: { ...run.env, ...run.values },
+    cwd: run.directory,
+    file,
+    timeoutMs,
+    onOutput: run.output,
+  });
+  if (end.state === 'running')
+    throw new UnreachableError(
+      `${id}: the command is still running after ${showDuration(timeoutMs)}`,
+      `Run the runbook again to wait on, or end the command first: kill -- -${end.pid}`,
+    );
+  if (end.state !== 'ended') throw cutOff(step);
+  if (end.code !== 0) {
+    journal.add({ event: 'failed', step: id, detail: `exit ${end.code}` });
+    throw failed(step, `exit ${end.code}`, lastWordsOf(file));
+  }
+  journal.add({ event: 'ran', step: id, command, key });
+}
+
+function cutOff({ id, resumable }: FileStep): RefusedError {
+  return new RefusedError(
+    'cut-off',
+    `${id}: its command was killed, and nobody knows how far it came`,
+    resumable
+      ? 'Run the runbook again: the command continues where it stopped'
+      : `Look at what it changed. Then run it again with --repeat ${id}, or go on without it with --skip ${id}`,
+  );
+}
+
+function failed({ id, otherwise = 'see what it printed' }: FileStep, how: string, words: string): CheckFailedError {
+  const advice = `${otherwise.charAt(0).toUpperCase()}${otherwise.slice(1)}`;
+  return new CheckFailedError(
+    `${id}: ${how}${words === '' ? '' : `: ${words.replace(/\.$/, '')}`}`,
+    `${advice}. Then run the runbook again, or go on without this step: --skip ${id}`,
+  );
+}
+
+async function check(step: FileStep, commands: readonly string[], run: RunbookRun): Promise<void> {
+  for (const command of commands) {
+    run.command(command);
+    const timeoutMs = step.timeout ?? CHECK_MS;
+    const { code, output } = await tryCommand({
+      command,
+      env: { ...run.env, ...run.values },
+      cwd: run.directory,
+      timeoutMs,
+    });
+    run.output(output);
+    if (code !== 0)
+      throw failed(
+        step,
+        `the check ${command} ${code === null ? 'took too long' : `ended with ${code}`}`,
+        lastWordsIn(output),
+      );
+  }
+}
+
+/** Tries the command until it exits with 0. */
+async function waitFor(step: FileStep, wait: string, run: RunbookRun): Promise<void> {
+  const command = wait === 'healthy' ? HEALTHY : wait;
+  const timeoutMs = step.timeout ?? WAIT_MS;
+  const endsAt = performance.now() + timeoutMs;
+  run.command(command);
+  let heard = '';
+  for (;;) {
+    const leftMs = Math.max(1, endsAt - performance.now());
+    const { code, output } = await tryCommand({
+      command: waitCommand(command),
+      env: { ...run.env, ...run.values },
+      cwd: run.directory,
+      timeoutMs: leftMs,
+    });
+    if (code === 0) return run.output(output);
+    heard = output.trim().split('\n')[0] || heard;
+    if (performance.now() + POLL_MS > endsAt)
+      throw new UnreachableError(
+        `${step.id}: not within ${showDuration(timeoutMs)}${heard === '' ? '' : `: ${heard}`}`,
+        'Run the runbook again to wait on',
+      );
+    run.progress(`waiting: ${heard}`);
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+  }
+}

@@ -1,0 +1,104 @@
+import { mdBlock, mdCode, mdTable, mdText } from '../../model/markdown-text.ts';
+import type { UpgradePlan } from '../upgrade/upgrade-plan.ts';
+import { judgeWayBack } from '../upgrade/version-rules.ts';
+import type { Runbook, RunbookStep } from './runbook.ts';
+import { liveCommand, saveStep, type LiveWords } from './words.ts';
+
+/** What `upgrade run` waits for at most: a person who restarts a member, or the restart command. */
+const BY_PEOPLE = '5h';
+const BY_COMMAND = '30m';
+
+/**
+ * The upgrade of an upgrade plan, a step for each member. Each says how many members are to be done after it, so that
+ * a step that is taken again never goes on to the next member.
+ * @param file The plan, quoted.
+ */
+export function upgradeRunbook(plan: UpgradePlan, words: LiveWords & { file: string }): Runbook {
+  const { members, from, to, kind } = plan;
+  const isRestart = from === to;
+  const what = isRestart ? `restart ${kind} ${to}` : `upgrade ${kind} from ${from} to ${to}`;
+  const run = (...more: string[]): string => ['raft-inspector upgrade run', words.file, ...more].join(' ');
+  const confirm = members.filter(({ role }) => role === 'voter').length < 3 ? ['--confirm', words.confirm] : [];
+  const atEnd = judgeWayBack(kind, from, to, members.length, members.length);
+  const steps = members.map((member, at): RunbookStep => {
+    const count = `${at + 1} of ${members.length}`;
+    return {
+      id: `member-${at + 1}`,
+      title: `${isRestart ? 'Restart' : 'Upgrade'} member ${count}`,
+      text: [
+        `As planned this is ${mdText(member.name)}. Whoever leads when it runs comes last.`,
+        ...(plan.hookRestart === null ? ['The command says which member to restart, and waits for it.'] : []),
+      ],
+      commands: [run('--execute', '--members', String(at + 1), ...confirm)],
+      expect: `${count} done, exit 0`,
+      otherwise: 'the others still serve. Mend what it names, and repeat the command',
+      timeout: plan.hookRestart === null ? BY_PEOPLE : BY_COMMAND,
+      isResumable: true,
+    };
+  });
+  const noReturn: RunbookStep = {
+    id: 'no-return',
+    title: 'The point of no return',
+    text: [`Once the last member is upgraded, the way back is ${mdText(atEnd.explanation)}.`],
+    gate: 'Do two people agree to go on? Which two?',
+  };
+  return {
+    title: mdText(what),
+    before: [
+      ...mdTable(
+        ['', ''],
+        [
+          ['Plan', `${plan.planId.slice(0, 6)}, made ${plan.createdAt} with raft-inspector ${mdText(plan.tool)}`],
+          ['Cluster', `${mdCode(plan.clusterId)}, ${members.map(({ name }) => mdText(name)).join(', ')}`],
+          ['Restart', plan.hookRestart === null ? 'by hand' : mdCode(plan.hookRestart)],
+          ['Way back', mdText(plan.wayBack)],
+        ],
+      ),
+      '',
+    ],
+    steps: [
+      {
+        id: 'healthy',
+        title: 'The cluster is healthy',
+        text: ['An upgrade takes one member away at a time: no other may be missing.'],
+        wait: liveCommand('member list', words),
+        timeout: '5m',
+        expect: 'one leader, every member up',
+        otherwise: 'bring the others back first',
+      },
+      saveStep(`before-${isRestart ? 'restart' : to}-${plan.planId.slice(0, 6)}`, words),
+      {
+        id: 'look',
+        title: 'Look at the plan',
+        text: [],
+        commands: [run()],
+        isResumable: true,
+        expect: 'the members in the order in which they are restarted, the leader last',
+        otherwise: 'plan again: `raft-inspector upgrade plan`',
+      },
+      ...steps.slice(0, -1),
+      ...(atEnd.isClosed ? [noReturn] : []),
+      ...steps.slice(-1),
+      {
+        id: 'done',
+        title: 'All members are well',
+        text: [],
+        commands: [`raft-inspector upgrade status ${words.file}`],
+        wait: liveCommand('member list', words),
+        timeout: '5m',
+        isResumable: true,
+        expect: 'DONE, and every member up',
+        otherwise: 'the list says which member is down; its log says why',
+      },
+    ],
+    after: [
+      '## Half-way back',
+      '',
+      'Stop after any step, end the upgrade, and plan one to the old version: only members that run the newer one are ' +
+        'restarted.',
+      '',
+      ...mdBlock([`raft-inspector upgrade abort ${words.file} --execute`], 'sh'),
+    ],
+    blanks: [],
+  };
+}

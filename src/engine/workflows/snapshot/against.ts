@@ -1,0 +1,143 @@
+import type { LogIndex, Term } from '../../raft/core/types.ts';
+import type { MemberReport } from '../../model/member-report.ts';
+import type { CheckLine } from '../../model/check-line.ts';
+import type { MemberReading } from '../../model/reading.ts';
+import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
+import { compareWithState, type Sameness, type SnapshotOrigin } from '../../disk/snapshots/origin.ts';
+
+/** A member that snapshots are compared with, and where its files are on this machine. */
+export interface ComparedMember {
+  readonly reading: MemberReading;
+  readonly directory: string;
+}
+
+/** The program that writes each format, where it is only one. */
+const PROGRAMS: Partial<Record<SnapshotFileReport['format'], string>> = {
+  'etcd-db': 'etcd',
+  'etcd-snap': 'etcd',
+  'consul-archive': 'consul',
+  'nomad-archive': 'nomad',
+  'vault-archive': 'vault',
+  'vault-state': 'vault',
+  native: 'native',
+};
+
+/** Entries of the member past the snapshot: what its log holds and the snapshot does not. */
+export function entriesPast(index: LogIndex | null, member: MemberReport): number | null {
+  return index === null ? null : Math.max(0, member.lastEntry.index - index);
+}
+
+/**
+ * Whether a snapshot fits a member's own data: the log (or a snapshot) has the same term at its index, no gap opens
+ * between it and the log, and both are of one cluster (Raft §7: a snapshot stands for the entries up to its last
+ * included one). Terms and member names are often equal by chance, so the content is compared where it can be.
+ */
+export function checkAgainst(
+  snapshot: SnapshotFileReport,
+  origin: SnapshotOrigin,
+  { reading, directory }: ComparedMember,
+): CheckLine {
+  const member = reading.report;
+  const { index, term } = snapshot;
+  const name = 'against';
+  if (index === null)
+    return { name, ok: null, detail: `the snapshot names no index, so it cannot be compared with ${member.label}` };
+  const stranger = otherProgram(snapshot, member) ?? strangerTo(snapshot, origin, member);
+  if (stranger !== null) return { name, ok: false, detail: stranger };
+  const known = termAt(member, index);
+  if (known !== null && term !== null && known !== term) {
+    return {
+      name,
+      ok: false,
+      detail: `index ${index} has term ${known} in ${member.label}, term ${term} in the snapshot: another history`,
+    };
+  }
+  const sameness = compareChain(origin, index, reading) ?? compareWithState(origin, directory);
+  if (sameness === 'other')
+    return {
+      name,
+      ok: false,
+      detail: `the content of the snapshot shows that it is not of the cluster and history of ${member.label}`,
+    };
+  const members = known === null ? null : otherMembers(snapshot, index, reading);
+  if (members !== null) return { name, ok: false, detail: members };
+  const { firstIndex, entries } = member.log;
+  if (entries > 0 && index < firstIndex - 1) {
+    return {
+      name,
+      ok: false,
+      detail:
+        `the log of ${member.label} begins at ${firstIndex}: entries ` +
+        `${index + 1}-${firstIndex - 1} would be missing`,
+    };
+  }
+  // Operators name the nodes of a Vault themselves, often alike in every cluster.
+  if (origin.vaultMarks !== undefined && sameness === null)
+    return {
+      name,
+      ok: null,
+      detail: `the vault.db of ${member.label} does not show whether the snapshot is of its cluster`,
+    };
+  if (index > member.lastEntry.index) {
+    return {
+      name,
+      ok: true,
+      detail: `${index - member.lastEntry.index} entries ahead of ${member.label}, which would take it whole`,
+    };
+  }
+  const agreed = known === null || term === null ? 'index fits' : 'index and term match';
+  return { name, ok: true, detail: `${agreed}; ${member.label} holds ${entriesPast(index, member)} entries past it` };
+}
+
+function termAt(member: MemberReport, index: LogIndex): Term | null {
+  const run = member.log.termRuns.find((termRun) => termRun.first <= index && index <= termRun.last);
+  return (
+    run?.term ??
+    member.snapshots.find((snapshot) => snapshot.index === index && snapshot.status !== 'bad')?.term ??
+    null
+  );
+}
+
+function otherProgram({ format }: SnapshotFileReport, { store, software, label }: MemberReport): string | null {
+  const own = PROGRAMS[format];
+  const other = [store, software?.name].find((name) => Object.values(PROGRAMS).includes(name ?? ''));
+  return own === undefined || other === undefined || own === other
+    ? null
+    : `it is a snapshot of ${own}, and ${label} holds data of ${other}: they belong to different clusters`;
+}
+
+/** The embedded engine: an entry carries a hash of the whole log up to it. */
+function compareChain({ chainHash }: SnapshotOrigin, index: LogIndex, reading: MemberReading): Sameness {
+  if (chainHash === undefined) return null;
+  for (const record of reading.records({ from: index, to: index }))
+    if (record.type === 'entry' && record.index === index && record.extensions !== undefined)
+      return Buffer.from(record.extensions).toString('hex') === chainHash ? 'same' : 'other';
+  return null;
+}
+
+/** Says so if the log had other members at the index of the snapshot. */
+function otherMembers(
+  { confState }: SnapshotFileReport,
+  index: LogIndex,
+  { report, configurations }: MemberReading,
+): string | null {
+  // The database of etcd may still list members that were removed.
+  if (confState === null || report.store === 'etcd') return null;
+  const then = configurations.findLast((change) => change.effective && change.index <= index);
+  // Each Vault node writes its own entry 1, and a change before the start of the log may be missing.
+  if (then === undefined || then.index <= 1 || then.index < report.log.firstIndex) return null;
+  const [own, other] = [confState, then].map(({ voters, learners }) => [...voters, ...learners].toSorted().join(', '));
+  return own === other
+    ? null
+    : `at index ${index} the members were ${other} in ${report.label}, but ${own} in the snapshot: another history`;
+}
+
+function strangerTo(snapshot: SnapshotFileReport, { clusterId }: SnapshotOrigin, member: MemberReport): string | null {
+  if (clusterId !== undefined && member.clusterId !== null && clusterId !== member.clusterId)
+    return `the snapshot is of cluster ${clusterId}, and ${member.label} is of ${member.clusterId}: they belong to different clusters`;
+  const [own, other] = [snapshot.confState, member.confState];
+  if (own === null || other === null || own.voters.length === 0 || other.voters.length === 0) return null;
+  const known = new Set([...other.voters, ...other.learners]);
+  if ([...own.voters, ...own.learners].some((id) => known.has(id))) return null;
+  return `the snapshot and ${member.label} share no server: they belong to different clusters`;
+}

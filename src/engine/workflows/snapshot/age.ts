@@ -1,0 +1,70 @@
+import { finding, type Finding } from '../../model/finding.ts';
+import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
+import { verdictOf } from '../../disk/snapshots/check-list.ts';
+
+/** The clock of a server may be this far ahead of the one here. */
+const CLOCKS_APART_MS = 60_000;
+const TOO_OLD = 'snapshot-too-old';
+
+export interface JudgedAge {
+  readonly reports: SnapshotFileReport[];
+  readonly findings: Finding[];
+  readonly isTooOld: boolean;
+}
+
+/** How old a snapshot is. Null where it does not say, or names a time in the future. */
+export function ageOf({ takenAt }: Pick<SnapshotFileReport, 'takenAt'>, nowMs: number): number | null {
+  const ageMs = nowMs - Date.parse(takenAt ?? '');
+  return ageMs >= -CLOCKS_APART_MS ? Math.max(0, ageMs) : null;
+}
+
+/** A snapshot is at least as old as its file. */
+export function leastAgeOf({ fileTime }: Pick<SnapshotFileReport, 'fileTime'>, nowMs: number): number {
+  return fileTime === undefined ? 0 : Math.max(0, nowMs - Date.parse(fileTime));
+}
+
+/**
+ * Whether one of the usable snapshots at a path is young enough. The time of a file can prove that a snapshot is too
+ * old, but never that it is young: those that may be young enough become unverifiable.
+ */
+export function judgeAge(reports: SnapshotFileReport[], target: string, maxAgeMs: number, nowMs: number): JudgedAge {
+  const usable = reports.filter(({ verdict }) => verdict !== 'bad');
+  if (usable.some((report) => (ageOf(report, nowMs) ?? Infinity) <= maxAgeMs))
+    return { reports, findings: [], isTooOld: false };
+  const doubtful = usable.filter((report) => ageOf(report, nowMs) === null && leastAgeOf(report, nowMs) <= maxAgeMs);
+  if (doubtful.length > 0)
+    return {
+      reports: reports.map((report) => (doubtful.includes(report) ? withUnknownAge(report) : report)),
+      findings: doubtful.map((report) =>
+        finding('snapshot-age-unknown', 'warn', `${report.path}: the age is ${whyUnknown(report)}`, {
+          file: report.path,
+          fix:
+            report.takenAt === null
+              ? 'Take snapshots with raft-inspector snapshot save, or name each with its time in UTC, as in 2026-12-26T055125Z.snap'
+              : 'Check the clocks of this host and of the one that took the snapshot',
+        }),
+      ),
+      isTooOld: false,
+    };
+  const ages = usable.map((report) => ageOf(report, nowMs) ?? leastAgeOf(report, nowMs));
+  const newest = usable[ages.indexOf(Math.min(...ages))];
+  const seconds = (ms: number): string => `${Math.round(ms / 1000)} s`;
+  const message =
+    newest === undefined
+      ? `${target}: no usable snapshot to measure`
+      : `${target}: the newest usable snapshot is ${ageOf(newest, nowMs) === null ? 'at least ' : ''}` +
+        `${seconds(Math.min(...ages))} old, limit ${seconds(maxAgeMs)}`;
+  const fix = 'Take a new snapshot, and find out why the scheduled one did not run';
+  return { reports, findings: [finding(TOO_OLD, 'warn', message, { fix })], isTooOld: true };
+}
+
+function withUnknownAge(report: SnapshotFileReport): SnapshotFileReport {
+  const checks = [...report.checks, { name: 'age', ok: null, detail: whyUnknown(report) }];
+  return { ...report, checks, verdict: verdictOf(checks) };
+}
+
+function whyUnknown({ takenAt }: SnapshotFileReport): string {
+  return takenAt === null
+    ? 'not known, because the snapshot does not say when it was taken and the file may be a copy'
+    : `not known, because the snapshot says that it was taken at ${takenAt}, which is in the future`;
+}

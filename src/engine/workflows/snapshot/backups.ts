@@ -1,0 +1,106 @@
+import path from 'node:path';
+import { InspectorError, UnknownStoreError } from '../../errors.ts';
+import type { Finding } from '../../model/finding.ts';
+import type { MemberReport } from '../../model/member-report.ts';
+import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
+import { FileSource, isFile } from '../../system/file-source.ts';
+import { ageOf } from './age.ts';
+import { boltOwner } from './bolt-owner.ts';
+import type { SnapshotRow } from './cadence.ts';
+import { verifySnapshotPath, type Verification } from './index.ts';
+import type { VerifyOptions } from '../../disk/snapshots/options.ts';
+import { packingOf } from '../../formats/archives/packing.ts';
+import { detectFormat } from '../../formats/archives/signature.ts';
+
+/**
+ * Whether a file is a backup by itself. A member's own `db` or log is not, and neither is an archive, which may hold a
+ * whole member.
+ */
+export function isBackupFile(file: string): boolean {
+  if (!isFile(file)) return false;
+  try {
+    using source = FileSource.open(file);
+    const format = detectFormat(source);
+    const packing = packingOf(source, format)?.packing;
+    if (packing !== undefined) return packing !== 'tar' && packing !== 'tar.gz';
+    if (format === 'bolt') return path.basename(file) !== 'db' && boltOwner(source) === 'etcd';
+    return format === 'native' || format === 'etcd-snap';
+  } catch (error) {
+    if (error instanceof InspectorError) return false; // whoever opens it as a member says why it cannot be read
+    throw error;
+  }
+}
+
+/** The backups at a place that is no member's, newest first; null when there are none. */
+export async function listBackups(
+  target: string,
+  nowMs: number,
+  options: VerifyOptions = {},
+): Promise<{ rows: SnapshotRow[]; findings: Finding[] } | null> {
+  let verification: Verification;
+  try {
+    verification = await verifySnapshotPath(target, options);
+  } catch (error) {
+    if (error instanceof UnknownStoreError) return null;
+    throw error;
+  }
+  const timeOf = ({ takenAt, fileTime }: SnapshotFileReport): string => takenAt ?? fileTime ?? '';
+  // Copies have the order in which they were copied: where a time is missing, the index decides first.
+  const isTimed = verification.reports.every(({ takenAt, verdict }) => takenAt !== null || verdict === 'bad');
+  const reports = verification.reports.toSorted(
+    (a, b) => (isTimed ? 0 : (b.index ?? -1) - (a.index ?? -1)) || timeOf(b).localeCompare(timeOf(a)),
+  );
+  const rows = reports.map((report, at) => rowOf(report, reports[at + 1], target, nowMs));
+  return { rows, findings: verification.findings };
+}
+
+function rowOf(
+  report: SnapshotFileReport,
+  before: SnapshotFileReport | undefined,
+  target: string,
+  nowMs: number,
+): SnapshotRow {
+  const { path: file, verdict, term, index, bytes, takenAt, fileTime, entriesPast } = report;
+  const ms = takenAt === null ? null : Date.parse(takenAt);
+  const beforeMs = before?.takenAt == null ? null : Date.parse(before.takenAt);
+  return {
+    member: null,
+    path: file,
+    file: path.relative(target, file) || path.basename(file),
+    verdict,
+    term,
+    index,
+    bytes,
+    takenAt,
+    ...(fileTime === undefined ? {} : { fileTime }),
+    ageMs: ageOf(report, nowMs),
+    entriesPast,
+    intervalEntries: index === null || before?.index == null ? null : index - before.index,
+    intervalMs: ms === null || beforeMs === null ? null : ms - beforeMs,
+  };
+}
+
+/**
+ * Gives each snapshot of a member the verdict that `snapshot verify` gives it; what the member itself cannot use stays
+ * bad.
+ */
+export async function judgeRows(
+  member: MemberReport,
+  rows: readonly SnapshotRow[],
+  options: VerifyOptions = {},
+): Promise<{ rows: SnapshotRow[]; findings: Finding[] }> {
+  const judged: SnapshotRow[] = [];
+  const findings: Finding[] = [];
+  for (const row of rows) {
+    const verified = row.verdict === 'bad' || !exists(row.path) ? null : await verifySnapshotPath(row.path, options);
+    const verdict = verified?.reports[0]?.verdict ?? row.verdict;
+    judged.push({ ...row, verdict });
+    if (verdict === 'bad')
+      findings.push(...(verified?.findings ?? []).map((finding) => ({ ...finding, member: member.label })));
+  }
+  return { rows: judged, findings };
+}
+
+function exists(file: string): boolean {
+  return isFile(file) || isFile(path.join(file, 'meta.json'));
+}

@@ -1,0 +1,135 @@
+import fs from 'node:fs';
+import path from 'node:path';
+import { finding, type Finding } from '../../model/finding.ts';
+import type { MemberReport, SnapshotReport } from '../../model/member-report.ts';
+import { entriesPast } from './against.ts';
+import { ageOf } from './age.ts';
+import { takenAtOf } from '../../products/hashicorp/snapshot/snapshot-meta.ts';
+
+/** One snapshot of a member as `snapshot list` shows it. */
+export interface SnapshotRow {
+  /** Null for a backup, which lies in no member's directory. */
+  member: string | null;
+  path: string;
+  file: string;
+  verdict: SnapshotReport['status'];
+  term: number | null;
+  index: number | null;
+  bytes: number;
+  takenAt: string | null;
+  /** Where `takenAt` is null: when the file was written. */
+  fileTime?: string;
+  ageMs: number | null;
+  /** Entries of the member's log that it does not cover. */
+  entriesPast: number | null;
+  /** Entries and time since the snapshot before it; null for the oldest. */
+  intervalEntries: number | null;
+  intervalMs: number | null;
+}
+
+/** Stores keep the last two at least, so that one bad file is not the end. */
+const GOOD_WANTED = 2;
+/** These keep one: Vault a state file in its place, rqlite one full copy and what changed since. */
+const KEEP_ONE = ['vault', 'rqlite'];
+/**
+ * Entries after which a server takes a snapshot by default: hashicorp/raft `SnapshotThreshold`, etcd
+ * `--snapshot-count`.
+ */
+const DEFAULT_THRESHOLD = { etcd36: 10_000, etcd: 100_000, others: 8192 } as const;
+/** Times its own usual interval before a member's newest snapshot counts as late. */
+const LATE_FACTOR = 3;
+
+/**
+ * A member's snapshots, newest first, with what lies between them. `root` is its directory where that is on this
+ * machine.
+ */
+export function snapshotRows(member: MemberReport, root: string | null, nowMs: number): SnapshotRow[] {
+  const timed = member.snapshots.map((snapshot) => ({ snapshot, ...timesOf(snapshot, root, member.running !== null) }));
+  return timed.map(({ snapshot, takenAt: taken, fileTime }, at): SnapshotRow => {
+    const before = timed[at + 1];
+    const ms = taken === null ? null : Date.parse(taken);
+    const beforeMs = before?.takenAt ? Date.parse(before.takenAt) : null;
+    return {
+      member: member.label,
+      path: root === null ? member.path : path.join(root, snapshot.file),
+      file: snapshot.file,
+      verdict: snapshot.status,
+      term: snapshot.term,
+      index: snapshot.index,
+      bytes: snapshot.bytes,
+      takenAt: taken,
+      ...(fileTime === undefined ? {} : { fileTime }),
+      ageMs: ageOf({ takenAt: taken }, nowMs),
+      entriesPast: entriesPast(snapshot.index, member),
+      intervalEntries: before === undefined ? null : snapshot.index - before.snapshot.index,
+      intervalMs: ms === null || beforeMs === null ? null : ms - beforeMs,
+    };
+  });
+}
+
+/** The time of a file says when its snapshot was taken only while the server that wrote it runs there. */
+function timesOf(
+  snapshot: SnapshotReport,
+  root: string | null,
+  isRunning: boolean,
+): Pick<SnapshotRow, 'takenAt' | 'fileTime'> {
+  const takenAt = snapshot.takenAt ?? takenAtOf(path.basename(snapshot.file));
+  if (takenAt !== null || root === null) return { takenAt };
+  try {
+    const fileTime = fs.statSync(path.join(root, snapshot.file)).mtime.toISOString();
+    return isRunning ? { takenAt: fileTime } : { takenAt, fileTime };
+  } catch {
+    return { takenAt }; // named by the log, held by no file
+  }
+}
+
+/** Too few good snapshots, or one that should have come by now. */
+export function cadenceFindings(member: MemberReport, rows: readonly SnapshotRow[]): Finding[] {
+  const findings: Finding[] = [];
+  const good = rows.filter((row) => row.verdict !== 'bad');
+  const wanted = KEEP_ONE.includes(member.software?.name ?? '') ? 1 : GOOD_WANTED;
+  if (good.length < wanted) {
+    const message =
+      good.length === 0
+        ? `${member.label} has no good snapshot, ${wanted} ${wanted === 1 ? 'is' : 'are'} ` +
+          `usual: its log alone carries its state`
+        : `${member.label} has one good snapshot, ${GOOD_WANTED} are usual: one bad file would leave it without`;
+    findings.push(
+      finding('snapshot-few', 'warn', message, {
+        member: member.label,
+        fix: 'Save one elsewhere as well, with snapshot save',
+      }),
+    );
+  }
+  const past = good[0]?.entriesPast ?? null;
+  const limit = lateLimit(member, good);
+  if (past !== null && past > limit) {
+    const message =
+      `${member.label} holds ${past} entries past its newest good snapshot, more than ` +
+      `${limit}: the next one is late`;
+    findings.push(
+      finding('snapshot-late', 'warn', message, {
+        member: member.label,
+        file: good[0]?.file ?? null,
+        fix: 'Check its log for failed snapshots, and the disk for free space',
+      }),
+    );
+  }
+  return findings;
+}
+
+function lateLimit(member: MemberReport, good: readonly SnapshotRow[]): number {
+  const threshold = defaultThreshold(member);
+  const usual = good.map((row) => row.intervalEntries ?? 0).filter((entries) => entries > 0);
+  if (usual.length < 2) return threshold;
+  const own = Math.max(...usual);
+  // Longer intervals than the default's are a setting of the operator's.
+  return own > threshold ? LATE_FACTOR * own : Math.min(threshold, LATE_FACTOR * own);
+}
+
+/** etcd 3.6 lowered its default; an operator's own `--snapshot-count` is not in the data. */
+function defaultThreshold({ store, software }: MemberReport): number {
+  if (store !== 'etcd') return DEFAULT_THRESHOLD.others;
+  const [major = 0, minor = 0] = (software?.version ?? '').split('.').map(Number);
+  return major > 3 || (major === 3 && minor >= 6) ? DEFAULT_THRESHOLD.etcd36 : DEFAULT_THRESHOLD.etcd;
+}

@@ -1,0 +1,126 @@
+import path from 'node:path';
+import { InspectorError } from '../../errors.ts';
+import { assess } from '../../model/assessment.ts';
+import { finding, type Finding } from '../../model/finding.ts';
+import type { MemberReading } from '../../model/reading.ts';
+import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
+import { checkAgainst, type ComparedMember, entriesPast } from './against.ts';
+import { judgeAge } from './age.ts';
+import { memberBeside } from './beside.ts';
+import { verdictOf } from '../../disk/snapshots/check-list.ts';
+import { verifySnapshotPath, type Verification, type VerifyOptions } from './index.ts';
+import type { SnapshotOrigin } from '../../disk/snapshots/origin.ts';
+
+export const MEMBER_NOT_WHOLE = 'snapshot-member-not-whole';
+const BESIDE_A_LOG: readonly SnapshotFileReport['format'][] = [
+  'file-snapshot',
+  'etcd-snap',
+  'native',
+  'vault-state',
+  'rqlite-snapshot',
+];
+
+export interface VerifyAllOptions extends VerifyOptions {
+  /** A member whose log the snapshots are held against. */
+  against?: ComparedMember;
+  /** The newest usable snapshot of each path may be this old. */
+  maxAgeMs?: number;
+  nowMs?: number;
+}
+
+export interface VerificationOfAll extends Verification {
+  /** Whether a path had no usable snapshot young enough. */
+  tooOld: boolean;
+}
+
+/** Verifies what lies at each path; counts the entries past each snapshot where a log lies beside it or is given. */
+export async function verifyAll(paths: readonly string[], options: VerifyAllOptions = {}): Promise<VerificationOfAll> {
+  const all: VerificationOfAll = { reports: [], findings: [], tooOld: false };
+  for (const target of paths) {
+    const { against, maxAgeMs, nowMs = Date.now() } = options;
+    const { reports, findings, origins } = await verifyOne(target, paths.length, {
+      ...options,
+      readsOrigin: against !== undefined,
+    });
+    const placed =
+      against === undefined
+        ? place(reports, target, findings)
+        : reports.map((report) => heldAgainst(report, origins?.get(report.path) ?? {}, against, findings));
+    const aged = maxAgeMs === undefined ? null : judgeAge(placed, target, maxAgeMs, nowMs);
+    all.reports.push(...(aged?.reports ?? placed));
+    all.findings.push(...findings, ...(aged?.findings ?? []));
+    all.tooOld ||= aged?.isTooOld === true;
+  }
+  return all;
+}
+
+/** One path that cannot be read does not hide the others; alone, its error is the answer. */
+async function verifyOne(target: string, paths: number, options: VerifyAllOptions): Promise<Verification> {
+  try {
+    return await verifySnapshotPath(target, options);
+  } catch (error) {
+    if (paths === 1 || !(error instanceof InspectorError)) throw error;
+    return {
+      reports: [],
+      findings: [finding('snapshot-unreadable', 'error', error.message, { file: target, fix: error.hint })],
+    };
+  }
+}
+
+function place(reports: SnapshotFileReport[], target: string, findings: Finding[]): SnapshotFileReport[] {
+  const member = reports.some((report) => BESIDE_A_LOG.includes(report.format)) ? memberBeside(target) : null;
+  if (member === null) return reports;
+  if (path.resolve(member.report.path) === path.resolve(target)) findings.push(...notWhole(member));
+  return reports.map((report) => {
+    const judged = asMemberSays(report, member, findings);
+    // The files of a running server are not copies.
+    const takenAt = judged.takenAt ?? (member.report.running === null ? null : (judged.fileTime ?? null));
+    return { ...judged, takenAt, entriesPast: entriesPast(report.index, member.report) };
+  });
+}
+
+/** Sound snapshots are not a sound member: who names a whole data directory asks for both. */
+function notWhole({ report, findings }: MemberReading): Finding[] {
+  const { isWhole, whyNotWhole } = assess(report, findings);
+  if (isWhole) return [];
+  const message = `these are the snapshots only, and the member is not whole: ${whyNotWhole}`;
+  const fix = `All that is wrong with it: raft-inspector inspect member ${report.path}`;
+  return [finding(MEMBER_NOT_WHOLE, 'warn', message, { member: report.label, fix })];
+}
+
+/** A snapshot may be whole and of no use where it lies: its member's log tells. `snapshot list` says the same. */
+function asMemberSays(
+  report: SnapshotFileReport,
+  { report: member, findings: known }: MemberReading,
+  findings: Finding[],
+): SnapshotFileReport {
+  const own = member.snapshots.find(
+    (snapshot) => path.resolve(member.path, snapshot.file) === path.resolve(report.path),
+  );
+  if (own?.status !== 'bad' || report.verdict === 'bad') return report;
+  const reported = known.find((finding) => finding.severity === 'error' && finding.file?.startsWith(own.file));
+  const detail = reported?.message ?? 'the member it lies in cannot use it';
+  findings.push(reported ?? finding('snapshot-member', 'error', `${own.file}: ${detail}`, { file: own.file }));
+  const checks = [...report.checks, { name: 'member', ok: false, detail }];
+  return { ...report, checks, verdict: verdictOf(checks) };
+}
+
+function heldAgainst(
+  report: SnapshotFileReport,
+  origin: SnapshotOrigin,
+  against: ComparedMember,
+  findings: Finding[],
+): SnapshotFileReport {
+  const member = against.reading.report;
+  const check = checkAgainst(report, origin, against);
+  const checks = [...report.checks, check];
+  if (check.ok === false) {
+    findings.push(
+      finding('snapshot-against', 'error', `${report.path}: ${check.detail}`, {
+        member: member.label,
+        fix: 'Do not give this snapshot to that member: take one from a member with the same history',
+      }),
+    );
+  }
+  return { ...report, checks, verdict: verdictOf(checks), entriesPast: entriesPast(report.index, member) };
+}

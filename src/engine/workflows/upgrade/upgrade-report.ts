@@ -1,0 +1,93 @@
+import { type MemberList, memberOf, nameOf, toleranceOf } from '../../live/member-list.ts';
+import { isUpgraded } from './run-upgrade.ts';
+import { isAllWell } from './settled.ts';
+import { restartRecord, type UpgradeEvent } from './upgrade-journal.ts';
+import { orderOf, type UpgradePlan } from './upgrade-plan.ts';
+import { judgeWayBack } from './version-rules.ts';
+
+export interface UpgradedMember {
+  readonly name: string;
+  /** What it ran when the upgrade was planned, and what it is to run. */
+  readonly from: string | null;
+  readonly to: string;
+  /** What it runs now; null when it does not answer. */
+  readonly version: string | null;
+  /** Longest time without an answer of the cluster around its restart; null where that was not measured. */
+  readonly gapMs: number | null;
+  readonly isDone: boolean;
+  /** Set where it is done and nothing showed that its process is a new one. */
+  readonly isUnverified?: true;
+  /** Whether it is restarted next. */
+  readonly isNext: boolean;
+  /** False: it left the cluster, or was removed, after the plan was made. */
+  readonly isMember: boolean;
+}
+
+/** Where an upgrade stands: read from the cluster; the journal only adds what cannot be seen there. */
+export interface UpgradeReport {
+  /** `unverified`: no member is left to do, but a restart was not observed, or something does not answer. */
+  readonly state: 'preview' | 'done' | 'unverified' | 'partial' | 'aborted' | 'running';
+  readonly members: readonly UpgradedMember[];
+  readonly longestGapMs: number | null;
+  readonly wayBack: string;
+  /** Whether the upgrade can rest as it is, in words. */
+  readonly safeToStop: string;
+  readonly isSafeToStop: boolean;
+}
+
+export function reportOf(
+  plan: UpgradePlan,
+  list: MemberList,
+  events: readonly UpgradeEvent[],
+  state?: UpgradeReport['state'],
+): UpgradeReport {
+  const next = orderOf(list).find((member) => !isUpgraded(plan, member, events));
+  const members = plan.members.map((planned): UpgradedMember => {
+    const member = list.members.find(({ id }) => id === planned.id);
+    const ended = restartRecord(plan, planned.id, events);
+    return {
+      name: member === undefined ? planned.name : nameOf(list, member.id),
+      from: planned.version,
+      to: plan.to,
+      version: member?.version ?? null,
+      gapMs: ended?.gapMs ?? null,
+      isDone: member !== undefined && isUpgraded(plan, member, events),
+      ...(ended?.isObserved === false && { isUnverified: true }),
+      isNext: planned.id === next?.id,
+      isMember: member !== undefined,
+    };
+  });
+  const done = members.filter(({ isDone }) => isDone).length;
+  const gaps = members.flatMap(({ gapMs }) => gapMs ?? []);
+  const isBegun = events.some(({ event }) => event === 'restart');
+  const isAborted = events.findLast(({ event }) => event === 'aborted' || event === 'run')?.event === 'aborted';
+  const isVerified = members.every(({ isUnverified }) => isUnverified !== true) && isAllWell(list);
+  const end = isVerified ? 'done' : 'unverified';
+  return {
+    state:
+      state ?? (isAborted ? 'aborted' : done === members.length ? end : done === 0 && !isBegun ? 'preview' : 'partial'),
+    members,
+    longestGapMs: gaps.length === 0 ? null : Math.max(...gaps),
+    wayBack: judgeWayBack(plan.kind, plan.from, plan.to, done, members.length).explanation,
+    ...judgeStopping(list, plan, done),
+  };
+}
+
+function judgeStopping(
+  list: MemberList,
+  { from, to, members }: UpgradePlan,
+  done: number,
+): Pick<UpgradeReport, 'safeToStop' | 'isSafeToStop'> {
+  const unsafe = (why: string) => ({ safeToStop: `no: ${why}`, isSafeToStop: false });
+  const gone = members.find(({ id }) => memberOf(list, id) === undefined);
+  if (gone !== undefined) return unsafe(`${gone.name} is not a member now`);
+  const down = list.members.filter(({ healthy }) => !healthy).map(({ id }) => nameOf(list, id));
+  if (down.length > 0) return unsafe(`${down.join(', ')} ${down.length === 1 ? 'is' : 'are'} down`);
+  const { failuresTolerated } = toleranceOf(list.members);
+  const margin = failuresTolerated === 0 ? 'no member may fail' : `${failuresTolerated} may fail`;
+  const safeToStop =
+    done === 0 || done === members.length || from === to
+      ? `safe, ${margin}`
+      : `safe for some hours, ${margin}; two versions at once are for the time of an upgrade`;
+  return { safeToStop, isSafeToStop: true };
+}

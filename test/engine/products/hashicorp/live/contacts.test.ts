@@ -1,0 +1,37 @@
+import assert from 'node:assert/strict';
+import { Contacts, isRunning } from '../../../../../src/engine/products/hashicorp/live/contacts.ts';
+import type { ServerHealth } from '../../../../../src/engine/products/hashicorp/live/products.ts';
+
+describe('contacts of Consul, Nomad and Vault', () => {
+  it('a server whose figures stand still is silent, whatever autopilot calls it', () => {
+    let now = 0;
+    const contacts = new Contacts(() => now);
+    const look = (at: number, ...figures: (string | null)[]): (number | null)[] => {
+      now = at;
+      return figures.map((contact, id) => contacts.silenceOf({ id: `s${id}`, contact }));
+    };
+    assert.deepEqual(look(0, '0s', '7.613528ms', '18.4ms', null), [null, null, null, null]);
+    assert.deepEqual(look(4000, '0s', '7.613528ms', '11.9ms', null), [null, null, null, null]);
+    assert.deepEqual(look(6000, '0s', '7.613528ms', '2.8ms', null), [null, 6000, null, null]);
+    assert.deepEqual(look(8000, '0s', '9.1ms', '2.8ms', null), [null, null, null, null]);
+  });
+
+  it('a new leader calls every server unhealthy: one that runs is told from one that is gone', async () => {
+    const told = async (...looks: (Partial<ServerHealth> | undefined)[]): Promise<boolean> => {
+      let [now, at] = [0, 0];
+      const look = async (): Promise<ServerHealth | undefined> => {
+        const health = looks[Math.min(at++, looks.length - 1)];
+        const rest = { id: 's1', healthy: false, version: null, term: 3, lastIndex: 9, lastContactMs: 7 };
+        return health && { isInGossip: true, isAlive: true, contact: '7.6ms', ...rest, ...health };
+      };
+      return isRunning(look, { nowMs: () => now, pause: async (ms) => (now += ms) });
+    };
+    const unasked = { isAlive: false, contact: '0s' };
+    assert.equal(await told(unasked, unasked, { healthy: true }), true);
+    assert.equal(await told(unasked, {}, { contact: '2.8ms' }), true);
+    assert.equal(await told(unasked, {}), false, 'its figures stand still');
+    assert.equal(await told({}, { isInGossip: false }), false);
+    assert.equal(await told(unasked), false);
+    assert.equal(await told(undefined), false);
+  });
+});

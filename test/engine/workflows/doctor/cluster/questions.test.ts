@@ -1,0 +1,223 @@
+import assert from 'node:assert/strict';
+import { RefusedError, UnreachableError } from '../../../../../src/engine/errors.ts';
+import { standingOf, stateOf } from '../../../../../src/engine/workflows/doctor/check.ts';
+import { conditionChecks } from '../../../../../src/engine/workflows/doctor/cluster/conditions.ts';
+import type { ClusterFacts } from '../../../../../src/engine/workflows/doctor/cluster/facts.ts';
+import { hostCommands } from '../../../../../src/engine/workflows/doctor/cluster/host-commands.ts';
+import { leaderlessChecks } from '../../../../../src/engine/workflows/doctor/cluster/leaderless.ts';
+import { nextOnHosts } from '../../../../../src/engine/workflows/doctor/cluster/next-steps.ts';
+import { progressChecks } from '../../../../../src/engine/workflows/doctor/cluster/progress.ts';
+import {
+  addressCheck,
+  endpointCheck,
+  standing,
+  stateCheck,
+} from '../../../../../src/engine/workflows/doctor/cluster/standing.ts';
+import { type Vitals, vitalsIn } from '../../../../../src/engine/workflows/doctor/cluster/vitals.ts';
+import { clustersIn } from '../../../../../src/engine/workflows/doctor/cluster/several-clusters.ts';
+import type { Voice } from '../../../../../src/engine/workflows/doctor/cluster/voices.ts';
+import { down, listOf, member } from '../../../../helpers/fake-live-cluster.ts';
+
+const DAY_MS = 86_400_000;
+const healthy = listOf([member('n1'), member('n2'), member('n3')]);
+const leaderless = listOf([member('n1'), member('n2'), down('n3')], { leader: null, term: 9 });
+
+function facts(other: Partial<ClusterFacts> = {}): ClusterFacts {
+  const last = other.last ?? healthy;
+  return {
+    first: last,
+    last,
+    betweenMs: 1000,
+    voices: [],
+    majorityAnswers: true,
+    vitals: [],
+    certificates: [],
+    nowMs: 0,
+    ...other,
+  };
+}
+
+function vitals(id: string, other: Partial<Vitals> = {}): Vitals {
+  const rest = { syncMs: 4, cutOff: [], openFiles: 20, maxFiles: 1000, leaderChanges: 1, aheadMs: 0 };
+  return { member: id, ...rest, ...other };
+}
+
+const silent = (endpoint: string): Voice => ({ endpoint, list: null, problem: 'refuses connections', hint: 'look' });
+
+describe('what doctor asks a cluster', () => {
+  it('ends with commands: new members are started, hosts of old ones examined', () => {
+    const fresh = ['2', '3'].map((at) =>
+      down(`f${at}`, { hasStarted: false, role: 'learner', addresses: [`http://10.0.0.1${at}:2380`] }),
+    );
+    const [old, up] = [down('cp-9', { addresses: ['http://10.0.0.19:2380'] }), member('cp-1')];
+    const [first = '', second = '', ...rest] = nextOnHosts(listOf([up, old, ...fresh]), 'etcd');
+    assert.match(first, /^etcd --name cp-10 .* --listen-peer-urls http:\/\/10\.0\.0\.12:2380 /);
+    assert.match(second, /^etcd --name cp-11 .* --listen-peer-urls http:\/\/10\.0\.0\.13:2380 /);
+    assert.deepEqual(rest, ['ssh 10.0.0.19 sudo raft-inspector doctor host']);
+    assert.deepEqual(nextOnHosts(healthy, 'etcd'), []);
+    assert.equal(nextOnHosts({ ...healthy, leader: null }, 'etcd').length, 1, 'all on this host');
+  });
+
+  it('without a leader: is there a majority, and are elections tried', () => {
+    const [majority, term] = leaderlessChecks(facts({ last: leaderless }), 'etcd');
+    assert.equal(majority?.detail, '2 of 3 voters answer, 2 are needed');
+    assert.match(term?.detail ?? '', /^stays at 9: no member stands for election/);
+    const first = { ...leaderless, term: 5 };
+    assert.match(
+      leaderlessChecks(facts({ first, last: leaderless, betweenMs: 3000 }), 'etcd')[1]?.detail ?? '',
+      /^rose from 5 to 9 in 3\.0 s: elections begin, and none is won$/,
+    );
+
+    const lost = listOf([member('n1'), down('n3'), down('n2')], { leader: null });
+    const [missing, calm] = leaderlessChecks(facts({ last: lost }), 'etcd');
+    assert.equal(missing?.ok, false);
+    assert.match(missing?.fix ?? '', /^Bring back n2 and n3; /);
+    assert.deepEqual([calm?.ok, calm?.fix], [null, undefined]);
+
+    const added = listOf([member('n1'), down('x', { hasStarted: false, addresses: ['http://10.0.0.12:2380'] })], {
+      leader: null,
+    });
+    assert.match(
+      leaderlessChecks(facts({ last: added }), 'etcd')[0]?.fix ?? '',
+      /^Start the member that was added at http:\/\/10\.0\.0\.12:2380/,
+    );
+    // Consul's servers say nothing of each other then.
+    assert.match(leaderlessChecks(facts({ last: lost }), 'consul')[0]?.detail ?? '', /^not known: /);
+  });
+
+  it('a commit that does not move is judged by whether a majority answers', () => {
+    const commit = (other: Partial<ClusterFacts>) => progressChecks(facts(other)).find(({ name }) => name === 'commit');
+    assert.equal(
+      commit({ last: { ...healthy, commitIndex: 130 }, first: healthy })?.detail,
+      'moves: 100 to 130 in 1.0 s',
+    );
+    assert.equal(commit({})?.ok, true);
+    assert.equal(commit({ majorityAnswers: false })?.ok, false);
+    assert.match(commit({ majorityAnswers: null })?.detail ?? '', /^not known: /);
+  });
+
+  it('a member that falls behind, and one that sees another leader', () => {
+    const late = listOf([member('n1'), member('n2', { lag: 5000 }), member('n3')]);
+    assert.match(progressChecks(facts({ last: late })).at(-1)?.detail ?? '', /^n2 is 5000 entries behind/);
+    const catching = listOf([member('n1'), member('n2', { lag: 9000 }), member('n3')]);
+    assert.equal(progressChecks(facts({ first: catching, last: late })).at(-1)?.ok, true);
+
+    const voices: Voice[] = [
+      { endpoint: 'a:1', list: healthy },
+      { endpoint: 'b:1', list: { ...healthy, leader: 'n2', term: 6 } },
+    ];
+    const [agreement] = progressChecks(facts({ voices }));
+    assert.equal(agreement?.ok, false);
+    assert.equal(agreement?.detail, 'b:1 sees n2, term 6; the others see n1, term 7');
+    const moved = progressChecks(facts({ voices, first: { ...healthy, leader: 'n2' } }))[0];
+    assert.deepEqual([moved?.ok, moved?.detail], [null, 'the leadership moved from n2 to n1']);
+  });
+
+  it('says why a member is down, and which endpoint is that of none', () => {
+    const list = listOf([member('n1'), down('n2', { clientUrls: ['http://10.0.0.12:2379'] })], { leader: 'n1' });
+    const voices = [silent('10.0.0.12:2379'), silent('old:2379')];
+    assert.equal(standing(list, voices)[1]?.detail, 'n2: 10.0.0.12:2379 refuses connections');
+    assert.equal(endpointCheck(list, voices)[0]?.detail, 'old:2379 refuses connections');
+    assert.deepEqual(endpointCheck(list, voices.slice(0, 1)), [
+      { name: 'endpoints', ok: null, detail: '0 of 1 answer' },
+    ]);
+    const lost = { ...list, leader: 'n2' };
+    assert.match(standing(lost, [])[0]?.detail ?? '', /^n2 leads, term 7, say the others; it does not answer here$/);
+  });
+
+  it('disks, connections and clocks, as the members measure them', () => {
+    const judged = (list: Vitals[], last = healthy) =>
+      Object.fromEntries(conditionChecks(facts({ vitals: list, last })).map((check) => [check.name, check]));
+    const well = judged([vitals('n1'), vitals('n2')]);
+    assert.deepEqual(
+      Object.values(well).map((check) => check.ok),
+      [true, true, true],
+    );
+    const ill = [
+      vitals('n1', { syncMs: 512, cutOff: ['n2', 'n3'] }),
+      vitals('n2', { aheadMs: 47_000, openFiles: 990 }),
+    ];
+    const { links, fsync, clocks, ...rest } = judged(ill);
+    assert.equal(links?.detail, 'n1 does not reach n2, though they are up');
+    assert.equal(standingOf(judged(ill, leaderless)['links'] ?? well['links'] ?? assert.fail()), 'wrong');
+    assert.match(fsync?.detail ?? '', /^99 % of writes within 512 ms on n1; etcd wants 10 ms$/);
+    assert.equal(clocks?.detail, 'n2 is 47 s ahead of n1');
+    assert.match(rest['open-files']?.detail ?? '', /^n2 has 990 of 1000/);
+    assert.match(judged([vitals('n1', { aheadMs: -9000 })])['clocks']?.detail ?? '', /9 s behind this host/);
+  });
+
+  it('reads the metrics of etcd', () => {
+    const bucket = (le: string, value: number): string =>
+      `etcd_disk_wal_fsync_duration_seconds_bucket{le="${le}"} ${value}`;
+    const text = [
+      '# HELP etcd_server_id Server or member ID in hexadecimal format.',
+      'etcd_server_id{server_id="ddd67b312462fd7b"} 1',
+      'etcd_network_active_peers{Local="ddd67b312462fd7b",Remote="628170c800dbcee"} 0',
+      'etcd_network_active_peers{Local="ddd67b312462fd7b",Remote="9e737febb6b99eee"} 1',
+      ...[bucket('0.008', 980), bucket('0.016', 991), bucket('+Inf', 1000)],
+      'process_open_fds 19',
+      'process_max_fds 1.048576e+06',
+    ].join('\n');
+    assert.deepEqual(vitalsIn(text, null), {
+      member: 'ddd67b312462fd7b',
+      syncMs: 16,
+      cutOff: ['628170c800dbcee'],
+      openFiles: 19,
+      maxFiles: 1_048_576,
+      leaderChanges: null,
+      aheadMs: null,
+    });
+    assert.equal(vitalsIn('<html>not metrics</html>', 0), null);
+  });
+
+  it('certificates that end', () => {
+    const judged = (days: number) =>
+      conditionChecks(facts({ certificates: [{ endpoint: 'a:1', validToMs: days * DAY_MS }] }))[0];
+    assert.deepEqual(
+      [judged(-1), judged(10), judged(90)].map((check) => check?.ok),
+      [false, null, true],
+    );
+    assert.match(judged(10)?.detail ?? '', /^that of a:1 expires on 1970-01-11, in 10 days$/);
+  });
+
+  it('states are compared only where they are of one moment', () => {
+    const hash = (id: string, value: number, index: number) => ({ member: id, hash: value, revision: null, index });
+    const judged = (...hashes: ReturnType<typeof hash>[]) => stateCheck(healthy, hashes)[0];
+    assert.equal(judged(hash('n1', 1, 9), hash('n2', 1, 9), hash('n3', 4, 8))?.detail, 'equal on 2 members at entry 9');
+    assert.equal(judged(hash('n1', 1, 9), hash('n2', 2, 9))?.ok, false);
+    assert.match(judged(hash('n1', 1, 9), hash('n2', 2, 8))?.detail ?? '', /^not known/);
+  });
+
+  it('tells the endpoints of two clusters apart, and not those of one whose name could not be read', () => {
+    const voices = ['a:1', 'b:1'].map((endpoint): Voice => ({ endpoint, list: healthy }));
+    const groups = (clusterId: string) =>
+      clustersIn([...voices, { endpoint: 'c:1', list: { ...healthy, clusterId } }]).map(({ endpoints }) =>
+        endpoints.join(),
+      );
+    assert.deepEqual(groups('ff').toSorted(), ['a:1,b:1', 'c:1']);
+    assert.deepEqual(groups('consul'), ['a:1,b:1,c:1']);
+  });
+
+  it('is not well while an endpoint or the state of the members cannot be read', () => {
+    const unread = { endpoint: 'c:1', problem: 'permission denied' };
+    const voices: Voice[] = [
+      { endpoint: 'a:1', list: healthy },
+      { ...unread, list: null, hint: '' },
+    ];
+    assert.equal(stateOf(endpointCheck({ ...healthy, unreadEndpoints: [unread] }, voices)), 'unverified');
+    assert.equal(stateOf(stateCheck(healthy, new UnreachableError('no answer in time', ''))), 'unverified');
+    const [denied] = stateCheck(healthy, new RefusedError('not-authorized', 'permission denied', ''));
+    assert.match(denied?.detail ?? '', /permission denied\. .* root role in ETCDCTL_USER$/);
+    assert.deepEqual([denied?.ok, denied?.isUnread], [null, undefined]);
+  });
+
+  it('names the hosts to look at, and addresses that lead nowhere', () => {
+    assert.deepEqual(hostCommands(['https://10.0.0.12:2380', '10.0.0.12:2379', '[fd00::1]:7001', 'localhost:1']), [
+      'ssh 10.0.0.12 sudo raft-inspector doctor host',
+      'ssh fd00::1 sudo raft-inspector doctor host',
+      'sudo raft-inspector doctor host',
+    ]);
+    const mixed = listOf([member('n1', { addresses: ['http://10.0.0.11:2380'] }), member('n2')]);
+    assert.match(addressCheck(mixed).detail, /^the others know n2 by an address/);
+  });
+});

@@ -1,0 +1,55 @@
+import assert from 'node:assert/strict';
+import { compareVersions, judgeStep, judgeWayBack } from '../../../../src/engine/workflows/upgrade/version-rules.ts';
+
+const rules = (...step: Parameters<typeof judgeStep>): string[] => judgeStep(...step).map(({ rule }) => rule);
+
+describe('steps between versions', () => {
+  it('compares by numbers, whatever servers put around them', () => {
+    assert.ok(compareVersions('3.5.9', '3.5.16') < 0);
+    assert.equal(compareVersions('v1.8.7', '1.8.7+ent'), 0);
+  });
+
+  it('etcd goes one minor at a time, from patch levels that are safe', () => {
+    assert.deepEqual(rules('etcd', '3.4.23', '3.5.16'), []);
+    assert.deepEqual(rules('etcd', '3.3.25', '3.5.16'), ['version-skipped']);
+    assert.deepEqual(rules('etcd', '3.5.30', '3.6.12'), ['patch-too-old']);
+    assert.deepEqual(rules('etcd', '3.5.32', '3.6.12'), []);
+    assert.deepEqual(rules('etcd', '3.6.4', '3.5.32'), ['version-older']);
+    assert.deepEqual(rules('etcd', '3.5.30', '3.5.16'), []);
+    assert.deepEqual(rules('etcd', '3.4.23', '3.5.1'), ['bad-release']);
+  });
+
+  it('etcd goes back from 3.6 by one minor, once its data has the older form', () => {
+    assert.match(judgeStep('etcd', '3.6.4', '3.5.32')[0]?.hint ?? '', /etcdctl downgrade enable 3\.5/);
+    assert.deepEqual(rules('etcd', '3.6.4', '3.5.32', '3.6.0'), ['version-older']);
+    assert.deepEqual(rules('etcd', '3.6.4', '3.5.32', '3.5.0'), []);
+    assert.deepEqual(rules('etcd', '3.7.0', '3.5.32', '3.5.0'), ['version-older']);
+    assert.match(judgeStep('etcd', '3.5.16', '3.4.23', '3.4.0')[0]?.hint ?? '', /restore a snapshot/);
+  });
+
+  it('Consul and Nomad go two, and further where a guide describes it', () => {
+    assert.deepEqual(rules('consul', '1.15.4', '1.17.1'), []);
+    assert.deepEqual(rules('consul', '1.8.7', '1.12.0'), ['version-skipped']);
+    assert.deepEqual(rules('consul', '1.8.7', '1.10.12'), []);
+    assert.deepEqual(rules('nomad', '1.7.2', '1.9.2'), ['bad-release']);
+    assert.deepEqual(rules('vault', '1.3.10', '1.21.4'), []);
+  });
+
+  it('says until when the old version can come back', () => {
+    assert.match(judgeWayBack('etcd', '3.4.23', '3.5.16', 2, 3).explanation, /^open until every member runs 3\.5/);
+    assert.match(judgeWayBack('etcd', '3.4.23', '3.5.16', 3, 3).explanation, /^closed/);
+    assert.match(judgeWayBack('etcd', '3.5.9', '3.5.16', 3, 3).explanation, /^open: install 3\.5\.9 again/);
+    assert.match(judgeWayBack('etcd', '3.5.33', '3.6.14', 2, 3).explanation, /^open: install 3\.5\.33 again/);
+    assert.match(judgeWayBack('etcd', '3.5.33', '3.6.14', 3, 3).explanation, /^open: etcdctl downgrade enable 3\.5/);
+    assert.match(judgeWayBack('consul', '1.15.4', '1.17.1', 1, 3).explanation, /^not promised/);
+  });
+
+  it('closes the way back only where a snapshot is the only way to the old version', () => {
+    assert.equal(judgeWayBack('etcd', '3.4.23', '3.5.16', 3, 3).isClosed, true);
+    assert.equal(judgeWayBack('vault', '1.15.4', '1.16.1', 1, 3).isClosed, true);
+    assert.equal(judgeWayBack('etcd', '3.4.23', '3.5.16', 2, 3).isClosed, false);
+    assert.equal(judgeWayBack('etcd', '3.5.33', '3.6.14', 3, 3).isClosed, false);
+    assert.equal(judgeWayBack('vault', '1.15.4', '1.16.1', 0, 3).isClosed, false);
+    assert.equal(judgeWayBack('consul', '1.15.4', '1.17.1', 3, 3).isClosed, false);
+  });
+});
