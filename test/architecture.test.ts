@@ -4,18 +4,40 @@ import path from 'node:path';
 import { ROOT } from './helpers/cli.ts';
 
 const SRC = path.join(ROOT, 'src');
-const MAX_LINES = 400;
+const MAX_LINES = 600;
 const CATALOGUE = 'engine/rules/catalogue.ts';
 
-const DATA = ['engine/files', 'engine/model', 'engine/disks'];
 const FORMATS = ['engine/raft/native', 'engine/raft/ports', 'engine/raft/core'];
+/** The layers that products and workflows are both built on. */
+const BASE = [
+  'engine/rules',
+  'engine/model',
+  'engine/system',
+  'engine/formats',
+  'engine/disk',
+  'engine/live',
+  'engine/raft',
+];
+/** The files directly in `engine/products`, which are the only way from shared code to a product. */
+const REGISTRY = 'engine/products/*';
+const ENGINE = [...BASE, REGISTRY, 'engine/places', 'engine/report', 'engine/workflows', 'engine/library'];
 
-/** What each folder may import from, besides itself and `engine/errors.ts`. Imports point one way: mostly up this list. */
+/** What each folder may import from, besides itself and `engine/errors.ts`. */
 const ARROWS: Readonly<Record<string, readonly string[]>> = {
   'engine/rules': [],
-  'engine/files': ['engine/model'],
   'engine/raft/core': [],
   'engine/model': ['engine/raft/core', 'engine/raft/native'],
+  'engine/system': ['engine/model'],
+  'engine/formats': ['engine/system', 'engine/model', ...FORMATS],
+  'engine/disk': [
+    'engine/rules',
+    'engine/formats',
+    'engine/system',
+    'engine/model',
+    'engine/raft/adapters',
+    ...FORMATS,
+  ],
+  'engine/live': ['engine/system', 'engine/model', 'engine/raft'],
 
   'engine/raft/ports': ['engine/raft/core'],
   'engine/raft/native': ['engine/raft/ports', 'engine/raft/core'],
@@ -33,40 +55,20 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
     'engine/raft/adapters',
     ...FORMATS,
   ],
-  'engine/raft/node': ['engine/files', 'engine/model', 'engine/raft'],
-
-  'engine/disks/readers': ['engine/files', 'engine/model', ...FORMATS],
-  'engine/disks/writers': ['engine/disks/readers', 'engine/model', ...FORMATS],
-  'engine/disks/places': ['engine/disks/readers', 'engine/files', 'engine/model', 'engine/raft/core'],
-  'engine/disks/inspect': ['engine/disks/places', 'engine/disks/readers', 'engine/model', 'engine/raft/core'],
-
-  'engine/recovery': [...DATA, 'engine/rules', 'engine/raft/adapters', 'engine/raft/storage', ...FORMATS],
-  'engine/live': ['engine/files', 'engine/model', 'engine/raft'],
-  'engine/doctor': [...DATA, 'engine/live', 'engine/raft/adapters', 'engine/raft/core', 'engine/upgrade'],
-  'engine/steps': ['engine/files', 'engine/model', 'engine/raft/adapters'],
-  'engine/upgrade': ['engine/steps', 'engine/live', 'engine/model', 'engine/raft/core'],
-  'engine/report': ['engine/model', 'engine/raft/core'],
-  'engine/runbook': ['engine/steps', 'engine/upgrade', 'engine/live', 'engine/model', 'engine/raft/core'],
-
-  'engine/practice/histories': [],
-  'engine/practice/lab': ['engine/raft'],
-  'engine/practice/servers': [...DATA, 'engine/live', 'engine/raft'],
-  'engine/practice/rehearsal': [
-    ...DATA,
-    'engine/practice/servers',
-    'engine/live',
-    'engine/recovery',
-    'engine/raft/core',
-    'engine/raft/native',
-    'engine/raft/node',
-  ],
-  'engine/practice/bench': [...DATA, 'engine/practice/servers', 'engine/live', 'engine/raft'],
-  'engine/practice/drill': ['engine'],
-
+  'engine/raft/node': ['engine/system', 'engine/model', 'engine/raft'],
   'engine/library': ['engine/raft'],
 
-  cli: ['engine'],
-  commands: ['cli', 'engine'],
+  'engine/products/etcd': [...BASE, 'engine/products/product.ts'],
+  'engine/products/hashicorp': [...BASE, 'engine/products/product.ts'],
+  'engine/products/embedded': [...BASE, 'engine/products/product.ts'],
+  'engine/products': BASE,
+
+  'engine/report': ['engine/model', 'engine/raft/core'],
+  'engine/places': [...BASE, REGISTRY],
+  'engine/workflows': [...BASE, REGISTRY, 'engine/places', 'engine/report'],
+
+  cli: ENGINE,
+  commands: ['cli', ...ENGINE],
   rescue: ['cli', 'commands'],
   thread: ['cli', 'commands'],
 };
@@ -100,7 +102,9 @@ function isAllowed(from: string, to: string): boolean {
   return (
     to.startsWith(`${from}/`) ||
     to === 'engine/errors.ts' ||
-    (ARROWS[from] ?? []).some((layer) => to.startsWith(`${layer}/`))
+    (ARROWS[from] ?? []).some(
+      (layer) => to.startsWith(`${layer}/`) || to === layer || `${path.dirname(to)}/*` === layer,
+    )
   );
 }
 
@@ -134,20 +138,20 @@ const READS_WORDING = [
 const WORDING_READERS: Readonly<Record<string, number>> = {
   // These read the text of another program or library that gives no code.
   'cli/failure.ts': 1, // oclif
-  'engine/live/detect.ts': 2, // etcd and grpc-js
-  'engine/live/etcd/etcd-client.ts': 4,
-  'engine/live/etcd/etcd-cluster.ts': 1,
-  'engine/live/etcd/etcd-failures.ts': 3,
-  'engine/live/etcd/maintenance.ts': 1,
-  'engine/live/etcd/membership.ts': 1,
-  'engine/live/hashicorp/consul-kv.ts': 1,
+  'engine/workflows/connect/detect.ts': 2, // etcd and grpc-js
+  'engine/products/etcd/live/etcd-client.ts': 4,
+  'engine/products/etcd/live/etcd-cluster.ts': 1,
+  'engine/products/etcd/live/etcd-failures.ts': 3,
+  'engine/products/etcd/live/maintenance.ts': 1,
+  'engine/products/etcd/live/membership.ts': 1,
+  'engine/products/hashicorp/live/consul-kv.ts': 1,
   'engine/model/plan-schema.ts': 1, // JSON.parse
-  'engine/practice/servers/etcd.ts': 1,
+  'engine/products/etcd/server.ts': 1,
   'engine/raft/adapters/lmdb-kv-store.ts': 1,
   // These look for a value (a file, a member, a quotation) in a message, so that a screen does not show it twice.
   'cli/render/drill.ts': 1,
   'cli/render/screen.ts': 2,
-  'engine/disks/readers/hashicorp/start-findings.ts': 1,
+  'engine/products/hashicorp/disk/start-findings.ts': 1,
 };
 
 function countWordingReads(text: string): number {
@@ -237,7 +241,11 @@ describe('architecture', () => {
     const writes =
       /\bfs\.(?:write|append|mkdir|rm|unlink|rename|copyFile|cp|truncate|chmod|utimes|symlink|link|createWriteStream)\w*\(/;
     const wrong = all
-      .filter(({ file, text }) => /^engine\/(disks\/readers|model|raft\/core)\//.test(file) && writes.test(text))
+      .filter(
+        ({ file, text }) =>
+          /^engine\/(products\/\w+\/(disk|snapshot)|formats\/bbolt(?!\/write)|model|raft\/core)\b/.test(file) &&
+          writes.test(text),
+      )
       .map(({ file }) => file);
     assert.deepEqual(wrong, []);
   });

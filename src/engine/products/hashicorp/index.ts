@@ -1,0 +1,22 @@
+import type { Product, ProductFamily, Store } from '../product.ts';
+import type { HashicorpKind } from './live/products.ts';
+
+function store(name: 'raft-boltdb' | 'raft-wal'): Store {
+  return {
+    name,
+  };
+}
+
+function product(name: HashicorpKind, title: string): Product {
+  return {
+    name,
+    title,
+    connect: async (connection) => (await import('./live/hashicorp-cluster.ts')).openHashicorpCluster(name, connection),
+  };
+}
+
+export const hashicorp: ProductFamily = {
+  // raft-boltdb comes first, because a server that has both stores uses raft.db.
+  stores: [store('raft-boltdb'), store('raft-wal')],
+  products: [product('consul', 'Consul'), product('nomad', 'Nomad'), product('vault', 'Vault')],
+};

@@ -1,0 +1,28 @@
+import type { ClusterKind, LiveCluster } from '../live/cluster.ts';
+import type { Connection } from '../live/connection.ts';
+import type { StoreName } from '../model/member-report.ts';
+
+// Every command loads these descriptions, so they hold only data and small functions, and import the rest when it is
+// first used. All fields are required, so that the compiler lists what a new product has to supply.
+
+/** A format in which a member keeps its Raft data on disk. One store can serve several products. */
+export interface Store {
+  readonly name: StoreName;
+}
+
+/** A program that runs a Raft cluster. */
+export interface Product {
+  /** The value of `--cluster-kind`. */
+  readonly name: ClusterKind;
+  /** The name in sentences. */
+  readonly title: string;
+  /** Opens a running cluster without sending a request yet. */
+  connect(connection: Connection): Promise<LiveCluster>;
+}
+
+/** The contents of one folder below `products`: products that share their stores and most of their code. */
+export interface ProductFamily {
+  /** In the order in which they are tried on a directory. */
+  readonly stores: readonly Store[];
+  readonly products: readonly Product[];
+}
