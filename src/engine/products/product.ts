@@ -1,3 +1,4 @@
+import type { StoreTraits } from '../disk/store.ts';
 import type { ClusterKind, LiveCluster } from '../live/cluster.ts';
 import type { Connection } from '../live/connection.ts';
 import type { StoreName } from '../model/member-report.ts';
@@ -8,6 +9,7 @@ import type { StoreName } from '../model/member-report.ts';
 /** A format in which a member keeps its Raft data on disk. One store can serve several products. */
 export interface Store {
   readonly name: StoreName;
+  readonly traits: StoreTraits;
 }
 
 /** A program that runs a Raft cluster. */

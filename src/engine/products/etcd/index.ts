@@ -1,7 +1,9 @@
 import type { Product, ProductFamily, Store } from '../product.ts';
+import { traits } from './store.ts';
 
 const store: Store = {
   name: 'etcd',
+  traits,
 };
 
 const product: Product = {

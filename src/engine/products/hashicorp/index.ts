@@ -1,9 +1,11 @@
 import type { Product, ProductFamily, Store } from '../product.ts';
+import { traits } from './store.ts';
 import type { HashicorpKind } from './live/products.ts';
 
 function store(name: 'raft-boltdb' | 'raft-wal'): Store {
   return {
     name,
+    traits,
   };
 }
 
