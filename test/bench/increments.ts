@@ -2,7 +2,6 @@
 // Usage: npm run bench:increments
 import fs from 'node:fs';
 import os from 'node:os';
-import path from 'node:path';
 import { NodeDisk } from '../../src/engine/raft/adapters/node-disk.ts';
 import { encodeRecord } from '../../src/engine/raft/native/kv-record.ts';
 import { frameOf, streamHead } from '../../src/engine/raft/native/kv-stream.ts';
@@ -11,12 +10,13 @@ import { MAX_INCREMENTS } from '../../src/engine/raft/native/snapshot-manifest.t
 import type { SnapshotHead, SnapshotManifest } from '../../src/engine/raft/ports/snapshot-files.ts';
 import { SnapshotFileStore } from '../../src/engine/raft/storage/snapshot-files.ts';
 import { threeMembers } from '../helpers/native-writer.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const KEYS = 100_000;
 const row = (key: number, revision: number): Uint8Array =>
   frameOf(encodeRecord({ key: Buffer.from(`${KEYS + key}`), value: Buffer.alloc(1000, key), revision }));
 const rows = Array.from({ length: KEYS }, (_, key) => row(key, 1));
-const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-bench-'));
+const root = temporaryDirectory('raft-inspector-bench-');
 const store = new SnapshotFileStore(new NodeDisk(root));
 const runs: { kind: string; MB: number; writeMs: number; readMs: number }[] = [];
 

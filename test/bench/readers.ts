@@ -6,6 +6,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { writeEtcdMember, writeEtcdSnapshot, writeRaftDb } from './inputs.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const { values } = parseArgs({
   options: {
@@ -18,7 +19,7 @@ const megabytes = Number(values.size);
 const runs = Number(values.runs);
 const root = path.resolve(import.meta.dirname, '../..');
 const bin = path.join(root, 'bin/run.js');
-const place = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-bench-'));
+const place = temporaryDirectory('raft-inspector-bench-');
 process.on('exit', () => fs.rmSync(place, { recursive: true, force: true }));
 
 interface Measured {

@@ -12,6 +12,7 @@ import { parseArgs } from 'node:util';
 import { ChildServer } from '../../src/engine/live/servers/child-server.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import { type Answer, LeanHttp } from './lean-http.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const { values } = parseArgs({
   options: {
@@ -72,7 +73,7 @@ async function compare(calls: Record<string, (n: number) => Promise<Answer>>): P
   }
 }
 
-const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-bench-'));
+const root = temporaryDirectory('raft-inspector-bench-');
 const ports = await freePorts(6);
 const members = ports.slice(0, 3).map((port, at) => ({ id: `n${at + 1}`, address: `127.0.0.1:${port}` }));
 const gateways = ports.slice(3);

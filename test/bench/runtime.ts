@@ -17,6 +17,7 @@ import { RaftNode } from '../../src/engine/raft/runtime/node.ts';
 import { initialise } from '../../src/engine/raft/storage/initialise.ts';
 import { LogStorage } from '../../src/engine/raft/storage/log-storage.ts';
 import { SnapshotFileStore } from '../../src/engine/raft/storage/snapshot-files.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const { values } = parseArgs({
   options: {
@@ -26,7 +27,7 @@ const { values } = parseArgs({
   },
 });
 const seconds = Number(values.seconds);
-const place = fs.mkdtempSync(path.join(values.dir, 'raft-inspector-bench-'));
+const place = temporaryDirectory('raft-inspector-bench-', values.dir);
 process.on('exit', () => fs.rmSync(place, { recursive: true, force: true }));
 
 const VALUE = Buffer.alloc(200, 'v');

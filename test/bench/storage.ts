@@ -5,6 +5,7 @@ import { LmdbKvStore } from '../../src/engine/raft/adapters/lmdb-kv-store.ts';
 import { initialise } from '../../src/engine/raft/storage/initialise.ts';
 import { LogStorage } from '../../src/engine/raft/storage/log-storage.ts';
 import { CONFIGURATION, entries, IDENTITY, write } from '../engine/raft/storage/storage-fixtures.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 /**
  * Durable commits per second of the log storage over LMDB, against an append and fdatasync of the same payload bytes. Both are
@@ -51,7 +52,7 @@ async function measure(
 }
 
 async function main([parent = os.tmpdir(), seconds = '3']: string[]): Promise<void> {
-  const directory = await fs.mkdtemp(path.join(parent, 'raft-inspector-bench-'));
+  const directory = temporaryDirectory('raft-inspector-bench-', parent);
   try {
     const kv = await LmdbKvStore.open(path.join(directory, 'raft'));
     await initialise(kv, IDENTITY, CONFIGURATION);

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { build } from 'esbuild';
 import { type Ran, ROOT, runModule } from '../helpers/cli.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 /** Inside node_modules, where the bundle finds its packages. */
 const BUNDLE = path.join(fs.realpathSync(path.join(ROOT, 'node_modules')), '.cache', `fake-command-${process.pid}.mjs`);
@@ -176,7 +176,7 @@ describe('answers', function () {
   });
 
   it('appends to --log-file and never truncates it', () => {
-    const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-log-'));
+    const directory = temporaryDirectory('raft-inspector-log-');
     const file = path.join(directory, 'run.log');
     fs.writeFileSync(file, '{"kept":true}\n');
     fake('corrupt', ['--log-file', file]);

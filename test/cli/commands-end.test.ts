@@ -2,17 +2,17 @@ import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import fs from 'node:fs';
 import net, { type AddressInfo } from 'node:net';
-import os from 'node:os';
 import path from 'node:path';
 import { BIN, ensureBuilt, runCli } from '../helpers/cli.ts';
 import { ClusterCertificates } from '../helpers/cluster-certificates.ts';
 import { unpackMember } from '../helpers/corpus.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 /** Ends a command that would never end. It is not a measure of speed. */
 const KILL_MS = 90_000;
 
 describe('every command ends', () => {
-  const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-ends-'));
+  const root = temporaryDirectory('raft-inspector-ends-');
   const sockets: net.Socket[] = [];
   /** A stand-in for a member without its majority: it accepts connections and never says anything. */
   const mute = net.createServer((socket) => sockets.push(socket.on('error', () => undefined)));

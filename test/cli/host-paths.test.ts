@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { parseHostPath } from '../../src/cli/host-paths.ts';
 import { ensureBuilt, ROOT, runCli } from '../helpers/cli.ts';
 import { unpackCase, unpackMember } from '../helpers/corpus.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const REMOTE = 'ops@etcd-1.invalid:/var/lib/etcd';
 
@@ -20,7 +20,7 @@ describe('a [user@]host:path where a local path is needed', () => {
   let cwd: string;
   before(() => ensureBuilt());
   beforeEach(() => {
-    cwd = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-host-paths-'));
+    cwd = temporaryDirectory('raft-inspector-host-paths-');
   });
   afterEach(() => fs.rmSync(cwd, { recursive: true, force: true }));
 
@@ -86,7 +86,7 @@ describe('a [user@]host:path where a local path is needed', () => {
   });
 
   it('snapshot list reads a member over ssh, and refuses a folder of backups there', () => {
-    const host = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-host-'));
+    const host = temporaryDirectory('raft-inspector-host-');
     try {
       // A stand-in for ssh, which runs its last argument on this machine.
       const env = { RAFT_INSPECTOR_SSH: path.join(host, 'ssh') };

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { movePeersFile } from '../../src/cli/peers-file.ts';
 import { openPlaces } from '../../src/engine/places/open.ts';
@@ -9,11 +8,12 @@ import { surveyDisks } from '../../src/engine/workflows/recover/pick/open-survey
 import { examine } from '../../src/engine/workflows/recover/pick/pick.ts';
 import type { PickOutcome } from '../../src/engine/workflows/recover/pick/pick-outcome.ts';
 import { CONSUL_DISKS, layConsulDisk } from '../helpers/consul-disks.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 describe('a peers.json that keeps a Consul server from starting', () => {
   let root: string;
   beforeEach(() => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-peers-'));
+    root = temporaryDirectory('raft-inspector-peers-');
   });
   afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
 

@@ -1,17 +1,17 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { planText } from '../../src/engine/model/plan-schema.ts';
 import { ensureBuilt, runCli } from '../helpers/cli.ts';
 import { samplePlan } from '../helpers/sample-case.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 describe('commands that only look at plans', function () {
   this.timeout(60_000);
   before(ensureBuilt);
   let root: string;
   before(() => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-plans-'));
+    root = temporaryDirectory('raft-inspector-plans-');
     fs.writeFileSync(path.join(root, 'a.json'), planText(samplePlan()));
   });
   after(() => fs.rmSync(root, { recursive: true, force: true }));

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { startWords, undoCommand, verifyByHand, verifyCommand } from '../../src/cli/after-apply.ts';
 import { toFailure } from '../../src/cli/failure.ts';
@@ -17,6 +16,7 @@ import type { MemberId } from '../../src/engine/raft/core/types.ts';
 import { planOf } from '../helpers/recover-native.ts';
 import { ROOT } from '../helpers/cli.ts';
 import { samplePlan } from '../helpers/sample-case.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const starting = (...start: string[]): Pick<RecoveryPlan, 'steps'> => ({
   steps: [{ id: 'swap', kind: 'swap', target: '/var/lib/etcd', before: null, after: { start } }],
@@ -156,7 +156,7 @@ describe('what to type after an apply', () => {
   });
 
   it('a member of a practice cluster is started and reached through it', () => {
-    const lab = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-words-'));
+    const lab = temporaryDirectory('raft-inspector-words-');
     try {
       fs.writeFileSync(path.join(lab, 'lab.json'), '{}');
       const plan = samplePlan({ store: 'native', connection: null, dataDir: path.join(lab, 'n2') });

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { restoreCommands } from '../../src/cli/restore-command.ts';
 import { openPlaces } from '../../src/engine/places/open.ts';
 import { surveyDisks } from '../../src/engine/workflows/recover/pick/open-survey.ts';
 import { examine } from '../../src/engine/workflows/recover/pick/pick.ts';
 import { EtcdWalWriter, putRequest } from '../helpers/etcd-wal-writer.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const CASE = path.resolve('fixtures/cases/etcd-read/db-behind-snapshot.tar.gz');
 const [MEMBER, CLUSTER] = ['b2682f5b19e156c6', '348c97beb9edab06'];
@@ -15,7 +15,7 @@ const [MEMBER, CLUSTER] = ['b2682f5b19e156c6', '348c97beb9edab06'];
 describe('the way on from an etcd member with a gap before its log', () => {
   let root: string;
   beforeEach(() => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-gap-'));
+    root = temporaryDirectory('raft-inspector-gap-');
     execFileSync('tar', ['-xzf', CASE, '-C', root]);
   });
   afterEach(() => fs.rmSync(root, { recursive: true, force: true }));

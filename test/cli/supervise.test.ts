@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { looksOnly } from '../../src/cli/supervise.ts';
 import { ROOT, runNode } from '../helpers/cli.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 /** Takes the place of `inspect log` in a private copy of the tree: it never comes back by itself. */
 const HANGING = `
@@ -38,7 +38,7 @@ describe('a command that only reads', function () {
   let scratch = '';
 
   before(() => {
-    tree = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-tree-'));
+    tree = temporaryDirectory('raft-inspector-tree-');
     for (const part of ['src', 'bin', 'scripts', 'package.json'])
       fs.cpSync(path.join(ROOT, part), path.join(tree, part), { recursive: true });
     fs.symlinkSync(path.join(ROOT, 'node_modules'), path.join(tree, 'node_modules'));

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { BIN, ensureBuilt, ROOT, runCli, runNode } from '../helpers/cli.ts';
 import { programMissing, skipWithout } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 interface ManifestFlag {
   name: string;
@@ -228,7 +228,7 @@ describe('the tool as shipped', function () {
   });
 
   it('completes commands, flags and values in bash', () => {
-    const script = path.join(fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-completion-')), 'script');
+    const script = path.join(temporaryDirectory('raft-inspector-completion-'), 'script');
     fs.writeFileSync(script, runCli(['autocomplete', 'bash']).stdout);
     const complete = (...words: string[]): string[] => {
       const program =

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { Flags } from '@oclif/core';
 import { createStyle } from '../../src/cli/render/style.ts';
@@ -12,6 +11,7 @@ import RecoverPlan from '../../src/commands/recover/plan.ts';
 import { answerOf } from '../helpers/answer.ts';
 import { unpackCase } from '../helpers/corpus.ts';
 import { ensureBuilt } from '../helpers/cli.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 describe('a place next to the right one', function () {
   this.timeout(60_000);
@@ -40,7 +40,7 @@ describe('a place next to the right one', function () {
   });
 
   it('a snapshot file: leads to snapshot inspect', async () => {
-    const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-place-'));
+    const directory = temporaryDirectory('raft-inspector-place-');
     const file = path.join(directory, 'backup.snap');
     fs.copyFileSync(path.join(unpackCase('consul/snapshot-archives-187'), 'good.snap'), file);
     const { answer } = await answerOf(RecoverPick, [file]);

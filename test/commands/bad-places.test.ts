@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { unpackCase } from '../helpers/corpus.ts';
 import { ensureBuilt, runCli } from '../helpers/cli.ts';
 import { sampled } from '../helpers/scope.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const COMMANDS = [
   'inspect member',
@@ -25,7 +25,7 @@ describe('places that are none', function () {
   let root = '';
   before(() => {
     ensureBuilt();
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-bad-'));
+    root = temporaryDirectory('raft-inspector-bad-');
     fs.mkdirSync(path.join(root, 'empty'));
     fs.writeFileSync(path.join(root, 'zero'), '');
     fs.writeFileSync(path.join(root, 'junk'), 'no store at all\n'.repeat(200));
@@ -72,7 +72,7 @@ describe('evidence on stdout', function () {
   const trap = unpackCase('etcd/double-trap-3516');
 
   it('is what -o - prints: whole, a place again, and no file called -', () => {
-    const home = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-stdout-'));
+    const home = temporaryDirectory('raft-inspector-stdout-');
     const ran = spawnSync(
       process.execPath,
       [

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { DrillRecord } from '../../src/engine/model/drill-record.ts';
 import type { DrillComparison } from '../../src/engine/workflows/drill/compare.ts';
 import type { ScenarioStanding } from '../../src/engine/workflows/drill/history.ts';
 import { drillRecord } from '../helpers/drill-record.ts';
 import { ensureBuilt, type Envelope, runCli, runJson } from '../helpers/cli.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const DAY_MS = 86_400_000;
 const daysAgo = (days: number): string => new Date(Date.now() - days * DAY_MS).toISOString();
@@ -17,7 +17,7 @@ describe('drill commands', function () {
 
   before(() => {
     ensureBuilt();
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-drills-'));
+    root = temporaryDirectory('raft-inspector-drills-');
   });
   after(() => fs.rmSync(root, { recursive: true, force: true }));
 

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { MemberReport } from '../../src/engine/model/member-report.ts';
 import type { PickReport } from '../../src/engine/model/pick-report.ts';
@@ -14,11 +13,12 @@ import { ensureBuilt, runCli, runJson } from '../helpers/cli.ts';
 import { identityOf, NativeWriter, threeMembers } from '../helpers/native-writer.ts';
 import { keyText, sampleKeys } from '../helpers/sample-keys.ts';
 import { treeFingerprint } from '../helpers/tree-fingerprint.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 describe('commands on members that are encrypted at rest', () => {
   let cwd: string;
   before(ensureBuilt);
-  beforeEach(() => (cwd = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-encrypted-'))));
+  beforeEach(() => (cwd = temporaryDirectory('raft-inspector-encrypted-')));
   afterEach(() => fs.rmSync(cwd, { recursive: true, force: true }));
 
   const [ONE, TWO] = sampleKeys(1, 2).ids;

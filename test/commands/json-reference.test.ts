@@ -1,19 +1,19 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { CORPUS } from '../helpers/corpus.ts';
 import { ensureBuilt, runCli } from '../helpers/cli.ts';
 import { assertFields } from '../helpers/json-reference.ts';
 import { TestLab } from '../helpers/lab.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 describe('docs/json.md', function () {
   this.timeout(180_000);
   let work: string;
   before(() => {
     ensureBuilt();
-    work = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-json-'));
+    work = temporaryDirectory('raft-inspector-json-');
     execFileSync('tar', ['-xzf', path.join(CORPUS, 'etcd/acked-beyond-commit-34/n1.tar.gz'), '-C', work]);
   });
   after(() => fs.rmSync(work, { recursive: true, force: true }));

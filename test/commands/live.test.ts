@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import net from 'node:net';
-import os from 'node:os';
 import path from 'node:path';
 import { MAX_VALUE_BYTES } from '../../src/cli/value-words.ts';
 import { ensureBuilt, runCli } from '../helpers/cli.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 interface ErrorEnvelope {
   data: null;
@@ -37,7 +37,7 @@ async function closedPort(): Promise<number> {
 describe('live commands without a cluster', function () {
   this.timeout(60_000);
   before(ensureBuilt);
-  const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-live-'));
+  const directory = temporaryDirectory('raft-inspector-live-');
   after(() => fs.rmSync(directory, { recursive: true }));
 
   it('say that no cluster was named, and how one is', () => {

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { ApplyReport, RecoveryStatus, UndoReport } from '../../src/engine/model/apply-report.ts';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
@@ -10,6 +9,7 @@ import { treeFingerprint } from '../helpers/tree-fingerprint.ts';
 import { BUILT_PROGRAM, ensureBuilt, type Ran, runCli } from '../helpers/cli.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { isolationMissing, withoutNetwork } from '../helpers/without-network.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 interface Envelope<T> {
   exit: { code: number };
@@ -52,7 +52,7 @@ describe('recover apply, status, undo', function () {
 
   before(function () {
     skipWithout(this, isolationMissing());
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-recover-'));
+    root = temporaryDirectory('raft-inspector-recover-');
     execFileSync('cp', [
       '-a',
       '--sparse=always',

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { BootstrapReport } from '../../src/commands/recover/bootstrap.ts';
 import { planText } from '../../src/engine/model/plan-schema.ts';
@@ -11,6 +10,7 @@ import { ensureBuilt, type Ran, runCli } from '../helpers/cli.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { treeFingerprint } from '../helpers/tree-fingerprint.ts';
 import { isolationMissing } from '../helpers/without-network.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 describe('recover bootstrap', function () {
   this.timeout(180_000);
@@ -20,7 +20,7 @@ describe('recover bootstrap', function () {
   });
   let work: string;
   beforeEach(() => {
-    work = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-bootstrap-')));
+    work = fs.realpathSync(temporaryDirectory('raft-inspector-bootstrap-'));
     execFileSync('tar', ['-xzf', path.join(CORPUS, 'etcd/acked-beyond-commit-34/n1.tar.gz'), '-C', work]);
   });
   afterEach(() => fs.rmSync(work, { recursive: true }));

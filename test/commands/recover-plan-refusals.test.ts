@@ -1,17 +1,17 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { unpackCase } from '../helpers/corpus.ts';
 import { ensureBuilt } from '../helpers/cli.ts';
 import { dataOf, recover, unpackSurvivor } from '../helpers/plan-command.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 describe('recover plan refuses', function () {
   this.timeout(180_000);
   before(ensureBuilt);
   let work: string;
   beforeEach(() => {
-    work = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-plan-')));
+    work = fs.realpathSync(temporaryDirectory('raft-inspector-plan-'));
   });
   afterEach(() => fs.rmSync(work, { recursive: true }));
 

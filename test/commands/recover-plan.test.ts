@@ -10,13 +10,14 @@ import { skipWithout } from '../helpers/skip-without.ts';
 import { treeFingerprint } from '../helpers/tree-fingerprint.ts';
 import { isolationMissing } from '../helpers/without-network.ts';
 import { dataOf, recover, unpackSurvivor } from '../helpers/plan-command.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 describe('recover plan', function () {
   this.timeout(180_000);
   before(ensureBuilt);
   let work: string;
   beforeEach(() => {
-    work = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-plan-')));
+    work = fs.realpathSync(temporaryDirectory('raft-inspector-plan-'));
   });
   afterEach(() => fs.rmSync(work, { recursive: true }));
 

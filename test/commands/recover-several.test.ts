@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { ApplyReport, RecoveryStatus, UndoReport } from '../../src/engine/model/apply-report.ts';
 import { unpackMember } from '../helpers/corpus.ts';
@@ -9,6 +8,7 @@ import { ensureBuilt, runJson } from '../helpers/cli.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { treeFingerprint } from '../helpers/tree-fingerprint.ts';
 import { isolationMissing } from '../helpers/without-network.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const VOTERS = {
   'consul-1': '5a898d6a-a0f4-4e29-8865-e01ca3b1129a',
@@ -47,7 +47,7 @@ describe('a plan for several disks', function () {
 
   beforeEach(function () {
     skipWithout(this, isolationMissing());
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-several-'));
+    root = temporaryDirectory('raft-inspector-several-');
     for (const name of HERE) {
       execFileSync('cp', ['-a', unpackMember('consul/quorum-loss-187', name), path.join(root, name)]);
       // Those servers had their ids from the command line; without either, none of them would lead again.

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { unpackCase } from '../helpers/corpus.ts';
 import { ensureBuilt, type Ran, runCli } from '../helpers/cli.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 /** Runs a recover command from its source inside a case's directory. */
 function recover(verb: 'pick' | 'plan' | 'compare' | 'collect', cwd: string, words: string[], columns = 100): Ran {
@@ -207,7 +207,7 @@ describe('recover collect and compare', function () {
   before(ensureBuilt);
   let directory: string;
   beforeEach(() => {
-    directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-recover-'));
+    directory = temporaryDirectory('raft-inspector-recover-');
   });
   afterEach(() => fs.rmSync(directory, { recursive: true, force: true }));
 

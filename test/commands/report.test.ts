@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import crypto from 'node:crypto';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
 import type { ReportPage } from '../../src/engine/model/report-page.ts';
@@ -15,6 +14,7 @@ import { ensureBuilt, type Ran, runCli } from '../helpers/cli.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { goodCase, samplePlan, writeCase } from '../helpers/sample-case.ts';
 import { isolationMissing } from '../helpers/without-network.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 function run(command: string, cwd: string, ...words: string[]): Ran {
   return runCli([...command.split('/'), ...words], { cwd, env: { COLUMNS: '100', TZ: 'UTC' } });
@@ -24,7 +24,7 @@ describe('recover report', function () {
   this.timeout(120_000);
   before(ensureBuilt);
   let work: string;
-  beforeEach(() => (work = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-report-')))));
+  beforeEach(() => (work = fs.realpathSync(temporaryDirectory('raft-inspector-report-'))));
   afterEach(() => fs.rmSync(work, { recursive: true, force: true }));
 
   it('Markdown on stdout; a file only where one is named, by its ending; never over another', () => {
@@ -293,7 +293,7 @@ describe('runbook render', function () {
   });
 
   it('to stdout, or to a new file', () => {
-    const work = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-runbook-'));
+    const work = temporaryDirectory('raft-inspector-runbook-');
     try {
       writeCase(path.join(work, 'case-8c6d8b45'), { plan: samplePlan() });
       const text = run('runbook/render', work);

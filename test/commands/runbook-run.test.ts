@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { thisHost } from '../../src/engine/raft/adapters/host-facts.ts';
 import type { RunbookStanding } from '../../src/engine/workflows/runbook/runbook-report.ts';
 import { ensureBuilt, type Ran, runCli, runJson } from '../helpers/cli.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const HEAD = 'format: raft-inspector/runbook/v1\ntitle: move the front ends\n';
 const GOOD = `${HEAD}steps:
@@ -20,7 +20,7 @@ describe('runbook run', function () {
   this.timeout(60_000);
   before(ensureBuilt);
   let work: string;
-  beforeEach(() => (work = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-runbook-')))));
+  beforeEach(() => (work = fs.realpathSync(temporaryDirectory('raft-inspector-runbook-'))));
   afterEach(() => fs.rmSync(work, { recursive: true, force: true }));
 
   const write = (text: string): void => fs.writeFileSync(path.join(work, 'r.yaml'), text);

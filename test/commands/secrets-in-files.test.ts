@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { ensureBuilt, runCli } from '../helpers/cli.ts';
 import { unpackSurvivor } from '../helpers/plan-command.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const SECRET = 'made-up-secret';
 
@@ -17,7 +17,7 @@ describe('passwords and tokens on the command line', () => {
       .map((entry) => entry.name);
   before(ensureBuilt);
   beforeEach(() => {
-    work = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-secrets-')));
+    work = fs.realpathSync(temporaryDirectory('raft-inspector-secrets-'));
     unpackSurvivor(work);
     assert.equal(run('recover', 'plan', 'n1').code, 0);
   });

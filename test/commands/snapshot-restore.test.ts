@@ -1,18 +1,18 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { RestoreReport } from '../../src/engine/workflows/recover/restore/restore.ts';
 import { unpackCase } from '../helpers/corpus.ts';
 import { ensureBuilt, type Ran, runCli } from '../helpers/cli.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 describe('snapshot restore, as typed', function () {
   this.timeout(120_000);
   before(ensureBuilt);
   let root: string;
   before(() => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-restore-'));
+    root = temporaryDirectory('raft-inspector-restore-');
     fs.copyFileSync(path.join(unpackCase('etcd/snapshot-files-34'), 'good.snap.db'), path.join(root, 'good.db'));
     fs.copyFileSync(path.join(unpackCase('etcd/snapshot-files-34'), 'flipped.snap.db'), path.join(root, 'flipped.db'));
   });

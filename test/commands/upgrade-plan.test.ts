@@ -3,17 +3,17 @@ import fs from 'node:fs';
 import http from 'node:http';
 import http2 from 'node:http2';
 import net from 'node:net';
-import os from 'node:os';
 import path from 'node:path';
 import { ensureBuilt } from '../helpers/cli.ts';
 import { EtcdStandIn } from '../helpers/etcd-stand-in.ts';
 import { cli } from '../helpers/lab.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const MORE = Buffer.alloc(64 * 1024, 1);
 
 describe('upgrade plan, where something is wrong with the servers or the file', function () {
   this.timeout(180_000);
-  const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-plan-'));
+  const root = temporaryDirectory('raft-inspector-plan-');
   const file = path.join(root, 'up.json');
   before(() => ensureBuilt());
   after(() => fs.rmSync(root, { recursive: true, force: true }));

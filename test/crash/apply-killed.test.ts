@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { Suite } from 'mocha';
 import { REAL_FILES } from '../../src/engine/system/file-ops.ts';
@@ -11,6 +10,7 @@ import { type ApplyWorld, OFFLINE_WORLD } from '../../src/engine/workflows/recov
 import { FAKE_CHANGES, FAKE_FILES, FAKE_OPTIONS, fakePlan, fakeTarget, plantFake } from '../helpers/fake-recovery.ts';
 import { describeWithMounts, Mounts } from '../helpers/mounts.ts';
 import { KilledChildren, LONG, tree } from './killed.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const SWAPS: Record<string, Swap> = {
   files: { kind: 'files' },
@@ -56,7 +56,7 @@ function killEverywhere(suite: Suite, mounts: Mounts | null): void {
   let scratch: string;
   let children: KilledChildren;
   before(async () => {
-    scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-killed-'));
+    scratch = temporaryDirectory('raft-inspector-killed-');
     children = await KilledChildren.make();
   });
   after(() => {

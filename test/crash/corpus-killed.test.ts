@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { Suite } from 'mocha';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
@@ -14,6 +13,7 @@ import { FAKE_OPTIONS } from '../helpers/fake-recovery.ts';
 import { ensureBuilt, ROOT, runCli } from '../helpers/cli.ts';
 import { describeWithMounts, Mounts } from '../helpers/mounts.ts';
 import { KilledChildren, LONG, tree } from './killed.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 /** One of each kind of store and of exchange. */
 const CASES: readonly { name: string; from: () => string; words: string[] }[] = [
@@ -49,7 +49,7 @@ function killEverywhere(suite: Suite, mounts: Mounts | null): void {
   let children: KilledChildren;
   before(async () => {
     ensureBuilt();
-    scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-killed-'));
+    scratch = temporaryDirectory('raft-inspector-killed-');
     children = await KilledChildren.make();
   });
   after(() => {
@@ -60,7 +60,7 @@ function killEverywhere(suite: Suite, mounts: Mounts | null): void {
 
   for (const sample of CASES) {
     it(`apply and undo of ${sample.name} ${sample.words.join(' ')}`, async () => {
-      const root = fs.mkdtempSync(path.join(scratch, 'case-'));
+      const root = temporaryDirectory('case-', scratch);
       const dataDir = path.join(root, 'data');
       const pristine = path.join(root, 'pristine');
       execFileSync('cp', ['-a', '--sparse=always', sample.from(), pristine]);

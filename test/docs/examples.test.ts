@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { loadAll } from 'js-yaml';
 import { ensureBuilt, ROOT } from '../helpers/cli.ts';
 import { programMissing, skipSaying } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const EXAMPLES = path.join(ROOT, 'examples');
 const files = fs.readdirSync(EXAMPLES, { recursive: true, encoding: 'utf8' }).filter((name) => /\.\w+$/.test(name));
@@ -47,7 +47,7 @@ describe('examples', () => {
   it('the units are what systemd takes', function () {
     const missing = programMissing('systemd-analyze', '--version');
     if (missing !== null) return skipSaying(this, missing); // CI runs in a container without systemd
-    const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-units-'));
+    const root = temporaryDirectory('raft-inspector-units-');
     try {
       const units = files.filter((name) => name.startsWith('systemd/')).map((name) => path.basename(name));
       for (const name of units) {
@@ -64,7 +64,7 @@ describe('examples', () => {
   });
 
   it('backup.sh keeps the newest good ones, and none goes for a bad new one', () => {
-    const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-backup-'));
+    const root = temporaryDirectory('raft-inspector-backup-');
     try {
       const bin = path.join(root, 'bin');
       const backups = path.join(root, 'backups');

@@ -1,7 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import crypto from 'node:crypto';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { MemberReading } from '../../src/engine/model/reading.ts';
 import type { SnapshotFileReport } from '../../src/engine/model/snapshot-file.ts';
@@ -10,6 +9,7 @@ import { verifySnapshotPath } from '../../src/engine/workflows/snapshot/index.ts
 import { unpackCase } from '../helpers/corpus.ts';
 import { MutableTree, trimPreallocation } from '../helpers/mutations.ts';
 import type { Mutation } from '../helpers/mutations.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 /** What a reading said, in a form to compare: the effective entries, and whether anything was said to be wrong. */
 export interface Outcome {
@@ -188,5 +188,5 @@ export function newAlarms(before: Outcome, after: Outcome): string[] {
 }
 
 export function scratchDirectory(): string {
-  return fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-fuzz-'));
+  return temporaryDirectory('raft-inspector-fuzz-');
 }

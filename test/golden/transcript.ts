@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { type Ran, ROOT, runModule } from '../helpers/cli.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 export const GOLDEN = path.join(ROOT, 'test/testdata/screens');
 export const isUpdating = process.env['UPDATE_GOLDEN'] === '1';
@@ -21,7 +22,8 @@ export class Transcript {
 
   constructor(fixture?: string) {
     const prefix = path.join(fs.realpathSync('/tmp'), 'raft-inspector-');
-    this.directory = fs.mkdtempSync(prefix.slice(0, SHOWN_DIRECTORY.length - 'XXXXXX'.length));
+    const start = prefix.slice(0, SHOWN_DIRECTORY.length - 'XXXXXX'.length);
+    this.directory = temporaryDirectory(path.basename(start), path.dirname(start));
     if (fixture === undefined) return;
     execFileSync('cp', ['-r', '--sparse=always', `${fixture}/.`, this.directory]);
     for (const entry of fs.readdirSync(this.directory, { recursive: true, withFileTypes: true })) {

@@ -11,6 +11,7 @@ import { LabStage } from '../../src/engine/workflows/drill/stage/lab-stage.ts';
 import { labPaths } from '../../src/engine/workflows/lab/lab-file.ts';
 import { ensureBuilt, ROOT } from './cli.ts';
 import { TcpProxy } from './tcp-proxy.ts';
+import { temporaryDirectory } from './temporary-directory.ts';
 
 /** Set by the long script: a shared machine says nothing about time. */
 const JUDGES_TIME = process.env['RAFT_INSPECTOR_JUDGE_TIME'] === '1';
@@ -26,7 +27,7 @@ export class Chaos {
   /** Afterwards every write is audited, the history checked, and the logs searched for two leaders of one term. */
   static async run(nodes: 3 | 5, machine: 'kv' | 'jobs', act: (chaos: Chaos) => Promise<void>): Promise<void> {
     ensureBuilt();
-    const scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-chaos-'));
+    const scratch = temporaryDirectory('raft-inspector-chaos-');
     const recorder = new Recorder();
     const stage = new LabStage({
       file: { ...drillSchema.parse({ scenario: 'faults', machine, load: LOAD }), nodes, timing: 'fast', seed: '1' },

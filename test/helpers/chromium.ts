@@ -1,9 +1,8 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
-import path from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { pathToFileURL } from 'node:url';
+import { temporaryDirectory } from './temporary-directory.ts';
 
 const PROGRAMS = ['chromium', 'chromium-browser', 'google-chrome'];
 const ANSWER_MS = 60_000;
@@ -68,7 +67,7 @@ export class Chromium {
   }
 
   static async start(): Promise<Chromium> {
-    const profile = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-browser-'));
+    const profile = temporaryDirectory('raft-inspector-browser-');
     const flags = [
       '--headless=new',
       '--remote-debugging-pipe',

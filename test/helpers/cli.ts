@@ -1,9 +1,9 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { Finding } from '../../src/engine/model/finding.ts';
 import { isAsking, withoutNetwork } from './without-network.ts';
+import { temporaryDirectory } from './temporary-directory.ts';
 
 export const ROOT = path.resolve(import.meta.dirname, '../..');
 /** The command as installed: `bin/run.js` over the built `dist`. */
@@ -104,7 +104,7 @@ function hosted(program: string, isAlone: boolean): CliHost {
 
 /** Speaks to one `cli-host.mjs`: a line is a request, and a byte from it says that the answer is written. */
 class CliHost {
-  private readonly directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-cli-'));
+  private readonly directory = temporaryDirectory('raft-inspector-cli-');
   private readonly pause = new Int32Array(new SharedArrayBuffer(4));
   private readonly requests: number;
   private readonly answers: number;

@@ -4,6 +4,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import zlib from 'node:zlib';
+import { temporaryDirectory, temporaryDirectoryBeside } from './temporary-directory.ts';
 
 /** The captured data directories, in the repository. */
 export const CORPUS = path.resolve(import.meta.dirname, '../../fixtures/corpus');
@@ -42,7 +43,7 @@ export function unpackCase(name: string): string {
   const target = path.join(CACHE, `${name.replace('/', '--')}-${fingerprint}`);
   if (fs.existsSync(target)) return target;
   fs.mkdirSync(CACHE, { recursive: true });
-  const aside = fs.mkdtempSync(`${target}.tmp-`);
+  const aside = temporaryDirectoryBeside(target);
   for (const file of fs.readdirSync(source)) {
     const from = path.join(source, file);
     if (file.endsWith('.tar.gz')) execFileSync('tar', ['-xzf', from, '-C', aside]);
@@ -66,7 +67,7 @@ export function unpackMember(name: string, member: string): string {
 
 /** A private copy of a member's directory to damage, holes kept; the caller removes it. */
 export function copyMember(name: string, member: string): string {
-  const parent = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-copy-'));
+  const parent = temporaryDirectory('raft-inspector-copy-');
   execFileSync('cp', ['-r', '--sparse=always', unpackMember(name, member), parent]);
   return path.join(parent, member);
 }

@@ -7,6 +7,7 @@ import { dump } from 'js-yaml';
 import type { DrillRecord } from '../../src/engine/model/drill-record.ts';
 import { scenarioOf } from '../../src/engine/workflows/drill/scenarios/index.ts';
 import { BIN, ensureBuilt, type Envelope } from './cli.ts';
+import { temporaryDirectory } from './temporary-directory.ts';
 
 /** A busy machine must not decide: safety is judged here, and times are printed. The long script judges times as well. */
 const PATIENT: Record<string, number> =
@@ -23,7 +24,7 @@ export class DrillRuns {
 
   start(): void {
     ensureBuilt();
-    this.root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-test-drills-'));
+    this.root = temporaryDirectory('raft-inspector-test-drills-');
     fs.mkdirSync(path.join(this.root, 'tmp'));
   }
 

@@ -1,12 +1,12 @@
 import fs from 'node:fs';
 import https from 'node:https';
-import os from 'node:os';
 import path from 'node:path';
 import { initMember, type MemberOptions, type RunningMember, startMember } from '../../src/engine/library/member.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import type { TlsMaterial } from '../../src/engine/raft/adapters/grpc-transport.ts';
 import { RaftClient, type RaftClientOptions } from '../../src/engine/raft/client/raft-client.ts';
 import { ClusterCertificates } from './cluster-certificates.ts';
+import { temporaryDirectory } from './temporary-directory.ts';
 
 export const CALL = { timeoutMs: 30_000 };
 export const LINEARIZABLE = { ...CALL, level: { kind: 'linearizable' } } as const;
@@ -33,7 +33,7 @@ export class EmbeddedMembers {
   ) {}
 
   static async create(): Promise<EmbeddedMembers> {
-    const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-members-'));
+    const root = temporaryDirectory('raft-inspector-members-');
     return new EmbeddedMembers(root, await ClusterCertificates.make('shop'));
   }
 

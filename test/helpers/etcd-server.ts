@@ -1,10 +1,10 @@
 import { execFileSync, spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import { pause } from './pause.ts';
+import { temporaryDirectory } from './temporary-directory.ts';
 
 /** Why no real server can be started here; null when one can. */
 export function etcdMissing(): string | null {
@@ -44,7 +44,7 @@ export class EtcdCluster {
   ) {}
 
   static async start(size: number): Promise<EtcdCluster> {
-    const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-etcd-'));
+    const root = temporaryDirectory('raft-inspector-etcd-');
     const ports = await freePorts(size * 2);
     const names = Array.from({ length: size }, (_, at) => `n${at + 1}`);
     const url = (at: number): string => `http://127.0.0.1:${ports[at]}`;

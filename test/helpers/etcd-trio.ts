@@ -1,11 +1,11 @@
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { PemTexts } from '../../src/engine/live/connection.ts';
 import { type EtcdOptions, type StartedEtcd, startEtcd } from '../../src/engine/products/etcd/server.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import { ClusterCertificates } from './cluster-certificates.ts';
 import { etcdBinaries } from './etcd-binaries.ts';
+import { temporaryDirectory } from './temporary-directory.ts';
 
 type Minor = Parameters<typeof etcdBinaries>[0];
 
@@ -62,7 +62,7 @@ export class EtcdTrio {
 
   private static async make(extra: readonly string[], names = NAMES): Promise<EtcdTrio> {
     const free = await freePorts(2 * names.length);
-    const root = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-trio-')));
+    const root = fs.realpathSync(temporaryDirectory('raft-inspector-trio-'));
     const ports = names.map((_, at) => ({ client: free[2 * at] ?? 0, peer: free[2 * at + 1] ?? 0 }));
     return new EtcdTrio(root, ports, extra, names);
   }

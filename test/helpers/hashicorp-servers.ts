@@ -1,6 +1,5 @@
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { PemTexts } from '../../src/engine/live/connection.ts';
 import { HttpClient, type HttpRequest } from '../../src/engine/products/hashicorp/live/http-client.ts';
@@ -10,6 +9,7 @@ import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import { ROOT } from './cli.ts';
 import { ClusterCertificates } from './cluster-certificates.ts';
 import { consulBinary } from './consul-server.ts';
+import { temporaryDirectory } from './temporary-directory.ts';
 
 export type HashicorpProduct = 'consul' | 'nomad' | 'vault';
 
@@ -45,7 +45,7 @@ const POLL_MS = 200;
 
 /** Three real servers of one cluster on loopback, started and stopped one by one. */
 export class HashicorpServers {
-  readonly root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-servers-'));
+  readonly root = temporaryDirectory('raft-inspector-servers-');
   private readonly running = new Map<number, ChildServer>();
   /** Of Vault, which has no clusters without one, or of a Consul with access control. */
   token: string | null;

@@ -1,6 +1,5 @@
 import { spawn } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { giveOrder } from '../../src/engine/workflows/lab/control.ts';
 import {
@@ -13,6 +12,7 @@ import {
 import type { LabMemberStatus, LabStatus, Order } from '../../src/engine/workflows/lab/orders.ts';
 import { BIN, type Envelope } from './cli.ts';
 import { pause } from './pause.ts';
+import { temporaryDirectory } from './temporary-directory.ts';
 
 /** How long tests wait for what has to come: a machine that is busy with others is slow, not wrong. */
 const PATIENCE_MS = 60_000;
@@ -87,7 +87,7 @@ export class TestLab {
   ) {}
 
   static async up(nodes: 1 | 3 | 5, ...flags: string[]): Promise<TestLab> {
-    const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-test-lab-'));
+    const root = temporaryDirectory('raft-inspector-test-lab-');
     const dir = path.join(root, 'lab');
     const ran = await cli<{ readyMs: number }>(
       'lab',

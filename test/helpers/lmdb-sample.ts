@@ -1,9 +1,9 @@
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { open } from 'lmdb';
 import type { Database, RootDatabase } from 'lmdb';
 import { Chance } from './mutations.ts';
+import { temporaryDirectory } from './temporary-directory.ts';
 
 /** What a file should hold: database, then key (hex) to value (hex). */
 export type Content = Map<string, Map<string, string>>;
@@ -30,7 +30,7 @@ export async function writeSample(
   options: { databases: number; rounds: number; perRound: number; maxValueBytes: number },
 ): Promise<Sample> {
   const chance = new Chance(seed);
-  const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'lmdb-sample-'));
+  const directory = temporaryDirectory('lmdb-sample-');
   const root: RootDatabase<Buffer, Buffer> = open<Buffer, Buffer>({ ...OPTIONS, path: directory });
   const content: Content = new Map();
   const databases: [Map<string, string>, Database<Buffer, Buffer>][] = [];
@@ -72,7 +72,7 @@ export async function writeSample(
 
 /** The same file as the package itself reads it. */
 export async function packageView(file: string, names: Iterable<string>): Promise<Content> {
-  const copy = fs.mkdtempSync(path.join(os.tmpdir(), 'lmdb-copy-'));
+  const copy = temporaryDirectory('lmdb-copy-');
   fs.copyFileSync(file, path.join(copy, 'data.mdb'));
   const root = open<Buffer, Buffer>({ ...OPTIONS, path: copy });
   const content: Content = new Map();

@@ -1,12 +1,12 @@
 import { execFile } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import type { TlsMaterial } from '../../src/engine/raft/adapters/grpc-transport.ts';
 import { ChildServer } from '../../src/engine/live/servers/child-server.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import { ClusterCertificates } from './cluster-certificates.ts';
+import { temporaryDirectory } from './temporary-directory.ts';
 
 interface InitialMember {
   readonly id: string;
@@ -43,7 +43,7 @@ export class NativeTrio {
       settings?: (at: number) => object;
     } = {},
   ): Promise<NativeTrio> {
-    const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-native-'));
+    const root = temporaryDirectory('raft-inspector-native-');
     const endpoints = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
     const certificates = await ClusterCertificates.make('shop');
     const trio = new NativeTrio(root, endpoints, await certificates.client('operator'), certificates);

@@ -6,6 +6,7 @@ import { build, type Plugin } from 'esbuild';
 import { PLANTED_BUGS } from '../sim/bugs/all.ts';
 import type { Edit } from '../sim/bugs/planted-bug.ts';
 import { ROOT } from './cli.ts';
+import { temporaryDirectory } from './temporary-directory.ts';
 
 /** What the files of edits are relative to. */
 export const ENGINE = path.join(ROOT, 'src/engine/raft');
@@ -50,7 +51,7 @@ export async function importWithBugs<Module>(file: string, ids: readonly string[
   });
   const planted = new Set<Edit>();
   fs.mkdirSync(path.join(ROOT, 'build'), { recursive: true });
-  const directory = fs.mkdtempSync(path.join(ROOT, 'build/planted-')); // inside the repository: packages are found from there
+  const directory = temporaryDirectory('planted-', path.join(ROOT, 'build')); // inside the repository: packages are found from there
   try {
     const outfile = path.join(directory, 'module.mjs');
     await build({

@@ -3,6 +3,7 @@ import crypto from 'node:crypto';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import { temporaryDirectory, temporaryDirectoryBeside } from './temporary-directory.ts';
 
 const CASES = path.resolve(import.meta.dirname, '../../fixtures/cases/etcd-read');
 const CACHE = process.env['RAFT_INSPECTOR_CORPUS_CACHE'] ?? path.join(os.tmpdir(), 'raft-inspector-corpus');
@@ -40,7 +41,7 @@ export function readCase(name: string, member: string): string {
   const target = path.join(CACHE, `etcd-read--${name}-${mark}`);
   if (!fs.existsSync(target)) {
     fs.mkdirSync(CACHE, { recursive: true });
-    const aside = fs.mkdtempSync(`${target}.tmp-`);
+    const aside = temporaryDirectoryBeside(target);
     execFileSync('tar', ['-xzf', archive, '-C', aside]);
     try {
       fs.renameSync(aside, target);
@@ -54,7 +55,7 @@ export function readCase(name: string, member: string): string {
 
 /** A private copy, holes kept; the caller removes its parent. */
 export function copyOf(directory: string): string {
-  const parent = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-copy-'));
+  const parent = temporaryDirectory('raft-inspector-copy-');
   execFileSync('cp', ['-r', '--sparse=always', directory, parent]);
   return path.join(parent, path.basename(directory));
 }

@@ -4,6 +4,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { ROOT } from './cli.ts';
+import { temporaryDirectoryBeside } from './temporary-directory.ts';
 
 /** The commits that were released, oldest first. The first one is version 0.1.0. */
 export const RELEASES = ['f47823b', '582d6975'] as const;
@@ -24,7 +25,7 @@ export function releasedBuild(commit: (typeof RELEASES)[number] = 'f47823b'): { 
     return { missing: `the release cannot be built: this checkout has no history (commit ${commit})` };
   }
   // Whole or not at all: another test process may need it in the same moment.
-  const aside = fs.mkdtempSync(`${directory}.`);
+  const aside = temporaryDirectoryBeside(directory);
   try {
     run('git', ['archive', '-o', path.join(aside, 'source.tar'), commit], ROOT);
     run('tar', ['-xf', 'source.tar'], aside);

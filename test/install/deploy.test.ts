@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { loadAll } from 'js-yaml';
 import { parseNodeConfig } from '../../src/engine/raft/node/config.ts';
 import { ROOT } from '../helpers/cli.ts';
 import { programMissing, skipSaying } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 describe('deploy/', () => {
   const manifests = loadAll(fs.readFileSync(path.join(ROOT, 'deploy/kubernetes/statefulset.yaml'), 'utf8'));
@@ -21,7 +21,7 @@ describe('deploy/', () => {
   });
 
   it('a pod initialises only an empty volume, and only at the first start (echo stands in for the tool)', () => {
-    const cwd = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-pod-'));
+    const cwd = temporaryDirectory('raft-inspector-pod-');
     const script = container.command[2].replaceAll('/raft/', './').replaceAll('raft-inspector', 'echo');
     const calls = (FIRST_START: string) =>
       spawnSync('sh', ['-ec', script], {

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { ensureBuilt, ROOT } from '../helpers/cli.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const CONSUMER = `
 import { CallError, initMember, KvClient, RaftClient, startMember, type Machine } from 'raft-inspector';
@@ -47,7 +47,7 @@ describe('the library, installed from the package', function () {
 
   before(() => {
     ensureBuilt();
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-library-'));
+    root = temporaryDirectory('raft-inspector-library-');
     const run = (program: string, words: string[], cwd: string): string => {
       const ran = spawnSync(program, words, { cwd, encoding: 'utf8' });
       assert.equal(ran.status, 0, ran.stderr);

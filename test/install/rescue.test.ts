@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
 import { BUILT_PROGRAM, ensureBuilt, type Envelope, ROOT } from '../helpers/cli.ts';
@@ -9,6 +8,7 @@ import { unpackMember } from '../helpers/corpus.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { treeFingerprint } from '../helpers/tree-fingerprint.ts';
 import { isolationMissing, withoutNetwork } from '../helpers/without-network.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 /** A data directory that a recovery changes, and the first part of its cluster's id. */
 const MEMBERS = [
@@ -24,7 +24,7 @@ describe('the executable for hosts without Node', function () {
   before(function () {
     skipWithout(this, isolationMissing());
     ensureBuilt();
-    directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-install-'));
+    directory = temporaryDirectory('raft-inspector-install-');
     const executable = path.join(directory, 'bin/raft-inspector');
     const built = spawnSync(process.execPath, [path.join(ROOT, 'scripts/rescue.mjs'), '--out', executable]);
     assert.equal(built.status, 0, built.stderr.toString());

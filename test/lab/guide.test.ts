@@ -2,12 +2,12 @@ import assert from 'node:assert/strict';
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import { BIN, ensureBuilt, ROOT } from '../helpers/cli.ts';
 import { cli, until } from '../helpers/lab.ts';
 import { programMissing, skipWithout } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 /** The nth block of a language in the guide. */
 function blockOf(text: string, language: string, at: number): string {
@@ -25,7 +25,7 @@ describe('docs/certificates.md, carried out as it stands', function () {
   before(function () {
     ensureBuilt();
     skipWithout(this, programMissing('openssl', 'version'));
-    directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-guide-'));
+    directory = temporaryDirectory('raft-inspector-guide-');
   });
   after(async () => {
     if (member?.exitCode === null) {

@@ -14,6 +14,7 @@ import type { LabStatus } from '../../src/engine/workflows/lab/orders.ts';
 import { ensureBuilt } from '../helpers/cli.ts';
 import { cli, TestLab, until } from '../helpers/lab.ts';
 import { Load } from '../helpers/load.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const mode = (file: string): string => (fs.statSync(file).mode & 0o777).toString(8);
 
@@ -176,7 +177,7 @@ describe('lab: life and place', function () {
   before(ensureBuilt);
 
   it('ends by itself when its lifetime is over, in a directory with a long name', async () => {
-    const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-test-lab-'));
+    const root = temporaryDirectory('raft-inspector-test-lab-');
     const dir = path.join(root, 'x'.repeat(120), 'lab');
     fs.mkdirSync(path.dirname(dir));
     try {

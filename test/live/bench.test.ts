@@ -1,19 +1,19 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { BenchRecord } from '../../src/engine/model/bench-record.ts';
 import { findEtcd } from '../../src/engine/products/etcd/server.ts';
 import { ensureBuilt } from '../helpers/cli.ts';
 import { cli } from '../helpers/lab.ts';
 import { skipSaying } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 // No time is judged here: limits are set where every machine meets them, or none does.
 describe('live: bench', function () {
   this.timeout(300_000);
   let root: string;
   before(ensureBuilt);
-  beforeEach(() => (root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-bench-test-'))));
+  beforeEach(() => (root = temporaryDirectory('raft-inspector-bench-test-')));
   afterEach(() => fs.rmSync(root, { recursive: true }));
 
   const bench = async (command: string, ...words: string[]) =>

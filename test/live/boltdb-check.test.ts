@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { type BoltPair, writeFreshBolt } from '../../src/engine/formats/bbolt/write/fresh-file.ts';
 import { boltCheck, goRaftMissing } from '../helpers/go-raft.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 function* numbered(count: number, valueBytes: (at: number) => number): Generator<BoltPair> {
   for (let at = 1; at <= count; at++) {
@@ -15,7 +15,7 @@ function* numbered(count: number, valueBytes: (at: number) => number): Generator
 }
 
 describe('a fresh bbolt file', () => {
-  const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-boltdb-'));
+  const directory = temporaryDirectory('raft-inspector-boltdb-');
   after(() => fs.rmSync(directory, { recursive: true, force: true }));
 
   it("passes boltdb's own check with levels and overflow", function () {

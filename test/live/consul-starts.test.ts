@@ -1,12 +1,11 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
-import path from 'node:path';
 import { raftBoltdbReader } from '../../src/engine/products/hashicorp/disk/raft-boltdb/reader.ts';
 import { CONSUL_DISKS, layConsulDisk } from '../helpers/consul-disks.ts';
 import { consulBinary } from '../helpers/consul-server.ts';
 import { programMissing, skipSaying, skipWithout } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const START_MS = 40_000;
 /** Without a network, and ended with this process however that ends. */
@@ -59,7 +58,7 @@ describe('live: Consul 1.8.7 starts, or does not, as the reader says', function 
     const noNetwork = programMissing('unshare', '-n', 'true');
     if (noNetwork !== null) skipSaying(this, 'no right to a network of its own (unshare -n)');
   });
-  beforeEach(() => void (top = fs.mkdtempSync(path.join(os.tmpdir(), 'consul-starts-'))));
+  beforeEach(() => void (top = temporaryDirectory('consul-starts-')));
   afterEach(() => fs.rmSync(top, { recursive: true, force: true }));
 
   const isLong = process.env['RAFT_INSPECTOR_LONG'] === '1';

@@ -1,15 +1,14 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
-import path from 'node:path';
 import type { VerifyReport } from '../../src/engine/model/verify-report.ts';
 import { ensureBuilt, runCli, runJson } from '../helpers/cli.ts';
 import { hashicorpBinary, HashicorpServers } from '../helpers/hashicorp-servers.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 describe('live: a Consul cluster that lost its majority', function () {
   this.timeout(180_000);
-  const caseDir = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-case-'));
+  const caseDir = temporaryDirectory('raft-inspector-case-');
   let servers: HashicorpServers;
 
   before(async function () {

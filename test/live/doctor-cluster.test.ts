@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { DoctorReport } from '../../src/engine/workflows/doctor/cluster/report.ts';
 import type { JoinReport } from '../../src/engine/workflows/doctor/join/examine-join.ts';
@@ -13,6 +12,7 @@ import { etcdctl } from '../helpers/etcd-server.ts';
 import { EtcdTrio } from '../helpers/etcd-trio.ts';
 import { cli, TestLab, until } from '../helpers/lab.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 describe('live: doctor on etcd members in trouble', function () {
   this.timeout(180_000);
@@ -69,7 +69,7 @@ describe('live: doctor on etcd members in trouble', function () {
   });
 
   it('a leader lost to a member that was added and never ran: the command that starts it, as it is typed', async () => {
-    const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-doctor-'));
+    const root = temporaryDirectory('raft-inspector-doctor-');
     const binary = path.join(etcdBinaries('3.5'), 'etcd');
     const alone = await startEtcd({ binary, dataDir: path.join(root, 'cp-1'), name: 'cp-1' });
     const [peer = 0] = await freePorts(1);

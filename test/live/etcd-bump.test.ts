@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { Decision } from '../../src/engine/disk/recovery-target.ts';
 import { etcdReader } from '../../src/engine/products/etcd/disk/reader.ts';
@@ -9,6 +8,7 @@ import { failures, stage } from '../engine/products/etcd/recover/staged.ts';
 import { etcdBinaries, etcdBinariesMissing } from '../helpers/etcd-binaries.ts';
 import { base64, LoneEtcd } from '../helpers/etcd-server.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const FAST = ['--heartbeat-interval', '10', '--election-timeout', '100'];
 const BUMP = 1_000_000;
@@ -115,7 +115,7 @@ for (const minor of ['3.4', '3.5'] as const)
 
     beforeEach(async function () {
       skipWithout(this, etcdBinariesMissing());
-      made.push(fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-bump-')));
+      made.push(temporaryDirectory('raft-inspector-bump-'));
       directory = path.join(made.at(-1) as string, 'n1');
       const server = await start(directory);
       await sendTransactions(server, 25, 7);

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { etcdReader } from '../../src/engine/products/etcd/disk/reader.ts';
 import { restoreSnapshot } from '../../src/engine/workflows/recover/restore/restore.ts';
@@ -11,6 +10,7 @@ import { failures, stage } from '../engine/products/etcd/recover/staged.ts';
 import { etcd36, etcdBinaries, etcdBinariesMissing, type EtcdMinor } from '../helpers/etcd-binaries.ts';
 import { base64, etcdctl, hashKv, LoneEtcd } from '../helpers/etcd-server.ts';
 import { skipSaying } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const FAST = ['--heartbeat-interval', '10', '--election-timeout', '100'];
 const PUTS = 120;
@@ -81,7 +81,7 @@ describe('live: what is lost of a member, and what etcd makes of the rest', func
 
   /** A member that has seen most of what etcd can do: leases, transactions, deletions, a compaction, users, keys of both APIs. */
   async function live(minor: EtcdMinor): Promise<{ directory: string; kept: Kept }> {
-    const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-ways-'));
+    const root = temporaryDirectory('raft-inspector-ways-');
     roots.push(root);
     const directory = path.join(root, 'n1');
     const peer = 'http://127.0.0.1:1';
@@ -152,7 +152,7 @@ describe('live: what is lost of a member, and what etcd makes of the rest', func
       });
 
       function damaged(damage: (db: string) => void): string {
-        const copy = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-ways-'));
+        const copy = temporaryDirectory('raft-inspector-ways-');
         roots.push(copy);
         fs.cpSync(directory, path.join(copy, 'n1'), { recursive: true });
         damage(path.join(copy, 'n1/member/snap/db'));
@@ -180,7 +180,7 @@ describe('live: what is lost of a member, and what etcd makes of the rest', func
       });
 
       it('a snapshot file of its own is restored into an empty directory', async () => {
-        const into = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-ways-'));
+        const into = temporaryDirectory('raft-inspector-ways-');
         roots.push(into);
         const report = await restoreSnapshot({
           ...{ file: path.join(path.dirname(directory), 'saved.db'), into, name: 'n1', id: undefined, addresses: [] },
@@ -197,7 +197,7 @@ describe('live: what is lost of a member, and what etcd makes of the rest', func
       });
 
       it('a log behind a restored snapshot does not hold its keys: the db is not made anew from it', async () => {
-        const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-ways-'));
+        const root = temporaryDirectory('raft-inspector-ways-');
         roots.push(root);
         const restored = path.join(root, 'n1');
         const saved = path.join(path.dirname(directory), 'saved.db');
@@ -222,7 +222,7 @@ describe('live: what is lost of a member, and what etcd makes of the rest', func
   }
 
   it('etcd 3.3: keys of the v2 API that fill a .snap of 20 MB are all there', async () => {
-    const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-ways-'));
+    const root = temporaryDirectory('raft-inspector-ways-');
     roots.push(root);
     const directory = path.join(root, 'n1');
     const server = await LoneEtcd.start(directory, {

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
@@ -11,6 +10,7 @@ import { etcdBinaries, etcdBinariesMissing } from '../helpers/etcd-binaries.ts';
 import { etcdctl, LoneEtcd } from '../helpers/etcd-server.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { until } from '../helpers/until.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const BINARIES = etcdBinaries('3.5');
 const FAST = ['--heartbeat-interval', '10', '--election-timeout', '100'];
@@ -27,7 +27,7 @@ describe('live: what a restored or recovered etcd member starts with', function 
     skipWithout(this, etcdBinariesMissing());
     ensureBuilt();
   });
-  beforeEach(() => void (root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-restore-'))));
+  beforeEach(() => void (root = temporaryDirectory('raft-inspector-restore-')));
   afterEach(async () => {
     child?.kill('SIGKILL');
     await server?.stop();

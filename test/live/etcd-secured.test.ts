@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { execFileSync } from 'node:child_process';
 import {
@@ -20,6 +19,7 @@ import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import { etcdMissing } from '../helpers/etcd-server.ts';
 import { pause } from '../helpers/pause.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const TIMEOUT = { timeoutMs: 10_000 };
 
@@ -29,7 +29,7 @@ describe('live: etcd servers that ask who is there', function () {
 
   before(function () {
     skipWithout(this, etcdMissing());
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-secured-'));
+    root = temporaryDirectory('raft-inspector-secured-');
   });
 
   after(() => {

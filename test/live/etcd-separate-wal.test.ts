@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { oldMembersOf } from '../../src/engine/model/old-members.ts';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
@@ -9,6 +8,7 @@ import { ensureBuilt, runCli, runJson } from '../helpers/cli.ts';
 import { etcdBinaries, etcdBinariesMissing } from '../helpers/etcd-binaries.ts';
 import { base64, LoneEtcd } from '../helpers/etcd-server.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const KEY = base64('kept');
 
@@ -40,7 +40,7 @@ describe('live: the advice for an etcd member with a separate WAL directory', fu
 
   beforeEach(async function () {
     skipWithout(this, etcdBinariesMissing());
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-wal-'));
+    root = temporaryDirectory('raft-inspector-wal-');
     [data, wal] = [path.join(root, 'both/data'), path.join(root, 'both/wal')];
     fs.mkdirSync(path.join(root, 'both'));
     await withServer(data, wal, (server) => server.call('kv/put', { key: KEY, value: KEY }));

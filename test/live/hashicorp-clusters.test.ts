@@ -1,19 +1,19 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { LeaderView, MemberList } from '../../src/engine/live/member-list.ts';
 import { ensureBuilt, type Envelope, type Ran, runJson } from '../helpers/cli.ts';
 import { hashicorpBinary, type HashicorpProduct, HashicorpServers } from '../helpers/hashicorp-servers.ts';
 import { pause } from '../helpers/pause.ts';
 import { skipSaying } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const TOKEN = { consul: 'CONSUL_HTTP_TOKEN', nomad: 'NOMAD_TOKEN', vault: 'VAULT_TOKEN' };
 
 for (const product of ['consul', 'nomad', 'vault'] as HashicorpProduct[]) {
   describe(`live: three real servers of ${product}`, function () {
     this.timeout(180_000);
-    const scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-live-'));
+    const scratch = temporaryDirectory('raft-inspector-live-');
     let servers: HashicorpServers;
 
     before(async function () {

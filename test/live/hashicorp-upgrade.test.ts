@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { UpgradeReport } from '../../src/engine/workflows/upgrade/upgrade-report.ts';
 import { ensureBuilt } from '../helpers/cli.ts';
@@ -9,6 +8,7 @@ import { hashicorpBinary, type HashicorpProduct, HashicorpServers, olderBinary }
 import { cli } from '../helpers/lab.ts';
 import { RestartAgent } from '../helpers/restart-agent.ts';
 import { skipSaying } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const PRODUCTS: readonly HashicorpProduct[] = ['consul', 'nomad', 'vault'];
 
@@ -19,7 +19,7 @@ function versionOf(binary: string): string {
 
 describe('live: a rolling upgrade between versions', function () {
   this.timeout(300_000);
-  const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-upgrades-'));
+  const root = temporaryDirectory('raft-inspector-upgrades-');
   after(() => fs.rmSync(root, { recursive: true, force: true }));
 
   async function upgrade(product: HashicorpProduct, old: string, recent: string): Promise<void> {

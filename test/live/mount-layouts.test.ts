@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { fingerprintTree } from '../../src/engine/system/tree.ts';
 import type { ApplyReport } from '../../src/engine/model/apply-report.ts';
@@ -10,6 +9,7 @@ import type { FenceReport } from '../../src/engine/workflows/recover/apply/fence
 import { ensureBuilt, type Envelope, ROOT, runJson, type RunOptions } from '../helpers/cli.ts';
 import { unpackCase, unpackMember } from '../helpers/corpus.ts';
 import { describeWithMounts, Mounts } from '../helpers/mounts.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const NOBODY = 65_534;
 
@@ -20,7 +20,7 @@ describeWithMounts('recover, on a data directory that is a mount point', import.
   let options: RunOptions;
   before(() => ensureBuilt());
   beforeEach(() => {
-    root = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-mount-')));
+    root = fs.realpathSync(temporaryDirectory('raft-inspector-mount-'));
     dataDir = path.join(root, 'lib/data');
     for (const name of ['lib', 'home']) fs.mkdirSync(path.join(root, name));
     // The suite has a network of its own, so no address of a fixture can be reached.

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { type FileOps, REAL_FILES } from '../../src/engine/system/file-ops.ts';
 import { fingerprintTree } from '../../src/engine/system/tree.ts';
@@ -18,6 +17,7 @@ import { EtcdCluster, etcdMissing, LoneEtcd } from '../helpers/etcd-server.ts';
 import { FAKE_OPTIONS } from '../helpers/fake-recovery.ts';
 import { describeWithMounts, Mounts } from '../helpers/mounts.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const FAST = ['--heartbeat-interval', '10', '--election-timeout', '100'];
 
@@ -37,7 +37,7 @@ describeWithMounts('live: etcd on a recovered mount point', import.meta.filename
   });
   after(() => cluster?.stop());
   beforeEach(() => {
-    root = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-mount-')));
+    root = fs.realpathSync(temporaryDirectory('raft-inspector-mount-'));
   });
   afterEach(async () => {
     for (const server of servers.splice(0)) await server.stop();

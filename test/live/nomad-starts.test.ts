@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { MemberReport } from '../../src/engine/model/member-report.ts';
 import { ChildServer } from '../../src/engine/live/servers/child-server.ts';
@@ -9,6 +8,7 @@ import { hashicorpBinary } from '../helpers/hashicorp-servers.ts';
 import { until } from '../helpers/lab.ts';
 import { startLone } from '../helpers/lone-server.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const FILES = {
   'gossip-files-refused': 'server/serf.keyring',
@@ -23,7 +23,7 @@ describe('live: files beside the log that keep a Nomad server from starting', fu
     const found = hashicorpBinary('nomad');
     if ('missing' in found) return skipWithout(this, found.missing);
     ensureBuilt();
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-nomad-starts-'));
+    root = temporaryDirectory('raft-inspector-nomad-starts-');
     const lone = await startLone('nomad', found.binary, path.join(root, 's1'));
     await lone.server.kill();
     [binary, directory, url] = [found.binary, lone.directory, lone.url];

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { BootstrapReport } from '../../src/commands/recover/bootstrap.ts';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
@@ -16,6 +15,7 @@ import { TestLab } from '../helpers/lab.ts';
 import { consulBinary, consulPorts, startConsul } from '../helpers/consul-server.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { treeFingerprint } from '../helpers/tree-fingerprint.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 /** etcd gives up a write after some seconds without a leader. */
 const ATTEMPTS = 5;
@@ -150,7 +150,7 @@ describe('a recovery beside living members', function () {
   it('Consul: its Raft port alone names no cluster, its HTTP API names the servers that live', async function () {
     const found = consulBinary();
     if ('missing' in found) return skipWithout(this, found.missing);
-    const dataDir = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-alive-'));
+    const dataDir = temporaryDirectory('raft-inspector-alive-');
     const [id, ports] = ['0f0e0d0c-1111-4222-8333-444455556666', await consulPorts()];
     const server = await startConsul(found.binary, { dataDir, name: 'c2', id, ports });
     try {

@@ -1,17 +1,17 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { BIN, ensureBuilt } from '../helpers/cli.ts';
 import { etcdBinaries, etcdBinariesMissing } from '../helpers/etcd-binaries.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { inOwnNetwork, isolationMissing } from '../helpers/without-network.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 /** In a network of its own, so that the usual port is that of the test's server and of nobody else's. */
 describe('live: the server of this host, where no cluster is named', function () {
   this.timeout(60_000);
-  const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-host-'));
+  const root = temporaryDirectory('raft-inspector-host-');
   before(function () {
     skipWithout(this, etcdBinariesMissing() ?? isolationMissing());
     ensureBuilt();

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { planText } from '../../src/engine/model/plan-schema.ts';
 import type { ReportPage } from '../../src/engine/model/report-page.ts';
@@ -12,6 +11,7 @@ import { colours, readPng } from '../helpers/png-pixels.ts';
 import { enlarged, hostilePage, samplePage } from '../helpers/report-samples.ts';
 import { goodCase, writeCase } from '../helpers/sample-case.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const DESK: Look = { scheme: 'light', media: 'screen', width: 1280, height: 1000 };
 /** Sheets of paper; the last two hold more than any run leaves. */
@@ -28,7 +28,7 @@ describe('report: as a browser shows it', function () {
 
   before(async function () {
     skipWithout(this, chromiumMissing());
-    work = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-pictures-'));
+    work = temporaryDirectory('raft-inspector-pictures-');
     const kase = goodCase();
     const plan = writeCase(path.join(work, 'case'), kase);
     const recovery = pageOfRecovery(

@@ -2,8 +2,6 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import crypto from 'node:crypto';
 import fs from 'node:fs';
-import os from 'node:os';
-import path from 'node:path';
 import type { MemberList } from '../../src/engine/live/member-list.ts';
 import type { UpgradeReport } from '../../src/engine/workflows/upgrade/upgrade-report.ts';
 import { BIN, BUILT_PROGRAM, ensureBuilt, type Envelope } from '../helpers/cli.ts';
@@ -12,13 +10,14 @@ import { EtcdTrio } from '../helpers/etcd-trio.ts';
 import { hashicorpBinary, HashicorpServers } from '../helpers/hashicorp-servers.ts';
 import { RestartAgent } from '../helpers/restart-agent.ts';
 import { skipSaying, skipWithout } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 describe('live: a rolling restart', function () {
   this.timeout(240_000);
   let root: string;
   before(ensureBuilt);
   beforeEach(() => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-restart-'));
+    root = temporaryDirectory('raft-inspector-restart-');
   });
   afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
 

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { MemberList } from '../../src/engine/live/member-list.ts';
 import { ensureBuilt } from '../helpers/cli.ts';
@@ -10,6 +9,7 @@ import { runKilled, toolIn } from '../helpers/killed-runbook.ts';
 import { RestartAgent } from '../helpers/restart-agent.ts';
 import { itWhenLong } from '../helpers/it-when-long.ts';
 import { skipSaying } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 describe('live: runbooks of Consul, killed in every step and resumed', function () {
   this.timeout(600_000);
@@ -27,7 +27,7 @@ describe('live: runbooks of Consul, killed in every step and resumed', function 
     ensureBuilt();
   });
   after(() => delete process.env['CONSUL_BINARY']);
-  beforeEach(() => (root = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-runbooks-')))));
+  beforeEach(() => (root = fs.realpathSync(temporaryDirectory('raft-inspector-runbooks-'))));
   afterEach(async () => {
     agent?.end();
     await servers?.end();

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { MemberList } from '../../src/engine/live/member-list.ts';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
@@ -15,6 +14,7 @@ import { until } from '../helpers/lab.ts';
 import { RestartAgent } from '../helpers/restart-agent.ts';
 import { itWhenLong } from '../helpers/it-when-long.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 describe('live: runbooks of etcd, killed in every step and resumed', function () {
   this.timeout(600_000);
@@ -27,7 +27,7 @@ describe('live: runbooks of etcd, killed in every step and resumed', function ()
     process.env['ETCD_BINARY'] = path.join(etcdBinaries('3.4'), 'etcd'); // for the rehearsal
   });
   after(() => delete process.env['ETCD_BINARY']);
-  beforeEach(() => (root = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-runbooks-')))));
+  beforeEach(() => (root = fs.realpathSync(temporaryDirectory('raft-inspector-runbooks-'))));
   afterEach(async () => {
     agent?.end();
     await servers?.end();

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { MemberList } from '../../src/engine/live/member-list.ts';
 import { ensureBuilt } from '../helpers/cli.ts';
@@ -10,6 +9,7 @@ import { itWhenLong } from '../helpers/it-when-long.ts';
 import { runKilled, toolIn } from '../helpers/killed-runbook.ts';
 import { RestartAgent } from '../helpers/restart-agent.ts';
 import { skipSaying } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 for (const product of ['nomad', 'vault'] as const)
   describe(`live: runbooks of ${product}, killed in every step and resumed`, function () {
@@ -25,7 +25,7 @@ for (const product of ['nomad', 'vault'] as const)
       [binary, older] = [recent.binary, old.binary];
       ensureBuilt();
     });
-    beforeEach(() => (root = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-runbooks-')))));
+    beforeEach(() => (root = fs.realpathSync(temporaryDirectory('raft-inspector-runbooks-'))));
     afterEach(async () => {
       agent?.end();
       await servers?.end();

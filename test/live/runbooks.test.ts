@@ -1,18 +1,18 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { MemberList } from '../../src/engine/live/member-list.ts';
 import { ensureBuilt } from '../helpers/cli.ts';
 import { itWhenLong } from '../helpers/it-when-long.ts';
 import { runKilled, toolIn } from '../helpers/killed-runbook.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 describe('live: runbooks of the embedded engine, killed in every step and resumed', function () {
   this.timeout(600_000);
   let root: string;
   before(ensureBuilt);
   beforeEach(async () => {
-    root = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-runbooks-')));
+    root = fs.realpathSync(temporaryDirectory('raft-inspector-runbooks-'));
     await tool('lab', 'up');
     await tool('kv', 'put', 'kept', 'yes', '--lab', 'lab');
   });

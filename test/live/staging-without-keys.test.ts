@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { DrillRecord } from '../../src/engine/model/drill-record.ts';
 import { ensureBuilt } from '../helpers/cli.ts';
@@ -8,10 +7,11 @@ import { hashicorpBinary, type HashicorpProduct, HashicorpServers } from '../hel
 import { cli } from '../helpers/lab.ts';
 import { RestartAgent } from '../helpers/restart-agent.ts';
 import { skipSaying } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 describe("live: a drill on the operator's own Nomad and Vault", function () {
   this.timeout(300_000);
-  const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-staging-'));
+  const root = temporaryDirectory('raft-inspector-staging-');
   after(() => fs.rmSync(root, { recursive: true, force: true }));
 
   async function drill(product: HashicorpProduct, binary: string): Promise<void> {

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { SnapshotsData } from '../../src/commands/snapshot/verify.ts';
 import type { MemberList } from '../../src/engine/live/member-list.ts';
@@ -16,6 +15,7 @@ import { hashicorpBinary, type HashicorpProduct } from '../helpers/hashicorp-ser
 import { until } from '../helpers/lab.ts';
 import { type LoneServer, startLone } from '../helpers/lone-server.ts';
 import { skipSaying, skipWithout } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 describe('live: two clusters that look alike', function () {
   this.timeout(240_000);
@@ -23,7 +23,7 @@ describe('live: two clusters that look alike', function () {
   let ends: (() => Promise<unknown>)[];
   before(ensureBuilt);
   beforeEach(() => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-two-'));
+    root = temporaryDirectory('raft-inspector-two-');
     ends = [];
   });
   afterEach(async () => {

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { MemberReport } from '../../src/engine/model/member-report.ts';
 import type { PickReport } from '../../src/engine/model/pick-report.ts';
@@ -12,6 +11,7 @@ import { hashicorpBinary } from '../helpers/hashicorp-servers.ts';
 import { until } from '../helpers/lab.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { zeroPage } from '../helpers/vault-disks.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const SECRETS = 30;
 /** Vault logs a command of more than 512 KiB in parts. */
@@ -119,7 +119,7 @@ describe('live: accidents on the disk of a Vault server, which is the judge', fu
     if ('missing' in found) return skipWithout(this, found.missing);
     ensureBuilt();
     binary = found.binary;
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-accidents-'));
+    root = temporaryDirectory('raft-inspector-accidents-');
     const [port, second = 0] = await freePorts(2);
     [url, clusterPort] = [`http://127.0.0.1:${port}`, second];
     fs.mkdirSync(at('base'));

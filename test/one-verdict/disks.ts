@@ -7,6 +7,7 @@ import { detectReader } from '../../src/engine/products/readers.ts';
 import { unpackCase } from '../helpers/corpus.ts';
 import { memberCases, membersOf, placeOf } from '../corpus/case-reading.ts';
 import { ROOT } from '../helpers/cli.ts';
+import { temporaryDirectoryBeside } from '../helpers/temporary-directory.ts';
 
 /** Disks that belong together: what an operator would name on one command line. */
 export interface DiskCase {
@@ -54,7 +55,7 @@ function ownCopy(name: string): string {
   const target = path.join(CACHE, path.basename(shared));
   if (fs.existsSync(target)) return target;
   fs.mkdirSync(CACHE, { recursive: true });
-  const aside = fs.mkdtempSync(`${target}.tmp-`);
+  const aside = temporaryDirectoryBeside(target);
   execFileSync('cp', ['-r', '--sparse=always', `${shared}/.`, aside]);
   fs.renameSync(aside, target);
   return target;
@@ -115,7 +116,7 @@ function unpacked(archive: string): string {
   const target = path.join(CACHE, digest);
   if (fs.existsSync(target)) return target;
   fs.mkdirSync(CACHE, { recursive: true });
-  const aside = fs.mkdtempSync(`${target}.tmp-`);
+  const aside = temporaryDirectoryBeside(target);
   execFileSync('tar', ['-xzf', archive, '-C', aside]);
   try {
     fs.renameSync(aside, target);

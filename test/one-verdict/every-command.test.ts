@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import InspectFsck from '../../src/commands/inspect/fsck.ts';
 import InspectMember from '../../src/commands/inspect/member.ts';
@@ -19,6 +18,7 @@ import type { MemberReport } from '../../src/engine/model/member-report.ts';
 import { answerOf } from '../helpers/answer.ts';
 import { fixtureDisks } from './disks.ts';
 import { sampled } from '../helpers/scope.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 interface Judged {
   report: MemberReport;
@@ -51,7 +51,7 @@ async function judge(places: string[]): Promise<Map<string, Judged>> {
 describe('one verdict on a disk', function () {
   let scratch = '';
   before(() => {
-    scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-verdict-'));
+    scratch = temporaryDirectory('raft-inspector-verdict-');
   });
   after(() => fs.rmSync(scratch, { recursive: true, force: true }));
 

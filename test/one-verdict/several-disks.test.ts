@@ -1,19 +1,19 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { FsckReport } from '../../src/engine/workflows/inspect/fsck.ts';
 import type { PickReport } from '../../src/engine/model/pick-report.ts';
 import { runCli, runJson } from '../helpers/cli.ts';
 import { unpackMember } from '../helpers/corpus.ts';
 import { layVaultDisk, type MadeVault, sealedValue, zeroPage } from '../helpers/vault-disks.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const COMFORT = /^(?:OK|CONSISTENT)\b|LOSS NONE/m;
 const JUDGES = ['inspect member', 'inspect fsck', 'recover compare', 'recover pick'];
 
 describe('one verdict on several disks', () => {
   let root: string;
-  beforeEach(() => void (root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-several-'))));
+  beforeEach(() => void (root = temporaryDirectory('raft-inspector-several-')));
   afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
 
   /** Made disks in Vault's layout. */

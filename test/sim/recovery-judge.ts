@@ -1,5 +1,4 @@
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { LmdbKvStore } from '../../src/engine/raft/adapters/lmdb-kv-store.ts';
 import type { Evidence } from '../../src/engine/model/evidence.ts';
@@ -14,6 +13,7 @@ import type { Host } from './host.ts';
 import { runSecondLife } from './second-life.ts';
 import type { SimulationResult } from './simulation-options.ts';
 import { Prng } from './prng.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 /** What `recover pick` said of the surviving disks of one run, and what is wrong with that; empty: nothing. */
 export interface RecoveryVerdict {
@@ -76,7 +76,7 @@ export async function judgeRecovery({
     .shuffled(hosts.filter((host) => members.has(host.id)))
     .slice(0, prng.between(1, Math.max(2, hosts.length)));
   if (survivors.length === 0) return null;
-  const scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'sim-recovery-'));
+  const scratch = temporaryDirectory('sim-recovery-');
   try {
     const evidence: Evidence[] = [];
     for (const host of survivors) {

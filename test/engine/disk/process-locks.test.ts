@@ -2,17 +2,17 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { FileSource } from '../../../src/engine/system/file-source.ts';
 import { heldLock } from '../../../src/engine/system/process-locks.ts';
 import { programMissing, skipSaying, skipWithout } from '../../helpers/skip-without.ts';
+import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 
 describe('locks of other processes', () => {
   let directory: string;
   let file: string;
   beforeEach(() => {
-    directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-lock-'));
+    directory = temporaryDirectory('raft-inspector-lock-');
     file = path.join(directory, 'db');
     fs.writeFileSync(file, 'x');
   });

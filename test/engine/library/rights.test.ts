@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { initMember, startMember, type RunningMember } from '../../../src/engine/library/member.ts';
 import { freePorts } from '../../../src/engine/raft/adapters/free-ports.ts';
@@ -8,6 +7,7 @@ import { KvClient } from '../../../src/engine/raft/client/kv-client.ts';
 import { RaftClient } from '../../../src/engine/raft/client/raft-client.ts';
 import { decodeKvCommand } from '../../../src/engine/raft/native/kv-command.ts';
 import { ClusterCertificates } from '../../helpers/cluster-certificates.ts';
+import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 
 const CALL = { timeoutMs: 10_000 };
 
@@ -19,7 +19,7 @@ describe('library: rights by caller, method and content', function () {
   let clientOf: (name: string) => Promise<RaftClient>;
 
   before(async () => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-rights-'));
+    root = temporaryDirectory('raft-inspector-rights-');
     const certificates = await ClusterCertificates.make('shop');
     const { ca, certificate, key } = await certificates.member('n1');
     for (const [name, text] of Object.entries({ ca, cert: certificate, key }))

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { RefusedError, UnreachableError } from '../../../src/engine/errors.ts';
 import { OutcomeUnknownError } from '../../../src/engine/live/failures.ts';
@@ -9,6 +8,7 @@ import { type MembershipRequest, planMembership } from '../../../src/engine/work
 import { runMembership, type RunReport } from '../../../src/engine/workflows/membership/run.ts';
 import { NO_JOURNAL, StepJournalFile } from '../../../src/engine/workflows/membership/step-journal.ts';
 import { FakeCluster, listOf, member } from '../../helpers/fake-live-cluster.ts';
+import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 
 const REPLACE: MembershipRequest = { kind: 'replace', old: 'n3', id: 'n4', name: 'n4', address: '127.0.0.1:7004' };
 const three = () => new FakeCluster(listOf([member('n1'), member('n2'), member('n3')]));
@@ -144,7 +144,7 @@ describe('runs of membership changes', () => {
   });
 
   it('keeps a journal: a line before and after each step, made durable, appended to by the next run', async () => {
-    const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-journal-'));
+    const directory = temporaryDirectory('raft-inspector-journal-');
     const file = path.join(directory, 'case', 'replace.ndjson');
     const cluster = three();
     for (let round = 0; round < 2; round += 1) {

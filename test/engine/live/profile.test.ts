@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { configFile, readProfile } from '../../../src/engine/workflows/connect/profile.ts';
 import { openCluster } from '../../../src/cli/live-flags.ts';
 import { UsageError } from '../../../src/engine/errors.ts';
+import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 
 describe('profiles', () => {
   let home: string;
   let env: NodeJS.ProcessEnv;
   beforeEach(() => {
-    home = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-profile-'));
+    home = temporaryDirectory('raft-inspector-profile-');
     env = { XDG_CONFIG_HOME: home, HOME: home };
     fs.mkdirSync(path.dirname(configFile(env)));
   });

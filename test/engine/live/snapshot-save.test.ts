@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import crypto from 'node:crypto';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { CorruptDataError, UsageError } from '../../../src/engine/errors.ts';
 import { saveStream } from '../../../src/engine/workflows/snapshot/save.ts';
+import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 
 async function* pieces(...texts: string[]): AsyncGenerator<Uint8Array> {
   for (const text of texts) yield Buffer.from(text);
@@ -17,7 +17,7 @@ async function* broken(): AsyncGenerator<Uint8Array> {
 
 describe('saving a stream', () => {
   let directory = '';
-  beforeEach(() => (directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-save-'))));
+  beforeEach(() => (directory = temporaryDirectory('raft-inspector-save-')));
   afterEach(() => fs.rmSync(directory, { recursive: true }));
   const fine = (): Promise<void> => Promise.resolve();
 

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { serverFrom } from '../../../src/engine/places/from.ts';
 import { UsageError } from '../../../src/engine/errors.ts';
 import { ROOT } from '../../helpers/cli.ts';
+import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 
 const MACHINES = path.join(ROOT, 'fixtures/cases/files');
 
@@ -96,7 +96,7 @@ const CASES: { file: string; is: string; dataDir: string; name?: string | null }
 describe('--from reads a configuration as the server does', () => {
   let work = '';
   before(() => {
-    work = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-from-'));
+    work = temporaryDirectory('raft-inspector-from-');
   });
   after(() => fs.rmSync(work, { recursive: true, force: true }));
 

@@ -2,13 +2,13 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { PermissionError, UsageError } from '../../../src/engine/errors.ts';
 import { distinctParts, labelsOf } from '../../../src/engine/places/label.ts';
 import { openPlaces } from '../../../src/engine/places/open.ts';
 import { parsePlace } from '../../../src/engine/places/place.ts';
 import { CORPUS, unpackMember } from '../../helpers/corpus.ts';
+import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 
 const GOOD = path.join(CORPUS, 'etcd/divergent-tail-34/n1.tar.gz');
 
@@ -16,7 +16,7 @@ describe('places', function () {
   this.timeout(60_000);
   let work = '';
   beforeEach(() => {
-    work = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-places-test-'));
+    work = temporaryDirectory('raft-inspector-places-test-');
   });
   afterEach(() => fs.rmSync(work, { recursive: true, force: true }));
 

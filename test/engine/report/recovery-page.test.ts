@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import crypto from 'node:crypto';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { planText } from '../../../src/engine/model/plan-schema.ts';
 import type { ReportPage } from '../../../src/engine/model/report-page.ts';
@@ -10,10 +9,11 @@ import { pageOfRecovery } from '../../../src/engine/workflows/recover/report/pag
 import { renderHtml } from '../../../src/engine/report/html.ts';
 import { goodCase, type SampleCase, samplePlan, writeCase } from '../../helpers/sample-case.ts';
 import { treeFingerprint } from '../../helpers/tree-fingerprint.ts';
+import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 
 describe('report: the page of a recovery', () => {
   let directory: string;
-  beforeEach(() => (directory = fs.mkdtempSync(path.join(os.tmpdir(), 'report-'))));
+  beforeEach(() => (directory = temporaryDirectory('report-')));
   afterEach(() => fs.rmSync(directory, { recursive: true, force: true }));
 
   async function page(sample: SampleCase, disturb: (directory: string) => void = () => undefined): Promise<ReportPage> {

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { type FileOps, REAL_FILES } from '../../../src/engine/system/file-ops.ts';
 import { hashFile } from '../../../src/engine/system/tree.ts';
 import { pause } from '../../helpers/pause.ts';
+import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 
 describe('digests of files that were read before', () => {
   let root: string;
@@ -23,7 +23,7 @@ describe('digests of files that were read before', () => {
     return [(await hashFile(name, ops)).sha256.slice(0, 6), reads > before];
   }
   beforeEach(async () => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-digests-'));
+    root = temporaryDirectory('raft-inspector-digests-');
     file = path.join(root, 'db');
     fs.writeFileSync(file, 'abc');
     await pause(60);

@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { UnreadableError } from '../../../src/engine/errors.ts';
 import { readTextFile } from '../../../src/engine/system/text-file.ts';
 import { ROOT } from '../../helpers/cli.ts';
+import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 
 describe('files that people wrote', () => {
   let work = '';
   before(() => {
-    work = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-text-'));
+    work = temporaryDirectory('raft-inspector-text-');
   });
   after(() => fs.rmSync(work, { recursive: true, force: true }));
 

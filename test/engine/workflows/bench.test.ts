@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { type BenchSettings, judgeBench } from '../../../src/engine/model/bench-record.ts';
 import { baselineLimits, thisMachine } from '../../../src/engine/workflows/bench/baseline.ts';
 import { drive, percentile } from '../../../src/engine/workflows/bench/load.ts';
+import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 
 describe('benchmark: load and judgement', () => {
   it('charges a stall to the calls that it kept from being made', async () => {
@@ -51,7 +51,7 @@ describe('benchmark: load and judgement', () => {
     });
     let file: string;
     before(() => {
-      file = path.join(fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-baseline-')), 'before.json');
+      file = path.join(temporaryDirectory('raft-inspector-baseline-'), 'before.json');
       fs.writeFileSync(file, `\ufeff${JSON.stringify(judgeBench(runWith(1000, 10), []))}`);
     });
     after(() => fs.rmSync(path.dirname(file), { recursive: true }));

@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { CorruptDataError } from '../../../../src/engine/errors.ts';
 import { fnv1a64 } from '../../../../src/engine/formats/bbolt/bytes.ts';
 import { BoltFile } from '../../../../src/engine/formats/bbolt/file.ts';
 import { FileSource } from '../../../../src/engine/system/file-source.ts';
 import { resealMeta, writeBolt, type BoltWriteOptions, type BucketToWrite } from '../../../helpers/bbolt-writer.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 let directory: string;
-before(() => (directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-bolt-'))));
+before(() => (directory = temporaryDirectory('raft-inspector-bolt-')));
 after(() => fs.rmSync(directory, { recursive: true }));
 
 function u64key(n: number): Buffer {

@@ -9,6 +9,7 @@ import { freePorts } from '../../../../src/engine/raft/adapters/free-ports.ts';
 import { etcdMissing } from '../../../helpers/etcd-server.ts';
 import { pause } from '../../../helpers/pause.ts';
 import { skipSaying, skipWithout } from '../../../helpers/skip-without.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 const LISTEN_MS = 2000;
 
@@ -32,7 +33,7 @@ describe('a started etcd server and the members that its data names', function (
     const address = outerAddress();
     skipWithout(this, etcdMissing());
     if (address === null) return skipSaying(this, 'this machine has no address besides loopback');
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-isolation-'));
+    root = temporaryDirectory('raft-inspector-isolation-');
     other = net.createServer((socket) => {
       calls += 1;
       socket.destroy();

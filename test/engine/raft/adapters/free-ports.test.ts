@@ -1,12 +1,11 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
-import path from 'node:path';
 import { freePorts } from '../../../../src/engine/raft/adapters/free-ports.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 describe('free ports', () => {
   it('gives no port twice where claims are kept, though nothing listens on it', async () => {
-    const [before, directory] = [process.env, fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-claims-'))];
+    const [before, directory] = [process.env, temporaryDirectory('raft-inspector-claims-')];
     process.env = { ...before, RAFT_INSPECTOR_PORT_CLAIMS: directory };
     try {
       const sameChance = (): number => 0.5;

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { ROOT } from '../../../helpers/cli.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 const BUF = path.join(ROOT, 'node_modules/@bufbuild/buf/bin/buf');
 const GENERATED = path.join(ROOT, 'src/engine/raft/adapters/generated');
@@ -24,7 +24,7 @@ describe('the protocol as a schema', () => {
   before(function () {
     // A development tool with a binary per platform.
     if (!fs.existsSync(BUF) || node(BUF, '--version').status !== 0) this.skip();
-    scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-proto-'));
+    scratch = temporaryDirectory('raft-inspector-proto-');
   });
 
   after(() => {

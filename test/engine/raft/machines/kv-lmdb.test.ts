@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { LmdbKvStore } from '../../../../src/engine/raft/adapters/lmdb-kv-store.ts';
 import { KvMachine } from '../../../../src/engine/raft/machines/kv/kv-machine.ts';
 import { encodeKvCommand, type KvCommand } from '../../../../src/engine/raft/native/kv-command.ts';
 import { decodeKvAnswer, encodeKvQuery } from '../../../../src/engine/raft/native/kv-query.ts';
 import { MemoryKvStore } from '../../../helpers/memory-kv-store.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 const bytes = (text: string): Uint8Array => Buffer.from(text);
 
@@ -46,7 +46,7 @@ describe('kv machine over LMDB', () => {
   };
 
   beforeEach(() => {
-    place = fs.mkdtempSync(path.join(os.tmpdir(), 'kv-lmdb-'));
+    place = temporaryDirectory('kv-lmdb-');
   });
   afterEach(async () => {
     for (const store of open.splice(0)) await store.close();

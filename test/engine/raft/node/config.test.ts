@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { ConfigError } from '../../../../src/engine/raft/node/config-error.ts';
 import { parseNodeConfig, readNodeConfig } from '../../../../src/engine/raft/node/config.ts';
@@ -9,6 +8,7 @@ import {
   KV_MAX_KEY_BYTES,
   KV_MAX_VALUE_BYTES,
 } from '../../../../src/engine/raft/native/kv-command.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 const THREE = `
 initialMembers:
@@ -222,7 +222,7 @@ describe('configuration of a member', () => {
 
   it('names a file that is missing or absurdly large', () => {
     assert.throws(() => readNodeConfig('/nowhere/n1.yaml'), /\/nowhere\/n1\.yaml: no such file/);
-    const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-config-'));
+    const directory = temporaryDirectory('raft-inspector-config-');
     try {
       const file = path.join(directory, 'big.yaml');
       fs.writeFileSync(file, '#'.repeat(1024 * 1024 + 1));

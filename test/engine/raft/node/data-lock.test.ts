@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { RefusedError } from '../../../../src/engine/errors.ts';
 import {
@@ -14,6 +13,7 @@ import { keepBallast } from '../../../../src/engine/raft/node/ballast.ts';
 import { DataLock } from '../../../../src/engine/raft/adapters/data-lock.ts';
 import { thisHost } from '../../../../src/engine/raft/adapters/host-facts.ts';
 import { LineLog } from '../../../../src/engine/raft/node/line-log.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 const facts = (running: Record<number, number>, over: Partial<HostFacts> = {}): HostFacts => ({
   host: 'h1',
@@ -30,7 +30,7 @@ const refusal = (rule: string, message: RegExp) => (error: unknown) => {
 
 describe('lock of a data directory', () => {
   let directory: string;
-  beforeEach(() => (directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-lock-'))));
+  beforeEach(() => (directory = temporaryDirectory('raft-inspector-lock-')));
   afterEach(() => fs.rmSync(directory, { recursive: true }));
   const record = (): LockRecord => parseLockRecord(fs.readFileSync(path.join(directory, 'LOCK')));
 
@@ -119,7 +119,7 @@ describe('lock of a data directory', () => {
 
 describe('ballast', () => {
   it('is a file of the size asked for, made once and made anew when the size changes', () => {
-    const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-ballast-'));
+    const directory = temporaryDirectory('raft-inspector-ballast-');
     try {
       assert.equal(keepBallast(directory, 0), 'none-wanted');
       assert.equal(keepBallast(directory, 3_000_000), 'kept');
@@ -138,7 +138,7 @@ describe('ballast', () => {
 
 describe('log of a member', () => {
   it('writes one JSON object a line, in order, the last one at once', () => {
-    const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-log-'));
+    const directory = temporaryDirectory('raft-inspector-log-');
     const file = path.join(directory, 'log');
     const fd = fs.openSync(file, 'a');
     try {

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { LmdbKvStore } from '../../../../src/engine/raft/adapters/lmdb-kv-store.ts';
 import { InspectorError, RefusedError } from '../../../../src/engine/errors.ts';
@@ -17,6 +16,7 @@ import { initMember } from '../../../../src/engine/raft/node/init.ts';
 import { encodeFence } from '../../../../src/engine/raft/native/fence-record.ts';
 import { planNativeBootstrap } from '../../../../src/engine/raft/storage/bootstrap.ts';
 import { LogStorage } from '../../../../src/engine/raft/storage/log-storage.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 const LIST = [
   '{id: n1, address: 127.0.0.1:7001}',
@@ -26,7 +26,7 @@ const LIST = [
 
 describe('data directory of a new member', () => {
   let root: string;
-  beforeEach(() => (root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-init-'))));
+  beforeEach(() => (root = temporaryDirectory('raft-inspector-init-')));
   afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
 
   function config(

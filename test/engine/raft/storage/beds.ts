@@ -1,10 +1,9 @@
 import fs from 'node:fs/promises';
-import os from 'node:os';
-import path from 'node:path';
 import { LmdbKvStore } from '../../../../src/engine/raft/adapters/lmdb-kv-store.ts';
 import type { KvStore } from '../../../../src/engine/raft/ports/kv-store.ts';
 import { MemoryKvStore } from '../../../helpers/memory-kv-store.ts';
 import type { KvBed } from './kv-conformance.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 export async function memoryBed(): Promise<KvBed> {
   let newest = new MemoryKvStore();
@@ -19,7 +18,7 @@ export async function memoryBed(): Promise<KvBed> {
 }
 
 export function scratch(name: string): Promise<string> {
-  return fs.mkdtemp(path.join(os.tmpdir(), `raft-inspector-${name}-`));
+  return Promise.resolve(temporaryDirectory(`raft-inspector-${name}-`));
 }
 
 export async function lmdbBed(): Promise<KvBed> {

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import fc from 'fast-check';
 import { FileSource } from '../../../../src/engine/system/file-source.ts';
@@ -15,6 +14,7 @@ import { SnapshotFileStore } from '../../../../src/engine/raft/storage/snapshot-
 import { restoreNativeSnapshot } from '../../../../src/engine/products/embedded/recover/restore.ts';
 import { rounds } from '../../../helpers/scope.ts';
 import { CONFIGURATION } from './storage-fixtures.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 const LINEAGE = { clusterId: 'c-1', generation: 1 };
 
@@ -75,7 +75,7 @@ describe('snapshot increments', () => {
   };
 
   beforeEach(() => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-increments-'));
+    root = temporaryDirectory('raft-inspector-increments-');
     store = new SnapshotFileStore(new NodeDisk(root));
     index = 10;
     rows.clear();

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { UsageError } from '../../../../src/engine/errors.ts';
 import { compareDrills } from '../../../../src/engine/workflows/drill/compare.ts';
@@ -25,6 +24,7 @@ import {
 import { randomOf } from '../../../../src/engine/workflows/drill/random.ts';
 import type { FollowUp } from '../../../../src/engine/model/drill-record.ts';
 import { drillRecord } from '../../../helpers/drill-record.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 const measured: Measured = {
   rtoMs: 3800,
@@ -159,7 +159,7 @@ describe('drill: history', () => {
   });
 
   it('keeps a run under its own name, and never over another', () => {
-    const directory = path.join(fs.mkdtempSync(path.join(os.tmpdir(), 'drill-history-')), 'history');
+    const directory = path.join(temporaryDirectory('drill-history-'), 'history');
     try {
       const record = on('2026-03-14', 4000);
       keepRecord(directory, record);

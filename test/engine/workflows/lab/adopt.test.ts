@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { RefusedError } from '../../../../src/engine/errors.ts';
 import { adoptMember, findRecovered } from '../../../../src/engine/workflows/lab/adopt.ts';
@@ -9,6 +8,7 @@ import { labConnection, labDataDir, labPaths, readLabFile } from '../../../../sr
 import { readNodeConfig } from '../../../../src/engine/raft/node/config.ts';
 import { openEnvironment } from '../../../../src/engine/raft/node/environment.ts';
 import { planNativeBootstrap } from '../../../../src/engine/raft/storage/bootstrap.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 const WHY = {
   planId: 'p',
@@ -30,7 +30,7 @@ describe('recovered members of a practice cluster', function () {
   let root: string;
   let dir: string;
   beforeEach(async () => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'lab-adopt-'));
+    root = temporaryDirectory('lab-adopt-');
     dir = path.join(root, 'lab');
     await createLab(dir, { nodes: 3, machine: 'kv', timing: 'fast' });
   });

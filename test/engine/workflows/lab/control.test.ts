@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import net from 'node:net';
-import os from 'node:os';
 import path from 'node:path';
 import { EXIT, RefusedError, UsageError } from '../../../../src/engine/errors.ts';
 import { ControlServer, giveOrder, LabOrderError } from '../../../../src/engine/workflows/lab/control.ts';
 import { type LabFile, readLab, readLabFile, writeLabFile } from '../../../../src/engine/workflows/lab/lab-file.ts';
 import type { CheckedOrder, LabStatus } from '../../../../src/engine/workflows/lab/orders.ts';
 import { thisHost } from '../../../../src/engine/raft/adapters/host-facts.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 const STATUS = {
   dir: 'x',
@@ -44,7 +44,7 @@ describe('orders to the supervisor of a practice cluster', () => {
   });
 
   beforeEach(async () => {
-    dir = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-control-'));
+    dir = temporaryDirectory('raft-inspector-control-');
     carryOut = () => Promise.resolve(STATUS);
     server = new ControlServer((order) => carryOut(order));
     await server.listen(path.join(dir, 's'));

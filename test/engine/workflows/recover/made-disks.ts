@@ -1,5 +1,4 @@
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { Evidence } from '../../../../src/engine/model/evidence.ts';
 import type { MemberReading } from '../../../../src/engine/model/reading.ts';
@@ -12,6 +11,7 @@ import {
   encodeMsgpackLog,
 } from '../../../../src/engine/products/hashicorp/write/msgpack-bytes.ts';
 import { writeBolt } from '../../../helpers/bbolt-writer.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 /** A stopped server's files, made of what a case states. */
 export interface MadeDisk {
@@ -37,7 +37,7 @@ const made: string[] = [];
 
 /** Writes it below a new directory, under the label that the tool shows. */
 export function writeDisk(label: string, disk: MadeDisk): string {
-  const top = path.join(fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-disk-')), label);
+  const top = path.join(temporaryDirectory('raft-inspector-disk-'), label);
   made.push(path.dirname(top));
   const raft = disk.consul ? path.join(top, 'raft') : top;
   fs.mkdirSync(path.join(raft, 'snapshots'), { recursive: true });

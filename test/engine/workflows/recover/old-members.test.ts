@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { retireSteps } from '../../../../src/engine/model/old-members.ts';
 import { ROOT } from '../../../helpers/cli.ts';
 import { skipSaying } from '../../../helpers/skip-without.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 /** What a member of each product keeps in its data directory, and what else may be there and has to stay. */
 const LAYOUTS: [product: string, moved: string[], kept: string[]][] = [
@@ -20,7 +20,7 @@ describe('the steps on the host of a former member', () => {
   let root: string;
   let directory: string;
   beforeEach(() => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-aside-'));
+    root = temporaryDirectory('raft-inspector-aside-');
     directory = path.join(root, "the member's data");
     fs.mkdirSync(directory, { mode: 0o750 });
   });

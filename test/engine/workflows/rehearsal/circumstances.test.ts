@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { RehearsalReport } from '../../../../src/engine/model/verify-report.ts';
 import { rehearse as rehearseHere } from '../../../../src/engine/workflows/rehearsal/rehearse.ts';
@@ -11,6 +10,7 @@ import { etcdBinaries, etcdBinariesMissing } from '../../../helpers/etcd-binarie
 import { planOf } from '../../../helpers/recover-native.ts';
 import { skipWithout } from '../../../helpers/skip-without.ts';
 import { inOwnNetwork, isolationMissing } from '../../../helpers/without-network.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 /** What surrounds a good plan must not make its rehearsal fail. */
 describe('rehearsal under the circumstances of the operator', function () {
@@ -21,7 +21,7 @@ describe('rehearsal under the circumstances of the operator', function () {
     skipWithout(this, isolationMissing());
     ensureBuilt();
   });
-  beforeEach(() => (work = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-circumstances-'))));
+  beforeEach(() => (work = temporaryDirectory('raft-inspector-circumstances-')));
   afterEach(() => fs.rmSync(work, { recursive: true, force: true }));
 
   /** Plans for a directory and rehearses it, with etcd 3.5. */

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { quotaFor } from '../../../../src/engine/workflows/rehearsal/start-result.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 describe('the quota of a rehearsal', () => {
   it('leaves room for writes in a database above the default of 2 GiB', () => {
-    const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-quota-'));
+    const root = temporaryDirectory('raft-inspector-quota-');
     const db = path.join(root, 'member/snap/db');
     const size = 2_362_232_012;
     try {

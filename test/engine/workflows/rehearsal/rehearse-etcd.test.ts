@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { waitForMember } from '../../../../src/engine/live/caught-up.ts';
 import { openEtcdCluster } from '../../../../src/engine/products/etcd/live/etcd-cluster.ts';
@@ -23,12 +22,13 @@ import { planOf } from '../../../helpers/recover-native.ts';
 import { skipWithout } from '../../../helpers/skip-without.ts';
 import { treeFingerprint } from '../../../helpers/tree-fingerprint.ts';
 import { BUILT_PROGRAM, ensureBuilt } from '../../../helpers/cli.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 const KEYS = 60;
 const TIMEOUT = { timeoutMs: 10_000 };
 const TIME = { nowMs: () => performance.now(), pause };
 /** A place of its own: what other runs leave in the temporary directory is none of this test's business. */
-const scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-test-scratch-'));
+const scratch = temporaryDirectory('raft-inspector-test-scratch-');
 const left = (): string[] => fs.readdirSync(scratch);
 
 describe('rehearsal of an etcd plan, with the real server', function () {

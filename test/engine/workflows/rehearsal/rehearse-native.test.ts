@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { DriftError } from '../../../../src/engine/errors.ts';
 import { openNativeCluster } from '../../../../src/engine/products/embedded/live/native-cluster.ts';
@@ -14,9 +13,10 @@ import { identityOf, NativeWriter, threeMembers } from '../../../helpers/native-
 import { planOf } from '../../../helpers/recover-native.ts';
 import { treeFingerprint } from '../../../helpers/tree-fingerprint.ts';
 import { BUILT_PROGRAM, ensureBuilt } from '../../../helpers/cli.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 /** A place of its own: what other runs leave in the temporary directory is none of this test's business. */
-const scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-test-scratch-'));
+const scratch = temporaryDirectory('raft-inspector-test-scratch-');
 const left = (): string[] => fs.readdirSync(scratch);
 
 describe('rehearsal of a native plan, on a real member process', function () {
@@ -27,7 +27,7 @@ describe('rehearsal of a native plan, on a real member process', function () {
   let plan: RecoveryPlan;
 
   before(async () => {
-    root = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-native-')));
+    root = fs.realpathSync(temporaryDirectory('raft-inspector-native-'));
     source = path.join(root, 'n1');
     const writer = await NativeWriter.create(source, identityOf('n1'), threeMembers());
     for (let n = 0; n < 30; n++) await writer.puts(1, [[`k${n}`, `v${n}`]], { commit: 2 + n });

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { RecoveryPlan } from '../../../../src/engine/model/plan.ts';
 import { starterFor } from '../../../../src/engine/workflows/rehearsal/start-result.ts';
@@ -12,6 +11,7 @@ import { treeFingerprint } from '../../../helpers/tree-fingerprint.ts';
 import { copyCase, planFor, recoverableCases, serverIdsOf } from '../../products/hashicorp/recover/plan-and-apply.ts';
 import { removeAll } from '../../products/hashicorp/recover/recover-directory.ts';
 import { BUILT_PROGRAM, ensureBuilt } from '../../../helpers/cli.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 // A program that answers as Consul's HTTP API does, for what a sound server never says. The real one is below.
 const STAND_IN = `#!${process.execPath}
@@ -66,7 +66,7 @@ describe('a stand-in for Consul on the result of a plan', function () {
     }) as unknown as RecoveryPlan;
 
   beforeEach(() => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-consul-'));
+    root = temporaryDirectory('raft-inspector-consul-');
     data = path.join(root, 'data');
     fs.mkdirSync(path.join(data, 'raft'), { recursive: true });
     fs.mkdirSync(path.join(data, 'serf'));

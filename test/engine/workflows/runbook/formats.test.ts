@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { runbookText } from '../../../../src/cli/runbook-output.ts';
 import { runbookOfRecovery } from '../../../../src/cli/runbook-plans.ts';
@@ -16,6 +15,7 @@ import { planUpgrade } from '../../../../src/engine/workflows/upgrade/upgrade-pl
 import { down, listOf, member } from '../../../helpers/fake-live-cluster.ts';
 import { HOSTILE } from '../../../helpers/report-samples.ts';
 import { samplePlan } from '../../../helpers/sample-case.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 const ENDPOINT = blank('ENDPOINT', '<host:port>', 'where a member takes clients');
 const LIVE = { connection: '--endpoint 10.0.0.11:2379', confirm: '55c00990', made: 'now' };
@@ -105,7 +105,7 @@ describe('the formats of a runbook', () => {
 
   describe('the script', () => {
     let root: string;
-    beforeEach(() => (root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-script-'))));
+    beforeEach(() => (root = temporaryDirectory('raft-inspector-script-')));
     afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
 
     /** Without a terminal, as from cron. */

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import {
   RUNBOOK_FILE,
@@ -10,11 +9,12 @@ import {
 import { refuseEdited, RunbookJournal } from '../../../../src/engine/workflows/runbook/runbook-journal.ts';
 import { standingOfRunbook } from '../../../../src/engine/workflows/runbook/runbook-report.ts';
 import { runRunbook, type RunbookRun } from '../../../../src/engine/workflows/runbook/run-runbook.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 describe('a runbook that runs', function () {
   this.timeout(30_000);
   let root: string;
-  beforeEach(() => (root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-runbook-'))));
+  beforeEach(() => (root = temporaryDirectory('raft-inspector-runbook-')));
   afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
 
   const file = (): string => path.join(root, 'r.yaml');

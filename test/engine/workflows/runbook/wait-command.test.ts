@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { waitCommand } from '../../../../src/engine/workflows/runbook/words.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 describe('runbooks: a wait for the members', () => {
   it('ends when all are up although the endpoint of a former member is silent, and not while one is down', () => {
-    const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-wait-'));
+    const root = temporaryDirectory('raft-inspector-wait-');
     // A stand-in for the tool that exits as it is told.
     fs.writeFileSync(path.join(root, 'raft-inspector'), '#!/bin/sh\nexit "$CODE"\n', { mode: 0o755 });
     const ends = (wait: string, code: number): boolean =>

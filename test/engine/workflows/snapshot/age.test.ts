@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { withStamp } from '../../../../src/engine/products/etcd/snapshot/stamp.ts';
 import { verifyAll } from '../../../../src/engine/workflows/snapshot/verify-all.ts';
 import { unpackCase } from '../../../helpers/corpus.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 const HOUR_MS = 3_600_000;
 
@@ -14,7 +14,7 @@ describe('the age of an etcd snapshot', () => {
   let root: string;
   let plain: Buffer;
   beforeEach(() => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-age-'));
+    root = temporaryDirectory('raft-inspector-age-');
     plain = fs.readFileSync(path.join(unpackCase('etcd/snapshot-files-34'), 'good.snap.db'));
   });
   afterEach(() => fs.rmSync(root, { recursive: true, force: true }));

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { UnreadableError, UsageError } from '../../../../src/engine/errors.ts';
 import { diffSnapshots } from '../../../../src/engine/workflows/snapshot/diff.ts';
 import { ROOT } from '../../../helpers/cli.ts';
 import { identityOf, NativeWriter, threeMembers } from '../../../helpers/native-writer.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 const ARCHIVES = path.join(ROOT, 'fixtures/corpus/consul/snapshot-archives-187');
 
@@ -15,7 +15,7 @@ describe('snapshot diff', () => {
   let newer: string;
 
   before(async () => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-diff-'));
+    root = temporaryDirectory('raft-inspector-diff-');
     const writer = await NativeWriter.create(path.join(root, 'n1'), identityOf('n1'), threeMembers());
     const save = async (name: string): Promise<string> => {
       const { id } = await writer.snapshot();

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import crypto from 'node:crypto';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import zlib from 'node:zlib';
 import { verifySnapshotPath } from '../../../../src/engine/workflows/snapshot/index.ts';
 import { truthOf, unpackCase } from '../../../helpers/corpus.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 const ARCHIVES = 'consul/snapshot-archives-187';
 
@@ -67,7 +67,7 @@ function withSums(files: TarFile[]): TarFile[] {
 describe('hostile and broken snapshot archives', () => {
   let directory = '';
   before(() => {
-    directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-archives-'));
+    directory = temporaryDirectory('raft-inspector-archives-');
   });
   after(() => fs.rmSync(directory, { recursive: true, force: true }));
 
@@ -298,7 +298,7 @@ describe('hostile and broken snapshot archives', () => {
     execFileSync('mkfifo', [fifo]);
     await assert.rejects(verifySnapshotPath(fifo), /not a regular file/);
     fs.rmSync(fifo);
-    const empty = fs.mkdtempSync(path.join(directory, 'empty-'));
+    const empty = temporaryDirectory('empty-', directory);
     await assert.rejects(verifySnapshotPath(empty), /holds no snapshot/);
   });
 });

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import zlib from 'node:zlib';
 import { listBackups } from '../../../../src/engine/workflows/snapshot/backups.ts';
@@ -10,6 +9,7 @@ import { scratchRoom as makeRoom } from '../../../../src/engine/places/unpack-ro
 import { verifySnapshotPath } from '../../../../src/engine/workflows/snapshot/index.ts';
 import { verifyAll } from '../../../../src/engine/workflows/snapshot/verify-all.ts';
 import { zipOf } from '../../../helpers/zip.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 const CASES = path.resolve(import.meta.dirname, '../../../../fixtures/cases/snapshots');
 const ZIP = path.join(CASES, 'on-demand-cp1-1643147887.zip');
@@ -21,7 +21,7 @@ describe('backups as they lie around', () => {
   let place = '';
   const plain = zlib.gunzipSync(fs.readFileSync(GZIP));
   beforeEach(() => {
-    place = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-around-'));
+    place = temporaryDirectory('raft-inspector-around-');
   });
   afterEach(() => fs.rmSync(place, { recursive: true, force: true }));
 
@@ -142,7 +142,7 @@ describe('backups as they lie around', () => {
 
     it('leaves nothing in the temporary directory', async () => {
       const before = process.env['TMPDIR'];
-      process.env['TMPDIR'] = fs.mkdtempSync(path.join(place, 'tmp-'));
+      process.env['TMPDIR'] = temporaryDirectory('tmp-', place);
       try {
         await judge(ZIP);
         using opened = await openPlainSnapshot(ZIP);
@@ -202,7 +202,7 @@ describe('backups as they lie around', () => {
           ['etcd-snapshot-cp1-1643147887', 'verified', null],
         ],
       );
-      assert.equal(await listBackups(fs.mkdtempSync(path.join(place, 'empty-')), Date.now()), null);
+      assert.equal(await listBackups(temporaryDirectory('empty-', place), Date.now()), null);
     });
   });
 

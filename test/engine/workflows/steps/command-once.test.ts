@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { type OnceCommand, runOnce, standingOf } from '../../../../src/engine/workflows/steps/command-once.ts';
 import { until } from '../../../helpers/lab.ts';
 import { ROOT } from '../../../helpers/cli.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 describe('a command that runs once', function () {
   this.timeout(60_000);
   let root: string;
-  beforeEach(() => (root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-once-'))));
+  beforeEach(() => (root = temporaryDirectory('raft-inspector-once-')));
   afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
 
   const marks = (): number =>

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { LiveCluster } from '../../../../src/engine/live/cluster.ts';
 import { openEtcdCluster } from '../../../../src/engine/products/etcd/live/etcd-cluster.ts';
@@ -9,6 +8,7 @@ import { runUpgrade } from '../../../../src/engine/workflows/upgrade/run-upgrade
 import { UpgradeJournal } from '../../../../src/engine/workflows/upgrade/upgrade-journal.ts';
 import { planUpgrade, preflight } from '../../../../src/engine/workflows/upgrade/upgrade-plan.ts';
 import { EtcdStandIn } from '../../../helpers/etcd-stand-in.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 const ASK = { timeoutMs: 5000 };
 
@@ -52,7 +52,7 @@ describe('an upgrade to etcd 3.6, with a stand-in for its servers', () => {
 
   it('ends when all members work as 3.6, their data included', async () => {
     await start('3.5.32');
-    const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-upgrade-'));
+    const root = temporaryDirectory('raft-inspector-upgrade-');
     const plan = planUpgrade(await cluster.memberList(ASK), {
       ...{ planId: crypto.randomUUID(), createdAt: '', tool: '', kind: 'etcd', to: '3.6.12', hookRestart: null },
       ...{ snapshot: null, overrides: [], connection: {} },

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { UnreachableError, UsageError } from '../../../../src/engine/errors.ts';
 import type { KvAccess } from '../../../../src/engine/live/cluster.ts';
@@ -20,6 +19,7 @@ import {
 import { reportOf } from '../../../../src/engine/workflows/upgrade/upgrade-report.ts';
 import type { ProcessSign } from '../../../../src/engine/workflows/upgrade/watch-presence.ts';
 import { down, FakeCluster, listOf, member } from '../../../helpers/fake-live-cluster.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 const [OLD, NEW] = ['1.0.0', '1.1.0'];
 const IDS = ['n1', 'n2', 'n3'];
@@ -66,7 +66,7 @@ describe('a rolling upgrade', () => {
   let journal: UpgradeJournal | undefined;
 
   beforeEach(() => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-upgrade-'));
+    root = temporaryDirectory('raft-inspector-upgrade-');
     cluster = new Upgradable(listOf(IDS.map((id) => member(id, { version: OLD }))));
     cluster.onTransfer = (to) => {
       cluster.list = listOf(cluster.list.members.map((m) => ({ ...m, isLeader: m.id === to })));

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import crypto from 'node:crypto';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { BoltFile } from '../../../../../src/engine/formats/bbolt/file.ts';
 import { FileSource } from '../../../../../src/engine/system/file-source.ts';
 import { editBolt, type BucketEdit } from '../../../../../src/engine/formats/bbolt/write/edit.ts';
 import { writeBolt, type BoltWriteOptions } from '../../../../helpers/bbolt-writer.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 const PAGE = 4096;
 
@@ -30,7 +30,7 @@ describe('bbolt edit', () => {
   let file: string;
 
   beforeEach(() => {
-    directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-edit-'));
+    directory = temporaryDirectory('raft-inspector-edit-');
     file = path.join(directory, 'db');
   });
 

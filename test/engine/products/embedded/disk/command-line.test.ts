@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { ensureBuilt, type Envelope, runCli } from '../../../../helpers/cli.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 const FIXTURES = path.resolve(import.meta.dirname, '../../../../../fixtures/native');
 
@@ -23,7 +23,7 @@ function run<T>(command: string, ...words: string[]): { code: number | null; env
 
 describe('the command line on native directories', function () {
   this.timeout(120_000);
-  const scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'native-cli-'));
+  const scratch = temporaryDirectory('native-cli-');
   const member = (name: string): string => path.join(scratch, name);
   const [healthy, others, bad] = [
     member('v1-healthy/n1'),
@@ -76,7 +76,7 @@ describe('the command line on native directories', function () {
   });
 
   it('recover pick leads to snapshot restore when the log says nothing any more', () => {
-    const cut = fs.mkdtempSync(path.join(os.tmpdir(), 'native-cut-'));
+    const cut = temporaryDirectory('native-cut-');
     try {
       fs.cpSync(member('v3-killed/n1'), path.join(cut, 'n1'), { recursive: true });
       fs.truncateSync(path.join(cut, 'n1/raft/data.mdb'), 9000);
@@ -142,7 +142,7 @@ describe('the command line on native directories', function () {
   });
 
   it('recover collect, pick and compare', () => {
-    const evidence = path.join(fs.mkdtempSync(path.join(os.tmpdir(), 'native-evidence-')), 'n1.evidence');
+    const evidence = path.join(temporaryDirectory('native-evidence-'), 'n1.evidence');
     assert.equal(run('recover/collect', healthy, '-o', evidence).code, 0);
     interface Picked {
       source: string | null;

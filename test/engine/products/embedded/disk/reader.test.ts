@@ -9,8 +9,9 @@ import { detectReader } from '../../../../../src/engine/products/readers.ts';
 import { identityOf, NativeWriter, threeMembers } from '../../../../helpers/native-writer.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
 import { writeMember, read, copyOf, indexesOf, range, LAST } from './sample-member.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
-const scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'native-reader-'));
+const scratch = temporaryDirectory('native-reader-');
 after(() => fs.rmSync(scratch, { recursive: true, force: true }));
 
 describe('native reader', () => {

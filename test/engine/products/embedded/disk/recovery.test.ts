@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { memorySource } from '../../../../../src/engine/raft/native/pages/byte-source.ts';
 import { openLmdb } from '../../../../../src/engine/raft/native/pages/lmdb-file.ts';
@@ -14,8 +13,9 @@ import { comparePairs } from '../../../../../src/engine/workflows/recover/pick/d
 import { examine, pick } from '../../../../../src/engine/workflows/recover/pick/pick.ts';
 import type { Identity } from '../../../../../src/engine/raft/ports/storage.ts';
 import { identityOf, NativeWriter, threeMembers } from '../../../../helpers/native-writer.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
-const scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'native-recovery-'));
+const scratch = temporaryDirectory('native-recovery-');
 after(() => fs.rmSync(scratch, { recursive: true, force: true }));
 
 const IDS = ['n1', 'n2', 'n3', 'n4', 'n5'];
@@ -32,7 +32,7 @@ interface Shape {
 }
 
 async function member({ id, runs, commit, voters = 3, identity = {}, salt = '' }: Shape): Promise<string> {
-  const directory = fs.mkdtempSync(path.join(scratch, `${id}-`));
+  const directory = temporaryDirectory(`${id}-`, scratch);
   const writer = await NativeWriter.create(directory, identityOf(id, identity), threeMembers(IDS.slice(0, voters)));
   let index = 1;
   for (const [term, last] of runs) {

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import {
   decodeManifestRecord,
@@ -12,8 +11,9 @@ import { verifySnapshotPath } from '../../../../../src/engine/workflows/snapshot
 import { verifyAll } from '../../../../../src/engine/workflows/snapshot/verify-all.ts';
 import type { SnapshotFileReport } from '../../../../../src/engine/model/snapshot-file.ts';
 import { identityOf, NativeWriter, threeMembers } from '../../../../helpers/native-writer.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
-const scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'native-snapshots-'));
+const scratch = temporaryDirectory('native-snapshots-');
 after(() => fs.rmSync(scratch, { recursive: true, force: true }));
 
 describe('native snapshot files', () => {

@@ -1,19 +1,19 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { nativeReader } from '../../../../../src/engine/products/embedded/disk/reader.ts';
 import { OFFLINE_WORLD } from '../../../../../src/engine/workflows/recover/apply/world.ts';
 import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
 import { apply, planOf } from '../../../../helpers/recover-native.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 const FIXTURE = path.resolve(import.meta.dirname, '../../../../../fixtures/native/v3-killed/n1');
 
 describe('a native member that was killed, with commits in its write-ahead file', () => {
   let [root, directory, wal] = ['', '', ''];
   beforeEach(() => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'native-wal-'));
+    root = temporaryDirectory('native-wal-');
     [directory, wal] = [path.join(root, 'n1'), path.join(root, 'n1/raft/wal')];
     fs.cpSync(FIXTURE, directory, { recursive: true });
   });

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { LmdbKvStore } from '../../../../../src/engine/raft/adapters/lmdb-kv-store.ts';
 import { NodeDisk } from '../../../../../src/engine/raft/adapters/node-disk.ts';
@@ -13,6 +12,7 @@ import type { NodePorts } from '../../../../../src/engine/raft/runtime/contract.
 import { LogStorage } from '../../../../../src/engine/raft/storage/log-storage.ts';
 import { SnapshotFileStore } from '../../../../../src/engine/raft/storage/snapshot-files.ts';
 import { identityOf, NativeWriter, threeMembers } from '../../../../helpers/native-writer.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 const NOW = new Date('2026-03-14T02:14:07Z');
 const rule =
@@ -25,7 +25,7 @@ describe('restoring a snapshot of our own engine', () => {
   let archive: string;
   let stateHash: string;
   before(async () => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'native-restore-'));
+    root = temporaryDirectory('native-restore-');
     const writer = await NativeWriter.create(path.join(root, 'n1'), identityOf('n1'), threeMembers());
     for (let n = 0; n < 20; n++) await writer.puts(3, [[`k${n}`, `v${n}`]], { commit: 2 + n });
     const manifest = await writer.snapshot();

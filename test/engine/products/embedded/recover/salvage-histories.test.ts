@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { nativeReader } from '../../../../../src/engine/products/embedded/disk/reader.ts';
 import { NO_KEYS } from '../../../../../src/engine/raft/native/keyring.ts';
@@ -8,11 +7,12 @@ import { identityOf, NativeWriter, threeMembers } from '../../../../helpers/nati
 import { apply, planOf } from '../../../../helpers/recover-native.ts';
 import { sampleKeys } from '../../../../helpers/sample-keys.ts';
 import { editFile, flipEntry, type Kind, LAST, pairsAt, servedBy, writeMember } from './damaged-members.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 describe('the last resort: damage beside entries that were replaced', function () {
   this.timeout(60_000);
   let root: string;
-  beforeEach(() => void (root = fs.mkdtempSync(path.join(os.tmpdir(), 'native-salvage-'))));
+  beforeEach(() => void (root = temporaryDirectory('native-salvage-')));
   afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
 
   const ACCEPT = { overrides: ['certain-loss'] };

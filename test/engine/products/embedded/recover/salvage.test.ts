@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { nativeReader } from '../../../../../src/engine/products/embedded/disk/reader.ts';
 import { InspectorError } from '../../../../../src/engine/errors.ts';
@@ -21,6 +20,7 @@ import {
   servedBy,
   writeMember,
 } from './damaged-members.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 const SEEDS = Number(process.env['RAFT_INSPECTOR_SALVAGE_SEEDS'] ?? 8);
 const FIRST_SEED = Number(process.env['RAFT_INSPECTOR_SALVAGE_FROM'] ?? 1);
@@ -30,7 +30,7 @@ describe('the last resort: a damaged member of the embedded engine', function ()
   let root: string;
   let copies = 0;
   before(async () => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'native-salvage-'));
+    root = temporaryDirectory('native-salvage-');
     for (const kind of Object.keys(KINDS)) await writeMember(path.join(root, kind), kind as Kind);
   });
   after(() => fs.rmSync(root, { recursive: true, force: true }));

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { load } from 'js-yaml';
 import { RefusedError } from '../../../../../src/engine/errors.ts';
@@ -13,6 +12,7 @@ import type { TargetDraft } from '../../../../../src/engine/disk/recovery-target
 import { identityOf, NativeWriter, threeMembers } from '../../../../helpers/native-writer.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
 import { decisionFor, PLAN_ID } from './decision.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 /** Snapshots at 21 and 41 named, the log trimmed behind the older one; committed 45, last entry 2/51. */
 async function survivor(root: string): Promise<string> {
@@ -45,7 +45,7 @@ describe('native target', () => {
   let root: string;
   let source: string;
   beforeEach(async () => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'native-target-'));
+    root = temporaryDirectory('native-target-');
     source = await survivor(root);
   });
   afterEach(() => fs.rmSync(root, { recursive: true, force: true }));

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { InspectorError } from '../../../../../src/engine/errors.ts';
 import type { MemberReading } from '../../../../../src/engine/model/reading.ts';
@@ -8,12 +7,13 @@ import { etcdReader } from '../../../../../src/engine/products/etcd/disk/reader.
 import { EtcdWalWriter, confChange, putRequest } from '../../../../helpers/etcd-wal-writer.ts';
 import { copyMember, truthOf, unpackMember } from '../../../../helpers/corpus.ts';
 import { entriesOf, only, overwrite, range, writeLog } from './small-log.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 describe('etcd write-ahead log, damage', () => {
   let directory: string;
   let offsets: Map<number, number>;
   beforeEach(() => {
-    directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-wal-'));
+    directory = temporaryDirectory('raft-inspector-wal-');
   });
   afterEach(() => fs.rmSync(directory, { recursive: true, force: true }));
   const at = (index: number): number => offsets.get(index) as number;

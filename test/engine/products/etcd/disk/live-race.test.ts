@@ -1,10 +1,9 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
-import path from 'node:path';
 import { walkWal } from '../../../../../src/engine/products/etcd/disk/wal-scan.ts';
 import { listSegments } from '../../../../../src/engine/products/etcd/disk/wal-segments.ts';
 import { EtcdWalWriter, putRequest } from '../../../../helpers/etcd-wal-writer.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 /** Forty entries; returns the offset behind each. */
 function writeLog(directory: string): number[] {
@@ -21,7 +20,7 @@ function writeLog(directory: string): number[] {
 describe('etcd write-ahead log, read while a server appends to it', () => {
   let directory: string;
   beforeEach(() => {
-    directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-race-'));
+    directory = temporaryDirectory('raft-inspector-race-');
   });
   afterEach(() => fs.rmSync(directory, { recursive: true, force: true }));
 

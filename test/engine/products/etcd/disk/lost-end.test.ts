@@ -1,17 +1,17 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { MemberReading } from '../../../../../src/engine/model/reading.ts';
 import { etcdReader } from '../../../../../src/engine/products/etcd/disk/reader.ts';
 import { EtcdWalWriter, putRequest } from '../../../../helpers/etcd-wal-writer.ts';
 import { entriesOf, only, overwrite, range, writeLog } from './small-log.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 describe('etcd write-ahead log, an end that was lost', () => {
   let directory: string;
   let offsets: Map<number, number>;
   beforeEach(() => {
-    directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-wal-'));
+    directory = temporaryDirectory('raft-inspector-wal-');
   });
   afterEach(() => fs.rmSync(directory, { recursive: true, force: true }));
   const at = (index: number): number => offsets.get(index) as number;

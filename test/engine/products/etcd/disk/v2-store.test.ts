@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { readSnapFile } from '../../../../../src/engine/products/etcd/disk/snap-file.ts';
 import { V2StoreReader, type V2Store } from '../../../../../src/engine/products/etcd/disk/v2-store.ts';
 import { crc32c } from '../../../../../src/engine/raft/native/crc32c.ts';
 import { bytesField, varintField } from '../../../../helpers/etcd-wal-writer.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 const leaf = (value: string) => ({ Path: '', Value: value, Children: null });
 const folder = (children: object) => ({ Path: '', Value: '', Children: children });
@@ -70,7 +70,7 @@ describe('etcd v2 store, read in chunks', () => {
 
   it('reads the members of a snapshot file of more than 16 MiB, in bounded memory', function () {
     this.timeout(20_000);
-    const parent = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-v2-'));
+    const parent = temporaryDirectory('raft-inspector-v2-');
     try {
       const data = Buffer.concat([
         bytesField(1, storeJson('v'.repeat(5 << 20))),

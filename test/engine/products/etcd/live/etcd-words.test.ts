@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { status } from '@grpc/grpc-js';
 import * as wire from '../../../../../src/engine/raft/adapters/generated/raft_inspector/etcd/v3/etcd.ts';
@@ -29,6 +28,7 @@ import { type MembershipRequest, planMembership } from '../../../../../src/engin
 import { runMembership } from '../../../../../src/engine/workflows/membership/run.ts';
 import { NO_JOURNAL } from '../../../../../src/engine/workflows/membership/step-journal.ts';
 import { down, FakeCluster, listOf, member } from '../../../../helpers/fake-live-cluster.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 /** Above 2^53: a double would change it. */
 const BIG = 'fedcba9876543211';
@@ -263,7 +263,7 @@ describe('members of clusters that give the ids', () => {
   });
 
   it('bring an empty directory, and an address of the right spelling', () => {
-    const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-join-'));
+    const root = temporaryDirectory('raft-inspector-join-');
     try {
       refuseUsedDirectory(root);
       refuseUsedDirectory(path.join(root, 'none'));
@@ -317,7 +317,7 @@ describe('what a joining member is started with', () => {
     const newcomer = { id: 'n3', name: "o'n3", address: '10.0.0.3:7001' };
     const command = startCommand('native', joinSettings('native', list, newcomer), 'n3').join('\n');
     const [made] = command.split(' && raft-inspector ');
-    const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-join-'));
+    const root = temporaryDirectory('raft-inspector-join-');
     try {
       assert.equal(spawnSync('sh', ['-c', made ?? ''], { cwd: root }).status, 0);
       const config = readNodeConfig(path.join(root, 'n3.yaml'));

@@ -1,17 +1,17 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { isolationMissing } from '../../../../helpers/without-network.ts';
 import { runCli } from '../../../../helpers/cli.ts';
 import { readCase } from '../../../../helpers/read-cases.ts';
 import { skipWithout } from '../../../../helpers/skip-without.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 // The alarm CORRUPT makes a disk not whole, and goes with its state: what is made of that state has it too, and is right all the same.
 describe('etcd data with the alarm CORRUPT', function () {
   this.timeout(120_000);
   let root: string;
-  beforeEach(() => void (root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-alarm-'))));
+  beforeEach(() => void (root = temporaryDirectory('raft-inspector-alarm-')));
   afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
   const source = readCase('corrupt-alarm', 'cp-1');
 

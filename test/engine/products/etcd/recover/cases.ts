@@ -1,8 +1,7 @@
 import { execFileSync } from 'node:child_process';
-import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { EtcdMinor } from '../../../../helpers/etcd-binaries.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 /** A member whose log is made anew, and what the result holds. */
 export interface RecoverCase {
@@ -33,7 +32,7 @@ const HOME = path.resolve(import.meta.dirname, '../../../../../fixtures/cases/et
 
 /** Unpacks the member into a directory of its own; the caller removes its parent. */
 export function unpackRecoverCase({ folder, member }: RecoverCase): string {
-  const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-case-'));
+  const root = temporaryDirectory('raft-inspector-case-');
   execFileSync('tar', ['-xzf', path.join(HOME, folder, `${member}.tar.gz`), '-C', root]);
   return path.join(root, member);
 }

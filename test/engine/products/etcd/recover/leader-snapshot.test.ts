@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { Evidence } from '../../../../../src/engine/model/evidence.ts';
 import type { MemberReading } from '../../../../../src/engine/model/reading.ts';
@@ -17,6 +16,7 @@ import {
   varintField,
 } from '../../../../helpers/etcd-wal-writer.ts';
 import { CLUSTER, IDS, makeDb, peerUrl } from './member.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 const NAMES = ['n1', 'n2', 'n3'] as const;
 
@@ -26,7 +26,7 @@ type Step = [term: number, first: number, last: number, branch?: string] | { sna
 
 describe('a snapshot of the leader over entries of another branch', () => {
   let root: string;
-  beforeEach(() => void (root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-leader-snapshot-'))));
+  beforeEach(() => void (root = temporaryDirectory('raft-inspector-leader-snapshot-')));
   afterEach(() => fs.rmSync(root, { recursive: true }));
 
   /** A member whose commit index is that of its snapshot or the one given. */

@@ -1,8 +1,8 @@
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { writeBolt } from '../../../../helpers/bbolt-writer.ts';
 import { confChange, EtcdWalWriter, hexId, putRequest } from '../../../../helpers/etcd-wal-writer.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 export const CLUSTER = 'c1a5';
 /** Members n1, n2, n3 of made-up directories; n1 is the one that survives. */
@@ -40,7 +40,7 @@ export function makeMember(given: MemberToMake): string {
     voters = ['n1', 'n2', 'n3'],
     memberId = IDS.n1,
   } = given;
-  const root = path.join(fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-made-')), 'n1');
+  const root = path.join(temporaryDirectory('raft-inspector-made-'), 'n1');
   const writer = new EtcdWalWriter(path.join(root, 'member/wal'), { memberId, clusterId: CLUSTER });
   voters.forEach((name, i) =>
     writer.entry({

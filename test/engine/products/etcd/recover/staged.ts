@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { execFileSync } from 'node:child_process';
 import type { CheckLine } from '../../../../../src/engine/model/check-line.ts';
@@ -10,6 +9,7 @@ import type { Decision, TargetDraft } from '../../../../../src/engine/disk/recov
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
 import { FileSource } from '../../../../../src/engine/system/file-source.ts';
 import { readEtcdDb, type EtcdDb } from '../../../../../src/engine/products/etcd/disk/db/index.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 /** A decision as a plan makes it, without a pick before it. */
 export function decisionFor(directory: string, changes: Partial<Decision> = {}): Decision {
@@ -45,7 +45,7 @@ export async function stage(
   const reading = etcdReader.read(source, { depth });
   const given = { dataDir: source, reading };
   const draft = await targetFor(given).draft(given, decisionFor(source, changes));
-  const parent = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-staged-'));
+  const parent = temporaryDirectory('raft-inspector-staged-');
   const directory = path.join(parent, path.basename(source));
   execFileSync('cp', ['-r', source, directory]);
   for (const { path: below, kind } of draft.changes) if (kind !== 'create') fs.rmSync(path.join(directory, below));

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { snapName } from '../../../../../src/engine/products/etcd/disk/snap-file.ts';
 import { writeSnapFile } from '../../../../../src/engine/products/etcd/write/snap-file.ts';
@@ -8,6 +7,7 @@ import { v2StoreJson } from '../../../../../src/engine/products/etcd/write/v2-st
 import { EtcdWalWriter, putRequest } from '../../../../helpers/etcd-wal-writer.ts';
 import { CLUSTER, IDS, makeDb, peerUrl, type Name } from './member.ts';
 import { failures, stage } from './staged.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 interface Store {
   Root: { Children: { '0': { Children: { members: { Children: object } } } } };
@@ -18,7 +18,7 @@ const NAMES: readonly Name[] = ['n1', 'n2', 'n3'];
 
 describe('a learner that the member list calls a voter, since its address was updated', () => {
   let root: string;
-  beforeEach(() => void (root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-learner-'))));
+  beforeEach(() => void (root = temporaryDirectory('raft-inspector-learner-')));
   afterEach(() => fs.rmSync(root, { recursive: true }));
 
   /** The update itself is no longer in the log: only the snapshot shows what came of it. */

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { FileSource } from '../../../../../src/engine/system/file-source.ts';
 import { readSnapFile } from '../../../../../src/engine/products/etcd/disk/snap-file.ts';
@@ -8,6 +7,7 @@ import { carriedStore, holdsV2Keys } from '../../../../../src/engine/products/et
 import { findSpans } from '../../../../../src/engine/products/etcd/write/json-spans.ts';
 import { writeSnapFile } from '../../../../../src/engine/products/etcd/write/snap-file.ts';
 import { v2ClusterJson, v2StoreJson } from '../../../../../src/engine/products/etcd/write/v2-store.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 const MEMBER = { id: 'a1', name: 'n1', peerUrls: ['http://h1:2380'], clientUrls: [] };
 const POSITION = { term: 2, index: 9 };
@@ -44,7 +44,7 @@ describe('values of a long JSON document', () => {
 
 describe('a v2 store that is taken over', () => {
   let root: string;
-  beforeEach(() => void (root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-store-'))));
+  beforeEach(() => void (root = temporaryDirectory('raft-inspector-store-')));
   afterEach(() => fs.rmSync(root, { recursive: true }));
 
   it('keeps everything but the part about the cluster, and reads back', () => {

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { InspectorError } from '../../../../../src/engine/errors.ts';
 import { decodeConsulEntry, decodeSiderEntry } from '../../../../../src/engine/products/hashicorp/disk/commands.ts';
@@ -10,6 +9,7 @@ import { CONSUL_DISKS, layConsulDisk, type ConsulDisk } from '../../../../helper
 import { copyMember } from '../../../../helpers/corpus.ts';
 import { Chance, MutableTree, trimPreallocation } from '../../../../helpers/mutations.ts';
 import { rounds } from '../../../../helpers/scope.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 const ROUNDS = rounds(80);
 const MAX_MS = 3000;
@@ -26,7 +26,7 @@ const subjects: { name: string; member: string | null }[] = [
 function copyOf(name: string, member: string | null): string {
   if (member !== null) return copyMember(name, member);
   const disk = CONSUL_DISKS.find((disk) => disk.name === name) as ConsulDisk;
-  return layConsulDisk(disk, fs.mkdtempSync(path.join(os.tmpdir(), 'consul-damage-')));
+  return layConsulDisk(disk, temporaryDirectory('consul-damage-'));
 }
 
 /** Reads everything there is; only the errors of errors.ts may come out. */

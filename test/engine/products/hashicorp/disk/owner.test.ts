@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { findLayout } from '../../../../../src/engine/products/hashicorp/disk/layout.ts';
 import { ownerOf } from '../../../../../src/engine/products/hashicorp/disk/owner.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 /** Files by path; a name that ends with a slash is an empty directory. */
 type Tree = readonly string[] | Readonly<Record<string, string>>;
@@ -12,7 +12,7 @@ const META = 'snapshots/2-70-1797607158334/meta.json';
 
 describe('whose a hashicorp/raft directory is', () => {
   let top: string;
-  beforeEach(() => void (top = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-owner-'))));
+  beforeEach(() => void (top = temporaryDirectory('raft-owner-')));
   afterEach(() => fs.rmSync(top, { recursive: true }));
 
   function lay(tree: Tree): void {

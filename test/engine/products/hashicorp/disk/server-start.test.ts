@@ -1,14 +1,13 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
-import path from 'node:path';
 import { assess } from '../../../../../src/engine/model/assessment.ts';
 import { raftBoltdbReader } from '../../../../../src/engine/products/hashicorp/disk/raft-boltdb/reader.ts';
 import { CONSUL_DISKS, layConsulDisk } from '../../../../helpers/consul-disks.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 describe('whether Consul starts, as the reader says it', () => {
   let top: string;
-  beforeEach(() => void (top = fs.mkdtempSync(path.join(os.tmpdir(), 'consul-disk-'))));
+  beforeEach(() => void (top = temporaryDirectory('consul-disk-')));
   afterEach(() => fs.rmSync(top, { recursive: true }));
 
   for (const disk of CONSUL_DISKS) {

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { Finding } from '../../../../../src/engine/model/finding.ts';
 import {
@@ -9,13 +8,14 @@ import {
   type SnapshotStyle,
 } from '../../../../../src/engine/products/hashicorp/disk/file-snapshots.ts';
 import { Crc64 } from '../../../../../src/engine/formats/crc64.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 const DATABASE = Buffer.concat([Buffer.from('SQLite format 3\0'), Buffer.alloc(8176)]);
 const WAL = Buffer.from('377f0682002de218', 'hex');
 
 describe('the snapshots of each program', () => {
   let top: string;
-  beforeEach(() => void (top = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-snapshots-'))));
+  beforeEach(() => void (top = temporaryDirectory('raft-snapshots-')));
   afterEach(() => fs.rmSync(top, { recursive: true }));
 
   function lay(id: string, files: Record<string, Buffer | string>, change: Record<string, unknown> = {}): void {

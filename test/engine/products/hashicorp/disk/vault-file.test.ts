@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { BoltFile } from '../../../../../src/engine/formats/bbolt/file.ts';
 import { FileSource } from '../../../../../src/engine/system/file-source.ts';
@@ -13,6 +12,7 @@ import { peersJsonTarget } from '../../../../../src/engine/products/hashicorp/re
 import { runCli, runJson } from '../../../../helpers/cli.ts';
 import { layVaultDisk, type MadeVault, sealedValue, vaultPairs, zeroPage } from '../../../../helpers/vault-disks.ts';
 import { decisionFor, failed, recover, removeAll, sourceAt } from '../recover/recover-directory.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 const ALONE: MadeVault = { voters: 1, last: 120, valueBytes: 9000 };
 
@@ -43,7 +43,7 @@ const ACCIDENTS: Record<string, (file: string) => void> = {
 
 describe('vault.db is checked (made disks)', () => {
   let root: string;
-  beforeEach(() => void (root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-vault-'))));
+  beforeEach(() => void (root = temporaryDirectory('raft-inspector-vault-')));
   afterEach(() => {
     removeAll();
     fs.rmSync(root, { recursive: true, force: true });

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { RaftServer } from '../../../../../src/engine/products/hashicorp/disk/configuration.ts';
 import { findLayout } from '../../../../../src/engine/products/hashicorp/disk/layout.ts';
 import { waitingPeers, type PeersFacts } from '../../../../../src/engine/products/hashicorp/disk/waiting-peers.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 const server = (id: string, address = '10.0.0.1:8300'): RaftServer => ({ id, address, suffrage: 0 });
 const FACTS: PeersFacts = { memberId: null, servers: [server('n1')], hasChunks: false };
@@ -20,7 +20,7 @@ const PLACES = {
 
 describe('a peers.json that waits, by the rules of each program', () => {
   let top: string;
-  beforeEach(() => void (top = fs.mkdtempSync(path.join(os.tmpdir(), 'peers-json-'))));
+  beforeEach(() => void (top = temporaryDirectory('peers-json-')));
   afterEach(() => fs.rmSync(top, { recursive: true }));
 
   function lay(names: readonly string[], peersAt: string, peers: unknown): void {

@@ -1,7 +1,6 @@
 import crypto from 'node:crypto';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { CheckLine } from '../../../../../src/engine/model/check-line.ts';
 import type { MemberReading } from '../../../../../src/engine/model/reading.ts';
@@ -13,6 +12,7 @@ import type {
   TargetDraft,
 } from '../../../../../src/engine/disk/recovery-target.ts';
 import { readResult } from '../../../../../src/engine/products/hashicorp/recover/result-checks.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 /** The member as a recovery sees it. */
 export function sourceAt(dataDir: string): SourceDirectory {
@@ -55,7 +55,7 @@ export interface Recovered {
 const made: string[] = [];
 
 export function scratch(): string {
-  const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-hashicorp-'));
+  const directory = temporaryDirectory('raft-inspector-hashicorp-');
   made.push(directory);
   return directory;
 }

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { BoltFile } from '../../../../../src/engine/formats/bbolt/file.ts';
 import { FileSource } from '../../../../../src/engine/system/file-source.ts';
@@ -11,6 +10,7 @@ import {
   type FreshFileOptions,
   writeFreshBolt,
 } from '../../../../../src/engine/formats/bbolt/write/fresh-file.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 function* numbered(count: number, valueBytes: (at: number) => number): Generator<BoltPair> {
   const key = Buffer.alloc(8); // one buffer for all, as a reader's page is
@@ -25,7 +25,7 @@ const pair = (key: string, value: string): BoltPair => [Buffer.from(key), Buffer
 describe('a fresh bbolt file', () => {
   let directory: string;
   beforeEach(() => {
-    directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-fresh-'));
+    directory = temporaryDirectory('raft-inspector-fresh-');
   });
   afterEach(() => fs.rmSync(directory, { recursive: true, force: true }));
 

@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { LmdbKvStore } from '../../../../../src/engine/raft/adapters/lmdb-kv-store.ts';
 import { checkBeforeOpen } from '../../../../../src/engine/raft/native/pages/check-before-open.ts';
 import { openLmdb } from '../../../../../src/engine/raft/native/pages/lmdb-file.ts';
 import { memorySource } from '../../../../../src/engine/raft/native/pages/byte-source.ts';
 import { writeSample } from '../../../../helpers/lmdb-sample.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 describe('checkBeforeOpen', () => {
-  const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'check-before-open-'));
+  const directory = temporaryDirectory('check-before-open-');
   const file = path.join(directory, 'data.mdb');
   after(() => fs.rmSync(directory, { recursive: true, force: true }));
   let bytes: Buffer;

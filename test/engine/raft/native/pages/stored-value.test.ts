@@ -1,17 +1,17 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { META_DATABASE, META_KEY } from '../../../../../src/engine/raft/native/layout.ts';
 import { decodeIdentity } from '../../../../../src/engine/raft/native/named-records.ts';
 import { storedValue } from '../../../../../src/engine/raft/native/pages/stored-value.ts';
 import { ROOT } from '../../../../helpers/cli.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 const WHOLE = path.join(ROOT, 'fixtures/native/v1-healthy/n1/raft');
 
 describe('one value of an environment', () => {
   let root: string;
-  beforeEach(() => (root = fs.mkdtempSync(path.join(os.tmpdir(), 'stored-value-'))));
+  beforeEach(() => (root = temporaryDirectory('stored-value-')));
   afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
   const look = (): Uint8Array | null => storedValue(root, META_DATABASE, META_KEY.identity);
 

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { standingOf } from '../../../../../src/engine/workflows/doctor/check.ts';
 import { examineHost } from '../../../../../src/engine/workflows/doctor/host/examine-host.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 const ALONE = /founds a new, empty cluster of its own/;
 const TOGETHER = /founds a new, empty cluster if enough other servers/;
@@ -36,7 +36,7 @@ const CONFIGURATIONS: [what: string, file: string, text: string, expected: RegEx
 describe('doctor host on an empty data directory', () => {
   let root: string;
   beforeEach(() => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-founding-'));
+    root = temporaryDirectory('raft-inspector-founding-');
     fs.mkdirSync(path.join(root, 'data/lost+found'), { recursive: true });
   });
   afterEach(() => fs.rmSync(root, { recursive: true, force: true }));

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import net from 'node:net';
-import os from 'node:os';
 import path from 'node:path';
 import { type DoctorCheck, standingOf } from '../../../../../src/engine/workflows/doctor/check.ts';
 import {
@@ -21,6 +20,7 @@ import { judgeVersion } from '../../../../../src/engine/workflows/doctor/join/so
 import { freePorts } from '../../../../../src/engine/raft/adapters/free-ports.ts';
 import { copyMember } from '../../../../helpers/corpus.ts';
 import { down, listOf, member } from '../../../../helpers/fake-live-cluster.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 const remote = (name: string, last: number) =>
   member(`a${last}`, { name, addresses: [`https://10.0.0.${last}:2380`], version: '3.5.16' });
@@ -117,7 +117,7 @@ describe('what doctor join makes of a new member', () => {
 
   it('whose data lie in its directory', () => {
     const old = fs.realpathSync(copyMember('etcd/healthy-34', 'n1'));
-    const empty = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-join-'));
+    const empty = temporaryDirectory('raft-inspector-join-');
     try {
       const judged = (directory: string, list = three) => judgeOldLife(directory, oldLifeIn(directory), list);
       assert.equal(judged(empty).ok, true);

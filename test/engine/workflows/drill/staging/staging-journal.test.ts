@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { StagingJournal } from '../../../../../src/engine/workflows/drill/staging/staging-journal.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 describe('drill: the journal of a running cluster', function () {
   this.timeout(60_000);
   let root: string;
-  beforeEach(() => (root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-staging-'))));
+  beforeEach(() => (root = temporaryDirectory('raft-inspector-staging-')));
   afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
 
   const n2 = { name: 'n2', id: '8e9e05c52164694d' };

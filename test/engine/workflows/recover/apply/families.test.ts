@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { MemberId } from '../../../../../src/engine/raft/core/types.ts';
 import type { RecoveryPlan } from '../../../../../src/engine/model/plan.ts';
@@ -11,6 +10,7 @@ import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo
 import { unpackMember } from '../../../../helpers/corpus.ts';
 import { planOf } from '../../../../helpers/recover-native.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 const FIXTURES = path.resolve(import.meta.dirname, '../../../../../fixtures');
 const CONSUL_ID = '5a898d6a-a0f4-4e29-8865-e01ca3b1129a';
@@ -49,7 +49,7 @@ describe('undo after apply gives byte-identical directories', function () {
   this.timeout(120_000);
   for (const family of FAMILIES) {
     it(family.name, async () => {
-      const root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-family-'));
+      const root = temporaryDirectory('raft-inspector-family-');
       try {
         const dataDir = path.join(root, 'data');
         execFileSync('cp', ['-a', '--sparse=always', family.from(), dataDir]);

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { REAL_FILES } from '../../../../../src/engine/system/file-ops.ts';
 import type { RecoveryPlan } from '../../../../../src/engine/model/plan.ts';
@@ -13,6 +12,7 @@ import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo
 import { type ApplyWorld, OFFLINE_WORLD } from '../../../../../src/engine/workflows/recover/apply/world.ts';
 import { FAKE_OPTIONS, fakePlan, fakeTarget, plantFake } from '../../../../helpers/fake-recovery.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 const WORLD: ApplyWorld = { ...OFFLINE_WORLD, targetOf: () => fakeTarget(REAL_FILES) };
 
@@ -21,7 +21,7 @@ describe('recover apply on real files', () => {
   let dataDir: string;
   let plan: RecoveryPlan;
   beforeEach(async () => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-apply-'));
+    root = temporaryDirectory('raft-inspector-apply-');
     dataDir = path.join(root, 'data');
     plantFake(REAL_FILES, dataDir);
     plan = await fakePlan(REAL_FILES, { kind: 'files' }, {}, dataDir);

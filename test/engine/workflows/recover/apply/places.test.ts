@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { InspectorError } from '../../../../../src/engine/errors.ts';
 import { type FileOps, REAL_FILES } from '../../../../../src/engine/system/file-ops.ts';
@@ -16,6 +15,7 @@ import { FAKE_OPTIONS, fakePlan, fakeTarget, plantFake, previewApply } from '../
 import type { Context } from 'mocha';
 import { skipSaying } from '../../../../helpers/skip-without.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 const WORLD: ApplyWorld = { ...OFFLINE_WORLD, targetOf: () => fakeTarget(REAL_FILES) };
 
@@ -24,7 +24,7 @@ describe('where recover apply writes', () => {
   let dataDir: string;
   let plan: RecoveryPlan;
   beforeEach(async () => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-places-'));
+    root = temporaryDirectory('raft-inspector-places-');
     dataDir = path.join(root, 'data');
     plantFake(REAL_FILES, dataDir);
     plan = await fakePlan(REAL_FILES, { kind: 'files' }, {}, dataDir);

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { openEtcdCluster } from '../../../../../src/engine/products/etcd/live/etcd-cluster.ts';
 import type { RecoveryPlan } from '../../../../../src/engine/model/plan.ts';
@@ -13,6 +12,7 @@ import { FAKE_OPTIONS, previewUndo } from '../../../../helpers/fake-recovery.ts'
 import { planOf } from '../../../../helpers/recover-native.ts';
 import { skipWithout } from '../../../../helpers/skip-without.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 describe('undo after a real etcd was started on the result', function () {
   this.timeout(120_000);
@@ -38,7 +38,7 @@ describe('undo after a real etcd was started on the result', function () {
     const servers = await EtcdCluster.start(3);
     await servers.put('k', 'v');
     await servers.kill();
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-undo-etcd-'));
+    root = temporaryDirectory('raft-inspector-undo-etcd-');
     dataDir = path.join(fs.realpathSync(root), 'n1');
     fs.cpSync(servers.members[0]?.directory ?? '', dataDir, { recursive: true });
     await servers.stop();

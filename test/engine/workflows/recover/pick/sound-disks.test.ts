@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { Timeline } from '../../../../../src/engine/workflows/inspect/timeline.ts';
 import { raftBoltdbReader } from '../../../../../src/engine/products/hashicorp/disk/raft-boltdb/reader.ts';
@@ -12,10 +11,11 @@ import { comparePair } from '../../../../../src/engine/workflows/recover/pick/di
 import { stateDifference } from '../../../../../src/engine/workflows/recover/pick/states.ts';
 import { runCli, runJson } from '../../../../helpers/cli.ts';
 import { layVaultDisk, type MadeVault } from '../../../../helpers/vault-disks.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 describe('sound disks are not called corrupt (made disks)', () => {
   let root: string;
-  beforeEach(() => void (root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-sound-'))));
+  beforeEach(() => void (root = temporaryDirectory('raft-inspector-sound-')));
   afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
 
   const disk = (name: string, made: MadeVault): string => layVaultDisk(path.join(root, name), made);

@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { RefusedError } from '../../../../../src/engine/errors.ts';
 import { dataDirectoryOf } from '../../../../../src/engine/workflows/recover/plan/data-directory.ts';
 import { writeBolt } from '../../../../helpers/bbolt-writer.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 describe('the data directory of a place', () => {
   let work: string;
   beforeEach(() => {
-    work = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-data-')));
+    work = fs.realpathSync(temporaryDirectory('raft-inspector-data-'));
   });
   afterEach(() => fs.rmSync(work, { recursive: true }));
 

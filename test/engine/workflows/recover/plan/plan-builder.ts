@@ -1,5 +1,4 @@
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { Evidence } from '../../../../../src/engine/model/evidence.ts';
 import type { RecoveryPlan } from '../../../../../src/engine/model/plan.ts';
@@ -11,13 +10,14 @@ import { makePlan } from '../../../../../src/engine/workflows/recover/plan/make-
 import type { PlanRequest } from '../../../../../src/engine/workflows/recover/plan/request.ts';
 import type { Decision, RecoveryTarget, TargetDraft } from '../../../../../src/engine/disk/recovery-target.ts';
 import { disk, type Disk } from '../build.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 export const WAL = 'member/wal/0000000000000000-0000000000000000.wal';
 const DB = 'member/snap/db';
 
 /** A directory that looks like etcd's, as far as names go. The caller removes it. */
 export function dataDirectory(): string {
-  const root = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-plan-')));
+  const root = fs.realpathSync(temporaryDirectory('raft-inspector-plan-'));
   for (const name of [WAL, DB]) {
     fs.mkdirSync(path.dirname(path.join(root, name)), { recursive: true });
     fs.writeFileSync(path.join(root, name), `content of ${name}`);

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { CorruptDataError, RefusedError, UsageError } from '../../../../../src/engine/errors.ts';
 import type { RecoveryPlan } from '../../../../../src/engine/model/plan.ts';
@@ -14,6 +13,7 @@ import {
 } from '../../../../../src/engine/workflows/recover/case/case-files.ts';
 import { diffPlans } from '../../../../../src/engine/workflows/recover/plan/diff.ts';
 import { dataDirectory, planOf } from './plan-builder.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 const LONE = { label: 'A', runs: [[7, 1, 900]] as [number, number, number][], commit: 890 };
 
@@ -144,7 +144,7 @@ describe('plan files', () => {
 describe('case directories', () => {
   let work: string;
   beforeEach(() => {
-    work = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-case-'));
+    work = temporaryDirectory('raft-inspector-case-');
   });
   afterEach(() => fs.rmSync(work, { recursive: true }));
   const put = (name: string, text = '{}'): string => {

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { buildWhole } from '../../../../../src/engine/workflows/recover/restore/aside.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 describe('a directory that two restores make at once', () => {
   let root: string;
   beforeEach(() => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-aside-'));
+    root = temporaryDirectory('raft-inspector-aside-');
   });
   afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
 

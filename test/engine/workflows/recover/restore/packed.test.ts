@@ -1,17 +1,17 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import zlib from 'node:zlib';
 import { etcdReader } from '../../../../../src/engine/products/etcd/disk/reader.ts';
 import { type RestoreReport, restoreSnapshot } from '../../../../../src/engine/workflows/recover/restore/restore.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 const FILES = path.resolve('fixtures/cases/snapshots');
 
 describe('snapshot restore of a packed backup', () => {
   let root: string;
   beforeEach(() => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-restore-'));
+    root = temporaryDirectory('raft-inspector-restore-');
   });
   afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
 

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { freePorts } from '../../../../../src/engine/raft/adapters/free-ports.ts';
 import { etcdReader } from '../../../../../src/engine/products/etcd/disk/reader.ts';
@@ -17,6 +16,7 @@ import { SimulatedFiles } from '../../../../helpers/simulated-files.ts';
 import { skipSaying, skipWithout } from '../../../../helpers/skip-without.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
 import { crashEverywhere } from '../../../../crash/recorded.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 const NOW = new Date('2026-03-14T02:24:00Z');
 
@@ -24,7 +24,7 @@ describe('snapshot restore', function () {
   this.timeout(120_000);
   let root: string;
   beforeEach(() => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-restore-'));
+    root = temporaryDirectory('raft-inspector-restore-');
   });
   afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
 

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { CorruptDataError, UnreadableError } from '../../../../../../src/engine/errors.ts';
 import {
@@ -12,11 +11,12 @@ import { FileSource } from '../../../../../../src/engine/system/file-source.ts';
 import { resealMeta } from '../../../../../helpers/bbolt-writer.ts';
 import { writeBackend } from './backend.ts';
 import { rounds } from '../../../../../helpers/scope.ts';
+import { temporaryDirectory } from '../../../../../helpers/temporary-directory.ts';
 
 let directory: string;
 let sound: Buffer;
 before(() => {
-  directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-hostile-'));
+  directory = temporaryDirectory('raft-inspector-hostile-');
   const changes = Array.from({ length: 900 }, (_, i) => ({
     key: `key-${i % 200}`,
     main: i + 2,

@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { crc32c } from '../../../../../../src/engine/raft/native/crc32c.ts';
 import { readEtcdDb, readSnapshotStatus } from '../../../../../../src/engine/products/etcd/disk/db/index.ts';
 import { FileSource } from '../../../../../../src/engine/system/file-source.ts';
 import { rowOf, writeBackend, type Change } from './backend.ts';
 import { rounds } from '../../../../../helpers/scope.ts';
+import { temporaryDirectory } from '../../../../../helpers/temporary-directory.ts';
 
 let directory: string;
-before(() => (directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-mvcc-'))));
+before(() => (directory = temporaryDirectory('raft-inspector-mvcc-')));
 after(() => fs.rmSync(directory, { recursive: true }));
 
 /** A small generator, so a failure names the seed that replays it. */

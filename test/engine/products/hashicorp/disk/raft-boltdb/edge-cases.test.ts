@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { encode } from '@msgpack/msgpack';
 import type { MemberReading } from '../../../../../../src/engine/model/reading.ts';
 import { Crc64 } from '../../../../../../src/engine/formats/crc64.ts';
 import { raftBoltdbReader } from '../../../../../../src/engine/products/hashicorp/disk/raft-boltdb/reader.ts';
 import { writeBolt } from '../../../../../helpers/bbolt-writer.ts';
+import { temporaryDirectory } from '../../../../../helpers/temporary-directory.ts';
 
 const SERVERS = ['n1', 'n2', 'n3'].map((ID, at) => ({ Suffrage: 0, ID, Address: `10.0.0.${at}:8300` }));
 
@@ -30,7 +30,7 @@ const u64 = (value: number): Buffer => {
 
 describe('hashicorp/raft on raft-boltdb, edge cases', () => {
   let root: string;
-  beforeEach(() => void (root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-boltdb-'))));
+  beforeEach(() => void (root = temporaryDirectory('raft-boltdb-')));
   afterEach(() => fs.rmSync(root, { recursive: true }));
 
   function store(items: Item[], stable: Record<string, Uint8Array> = { CurrentTerm: u64(9) }, file = 'raft.db'): void {
@@ -236,7 +236,7 @@ describe('hashicorp/raft on raft-boltdb, edge cases', () => {
 
   it('accepts the raft directory and the file, and says where the id is', () => {
     store([CONFIGURATION]);
-    const data = fs.mkdtempSync(path.join(os.tmpdir(), 'consul-data-'));
+    const data = temporaryDirectory('consul-data-');
     fs.mkdirSync(path.join(data, 'serf'));
     fs.writeFileSync(path.join(data, 'node-id'), '2bf25ea7-5d28-4aa1-87c6-51ca5621d3cd');
     fs.cpSync(root, path.join(data, 'raft'), { recursive: true });

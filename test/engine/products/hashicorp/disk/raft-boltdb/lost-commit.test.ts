@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { BoltFile } from '../../../../../../src/engine/formats/bbolt/file.ts';
 import { FileSource } from '../../../../../../src/engine/system/file-source.ts';
 import { raftBoltdbReader } from '../../../../../../src/engine/products/hashicorp/disk/raft-boltdb/reader.ts';
 import { assess } from '../../../../../../src/engine/model/assessment.ts';
 import { CONSUL_DISKS, layConsulDisk } from '../../../../../helpers/consul-disks.ts';
+import { temporaryDirectory } from '../../../../../helpers/temporary-directory.ts';
 
 describe('a meta page of raft.db is lost', () => {
   let top: string;
-  beforeEach(() => void (top = fs.mkdtempSync(path.join(os.tmpdir(), 'lost-commit-'))));
+  beforeEach(() => void (top = temporaryDirectory('lost-commit-')));
   afterEach(() => fs.rmSync(top, { recursive: true }));
 
   /** The disk without the meta page of its newest commit, or of the one before. */

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { MemberReading } from '../../../../../../src/engine/model/reading.ts';
 import { FileSource } from '../../../../../../src/engine/system/file-source.ts';
@@ -13,6 +12,7 @@ import {
   type EntryToWrite,
   type RaftWalToWrite,
 } from '../../../../../helpers/raft-wal-writer.ts';
+import { temporaryDirectory } from '../../../../../helpers/temporary-directory.ts';
 
 describe('raft-wal segments as the segment package reads them', () => {
   for (const name of corpusCases().filter((c) => c.startsWith('hashicorp-raft/wal-'))) {
@@ -81,7 +81,7 @@ const FIRST: EntryToWrite = { index: 1, term: 1, type: 5, data: CONFIGURATION };
 
 describe('raft-wal logs written by hand', () => {
   let root: string;
-  beforeEach(() => void (root = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-wal-'))));
+  beforeEach(() => void (root = temporaryDirectory('raft-wal-')));
   afterEach(() => fs.rmSync(root, { recursive: true }));
 
   const two: RaftWalToWrite = {
