@@ -6,6 +6,7 @@ import { ROOT } from './helpers/cli.ts';
 const SRC = path.join(ROOT, 'src');
 const MAX_LINES = 600;
 const CATALOGUE = 'engine/rules/catalogue.ts';
+const COMMAND = 'engine/model/command.ts';
 
 const FORMATS = ['engine/raft/native', 'engine/raft/ports', 'engine/raft/core'];
 /** The layers that products and workflows are both built on. */
@@ -175,7 +176,7 @@ describe('architecture', () => {
         .filter((text) => text.startsWith('.'))
         .map((text) => path.join(path.dirname(file), text));
       return targets
-        .filter((to) => (from === undefined ? to !== CATALOGUE : !isAllowed(from, to)))
+        .filter((to) => (from === undefined ? ![CATALOGUE, COMMAND].includes(to) : !isAllowed(from, to)))
         .map((to) => `${file} -> ${to}`);
     });
     assert.deepEqual(wrong, []);

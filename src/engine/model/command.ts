@@ -1,0 +1,136 @@
+import type { CommandTable, GlobalOption, GlobalSwitch, Topic } from './generated/command-table.ts';
+import { shellQuote } from './shell-quote.ts';
+
+/*
+ * Commands that the tool suggests to the operator. They are values until `formatCommand` turns them into text. Their
+ * names, flags and number of arguments are checked by the compiler against a table that is generated from the real
+ * command definitions.
+ */
+
+export const PROGRAM = 'raft-inspector';
+
+/** An argument or the value of a flag. It is quoted for the shell, unless it comes from `unquoted` or `placeholder`. */
+export type Word = string | number | { readonly unquoted: string };
+
+type Table = CommandTable<Word | undefined>;
+type OptionValue = Word | readonly Word[] | null | undefined;
+
+export type CommandId = keyof Table;
+
+/** The flags of a command by name; one letter stands for the short form. False, null and undefined are left out. */
+export type CommandFlags<Id extends CommandId> = {
+  readonly [Name in Table[Id]['switches'] | GlobalSwitch]?: boolean | undefined;
+} & { readonly [Name in Table[Id]['options'] | GlobalOption]?: OptionValue };
+
+/** The compiler reports an unknown key only in an object literal. This type also reports those that a spread adds. */
+type KnownFlags<Id extends CommandId, Given> = Given &
+  NoInfer<{ readonly [Name in Exclude<keyof Given, keyof CommandFlags<Id>>]: never }>;
+
+/** A command of this tool. */
+export interface ToolCommand<Id extends CommandId | Topic | '' = CommandId | Topic | ''> {
+  readonly id: Id;
+  readonly args: readonly (Word | undefined)[];
+  /** In the order in which they are printed. */
+  readonly flags: Readonly<Record<string, OptionValue | boolean>>;
+  /** Arguments that are not paths, such as keys. They follow the flags, after `--` if one begins with a dash. */
+  readonly data?: readonly string[];
+  /** The machine to run it on, through ssh. The default is this machine. */
+  readonly host?: string;
+  readonly needsRoot?: boolean;
+}
+
+/** A line for the shell that runs another program. It is already quoted. */
+export interface ShellCommand {
+  readonly line: string;
+}
+
+export type Command = ToolCommand | ShellCommand;
+
+/** For example `command('member add', [name, address], { execute: true })`. */
+export function command<Id extends CommandId, Given extends CommandFlags<Id> = CommandFlags<Id>>(
+  id: Id,
+  args: Table[Id]['args'] = [],
+  flags?: KnownFlags<Id, Given>,
+): ToolCommand<Id> {
+  return { id, args, flags: flags ?? {} };
+}
+
+/** The same command with further flags. A flag that it already has keeps its position and gets the new value. */
+export function withFlags<Id extends CommandId, Given extends CommandFlags<Id>>(
+  base: ToolCommand<Id>,
+  flags: KnownFlags<Id, Given>,
+): ToolCommand<Id> {
+  return { ...base, flags: { ...base.flags, ...flags } };
+}
+
+/** The command that prints the help of a command, of a topic, or of the whole tool. */
+export function helpCommand(id: CommandId | Topic | '' = ''): ToolCommand {
+  return { id, args: [], flags: { help: true } };
+}
+
+/** A command of another program, for example `shellCommand('mv', from, to)`. */
+export function shellCommand(...words: readonly Word[]): ShellCommand {
+  return { line: words.map(formatWord).join(' ') };
+}
+
+/** Text that the shell should interpret, such as a variable, or that is already quoted. */
+export function unquoted(text: string): Word {
+  return { unquoted: text };
+}
+
+/** A value that the reader has to fill in. It is printed as `<name>`. */
+export function placeholder(name: string): Word {
+  return unquoted(`<${name}>`);
+}
+
+/** The command as one line for any POSIX shell. */
+export function formatCommand(value: Command): string {
+  if ('line' in value) return value.line;
+  const { id, args, flags, data = [], host, needsRoot } = value;
+  return [
+    ...(host === undefined ? [] : ['ssh', shellQuote(host)]),
+    ...(needsRoot === true ? ['sudo'] : []),
+    PROGRAM,
+    id,
+    ...args.flatMap((arg) => (arg === undefined ? [] : formatWord(protectPath(arg)))),
+    formatFlags(flags),
+    ...(data.some((word) => word.startsWith('-')) ? ['--'] : []),
+    ...data.map(formatWord),
+  ]
+    .filter((part) => part !== '')
+    .join(' ');
+}
+
+/** Builds and formats a command in one step, for use inside a sentence or a document. */
+export function commandText<Id extends CommandId, Given extends CommandFlags<Id> = CommandFlags<Id>>(
+  id: Id,
+  args?: Table[Id]['args'],
+  flags?: KnownFlags<Id, Given>,
+): string {
+  return formatCommand(command<Id, Given>(id, args, flags));
+}
+
+/** `helpCommand` as text. */
+export function helpText(id?: CommandId | Topic): string {
+  return formatCommand(helpCommand(id));
+}
+
+/** Flags as they are typed. A flag with a list of values is repeated. */
+export function formatFlags(flags: ToolCommand['flags']): string {
+  return Object.entries(flags)
+    .flatMap(([name, value]) => {
+      const flag = name.length === 1 ? `-${name}` : `--${name}`;
+      if (value === undefined || value === null || value === false) return [];
+      return value === true ? [flag] : [value].flat().map((word) => `${flag} ${formatWord(word)}`);
+    })
+    .join(' ');
+}
+
+function formatWord(word: Word): string {
+  return typeof word === 'object' ? word.unquoted : shellQuote(String(word));
+}
+
+/** A path that begins with a dash would be read as flags. A single dash means stdin and stays as it is. */
+function protectPath(arg: Word): Word {
+  return typeof arg === 'string' && /^-./.test(arg) ? `./${arg}` : arg;
+}
