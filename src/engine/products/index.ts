@@ -5,7 +5,7 @@ import { hashicorp } from './hashicorp/index.ts';
 import type { Product, ProductFamily, Store } from './product.ts';
 
 /** The registry. Shared code reaches a product only through this file. */
-const FAMILIES: readonly ProductFamily[] = [etcd, embedded, hashicorp];
+export const FAMILIES: readonly ProductFamily[] = [etcd, embedded, hashicorp];
 
 export const STORES: readonly Store[] = FAMILIES.flatMap((family) => family.stores);
 export const PRODUCTS: readonly Product[] = FAMILIES.flatMap((family) => family.products);

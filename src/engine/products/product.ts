@@ -1,6 +1,8 @@
 import type { StoreTraits } from '../disk/store.ts';
 import type { ClusterKind, LiveCluster } from '../live/cluster.ts';
 import type { Connection } from '../live/connection.ts';
+import type { HealthRules } from '../live/health-rules.ts';
+import type { HostRules } from '../model/host-rules.ts';
 import type { StoreName } from '../model/member-report.ts';
 
 // Every command loads these descriptions, so they hold only data and small functions, and import the rest when it is
@@ -18,6 +20,7 @@ export interface Product {
   readonly name: ClusterKind;
   /** The name in sentences. */
   readonly title: string;
+  readonly health: HealthRules;
   /** Opens a running cluster without sending a request yet. */
   connect(connection: Connection): Promise<LiveCluster>;
 }
@@ -27,4 +30,6 @@ export interface ProductFamily {
   /** In the order in which they are tried on a directory. */
   readonly stores: readonly Store[];
   readonly products: readonly Product[];
+  /** If null, `--from` does not recognise the family's servers, and `doctor host` makes only its general checks. */
+  readonly host: HostRules | null;
 }

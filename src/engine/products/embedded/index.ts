@@ -1,4 +1,6 @@
 import type { Product, ProductFamily, Store } from '../product.ts';
+import { health } from './health.ts';
+import { host } from './host.ts';
 import { traits } from './store.ts';
 
 const store: Store = {
@@ -9,7 +11,8 @@ const store: Store = {
 const product: Product = {
   name: 'native',
   title: 'the embedded engine',
+  health,
   connect: async (connection) => (await import('./live/native-cluster.ts')).openNativeCluster(connection),
 };
 
-export const embedded: ProductFamily = { stores: [store], products: [product] };
+export const embedded: ProductFamily = { stores: [store], products: [product], host };

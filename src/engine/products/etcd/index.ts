@@ -1,4 +1,6 @@
 import type { Product, ProductFamily, Store } from '../product.ts';
+import { health } from './health.ts';
+import { host } from './host.ts';
 import { traits } from './store.ts';
 
 const store: Store = {
@@ -9,7 +11,8 @@ const store: Store = {
 const product: Product = {
   name: 'etcd',
   title: 'etcd',
+  health,
   connect: async (connection) => (await import('./live/etcd-cluster.ts')).openEtcdCluster(connection),
 };
 
-export const etcd: ProductFamily = { stores: [store], products: [product] };
+export const etcd: ProductFamily = { stores: [store], products: [product], host };

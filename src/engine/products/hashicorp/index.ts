@@ -1,4 +1,6 @@
 import type { Product, ProductFamily, Store } from '../product.ts';
+import { healthRules } from './health.ts';
+import { host } from './host.ts';
 import { traits } from './store.ts';
 import type { HashicorpKind } from './live/products.ts';
 
@@ -13,6 +15,7 @@ function product(name: HashicorpKind, title: string): Product {
   return {
     name,
     title,
+    health: healthRules(title),
     connect: async (connection) => (await import('./live/hashicorp-cluster.ts')).openHashicorpCluster(name, connection),
   };
 }
@@ -21,4 +24,5 @@ export const hashicorp: ProductFamily = {
   // raft-boltdb comes first, because a server that has both stores uses raft.db.
   stores: [store('raft-boltdb'), store('raft-wal')],
   products: [product('consul', 'Consul'), product('nomad', 'Nomad'), product('vault', 'Vault')],
+  host,
 };

@@ -1,0 +1,31 @@
+/** What `doctor` and `doctor join` know about a running cluster of one product. */
+export interface HealthRules {
+  /** Whether each request waits for every endpoint, so that members that are down should be left out. */
+  readonly waitsForEveryEndpoint: boolean;
+  /** Parses the page at `/metrics` of a member's client URL. Null if the product has no such page. */
+  readonly parseVitals: ((metrics: string) => Vitals | null) | null;
+  /** The credentials that are needed to compare the members' states, as in "This needs …". */
+  readonly privilegedUser: string | null;
+
+  /** The argument that makes the server binary print its version. Null if the server is this tool. */
+  readonly versionQuery: { readonly argument: string; readonly pattern: RegExp } | null;
+  /** Whether a member's certificate must name the host that the other members connect to. */
+  readonly certificateNamesHost: boolean;
+  readonly addsMemberWhileOneIsDown: boolean;
+  /** Whether a server can join a cluster that runs a newer minor version. */
+  readonly joinsNewerCluster: boolean;
+  /** Set if a cluster accepts only one learner at a time, and none at all before the version `since`. */
+  readonly singleLearner: { readonly since: string; addVoterCommand(name: string, address: string): string } | null;
+}
+
+/** What a member has measured about itself since it started. */
+export interface Vitals {
+  readonly member: string;
+  /** The time within which 99 % of its log writes were synced; null if it has written too little. */
+  readonly syncMs: number | null;
+  /** The members that it is not connected to at present. */
+  readonly cutOff: readonly string[];
+  readonly openFiles: number | null;
+  readonly maxFiles: number | null;
+  readonly leaderChanges: number | null;
+}

@@ -1,0 +1,140 @@
+/** The settings of a server, by the names of its flags without the dashes: `data-dir`, `listen-client-urls`. */
+export type Settings = Map<string, string>;
+
+/** The meaning of a setting, whatever a product calls it. The data directory is always `data-dir`. */
+export type SettingRole =
+  | 'name'
+  | 'walDir'
+  | 'addresses'
+  | 'clientAddresses'
+  | 'peerAddresses'
+  | 'clientListeners'
+  | 'peerListeners'
+  | 'advertisedClientUrls'
+  | 'advertisedPeerUrls'
+  | 'ca'
+  | 'clientCa'
+  | 'cert'
+  | 'key'
+  | 'peerCa'
+  | 'peerCert'
+  | 'peerKey'
+  | 'quotaBytes'
+  | 'heartbeatMs'
+  | 'electionMs';
+
+/**
+ * How the servers of a product family are installed and configured, for `--from` and `doctor host`. A configuration
+ * file does not name its product, so the rules of every family are applied to every file.
+ */
+export interface HostRules {
+  readonly servers: readonly ServerProfile[];
+  /** The settings that can have each role. The first one that has a value is used. */
+  readonly settingNames: Readonly<Partial<Record<SettingRole, readonly string[]>>>;
+  /** Flags without a value that are kept, as `true` or `false`. */
+  readonly switches: readonly string[];
+  /** Adds the settings in the nested blocks of a configuration file to those from its top level. */
+  addNestedSettings(settings: Settings, document: ConfigurationDocument): void;
+  /** Returns how these settings would create a new cluster on an empty data directory, or null if they would not. */
+  bootstrap(settings: ReadonlyMap<string, string>, program: string | undefined): Bootstrap | null;
+  /** Decides from the files alone which of `servers` owns a data directory in one of the family's stores. */
+  identify(dataDir: string): Promise<ServerProfile>;
+}
+
+export interface ServerProfile {
+  /** The `kind` in the report of `doctor host`. */
+  readonly kind: string;
+  readonly programs: readonly ServerProgram[];
+  /** Whether the server is a library, so that any process that has its files open is the server. */
+  readonly isLibrary: boolean;
+  /** The user that packages create for the server. */
+  readonly account: string | null;
+  /** Where packages and guides put the data. */
+  readonly usualDataDirs: readonly string[];
+  readonly usualPorts: readonly number[];
+  /** A subdirectory of the data directory that operators mount from a disk of its own, for the log. */
+  readonly logDirectory: string | null;
+  /** What happens if the mode of the data directory is not 0700; null if the server does not check it. */
+  readonly wrongModeEffect: string | null;
+  /** Whether the configured CA must have issued the server's own certificate. */
+  readonly caIssuesServerCertificate: boolean;
+  readonly timing: RaftTiming;
+}
+
+/** An executable that runs a server. */
+export interface ServerProgram {
+  /** The name of the executable or of its container image. */
+  readonly name: string;
+  /** The word that starts a server, if the program has other commands too. */
+  readonly subcommand: string | null;
+  /** Matches the path of the script, if an interpreter runs the program. */
+  readonly script: RegExp | null;
+  /** The prefix of the environment variables that stand for flags. */
+  readonly variablePrefix: string | null;
+  /**
+   * - `merged`: the files are read in order, and flags override them.
+   * - `exclusive`: with a file, flags and variables are ignored.
+   * - `self-contained`: the same, and relative paths start at the file instead of the working directory.
+   */
+  readonly configFiles: 'merged' | 'exclusive' | 'self-contained';
+  /** Whether this is the server that is meant when a pod runs several known programs. */
+  readonly hasPriorityInPod: boolean;
+  /** Adds the settings that do not come from a flag or file of the same name, such as a default data directory. */
+  addImpliedSettings(settings: Settings, command: ServerCommand): void;
+}
+
+/** The command line and environment of a server. */
+export interface ServerCommand {
+  /** The flags in their order, named without dashes. */
+  readonly flags: readonly { readonly name: string; readonly value: string }[];
+  /** The arguments that are neither flags nor their values. */
+  readonly words: readonly string[];
+  readonly environment: ReadonlyMap<string, string>;
+  /** Whether the working directory is known, which a relative default path depends on. */
+  readonly hasWorkingDirectory: boolean;
+}
+
+/** A parsed configuration file. */
+export interface ConfigurationDocument {
+  readonly file: string;
+  readonly content: Readonly<Record<string, unknown>>;
+  /** Returns the scalar settings of a top-level block, or those of them that `only` lists. */
+  readBlock(name: string, only?: readonly string[]): Settings;
+}
+
+/** The limits by which the speed of a disk is judged. */
+export interface RaftTiming {
+  /** The time within which 99 % of the writes should be synced. */
+  readonly wantedSyncMs: number;
+  /** Slower syncs than this harm the cluster. */
+  readonly worstSyncMs: number;
+  /** Null if a slow disk does not delay heartbeats. */
+  readonly heartbeatMs: number | null;
+  readonly electionMs: number | null;
+}
+
+export interface Bootstrap {
+  /** Whether the server creates the cluster by itself, or only together with other empty servers. */
+  readonly isAlone: boolean;
+  /** How to make it join instead. This continues the sentence "… keep the server from starting". */
+  readonly remedy: string;
+}
+
+/** Describes a program that reads flags and configuration files in the usual way, apart from `differences`. */
+export function serverProgram(name: string, differences: Partial<ServerProgram>): ServerProgram {
+  return {
+    name,
+    subcommand: null,
+    script: null,
+    variablePrefix: null,
+    configFiles: 'merged',
+    hasPriorityInPod: false,
+    addImpliedSettings: () => {},
+    ...differences,
+  };
+}
+
+/** Returns the value of the first of `names` that is set and not empty. */
+export function firstSetting(settings: ReadonlyMap<string, string>, ...names: readonly string[]): string | null {
+  return names.map((name) => settings.get(name) ?? '').find((value) => value !== '') ?? null;
+}

@@ -1,0 +1,41 @@
+import { type HostRules, type ServerProfile, serverProgram } from '../../model/host-rules.ts';
+
+const server: ServerProfile = {
+  kind: 'native',
+  programs: [
+    serverProgram('raft-inspector', {
+      subcommand: 'start',
+      script: /(?:^|\/)raft-inspector\/(?:bin|dist)\/\S+\.js$/,
+      configFiles: 'self-contained',
+    }),
+  ],
+  isLibrary: true,
+  account: null,
+  usualDataDirs: [],
+  usualPorts: [],
+  logDirectory: null,
+  wrongModeEffect: null,
+  caIssuesServerCertificate: true,
+  timing: { wantedSyncMs: 10, worstSyncMs: 100, heartbeatMs: 100, electionMs: 1000 },
+};
+
+export const host: HostRules = {
+  servers: [server],
+  settingNames: {
+    name: ['id'],
+    addresses: ['advertise'],
+    clientAddresses: ['advertise', 'listen'],
+    clientListeners: ['listen'],
+    ca: ['ca'],
+    cert: ['cert'],
+    key: ['key'],
+  },
+  switches: [],
+  addNestedSettings(settings, document) {
+    // The file lists the other members too, but `member` is this one.
+    for (const [name, value] of document.readBlock('member')) if (!settings.has(name)) settings.set(name, value);
+    for (const [name, value] of document.readBlock('tls', ['ca', 'cert', 'key'])) settings.set(name, value);
+  },
+  bootstrap: () => null,
+  identify: async () => server,
+};

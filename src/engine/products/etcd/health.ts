@@ -1,0 +1,61 @@
+import type { HealthRules, Vitals } from '../../live/health-rules.ts';
+import { shellQuote } from '../../model/shell-quote.ts';
+
+export const health: HealthRules = {
+  waitsForEveryEndpoint: true,
+  parseVitals,
+  privilegedUser: 'a user with the root role in ETCDCTL_USER',
+  versionQuery: { argument: '--version', pattern: /etcd Version: (\d+\.\d+\.\d+\S*)/ },
+  certificateNamesHost: true,
+  addsMemberWhileOneIsDown: false,
+  joinsNewerCluster: false,
+  singleLearner: {
+    since: '3.4',
+    addVoterCommand: (name, address) =>
+      `env ETCDCTL_API=3 etcdctl member add ${shellQuote(name)} --peer-urls=${shellQuote(address)}`,
+  },
+};
+
+/** With fewer writes than this, the 99th percentile means nothing. */
+const ENOUGH_WRITES = 20;
+
+interface Sample {
+  readonly name: string;
+  readonly labels: Readonly<Record<string, string>>;
+  readonly value: number;
+}
+
+function parseVitals(metrics: string): Vitals | null {
+  const samples = metrics.split('\n').flatMap(parseSample);
+  const named = (wanted: string): Sample[] => samples.filter(({ name }) => name === wanted);
+  const member = named('etcd_server_id')[0]?.labels['server_id'];
+  if (member === undefined) return null;
+  return {
+    member,
+    syncMs: percentile99Ms(named('etcd_disk_wal_fsync_duration_seconds_bucket')),
+    cutOff: named('etcd_network_active_peers').flatMap(({ labels, value }) =>
+      value < 1 ? [labels['Remote'] ?? ''] : [],
+    ),
+    openFiles: named('process_open_fds')[0]?.value ?? null,
+    maxFiles: named('process_max_fds')[0]?.value ?? null,
+    leaderChanges: named('etcd_server_leader_changes_seen_total')[0]?.value ?? null,
+  };
+}
+
+/** Returns the upper bound of the histogram bucket that holds the 99th percentile. */
+function percentile99Ms(buckets: readonly Sample[]): number | null {
+  const sorted = buckets
+    .map(({ labels, value }) => ({ bound: labels['le'] === '+Inf' ? Infinity : Number(labels['le']), value }))
+    .toSorted((a, b) => a.bound - b.bound);
+  const count = sorted.at(-1)?.value ?? 0;
+  if (count < ENOUGH_WRITES) return null;
+  return (sorted.find(({ value }) => value >= 0.99 * count)?.bound ?? Infinity) * 1000;
+}
+
+/** Parses `name{label="value",...} 12`. @see https://prometheus.io/docs/instrumenting/exposition_formats */
+function parseSample(line: string): Sample[] {
+  const [, name, labels = '', value] = /^(\w+)(?:\{([^}]*)\})? (\S+)$/.exec(line) ?? [];
+  if (name === undefined || !/^(?:etcd_|process_)/.test(name)) return [];
+  const pairs = [...labels.matchAll(/(\w+)="([^"]*)"/g)].map(([, key = '', text = '']) => [key, text] as const);
+  return [{ name, labels: Object.fromEntries(pairs), value: Number(value) }];
+}

@@ -1,0 +1,104 @@
+import {
+  type Bootstrap,
+  firstSetting,
+  type HostRules,
+  type ServerProfile,
+  type ServerProgram,
+  serverProgram,
+} from '../../model/host-rules.ts';
+
+const QUOTA = 'quota-backend-bytes';
+/** Settings that show a configuration file to be etcd's. */
+const OWN_SETTINGS = ['initial-cluster', 'initial-advertise-peer-urls', 'listen-peer-urls', 'listen-client-urls'];
+
+const program = serverProgram('etcd', {
+  variablePrefix: 'ETCD_',
+  configFiles: 'exclusive', // server/etcdmain/config.go
+  hasPriorityInPod: true,
+  addImpliedSettings(settings, { hasWorkingDirectory }) {
+    if (hasWorkingDirectory && firstSetting(settings, 'data-dir') === null)
+      settings.set('data-dir', `${firstSetting(settings, 'name') ?? 'default'}.etcd`);
+  },
+});
+
+/** k3s and RKE2 run etcd below their own data directory, and pass flags to it with `--etcd-arg`. */
+function rancherProgram(name: string): ServerProgram {
+  return serverProgram(name, {
+    subcommand: 'server',
+    addImpliedSettings(settings, { flags }) {
+      settings.set('data-dir', `${firstSetting(settings, 'data-dir') ?? `/var/lib/rancher/${name}`}/server/db/etcd`);
+      for (const flag of flags)
+        if (flag.name === 'etcd-arg' && flag.value.startsWith(`${QUOTA}=`))
+          settings.set(QUOTA, flag.value.slice(QUOTA.length + 1));
+    },
+  });
+}
+
+const server: ServerProfile = {
+  kind: 'etcd',
+  programs: [program, rancherProgram('k3s'), rancherProgram('rke2')],
+  isLibrary: false,
+  account: 'etcd',
+  usualDataDirs: [
+    '/var/lib/etcd',
+    '/var/lib/etcd/default',
+    '/var/lib/etcd/default.etcd',
+    '/var/lib/rancher/k3s/server/db/etcd',
+    '/var/lib/rancher/rke2/server/db/etcd',
+  ],
+  usualPorts: [2379, 2380],
+  logDirectory: 'member/wal',
+  // CHANGELOG-3.4.md: 3.4.10 exits on any other mode, and 3.4.13 and newer only log a warning.
+  wrongModeEffect: 'etcd 3.4.10 to 3.4.12 does not start on it',
+  // The CA of the client port verifies clients. The server's certificate may come from another one.
+  caIssuesServerCertificate: false,
+  // etcd's defaults, and the sync time that its tuning guide and FAQ ask for.
+  timing: { wantedSyncMs: 10, worstSyncMs: 100, heartbeatMs: 100, electionMs: 1000 },
+};
+
+function bootstrap(settings: ReadonlyMap<string, string>, programName: string | undefined): Bootstrap | null {
+  if (settings.get('cluster-init') === 'true')
+    return { isAlone: true, remedy: ', and remove cluster-init from its settings' };
+  const applies =
+    programName === undefined ? firstSetting(settings, ...OWN_SETTINGS) !== null : programName === program.name;
+  if (!applies || settings.get('initial-cluster-state') === 'existing') return null;
+  const names = (settings.get('initial-cluster') ?? '').split(',').map((entry) => entry.split('=')[0]);
+  return {
+    isAlone: new Set(names).size === 1 && firstSetting(settings, 'discovery', 'discovery-srv') === null,
+    remedy:
+      '. Add it with "member add", and give it the --initial-cluster and --initial-cluster-state=existing ' +
+      'that this prints',
+  };
+}
+
+export const host: HostRules = {
+  servers: [server],
+  settingNames: {
+    name: ['name'],
+    walDir: ['wal-dir'],
+    addresses: ['advertise-client-urls', 'initial-advertise-peer-urls'],
+    clientAddresses: ['advertise-client-urls', 'listen-client-urls'],
+    peerAddresses: ['initial-advertise-peer-urls', 'listen-peer-urls'],
+    clientListeners: ['listen-client-urls', 'advertise-client-urls'],
+    peerListeners: ['listen-peer-urls', 'initial-advertise-peer-urls'],
+    advertisedClientUrls: ['advertise-client-urls'],
+    advertisedPeerUrls: ['initial-advertise-peer-urls'],
+    clientCa: ['trusted-ca-file'],
+    ca: ['ca-file'],
+    cert: ['cert-file'],
+    key: ['key-file'],
+    peerCa: ['peer-trusted-ca-file'],
+    peerCert: ['peer-cert-file'],
+    peerKey: ['peer-key-file'],
+    quotaBytes: [QUOTA],
+    heartbeatMs: ['heartbeat-interval'],
+    electionMs: ['election-timeout'],
+  },
+  switches: ['cluster-init'],
+  addNestedSettings(settings, document) {
+    for (const [name, value] of document.readBlock('client-transport-security')) settings.set(name, value);
+    for (const [name, value] of document.readBlock('peer-transport-security')) settings.set(`peer-${name}`, value);
+  },
+  bootstrap,
+  identify: async () => server,
+};

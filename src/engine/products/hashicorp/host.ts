@@ -1,0 +1,117 @@
+import path from 'node:path';
+import { UsageError } from '../../errors.ts';
+import {
+  type Bootstrap,
+  type ConfigurationDocument,
+  firstSetting,
+  type HostRules,
+  type ServerProfile,
+  serverProgram,
+  type Settings,
+} from '../../model/host-rules.ts';
+import { isRecord } from '../../model/is-record.ts';
+
+/** Any other program that is built on hashicorp/raft. */
+const other: ServerProfile = {
+  kind: 'hashicorp',
+  programs: [
+    serverProgram('rqlited', {
+      addImpliedSettings: (settings, { words }) => settings.set('data-dir', words.at(-1) ?? ''),
+    }),
+  ],
+  isLibrary: false,
+  account: null,
+  usualDataDirs: [],
+  usualPorts: [],
+  logDirectory: null,
+  wrongModeEffect: null,
+  caIssuesServerCertificate: true,
+  // hashicorp/raft sends heartbeats independently of writes, so a slow disk only makes writes slow.
+  timing: { wantedSyncMs: 50, worstSyncMs: 500, heartbeatMs: null, electionMs: null },
+};
+
+const consul: ServerProfile = {
+  ...other,
+  kind: 'consul',
+  programs: [serverProgram('consul', { subcommand: 'agent' })],
+  account: 'consul',
+  usualDataDirs: ['/opt/consul', '/var/lib/consul'],
+  usualPorts: [8300, 8301, 8500],
+};
+
+const nomad: ServerProfile = {
+  ...other,
+  kind: 'nomad',
+  programs: [serverProgram('nomad', { subcommand: 'agent' })],
+  account: 'nomad',
+  usualDataDirs: ['/opt/nomad/data', '/var/lib/nomad'],
+  usualPorts: [4646, 4647, 4648],
+};
+
+const vault: ServerProfile = {
+  ...other,
+  kind: 'vault',
+  programs: [
+    serverProgram('vault', {
+      subcommand: 'server',
+      addImpliedSettings(settings, { environment }) {
+        const raftPath = firstSetting(environment, 'VAULT_RAFT_PATH');
+        if (raftPath !== null) settings.set('data-dir', raftPath);
+      },
+    }),
+  ],
+  account: 'vault',
+  usualDataDirs: ['/opt/vault/data'],
+  usualPorts: [8200, 8201],
+};
+
+function addNestedSettings(settings: Settings, document: ConfigurationDocument): void {
+  // Nomad's server block has its own data_dir if the server's data is not below the agent's.
+  for (const [name, value] of document.readBlock('server', ['data-dir', 'bootstrap-expect'])) settings.set(name, value);
+  for (const name of ['backend', 'storage']) addVaultStorage(settings, document.content[name], document.file);
+}
+
+/** @throws {UsageError} When Vault uses another storage than Raft, so that this host has no data to read. */
+function addVaultStorage(settings: Settings, block: unknown, file: string): void {
+  const storage: unknown = Array.isArray(block) ? block[0] : block;
+  if (!isRecord(storage)) return;
+  const raft: unknown = Array.isArray(storage['raft']) ? storage['raft'][0] : storage['raft'];
+  if (!isRecord(raft))
+    throw new UsageError(
+      `${file} keeps the data in storage "${Object.keys(storage)[0]}", which is not Raft storage`,
+      'Look at the store that it names; for Consul, name the data directory of Consul',
+    );
+  if (typeof raft['path'] === 'string') settings.set('data-dir', raft['path']);
+  if (typeof raft['node_id'] === 'string') settings.set('name', raft['node_id']);
+}
+
+function bootstrap(settings: ReadonlyMap<string, string>): Bootstrap | null {
+  if (settings.get('bootstrap') === 'true')
+    return { isAlone: true, remedy: ', and remove bootstrap from its settings' };
+  const expected = Number(settings.get('bootstrap-expect') ?? 0);
+  return expected > 0 ? { isAlone: expected === 1, remedy: ', and remove bootstrap_expect from its settings' } : null;
+}
+
+async function identify(dataDir: string): Promise<ServerProfile> {
+  const { isVault, markedProgram } = await import('./disk/program.ts');
+  if (isVault(dataDir)) return vault;
+  const server = path.join(dataDir, 'server');
+  const marked = markedProgram(path.join(server, 'raft'), server) ?? markedProgram(path.join(dataDir, 'raft'), dataDir);
+  return marked === null ? other : { consul, nomad }[marked];
+}
+
+export const host: HostRules = {
+  servers: [consul, nomad, vault, other],
+  settingNames: {
+    name: ['node-name', 'node', 'node-id'],
+    addresses: ['advertise', 'advertise-addr', 'cluster-addr', 'bind-addr'],
+    peerAddresses: ['cluster-addr'],
+    ca: ['ca-file'],
+    cert: ['cert-file'],
+    key: ['key-file'],
+  },
+  switches: ['bootstrap'],
+  addNestedSettings,
+  bootstrap,
+  identify,
+};
