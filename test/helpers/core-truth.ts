@@ -7,7 +7,7 @@ import {
 } from '../../src/engine/raft/core/configuration.ts';
 import type { Entry } from '../../src/engine/raft/core/entry.ts';
 import type { Input } from '../../src/engine/raft/core/input.ts';
-import { violationsBetween, violationsOf } from '../../src/engine/raft/core/invariants.ts';
+import { violationsBetween, violationsOf } from './core-invariants.ts';
 import { termAt } from '../../src/engine/raft/core/log.ts';
 import type { Message } from '../../src/engine/raft/core/message.ts';
 import type { Ready, Write } from '../../src/engine/raft/core/ready.ts';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { KvMachine } from '../../src/engine/raft/machines/kv/kv-machine.ts';
+import { KvMachine } from '../../src/engine/raft/machines/kv/kv-program.ts';
 import {
   decodeKvResult,
   encodeKvCommand,

@@ -1,4 +1,4 @@
-import { KvMachine, type KvMachineOptions } from '../../src/engine/raft/machines/kv/kv-machine.ts';
+import { KvMachine, type KvMachineOptions } from '../../src/engine/raft/machines/kv/kv-program.ts';
 import { FAST, type Settings } from '../../src/engine/raft/core/settings.ts';
 import { NEWEST_FEATURE_LEVEL, type Configuration } from '../../src/engine/raft/core/configuration.ts';
 import { VirtualTime, HostClock } from './virtual-time.ts';

@@ -5,7 +5,7 @@ import { NodeDisk } from '../../src/engine/raft/adapters/node-disk.ts';
 import type { Configuration } from '../../src/engine/raft/core/configuration.ts';
 import { encodeConfiguration } from '../../src/engine/raft/core/configuration.ts';
 import type { Entry, HardState } from '../../src/engine/raft/core/entry.ts';
-import { KvMachine } from '../../src/engine/raft/machines/kv/kv-machine.ts';
+import { KvMachine } from '../../src/engine/raft/machines/kv/kv-program.ts';
 import { encodeKvCommand } from '../../src/engine/raft/native/kv-command.ts';
 import { encodeSessionCall } from '../../src/engine/raft/native/session-call.ts';
 import type { SessionCall } from '../../src/engine/raft/ports/session.ts';

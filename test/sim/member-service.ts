@@ -5,7 +5,7 @@ import { METHODS } from '../../src/engine/raft/adapters/grpc/client-methods.ts';
 import { toFailure } from '../../src/engine/raft/adapters/grpc/failure.ts';
 import type { CallError, NodeApi } from '../../src/engine/raft/ports/node-api.ts';
 import type { Cluster } from './cluster.ts';
-import { answerQuery } from '../../src/engine/raft/adapters/grpc/streamed-calls.ts';
+import { answerQuery } from '../../src/engine/raft/adapters/grpc-service.ts';
 
 /**
  * What a member answers to the shipped client. The real service reads the clock and sets timers of its own, so this one

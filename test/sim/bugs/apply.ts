@@ -74,7 +74,7 @@ export const APPLY_BUGS: PlantedBugs = {
     what: 'the last write of a turn is given to the core again',
     edits: [
       edit(
-        'runtime/proposal-queue.ts',
+        'runtime/proposals.ts',
         'this.waiting = this.waiting.slice(taken);',
         'this.waiting = taken > 1 ? this.waiting.slice(taken - 1) : this.waiting.slice(taken);',
       ),
@@ -86,7 +86,7 @@ export const APPLY_BUGS: PlantedBugs = {
   },
   'puts-what-nobody-waits-for': {
     what: 'writes whose caller has gone are given to the core',
-    edits: [edit('runtime/proposal-queue.ts', 'if (isAwaited(proposal.id)) {', 'if (isAwaited !== undefined) {')],
+    edits: [edit('runtime/proposals.ts', 'if (isAwaited(proposal.id)) {', 'if (isAwaited !== undefined) {')],
   },
   'loses-every-seventh-event': {
     what: 'a watch misses every seventh change',

@@ -115,11 +115,11 @@ export const ELECTION_BUGS: PlantedBugs = {
   },
   'ignores-higher-terms-in-answers': {
     what: 'a leader ignores a higher term in the answers to it',
-    edits: [edit('core/dispatch.ts', '      : becomeFollower(state, message.term, null, out);', '      : state;')],
+    edits: [edit('core/step.ts', '      : becomeFollower(state, message.term, null, out);', '      : state;')],
   },
   'leads-without-a-quorum': {
     what: 'a leader that no quorum answers goes on leading',
-    edits: [edit('core/tick.ts', 'if (!hasContact(next, leading) || ', 'if (')],
+    edits: [edit('core/step.ts', 'if (!hasContact(next, leading) || ', 'if (')],
   },
   'keeps-its-timeout': {
     what: 'draws its election timeout once and not anew at each reset',
@@ -133,12 +133,12 @@ export const ELECTION_BUGS: PlantedBugs = {
   },
   'leads-with-a-hanging-disk': {
     what: 'a leader whose disk hangs goes on leading',
-    edits: [edit('core/tick.ts', '|| isDiskStalled(next) ||', '||')],
+    edits: [edit('core/step.ts', '|| isDiskStalled(next) ||', '||')],
   },
   'leads-without-applying': {
     what: 'a leader whose state machine hangs goes on leading',
     edits: [
-      edit('core/tick.ts', '|| isApplyStalled(next))\n    return becomeFollower', ')\n    return becomeFollower'),
+      edit('core/step.ts', '|| isApplyStalled(next))\n    return becomeFollower', ')\n    return becomeFollower'),
     ],
   },
   'counts-its-vote-early': {

@@ -106,7 +106,7 @@ export const LOG_BUGS: PlantedBugs = {
   },
   'never-asks-again': {
     what: 'an append without an answer is never sent again',
-    edits: [edit('core/tick.ts', 'return retryPeers(next, out);', 'return next;')],
+    edits: [edit('core/step.ts', 'return retryPeers(next, out);', 'return next;')],
   },
   'trusts-a-member-with-an-older-disk': {
     what: 'a member that lost what it had acknowledged still counts',
@@ -117,7 +117,7 @@ export const LOG_BUGS: PlantedBugs = {
         'if (answer.round < 0)',
       ),
       edit('core/heartbeat.ts', 'return answer.round > before.incarnationRound', 'return answer.round < 0'),
-      edit('core/append-replies.ts', 'return answer.number > peer.matchNumber', 'return answer.number < 0'),
+      edit('core/heartbeat.ts', 'return answer.number > peer.matchNumber', 'return answer.number < 0'),
     ],
   },
 };

@@ -90,8 +90,6 @@ export const MEMBERSHIP_BUGS: PlantedBugs = {
   },
   'writes-during-a-transfer': {
     what: 'takes writes while it hands leadership over',
-    edits: [
-      edit('core/proposals.ts', 'return state.leading.transfer === null ? null :', 'return state.term > 0 ? null :'),
-    ],
+    edits: [edit('core/step.ts', 'return state.leading.transfer === null ? null :', 'return state.term > 0 ? null :')],
   },
 };

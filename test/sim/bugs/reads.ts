@@ -36,7 +36,7 @@ export const READ_BUGS: PlantedBugs = {
   },
   'reads-by-an-older-answer': {
     what: 'a follower answers a read by what the leader said before it arrived',
-    edits: [edit('core/follower-reads.ts', '    answer.id < asked.firstAttempt ||\n', '')],
+    edits: [edit('core/reads.ts', '    answer.id < asked.firstAttempt ||\n', '')],
   },
   'reuses-question-numbers': {
     what: 'numbers its questions to the leader from 1 again after a restart',

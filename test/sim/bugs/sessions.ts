@@ -21,7 +21,7 @@ export const SESSION_BUGS: PlantedBugs = {
   },
   'raises-the-level-early': {
     what: 'raises the feature level while an old member remains',
-    edits: [edit('runtime/peer-levels.ts', 'if (old.length === 0) return;', 'return;')],
+    edits: [edit('runtime/node.ts', 'if (old.length === 0) return;', 'return;')],
   },
   'writes-increments-early': {
     what: 'writes increments before the feature level allows them',

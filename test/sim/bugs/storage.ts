@@ -31,7 +31,7 @@ export const STORAGE_BUGS: PlantedBugs = {
     what: 'the cut of a second write is lost when two writes become one',
     edits: [
       edit(
-        'runtime/merge-writes.ts',
+        'runtime/write-queue.ts',
         'earlier(first.truncateFrom, second.truncateFrom) : first',
         'first.truncateFrom : first',
       ),
@@ -41,7 +41,7 @@ export const STORAGE_BUGS: PlantedBugs = {
     what: 'entries and the cut that takes them back become one write',
     edits: [
       edit(
-        'runtime/merge-writes.ts',
+        'runtime/write-queue.ts',
         'if (second.truncateFrom !== null && last !== undefined && second.truncateFrom <= last) return null;',
         '',
       ),
@@ -49,7 +49,7 @@ export const STORAGE_BUGS: PlantedBugs = {
   },
   'applies-what-is-not-stored': {
     what: 'applies entries that the own disk does not hold yet',
-    edits: [edit('runtime/node.ts', 'Math.min(driver.state.commit, driver.state.disk.durable)', 'driver.state.commit')],
+    edits: [edit('runtime/node.ts', 'applicableIndex(driver.state)', 'driver.state.commit')],
   },
   'counts-no-starts': {
     what: 'a restart is not told apart from the life before',

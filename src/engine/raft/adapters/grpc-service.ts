@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import type {
   sendUnaryData,
   ServerDuplexStream,
@@ -8,15 +9,15 @@ import type {
 } from '@grpc/grpc-js';
 import { CallError, type NodeApi } from '../ports/node-api.ts';
 import type * as wire from './generated/raft_inspector/v1/client.ts';
+import type { ReadSnapshotResponse } from './generated/raft_inspector/v1/client.ts';
 import { toBuffer, toPlain } from './grpc/bytes.ts';
 import { CallGuard, type CallGuardOptions, type Permit } from './grpc/call-guard.ts';
-import { CallStream } from './grpc/call-stream.ts';
-import { decodeChange, encodeStatus } from './grpc/client-codec.ts';
+import { CallStream, type StreamedCalls } from './grpc/call-stream.ts';
+import { decodeChange, encodeStatus, decodeLevel } from './grpc/client-codec.ts';
 import { METHODS, type ClientMethod } from './grpc/client-methods.ts';
 import { toStatus } from './grpc/failure.ts';
 import { LIMITS } from './grpc/limits.ts';
-import { sendSnapshot } from './grpc/snapshot-download.ts';
-import { answerQuery, decodeRequest, streamedProposals, streamedQueries } from './grpc/streamed-calls.ts';
+import { crc32c } from '../native/crc32c.ts';
 
 /** Events waiting for a slow watcher; past it the watch ends and the client resumes from the last index it saw. */
 const MAX_WATCH_BACKLOG = 1_024;
@@ -236,5 +237,90 @@ function definitionOf(method: ClientMethod<unknown, unknown>): ServiceDefinition
     requestDeserialize: (bytes: Buffer) => bytes, // decoded where a failure can be told as what it is
     responseSerialize: (message: unknown) => toBuffer(method.response.encode(message).finish()),
     responseDeserialize: (bytes: Buffer) => method.response.decode(toPlain(bytes)),
+  };
+}
+
+/**
+ * Sends a file in pieces of `pieceBytes` (the last is shorter), no faster than the client takes them. Stops when it
+ * hangs up or the call is ended.
+ */
+async function sendSnapshot(
+  call: ServerWritableStream<Buffer, ReadSnapshotResponse>,
+  content: AsyncIterable<Uint8Array>,
+  pieceBytes: number,
+): Promise<void> {
+  const hangUp = new AbortController();
+  for (const event of ['cancelled', 'error']) call.once(event, () => hangUp.abort());
+  let held: Uint8Array[] = [];
+  let heldBytes = 0;
+  const send = async (piece: Uint8Array): Promise<void> => {
+    if (!hangUp.signal.aborted && !call.write({ content: piece, crc32c: crc32c(piece) }))
+      await once(call, 'drain', { signal: hangUp.signal }).catch(() => undefined);
+  };
+  for await (const chunk of content) {
+    let rest = chunk;
+    while (heldBytes + rest.length >= pieceBytes) {
+      const cut = pieceBytes - heldBytes;
+      await send(Buffer.concat([...held, rest.subarray(0, cut)]));
+      if (hangUp.signal.aborted) return;
+      rest = rest.subarray(cut);
+      [held, heldBytes] = [[], 0];
+    }
+    if (rest.length > 0) held.push(rest);
+    heldBytes += rest.length;
+  }
+  if (heldBytes > 0) await send(Buffer.concat(held));
+}
+
+/** @throws {CallError} `bad-request` when the bytes are no such message. */
+function decodeRequest<Request>(method: ClientMethod<Request, unknown>, bytes: Buffer): Request {
+  try {
+    return method.request.decode(toPlain(bytes));
+  } catch (error) {
+    const problem = error instanceof Error ? error.message : 'malformed';
+    throw new CallError('failed', 'bad-request', `not a request of this protocol: ${problem}`);
+  }
+}
+
+function streamedProposals(
+  guard: CallGuard,
+  api: () => NodeApi,
+): StreamedCalls<wire.StreamProposal, wire.ProposeResponse> {
+  return {
+    effect: 'possible',
+    perTurn: Infinity,
+    decode(bytes) {
+      const { header, proposals } = decodeRequest(METHODS.proposeStream, bytes);
+      return { header, calls: proposals };
+    },
+    judge: (permit, { command, session }) => guard.judgeProposal(permit, command, session),
+    answer: ({ command, deadlineMs: timeoutMs, session, traceparent }, { caller }) =>
+      guard.byDeadline(api().propose(command, { timeoutMs, session, caller, traceparent }), timeoutMs, 'possible'),
+  };
+}
+
+function streamedQueries(guard: CallGuard, api: () => NodeApi): StreamedCalls<wire.StreamQuery, wire.QueryResponse> {
+  return {
+    effect: 'none',
+    perTurn: 32,
+    decode(bytes) {
+      const { header, queries } = decodeRequest(METHODS.queryStream, bytes);
+      return { header, calls: queries };
+    },
+    judge: (permit: Permit, { request }) => guard.judge(permit, 'query', request),
+    answer: (query) => answerQuery(api(), query, query.deadlineMs),
+  };
+}
+
+export async function answerQuery(
+  api: NodeApi,
+  { request, level }: Pick<wire.QueryRequest, 'request' | 'level'>,
+  timeoutMs: number,
+): Promise<wire.QueryResponse> {
+  const { index, result, leaderContactMs } = await api.query(request, { level: decodeLevel(level), timeoutMs });
+  return {
+    index,
+    result,
+    leaderContactMs: leaderContactMs === null ? undefined : Math.max(0, Math.round(leaderContactMs)),
   };
 }

@@ -7,17 +7,14 @@ import type { LogIndex, MemberId, Term } from '../core/types.ts';
 import type { SessionCall } from '../ports/session.ts';
 import { CallError, type NodeStatus, type ReadLevel, type ReadToken } from '../ports/node-api.ts';
 import { AddressBook, type Answered } from './address-book.ts';
-import { type RaftClientOptions, tokenSource } from './client-options.ts';
 import { checkLineageId } from './lineage-check.ts';
-import { Link, type LinkContext } from './link.ts';
+import { Link, type LinkContext, type Connect } from './link.ts';
 import type { Done } from './call-pipe.ts';
 import { afterDoubtfulChange, afterDoubtfulCommand, Deadline, mayRetry, withRetries, type Verdict } from './retry.ts';
 import { ClientSession, ofLeader } from './session.ts';
-import { downloadFrom } from './snapshot-download.ts';
 import { realTiming, type Timing } from './timing.ts';
 import { watchFrom, type WatchOptions } from './watch.ts';
-
-export type { RaftClientOptions };
+import { crc32c } from '../native/crc32c.ts';
 
 const ATTEMPT_MS = 1_000;
 
@@ -380,5 +377,75 @@ export class RaftClient {
     if (lineage === null || index <= (this.token?.index ?? 0)) return;
     const { generation, lineageId } = lineage;
     this.token = { generation, index, ...(lineageId ? { lineageId } : {}) };
+  }
+}
+
+export interface RaftClientOptions {
+  /** `host:port` of some members; the others are learned. */
+  readonly endpoints: readonly string[];
+  /** Exactly one of `tls` and `insecureLoopback`. */
+  readonly tls?: TlsMaterial | undefined;
+  readonly insecureLoopback?: boolean | undefined;
+  /** For members that ask for a token. A function is called for every call, so that it can hand out a renewed one. */
+  readonly token?: string | (() => string | undefined) | undefined;
+  /** Cluster that must answer; default: that of the first answer. */
+  readonly clusterId?: string | undefined;
+  /** How this client calls itself. Default `client`. */
+  readonly name?: string | undefined;
+  /** Where a member is really dialled, when not at its address; `id` null for a given endpoint. */
+  readonly dial?: ((id: MemberId | null, address: string) => string) | undefined;
+  /**
+   * Longest wait for one member to answer a status or a read, in milliseconds, while others could be asked. Default: 1000,
+   * or an eighth of the call's time.
+   */
+  readonly attemptMs?: number | undefined;
+  readonly pace?: Timing | undefined;
+  /** What carries the calls. Default: gRPC. */
+  readonly connect?: Connect | undefined;
+  /**
+   * Commands are done once, however often they have to be sent: an unknown outcome is asked for again, in a session that
+   * the cluster keeps. Needs feature level 2. Default: no, and an unknown outcome is passed on.
+   */
+  readonly exactlyOnce?: boolean | undefined;
+  /** For a member's HTTP gateway: `mayCall` has already judged the real caller. It needs a member's certificate. */
+  readonly isJudged?: boolean | undefined;
+}
+
+/** A function that fails or is async must end the call as a CallError, so that earlier attempts are still accounted for. */
+function tokenSource({ token }: RaftClientOptions): () => string | undefined {
+  return () => {
+    try {
+      const given: unknown = typeof token === 'function' ? token() : token;
+      if (given === undefined || typeof given === 'string') return given;
+      throw new TypeError('it has to return a string, and cannot be async');
+    } catch (error) {
+      throw new CallError('failed', 'not-authorized', `the token function failed: ${String(error)}`);
+    }
+  };
+}
+
+/** The pieces of a snapshot file, each checked against its sum. @throws {CallError} */
+async function* downloadFrom(link: Link, id: string | null, timeoutMs: number): AsyncGenerator<Uint8Array> {
+  const { stream, toError } = link.serverStream(
+    METHODS.readSnapshot,
+    (header) => ({ header, id: id ?? undefined }),
+    Math.max(1, timeoutMs),
+  );
+  let offset = 0;
+  try {
+    for await (const piece of stream as AsyncIterable<{ content: Uint8Array; crc32c: number }>) {
+      if (crc32c(piece.content) !== piece.crc32c)
+        throw new CallError(
+          'failed',
+          'unreachable',
+          `${link.address}: the snapshot was damaged on the way, at byte ${offset}: download it again`,
+        );
+      offset += piece.content.length;
+      yield piece.content;
+    }
+  } catch (error) {
+    throw toError(error);
+  } finally {
+    stream.cancel();
   }
 }

@@ -2,7 +2,7 @@ import { activeConfiguration } from './active-configuration.ts';
 import { hasQuorum, memberOf } from './configuration.ts';
 import { withFields } from './copies.ts';
 import { appendOwn } from './entries.ts';
-import { failReads } from './follower-reads.ts';
+import { failReads } from './reads.ts';
 import { lastPosition } from './log.ts';
 import type { VoteReply, VoteRequest } from './message.ts';
 import { send, sendAfterWrite, type Outbox } from './outbox.ts';

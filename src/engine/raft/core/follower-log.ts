@@ -1,12 +1,12 @@
 import { withFields } from './copies.ts';
 import { appendEntries, truncateEntries } from './entries.ts';
 import type { Entry } from './entry.ts';
-import { termAt, firstOfTermAt } from './log.ts';
+import { termAt, firstOfTermAt, type Log } from './log.ts';
 import type { AppendReply, AppendRequest } from './message.ts';
-import { refuseOtherHistory } from './other-history.ts';
 import { send, sendAfterWrite, type Outbox } from './outbox.ts';
 import type { RaftState } from './state.ts';
 import type { LogIndex } from './types.ts';
+import { EXIT, InspectorError } from '../../errors.ts';
 
 /** Entries from this term's leader (Raft §5.3, Fig. 2). */
 export function onAppend(state: RaftState, request: AppendRequest, out: Outbox): RaftState {
@@ -95,4 +95,31 @@ function describeConflict(state: RaftState, prevIndex: LogIndex): Extract<Append
     firstIndex: Math.max(firstOfTerm, state.commit + 1),
     lastIndex,
   };
+}
+
+/** The leader holds another entry where this member has committed one. */
+class OtherHistoryError extends InspectorError {
+  readonly code = 'OTHER_HISTORY';
+  readonly exitCode = EXIT.findings;
+
+  constructor(leader: string, index: LogIndex, theirs: number, own: number) {
+    super(
+      `${leader} leads with an entry ${index} of term ${theirs}; this member has committed one of term ${own} there`,
+      'They are two clusters of one name, or one of them runs on a disk that is not its own. ' +
+        'raft-inspector recover compare shows where their logs part',
+    );
+  }
+}
+
+/**
+ * What is committed is the same everywhere, by definition. Where the log of a leader says otherwise, going on would mix
+ * two histories for good.
+ * @throws {OtherHistoryError}
+ */
+function refuseOtherHistory(log: Log, commit: LogIndex, { from, prev, entries }: AppendRequest): void {
+  for (const { index, term } of [prev, ...entries]) {
+    if (index > commit) return;
+    const own = termAt(log, index);
+    if (own !== null && own !== term) throw new OtherHistoryError(from, index, term, own);
+  }
 }

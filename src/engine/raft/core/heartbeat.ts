@@ -1,12 +1,16 @@
-import { forgetMemory } from './amnesia.ts';
-import { noteIncarnation } from './answers.ts';
+import { noteIncarnation, noteAnswer, noteMatch } from './answers.ts';
 import { withFields, withProgress } from './copies.ts';
-import type { Heartbeat, HeartbeatReply } from './message.ts';
+import type { Heartbeat, HeartbeatReply, AppendReply } from './message.ts';
 import { send, type Outbox } from './outbox.ts';
-import { peerOf, withPeer } from './peers.ts';
+import { peerOf, withPeer, toProbe } from './peers.ts';
 import { replicateTo } from './replication.ts';
 import { confirmReads } from './rounds.ts';
 import type { RaftState } from './state.ts';
+import { advanceCommit } from './commit.ts';
+import { lastOfTerm } from './log.ts';
+import type { Progress } from './progress.ts';
+import { tellTransferTarget } from './transfer.ts';
+import type { LogIndex } from './types.ts';
 
 /**
  * A heartbeat of this term's leader. The commit index counts only as far as the leader's messages proved the logs
@@ -59,4 +63,82 @@ export function onHeartbeatReply(state: RaftState, answer: HeartbeatReply, out: 
     return peer === before ? state : replicateTo(withPeer(state, peer), peer.id, out);
   const heard = withPeer(state, withProgress(peer, { answeredRound: answer.round, isHeard: true }));
   return replicateTo(confirmReads(heard, out), peer.id, out);
+}
+
+/** An answer to an append of this term. Stale ones, by message number or process incarnation, change nothing. */
+export function onAppendReply(state: RaftState, answer: AppendReply, out: Outbox): RaftState {
+  const before = peerOf(state, answer.from);
+  if (before === undefined || answer.number <= 0 || answer.number > before.sentNumber) return state;
+  const known = noteIncarnation(state, before, answer.incarnation);
+  if (known === null) return state;
+  const heard = withPeer(state, noteAnswer(known, answer.number));
+  return answer.result.kind === 'stored'
+    ? onStored(heard, answer, answer.result.match, out)
+    : onConflict(heard, answer, answer.result, out);
+}
+
+function onStored(state: RaftState, answer: AppendReply, match: LogIndex, out: Outbox): RaftState {
+  const peer = peerOf(state, answer.from);
+  if (peer === undefined || match > state.log.last) return state;
+  const matched = noteMatch(state, peer, match);
+  const inflight = matched.inflight.filter((message) => message.number > answer.number && message.last > match);
+  const isProgress = match > peer.match || inflight.length < peer.inflight.length;
+  const open: Progress = withProgress(matched, {
+    inflight,
+    inflightBytes: inflight.reduce((sum, message) => sum + message.bytes, 0),
+    activeTick: isProgress ? state.now : matched.activeTick,
+  });
+  // Stored up to `match` also when a snapshot was under way: the log alone is enough again, if it still reaches down
+  // there.
+  const isMet =
+    open.state === 'probe'
+      ? isProgress || (open.probeNumber > 0 && answer.number >= open.probeNumber)
+      : open.state === 'snapshot' && open.match >= state.log.base.index;
+  const flowing: Progress = isMet
+    ? withProgress(toProbe(open, open.match + 1), { state: 'replicate', activeTick: state.now })
+    : open;
+  const committed = advanceCommit(withPeer(state, flowing), out);
+  return replicateTo(tellTransferTarget(committed, out), answer.from, out);
+}
+
+type Conflict = Extract<AppendReply['result'], { kind: 'conflict' }>;
+
+/** The logs do not meet at `prev`: goes back by a whole term at a time (Raft §5.3, end). */
+function onConflict(state: RaftState, answer: AppendReply, conflict: Conflict, out: Outbox): RaftState {
+  const peer = peerOf(state, answer.from);
+  if (peer === undefined || peer.state === 'snapshot') return state;
+  const sent = peer.inflight.find((message) => message.number === answer.number);
+  if (peer.state === 'probe' ? peer.probeNumber === 0 || answer.number < peer.probeNumber : sent === undefined)
+    return state;
+  const prev = sent === undefined ? peer.next - 1 : sent.prev;
+  if (prev <= peer.match || conflict.lastIndex < peer.match) {
+    // It denies what it acknowledged. Asked before that acknowledgement: merely late. Asked afterwards: it lost its
+    // memory.
+    return answer.number > peer.matchNumber
+      ? replicateTo(forgetMemory(state, peer, conflict.lastIndex), peer.id, out)
+      : state;
+  }
+  return replicateTo(withPeer(state, toProbe(peer, meetingPoint(state, prev, conflict))), answer.from, out);
+}
+
+function meetingPoint(state: RaftState, prev: LogIndex, conflict: Conflict): LogIndex {
+  const ours = conflict.conflictTerm === null ? null : lastOfTerm(state.log, conflict.conflictTerm);
+  const wanted = ours !== null && ours >= conflict.firstIndex && ours < prev ? ours + 1 : conflict.firstIndex;
+  return Math.max(1, Math.min(wanted, prev));
+}
+
+/**
+ * A member that shows less than it acknowledged in this term lost part of its disk, or got an older one back. Each
+ * entry it forgot may be one that was committed on its word, so neither its acks nor its votes count again until it is
+ * replaced under a new id. It is still sent the log: one more copy does no harm.
+ */
+function forgetMemory(state: RaftState, peer: Progress, lastIndex: LogIndex): RaftState {
+  const forgotten: Progress = withProgress(toProbe(withProgress(peer, { match: 0 }), lastIndex + 1), {
+    hasAmnesia: true,
+    matchNumber: state.lastNumber,
+    matchRound: state.lastRound,
+    incarnationRound: state.lastRound,
+  });
+  const amnesiacs = state.amnesiacs.includes(peer.id) ? state.amnesiacs : [...state.amnesiacs, peer.id];
+  return withPeer(withFields(state, { amnesiacs }), forgotten);
 }

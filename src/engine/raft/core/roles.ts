@@ -1,8 +1,6 @@
 import { withFields } from './copies.ts';
-import { failReads } from './follower-reads.ts';
+import { failReads, failLeaderReads } from './reads.ts';
 import type { Outbox } from './outbox.ts';
-import { failLeaderReads } from './reads.ts';
-import { nextRandom } from './rng.ts';
 import type { RaftState } from './state.ts';
 import type { MemberId, Term } from './types.ts';
 
@@ -54,4 +52,16 @@ export function becomeFollower(state: RaftState, term: Term, leader: MemberId | 
 export function isInContact(state: RaftState): boolean {
   if (state.role === 'leader' || state.isHeard) return true;
   return state.contactTick !== null && state.now - state.contactTick < state.settings.electionMinTicks;
+}
+
+/**
+ * Chance inside the state: a 32-bit generator (mulberry32), so that equal states draw equal election timeouts.
+ * Spreads elections only; nothing secret is made of it.
+ */
+export function nextRandom(seed: number): { readonly seed: number; readonly value: number } {
+  const next = (seed + 0x6d2b79f5) >>> 0;
+  let mixed = next;
+  mixed = Math.imul(mixed ^ (mixed >>> 15), mixed | 1);
+  mixed ^= mixed + Math.imul(mixed ^ (mixed >>> 7), mixed | 61);
+  return { seed: next, value: (mixed ^ (mixed >>> 14)) >>> 0 };
 }

@@ -99,8 +99,8 @@ export interface Handover {
 
 /**
  * All a member knows. Immutable: a step makes a new one and shares what did not change. Invariants (checked by
- * `invariants.ts`): snapshot, lastApplied <= commit <= last of log; durable <= last of log; `leading` exactly for a
- * leader, `campaign` exactly for a pre-candidate or candidate; term, commit and lastApplied never fall.
+ * `test/helpers/core-invariants.ts`): snapshot, lastApplied <= commit <= last of log; durable <= last of log; `leading`
+ * exactly for a leader, `campaign` exactly for a pre-candidate or candidate; term, commit and lastApplied never fall.
  */
 export interface RaftState {
   readonly id: MemberId;

@@ -1,19 +1,34 @@
 import { advanceCommit } from './commit.ts';
-import { withFields } from './copies.ts';
-import { onDisconnected } from './disconnection.ts';
-import { onMessage } from './dispatch.ts';
-import { countOwnVote } from './election.ts';
+import { withFields, withProgress } from './copies.ts';
+import { countOwnVote, onVoteReply, onVoteRequest, onTimeoutNow, mayCampaign, startPreVote } from './election.ts';
 import type { Input } from './input.ts';
 import { onChange } from './membership.ts';
-import { finish, newOutbox, type Outbox } from './outbox.ts';
-import { onPropose } from './proposals.ts';
-import { onRead } from './reads.ts';
-import type { Step } from './ready.ts';
-import { onSnapshotReceived, onSnapshotSent, onSnapshotTaken, onTrimmed } from './snapshots.ts';
-import type { RaftState } from './state.ts';
-import { onTick } from './tick.ts';
-import { onTransfer, settleHandover } from './transfer.ts';
-import type { LogIndex } from './types.ts';
+import { finish, newOutbox, type Outbox, send, refusal } from './outbox.ts';
+import { onRead, onReadIndexRequest, onReadIndexReply, failReads, retryReads } from './reads.ts';
+import type { Step, Refusal } from './ready.ts';
+import { onSnapshotReceived, onSnapshotSent, onSnapshotTaken, onTrimmed, onSnapshotReply } from './snapshots.ts';
+import type { RaftState, Leading } from './state.ts';
+import { onTransfer, settleHandover, expireTransfer, retryTransfer } from './transfer.ts';
+import type { LogIndex, MemberId } from './types.ts';
+import { activeConfiguration } from './active-configuration.ts';
+import { onAppendReply, onHeartbeat, onHeartbeatReply, refuseHeartbeat } from './heartbeat.ts';
+import { memberOf, hasQuorum } from './configuration.ts';
+import { onAppend, refuseAppend } from './follower-log.ts';
+import type { AppendRequest, Heartbeat, Message, ReadIndexRequest, Removed, TimeoutNow } from './message.ts';
+import { tellOne, wasRemoved } from './removed.ts';
+import { becomeFollower, resetElection } from './roles.ts';
+import { appendEntries } from './entries.ts';
+import type { Entry } from './entry.ts';
+import { bytesBetween } from './log.ts';
+import { replicateToAll, retryPeers } from './replication.ts';
+import { isReachable } from './peers.ts';
+import { broadcastHeartbeat } from './rounds.ts';
+
+/** The other voters may have heard the leader this much later, and refuse until their own shortest timeout is over. */
+const SKEW_TICKS = 2;
+
+/** Counted for each uncommitted entry beside its payload, so that empty commands are bounded too. */
+const ENTRY_OVERHEAD_BYTES = 64;
 
 export { startRaft } from './start.ts';
 
@@ -84,4 +99,247 @@ function onWritten(state: RaftState, write: number, out: Outbox): RaftState {
 function onApplied(state: RaftState, index: LogIndex): RaftState {
   if (index > state.commit) throw new RangeError(`entry ${index} was applied, committed is ${state.commit}`);
   return index > state.lastApplied ? withFields(state, { lastApplied: index, appliedTick: state.now }) : state;
+}
+
+/** A message arrived. What is not for this member, or from one that was removed, changes nothing. */
+export function onMessage(state: RaftState, message: Message, out: Outbox): RaftState {
+  if (message.to !== state.id || message.from === state.id) return state;
+  if (message.kind === 'removed') return onRemoved(state, message, out);
+  if (wasRemoved(state, message.from)) {
+    tellOne(state, message.from, out);
+    return state;
+  }
+  switch (message.kind) {
+    case 'vote':
+      return onVoteRequest(state, message, out);
+    case 'vote-reply':
+      return onVoteReply(state, message, out);
+    case 'append':
+    case 'heartbeat':
+    case 'timeout-now':
+      return fromLeader(state, message, out);
+    case 'read-index':
+      return onReadIndex(state, message, out);
+    case 'append-reply':
+    case 'heartbeat-reply':
+    case 'snapshot-reply':
+    case 'read-index-reply':
+      return onAnswer(state, message, out);
+    default:
+      return message satisfies never;
+  }
+}
+
+function fromLeader(state: RaftState, message: AppendRequest | Heartbeat | TimeoutNow, out: Outbox): RaftState {
+  if (message.term < state.term) {
+    if (message.kind === 'append') refuseAppend(state, message, out);
+    if (message.kind === 'heartbeat') refuseHeartbeat(state, message, out);
+    return state;
+  }
+  // One term has one leader. A second claim is damage or a stranger, and nothing good comes of following it.
+  const isSecondLeader =
+    message.term === state.term &&
+    (state.role === 'leader' || (state.leader !== null && state.leader !== message.from));
+  if (isSecondLeader) return state;
+  const follower = becomeFollower(state, message.term, message.from, out);
+  switch (message.kind) {
+    case 'append':
+      return onAppend(follower, message, out);
+    case 'heartbeat':
+      return onHeartbeat(follower, message, out);
+    case 'timeout-now':
+      return onTimeoutNow(follower, out);
+  }
+}
+
+/**
+ * An answer in a later term ends leadership or candidacy here, when it comes from a member; one of an earlier term is
+ * stale.
+ */
+function onAnswer(
+  state: RaftState,
+  message: Extract<Message, { kind: 'append-reply' | 'heartbeat-reply' | 'snapshot-reply' | 'read-index-reply' }>,
+  out: Outbox,
+): RaftState {
+  if (message.term > state.term)
+    return memberOf(activeConfiguration(state), message.from) === undefined
+      ? state
+      : becomeFollower(state, message.term, null, out);
+  if (message.term < state.term) return state;
+  switch (message.kind) {
+    case 'append-reply':
+      return onAppendReply(state, message, out);
+    case 'heartbeat-reply':
+      return onHeartbeatReply(state, message, out);
+    case 'snapshot-reply':
+      return onSnapshotReply(state, message, out);
+    case 'read-index-reply':
+      return onReadIndexReply(state, message, out);
+  }
+}
+
+function onReadIndex(state: RaftState, request: ReadIndexRequest, out: Outbox): RaftState {
+  if (request.term === state.term) return onReadIndexRequest(state, request, out);
+  if (request.term < state.term)
+    send(out, {
+      kind: 'read-index-reply',
+      from: state.id,
+      to: request.from,
+      term: state.term,
+      id: request.id,
+      index: null,
+    });
+  return state;
+}
+
+/**
+ * Believed unless the own committed log already says better: the removal itself was not sent here (Ongaro thesis
+ * 4.2.3).
+ */
+function onRemoved(state: RaftState, message: Removed, out: Outbox): RaftState {
+  const isBehind = state.commit < message.configurationIndex;
+  if (state.isRemoved || (!isBehind && memberOf(activeConfiguration(state), state.id) !== undefined)) return state;
+  return withFields(becomeFollower(state, state.term, null, out), { isRemoved: true });
+}
+
+/**
+ * Time passes. Messages that arrived meanwhile were given before, so that a member that slept does not campaign against
+ * a leader it can hear.
+ */
+export function onTick(
+  before: RaftState,
+  { ticks, wallClockMs }: Extract<Input, { kind: 'tick' }>,
+  out: Outbox,
+): RaftState {
+  const now = before.now + ticks;
+  const state = withFields(before, {
+    wallClockMs: wallClockMs ?? before.wallClockMs,
+    appliedTick: before.lastApplied === before.commit ? now : before.appliedTick,
+  });
+  const next =
+    state.leading === null ? tickFollower(state, now, ticks, out) : tickLeader(state, state.leading, now, ticks, out);
+  // A commit index that moved without any append is stored once the member is idle: recovery reads it.
+  const { disk } = next;
+  if (
+    next.commit > disk.hardState.commit &&
+    disk.lastWritten === disk.lastWrite &&
+    now - disk.lastWriteTick >= next.settings.heartbeatTicks
+  )
+    out.storeCommit = true;
+  return next;
+}
+
+function tickFollower(state: RaftState, now: number, ticks: number, out: Outbox): RaftState {
+  if (state.isHeard)
+    return retryReads(resetElection(withFields(state, { now, isHeard: false, contactTick: now })), out);
+  // While the own disk is at work (a vote, the last entries) no time is counted: whoever it concerns has not even been
+  // answered.
+  const next: RaftState = withFields(state, {
+    now,
+    electionElapsed: state.electionElapsed + (isWriting(state) ? 0 : ticks),
+  });
+  if (next.electionElapsed < next.electionTimeout || isWriting(next) || isApplyStalled(next))
+    return next.asked === null ? next : retryReads(next, out);
+  if (mayCampaign(next)) return startPreVote(next, out);
+  if (next.isRemoved) return retryReads(resetElection(next), out);
+  // A learner that went on naming a leader would look healthy to watches and probes while it is cut off.
+  const alone = resetElection(withFields(next, { leader: null }));
+  return failReads(alone, 'not-leader', 'the leader is no longer heard', out);
+}
+
+/** To stand now would queue one more write, and a slow disk would never catch up. */
+function isWriting({ disk }: RaftState): boolean {
+  return disk.lastWritten < disk.lastWrite;
+}
+
+function tickLeader(state: RaftState, leading: Leading, now: number, ticks: number, out: Outbox): RaftState {
+  const isAnyHeard = leading.peers.some((peer) => peer.isHeard);
+  const peers = isAnyHeard
+    ? leading.peers.map((peer) => (peer.isHeard ? withProgress(peer, { isHeard: false, contactTick: now }) : peer))
+    : leading.peers;
+  const heartbeatElapsed = leading.heartbeatElapsed + ticks;
+  const loneCommits = heartbeatElapsed < state.settings.heartbeatTicks ? leading.loneCommits : 0;
+  let next: RaftState = withFields(state, { now, leading: { ...leading, peers, heartbeatElapsed, loneCommits } });
+  if (!hasContact(next, leading) || isDiskStalled(next) || isApplyStalled(next))
+    return becomeFollower(next, next.term, null, out);
+  next = expireTransfer(next);
+  if (heartbeatElapsed >= next.settings.heartbeatTicks) {
+    retryTransfer(next, out);
+    next = broadcastHeartbeat(next, out);
+  } else if (leading.isCommitUntold) next = broadcastHeartbeat(next, out);
+  // By the timer of each member: steady commits and reads send heartbeats of their own, and this one is never due.
+  return retryPeers(next, out);
+}
+
+/**
+ * The others would commit forever what this leader can neither store nor answer; without heartbeats one of them takes
+ * over.
+ */
+function isDiskStalled(state: RaftState): boolean {
+  return isWriting(state) && state.now - state.disk.progressTick >= state.settings.maxDiskStallTicks;
+}
+
+/** The same for what it cannot apply: every write would end in doubt. */
+function isApplyStalled(state: RaftState): boolean {
+  return state.lastApplied < state.commit && state.now - state.appliedTick >= state.settings.maxDiskStallTicks;
+}
+
+/** A leader that no quorum answers must not go on as if it led: another may (Ongaro thesis 6.2). */
+function hasContact(state: RaftState, leading: Leading): boolean {
+  if (state.now - leading.sinceTick < state.settings.electionMaxTicks) return true;
+  return hasQuorum(activeConfiguration(state), (voter) => isReachable(state, voter));
+}
+
+/**
+ * A leader whose connection has ended has most likely died. Its followers still wait the shortest election timeout, so
+ * a false alarm costs nothing; but then they stand in turn, not by chance, which is sooner and rarely splits a vote. The next
+ * message of the leader draws a usual timeout again.
+ */
+export function onDisconnected(state: RaftState, from: MemberId): RaftState {
+  if (state.role !== 'follower' || state.leader !== from) return state;
+  const others = activeConfiguration(state).members.filter(({ id, role }) => role === 'voter' && id !== from);
+  const turn = others.findIndex(({ id }) => id === state.id);
+  if (turn < 0) return state;
+  const { electionMinTicks, electionMaxTicks, heartbeatTicks } = state.settings;
+  const electionTimeout = Math.min(electionMinTicks + SKEW_TICKS + turn * heartbeatTicks, electionMaxTicks - 1);
+  return withFields(state, { electionTimeout });
+}
+
+/** Appends what clients ask for; one batch becomes one write. */
+export function onPropose(state: RaftState, input: Extract<Input, { kind: 'propose' }>, out: Outbox): RaftState {
+  const refused = refuseAll(state);
+  if (refused !== null) {
+    for (const { id } of input.proposals) out.proposals.push({ id, kind: 'refused', refusal: refused });
+    return state;
+  }
+  const { last } = state.log;
+  const entries: Entry[] = [];
+  // What the own disk lacks is held in memory, also when the others have committed it: a hanging disk must not fill it.
+  const floor = Math.min(state.commit, state.disk.durable);
+  let uncommitted = bytesBetween(state.log, floor + 1, last + 1) + (last - floor) * ENTRY_OVERHEAD_BYTES;
+  for (const { id, kind, payload } of input.proposals) {
+    const bytes = payload.length + ENTRY_OVERHEAD_BYTES;
+    // With nothing uncommitted even the largest command goes: refusing it would be forever.
+    if (uncommitted > 0 && uncommitted + bytes > state.settings.maxUncommittedBytes) {
+      out.proposals.push({
+        id,
+        kind: 'refused',
+        refusal: refusal(state, 'overloaded', `${uncommitted} bytes wait to be committed already`),
+      });
+      continue;
+    }
+    uncommitted += bytes;
+    const index = last + 1 + entries.length;
+    entries.push({ index, term: state.term, kind, wallClockMs: input.wallClockMs, payload });
+    out.proposals.push({ id, kind: 'accepted', value: { index, term: state.term } });
+  }
+  return entries.length === 0 ? state : replicateToAll(appendEntries(state, entries, out), out);
+}
+
+function refuseAll(state: RaftState): Refusal | null {
+  if (state.leading === null)
+    return state.isRemoved
+      ? refusal(state, 'removed', 'this member was removed from the cluster')
+      : refusal(state, 'not-leader', 'only the leader appends');
+  return state.leading.transfer === null ? null : refusal(state, 'transferring', 'leadership is being handed over');
 }

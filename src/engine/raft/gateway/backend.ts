@@ -6,10 +6,7 @@ import type { RaftClient } from '../client/raft-client.ts';
 import type { Program, Table } from '../machines/table/program.ts';
 import { decodeKvEvents, encodeKvWatch } from '../native/kv-query.ts';
 import type { NodeApi } from '../ports/node-api.ts';
-import { LongPolls } from './long-polls.ts';
-import type { Reading } from './query-fields.ts';
-import { type Rendered, ReplyCache } from './reply-cache.ts';
-import type { Incoming, LeaderContact, Reply } from './route.ts';
+import type { Reading, Incoming, LeaderContact, Reply } from './route.ts';
 
 export const TIMEOUT_MS = 10_000;
 const MAX_WAIT_MS = 600_000;
@@ -179,5 +176,104 @@ export class Backend {
     this.cache.clear();
     this.polls.wakeAll();
     this.watch();
+  }
+}
+
+/** Callers that are answered in one turn of the event loop: heartbeats must get through between them. */
+const WAKES_A_TURN = 64;
+
+/** Callers that wait for a change, by the mark that tells of it. */
+class LongPolls {
+  private readonly waiting = new Map<string, Set<() => void>>();
+  private readonly due: (() => void)[] = [];
+
+  /** Notices changes from now on; `within` waits for one. */
+  expect(mark: string): { within(ms: number, signal: AbortSignal): Promise<void>; forget(): void } {
+    let wake = (): void => undefined;
+    const changed = new Promise<void>((resolve) => (wake = resolve));
+    const waiting = this.waiting.get(mark) ?? new Set();
+    this.waiting.set(mark, waiting.add(wake));
+    return {
+      within: async (ms, signal) => {
+        const timer = setTimeout(() => this.queue(wake), ms);
+        signal.addEventListener('abort', wake, { once: true });
+        await changed;
+        clearTimeout(timer);
+        signal.removeEventListener('abort', wake);
+      },
+      forget: () => {
+        waiting.delete(wake);
+        if (waiting.size === 0 && this.waiting.get(mark) === waiting) this.waiting.delete(mark);
+      },
+    };
+  }
+
+  wake(mark: string): void {
+    for (const wake of this.waiting.get(mark) ?? []) this.queue(wake);
+    this.waiting.delete(mark);
+  }
+
+  wakeAll(): void {
+    for (const mark of this.waiting.keys()) this.wake(mark);
+  }
+
+  private queue(wake: () => void): void {
+    if (this.due.push(wake) === 1) setImmediate(() => this.turn());
+  }
+
+  private turn(): void {
+    for (const wake of this.due.splice(0, WAKES_A_TURN)) wake();
+    if (this.due.length > 0) setImmediate(() => this.turn());
+  }
+}
+
+const MAX_BYTES = 32 * 1024 * 1024;
+/** What a reply costs beside its text, so that many empty ones count too. */
+const OVERHEAD_BYTES = 512;
+
+/** A reply whose body is JSON text already. */
+export type Rendered = Reply & { readonly index: number; readonly body: Buffer };
+
+/** Replies by the mark that tells of their change. Each is rendered once, however many callers want it. */
+class ReplyCache {
+  /** The oldest first. */
+  private readonly byMark = new Map<string, { readonly replies: Map<string, Promise<Rendered>>; bytes: number }>();
+  private bytes = 0;
+
+  get(mark: string, key: string, render: () => Promise<Rendered>): Promise<Rendered> {
+    const group = this.byMark.get(mark) ?? { replies: new Map<string, Promise<Rendered>>(), bytes: 0 };
+    const known = group.replies.get(key);
+    if (known !== undefined) return known;
+    const reply = render();
+    group.replies.set(key, reply);
+    this.byMark.set(mark, group);
+    reply.then(
+      ({ body }) => {
+        if (this.byMark.get(mark) !== group) return;
+        const bytes = body.length + key.length + OVERHEAD_BYTES;
+        group.bytes += bytes;
+        this.bytes += bytes;
+        this.shrink();
+      },
+      () => this.drop(mark),
+    );
+    return reply;
+  }
+
+  drop(mark: string): void {
+    this.bytes -= this.byMark.get(mark)?.bytes ?? 0;
+    this.byMark.delete(mark);
+  }
+
+  clear(): void {
+    this.byMark.clear();
+    this.bytes = 0;
+  }
+
+  private shrink(): void {
+    for (const mark of this.byMark.keys()) {
+      if (this.bytes <= MAX_BYTES) return;
+      this.drop(mark);
+    }
   }
 }

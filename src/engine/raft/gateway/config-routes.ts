@@ -6,8 +6,7 @@ import { valueKey } from '../machines/config/config-program.ts';
 import { whyNotStorable } from '../native/storable-json.ts';
 import { type Backend, markOfRow, type OnBehalf, type View } from './backend.ts';
 import { HttpError } from './http-server.ts';
-import { reading } from './query-fields.ts';
-import { type Incoming, route, type Route } from './route.ts';
+import { reading, type Incoming, route, type Route } from './route.ts';
 
 const ATTEMPTS = 5;
 // Strict: a mistyped condition must not turn into a write without one.

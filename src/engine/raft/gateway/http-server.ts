@@ -1,13 +1,13 @@
 import http from 'node:http';
 import https from 'node:https';
 import type { TLSSocket } from 'node:tls';
+import { z } from 'zod';
 import type { TlsMaterial } from '../adapters/grpc/credentials.ts';
 import { identityOf } from '../adapters/grpc/identity.ts';
 import { RefusedCommandError } from '../client/json-client.ts';
 import type { Caller } from '../ports/caller.ts';
 import { CallError } from '../ports/node-api.ts';
 import { bearerOf } from '../ports/tokens.ts';
-import { openApi } from './open-api.ts';
 import { type LeaderContact, match, type Reply, route, type Route } from './route.ts';
 
 const MAX_BODY_BYTES = 1024 * 1024;
@@ -230,4 +230,35 @@ function describing(routes: readonly Route[]): Route {
   return route('GET', '/v1/openapi.json', 'This description', { query: description.anyQuery, body: null }, () =>
     Promise.resolve({ body: description.document }),
   );
+}
+
+/** Describes routes by their own schemas, so that the description cannot differ from what is taken. */
+function openApi(routes: readonly Route[]): { readonly document: object; readonly anyQuery: z.ZodType } {
+  const paths: Record<string, Record<string, object>> = {};
+  for (const { method, path, summary, query, body } of routes) {
+    const named = path.replace(/[:*](\w+)/g, '{$1}');
+    const { properties = {} } = z.toJSONSchema(query, { io: 'input', unrepresentable: 'any' });
+    const parameters = [
+      ...[...path.matchAll(/[:*](\w+)/g)].map(([, name]) => ({
+        name,
+        in: 'path',
+        required: true,
+        schema: { type: 'string' },
+      })),
+      ...Object.entries(properties).map(([name, schema]) => ({ name, in: 'query', schema })),
+    ];
+    const content = body && {
+      'application/json': { schema: z.toJSONSchema(body, { io: 'input', unrepresentable: 'any' }) },
+    };
+    (paths[named] ??= {})[method.toLowerCase()] = {
+      summary,
+      parameters,
+      ...(content === null ? {} : { requestBody: { content } }),
+      responses: { 200: { description: 'done' }, default: { description: 'why not, as text' } },
+    };
+  }
+  return {
+    document: { openapi: '3.1.0', info: { title: 'raft-inspector gateway', version: '1' }, paths },
+    anyQuery: z.object({}),
+  };
 }

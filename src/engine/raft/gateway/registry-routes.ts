@@ -4,8 +4,7 @@ import type { Check, Instance } from '../machines/registry/registry-program.ts';
 import { serviceKey } from '../machines/registry/registry-program.ts';
 import { type Backend, markOfRow, type View } from './backend.ts';
 import { HttpError } from './http-server.ts';
-import { duration, queryFlag, reading } from './query-fields.ts';
-import { type Incoming, route, type Route } from './route.ts';
+import { duration, queryFlag, reading, type Incoming, route, type Route } from './route.ts';
 
 const inNamespace = {
   ns: z

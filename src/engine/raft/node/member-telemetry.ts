@@ -1,11 +1,113 @@
 import type { NodeObserver } from '../runtime/contract.ts';
-import type { MemberFacts } from '../telemetry/gauges.ts';
+import type { MemberFacts } from '../telemetry/vitals.ts';
 import type { MemberMetrics } from '../telemetry/member-metrics.ts';
 import type { WriteTraces } from '../telemetry/write-traces.ts';
 import type { NodeConfig } from './config.ts';
 import type { Log } from './line-log.ts';
 import { splitAddress, toListenError } from './listen.ts';
-import { MemberLog } from './member-log.ts';
+import type { Input } from '../core/input.ts';
+import type { Ready } from '../core/ready.ts';
+import type { RaftState } from '../core/state.ts';
+import { OTHER_FOUNDERS, SUSPECT_FOUNDERS } from '../adapters/grpc/founders.ts';
+import { BAD_ADDRESS } from '../adapters/grpc/lane.ts';
+import { OTHER_LINEAGE, OTHER_MACHINE } from '../adapters/grpc/peer-match.ts';
+
+const QUIET_MS = 10_000;
+const MAX_KINDS = 256;
+/** What a rule alone would not tell. */
+const SAYINGS: Readonly<Record<string, string>> = {
+  [BAD_ADDRESS]: 'the address of this peer cannot be dialled. Correct it with raft-inspector member update',
+  [OTHER_FOUNDERS]:
+    'refused: the two were set up with other initialMembers, and would be two clusters of one name. ' +
+    'Compare their configurations, and set the wrong one up anew',
+  [OTHER_MACHINE]:
+    'refused: the two run different state machines. raft-inspector member list shows which member to replace',
+  [OTHER_LINEAGE]:
+    'refused: the two descend from different recoveries or restores, or the peer runs an older version. ' +
+    'Stop the member that does not belong to the present cluster, and set its data directory aside',
+  [SUSPECT_FOUNDERS]:
+    'the two were set up with other initialMembers. They go on together, since they may have done so before; ' +
+    'replace the one whose configuration was wrong',
+};
+
+/**
+ * Says in the log what a person would want to know of a member: roles, terms, leaders, configurations, snapshots,
+ * refused peers.
+ */
+export class MemberLog implements NodeObserver {
+  /** Refusals since the last line about each, by rule and sender. */
+  private readonly refusals = new Map<string, { count: number; saidAtMs: number }>();
+
+  constructor(
+    private readonly log: Log,
+    private readonly nowMs: () => number = () => performance.now(),
+  ) {}
+
+  stepped(before: RaftState, input: Input, after: RaftState, ready: Ready): void {
+    if (before.role !== after.role)
+      this.log.write('info', `now ${after.role}`, {
+        role: after.role,
+        was: before.role,
+        term: after.term,
+        lastIndex: after.log.last,
+        commit: after.commit,
+      });
+    else if (before.term !== after.term) this.log.write('info', 'term grew', { term: after.term, was: before.term });
+    if (before.leader !== after.leader)
+      this.log.write('info', after.leader === null ? 'no leader is known' : 'leader is known', {
+        leader: after.leader,
+        term: after.term,
+      });
+    if (ready.configuration !== null) {
+      const { members } = ready.configuration;
+      this.log.write('info', 'configuration in force', {
+        index: after.configurations.at(-1)?.index ?? 0,
+        voters: members.filter((member) => member.role === 'voter').map((member) => member.id),
+        learners: members.filter((member) => member.role === 'learner').map((member) => member.id),
+      });
+    }
+    if (!before.isRemoved && after.isRemoved)
+      this.log.write('warn', 'this member was removed from the cluster and no longer takes part in elections', {
+        term: after.term,
+      });
+    if (input.kind === 'snapshot-taken')
+      this.log.write('info', 'snapshot taken', { index: input.snapshot.index, term: input.snapshot.term });
+    if (input.kind === 'trimmed') this.log.write('info', 'log compacted', { firstIndex: input.firstIndex });
+    if (input.kind === 'snapshot-sent')
+      this.log.write('info', 'snapshot sent', { to: input.to, index: input.index, outcome: input.outcome });
+  }
+
+  restored(index: number, stateHash: string): void {
+    this.log.write('info', 'state replaced by a snapshot', { index, stateHash });
+  }
+
+  chainBroken(problem: string): void {
+    this.log.write('warn', 'an older snapshot is damaged, so this one is written in full. Check the disk', { problem });
+  }
+
+  /**
+   * One line at once, then at most one every ten seconds for the same rule and sender: whoever sends garbage must not
+   * fill the disk.
+   */
+  refused(rule: string, from: string): void {
+    // A port tells nothing and is another one each time.
+    const who = from.replace(/:\d+$/, '');
+    const key = `${rule} ${who}`;
+    const now = this.nowMs();
+    const known = this.refusals.get(key);
+    if (known !== undefined && now - known.saidAtMs < QUIET_MS) {
+      known.count += 1;
+      return;
+    }
+    if (known === undefined && this.refusals.size >= MAX_KINDS) this.refusals.clear();
+    this.refusals.set(key, { count: 0, saidAtMs: now });
+    this.log.write('warn', SAYINGS[rule] ?? 'refused', {
+      rule,
+      from,
+      ...(known !== undefined && known.count > 0 ? { unsaid: known.count } : {}),
+    });
+  }
+}
 
 /** What has to be closed, in the order it was opened. */
 export type Closers = (() => Promise<void> | void)[];
@@ -47,8 +149,7 @@ export async function openTelemetry(
 
 async function openMetrics(config: NodeConfig, facts: MemberFacts, closers: Closers): Promise<MemberMetrics | null> {
   if (config.metrics === undefined) return null;
-  const { MemberMetrics } = await import('../telemetry/member-metrics.ts');
-  const { serveMetrics } = await import('../telemetry/metrics-server.ts');
+  const { MemberMetrics, serveMetrics } = await import('../telemetry/member-metrics.ts');
   const metrics = new MemberMetrics({ cluster_id: config.clusterId, member: config.member.id }, facts);
   try {
     closers.push(await serveMetrics(metrics, splitAddress(config.metrics.listen)));

@@ -1,6 +1,5 @@
 import { readTextFile } from '../../system/text-file.ts';
-import { JwtTokens } from '../access/jwt-tokens.ts';
-import { fetchKeySet, KeySet, MAX_KEY_SET_BYTES } from '../access/key-set.ts';
+import { JwtTokens, fetchKeySet, KeySet, MAX_KEY_SET_BYTES } from '../access/jwt-tokens.ts';
 import { requestKeys } from '../access/request-keys.ts';
 import { MACHINE_NAMES } from '../native/machine-names.ts';
 import type { Tokens } from '../ports/tokens.ts';

@@ -4,13 +4,19 @@ import type { AppendOrder, Ready, Write } from '../core/ready.ts';
 import { TICK_MS } from '../core/settings.ts';
 import { step } from '../core/step.ts';
 import type { RaftState } from '../core/state.ts';
-import type { MemberId } from '../core/types.ts';
-import type { Identity, NamedSnapshot, StorageWrite } from '../ports/storage.ts';
+import type { MemberId, LogIndex } from '../core/types.ts';
+import type { Identity, NamedSnapshot, StorageWrite, Storage } from '../ports/storage.ts';
 import { PROTOCOL_VERSION, type PeerBody } from '../ports/transport.ts';
 import type { NodeObserver, NodeOptions, NodePorts } from './contract.ts';
-import { EntryTail } from './entry-tail.ts';
-import { Standing } from './standing.ts';
 import { WriteQueue } from './write-queue.ts';
+import { activeConfiguration } from '../core/active-configuration.ts';
+import { hasQuorum } from '../core/configuration.ts';
+import { confirmedRound } from '../core/rounds.ts';
+import type { Clock } from '../ports/clock.ts';
+import type { Entry } from '../core/entry.ts';
+
+/** What a heartbeat can carry. */
+const MAX_DOUBT_MS = 0xffff_ffff;
 
 const TAIL_BYTES = 16 * 1024 * 1024;
 
@@ -195,4 +201,152 @@ export class Driver {
     const entries = order.from === order.until ? [] : this.tail.read(order.from, order.until);
     this.send({ kind: 'append', from: this.identity.memberId, to, term, number, prev, entries, commit });
   }
+}
+
+/**
+ * Since when another member may lead without this leader knowing. A quorum that answers a round had elected nobody else
+ * when that round left. Nothing is known of the time since: after a transfer or a restart a voter does not wait for its
+ * election timeout, and to a process that stood still, old answers look new. Only reads with a bound on their age rest
+ * on this; linearizable reads trust no clock.
+ */
+export class Standing {
+  /** Rounds that no quorum has answered yet, oldest first. */
+  private readonly open: { readonly round: number; readonly sentMs: number }[] = [];
+  private confirmedMs = Number.NEGATIVE_INFINITY;
+
+  stepped(before: RaftState, after: RaftState, clock: Clock): void {
+    if (after.term !== before.term) {
+      // Whoever leads in this term was voted for after this moment.
+      this.open.length = 0;
+      this.confirmedMs = clock.nowMs();
+    }
+    if (after.leading === null || after.lastRound === before.lastRound) return;
+    this.open.push({ round: after.lastRound, sentMs: clock.nowMs() });
+    this.confirm(after);
+  }
+
+  /** For how long entries may have been committed that this leader knows nothing of: about one heartbeat. */
+  doubtMs(state: RaftState, nowMs: number): number {
+    if (hasQuorum(activeConfiguration(state), (voter) => voter === state.id)) return 0;
+    this.confirm(state);
+    return Math.min(MAX_DOUBT_MS, Math.max(0, Math.ceil(nowMs - this.confirmedMs)));
+  }
+
+  private confirm(state: RaftState): void {
+    const confirmed = confirmedRound(state);
+    const stillOpen = this.open.findIndex(({ round }) => round > confirmed);
+    const answered = this.open.splice(0, stillOpen === -1 ? this.open.length : stillOpen);
+    this.confirmedMs = answered.at(-1)?.sentMs ?? this.confirmedMs;
+  }
+}
+
+const ENTRY_OVERHEAD_BYTES = 96;
+const COMPACT_AFTER = 1024;
+const READ_BYTES = 1024 * 1024;
+
+/**
+ * The newest entries, in memory: all that are not durable yet, and, within a limit, those still to be sent or applied, so
+ * that neither often reads the disk. What lies before `first` is durable and read from the storage. Invariant:
+ * no gap between the two.
+ */
+export class EntryTail {
+  private held: (Entry | undefined)[] = [];
+  private start = 0;
+  private heldBytes = 0;
+  private first: LogIndex;
+  private durable: LogIndex;
+  private doneWith = 0;
+
+  constructor(
+    private readonly storage: Pick<Storage, 'entries'>,
+    last: LogIndex,
+    private readonly maxBytes: number,
+  ) {
+    this.first = last + 1;
+    this.durable = last;
+  }
+
+  /** Bytes in memory, heads included. */
+  get bytes(): number {
+    return this.heldBytes;
+  }
+
+  /** Carries out what a write says of the log, before it is durable. */
+  change(truncateFrom: LogIndex | null, entries: readonly Entry[]): void {
+    if (truncateFrom !== null) this.truncate(truncateFrom);
+    for (const entry of entries) {
+      this.held.push(entry);
+      this.heldBytes += costOf(entry);
+    }
+    this.shrink();
+  }
+
+  /** A snapshot replaced the whole log. */
+  reset(last: LogIndex): void {
+    [this.held, this.start, this.heldBytes, this.first, this.durable] = [[], 0, 0, last + 1, last];
+  }
+
+  /** Entries up to here are in the storage: the oldest of them may be forgotten. */
+  setDurable(index: LogIndex): void {
+    this.durable = index;
+    this.shrink();
+  }
+
+  /** Entries up to here are applied and sent. Forgotten now they die young, which costs the garbage collector nothing. */
+  setDoneWith(index: LogIndex): void {
+    this.doneWith = index;
+    this.shrink();
+  }
+
+  /** All entries `[from, until)`. @throws {RangeError} When the log does not hold them: a fault of the caller. */
+  read(from: LogIndex, until: LogIndex): Entry[] {
+    const found: Entry[] = [];
+    while (from + found.length < until) {
+      const part = this.readSome(from + found.length, until, READ_BYTES);
+      if (part.length === 0)
+        throw new RangeError(
+          `log entries ${from + found.length} to ${until - 1} are not held, the tail begins at ${this.first}`,
+        );
+      found.push(...part);
+    }
+    return found;
+  }
+
+  /** Entries `[from, until)` as far as `maxBytes` of payload go; at least one where the log holds it. */
+  readSome(from: LogIndex, until: LogIndex, maxBytes: number): Entry[] {
+    if (from >= until) return [];
+    if (from < this.first) return this.storage.entries(from, Math.min(until, this.first), maxBytes);
+    const found: Entry[] = [];
+    let bytes = 0;
+    for (let index = from; index < until; index++) {
+      const entry = this.held[this.start + index - this.first];
+      if (entry === undefined) break;
+      bytes += entry.payload.length;
+      if (found.length > 0 && bytes > maxBytes) break;
+      found.push(entry);
+    }
+    return found;
+  }
+
+  private truncate(from: LogIndex): void {
+    const kept = Math.max(0, from - this.first);
+    for (const entry of this.held.splice(this.start + kept)) this.heldBytes -= entry === undefined ? 0 : costOf(entry);
+    if (from < this.first) [this.held, this.start, this.first] = [[], 0, from];
+    this.durable = Math.min(this.durable, from - 1);
+  }
+
+  private shrink(): void {
+    while ((this.heldBytes > this.maxBytes || this.first <= this.doneWith) && this.first <= this.durable) {
+      const oldest = this.held[this.start];
+      if (oldest === undefined) break;
+      this.heldBytes -= costOf(oldest);
+      this.held[this.start++] = undefined;
+      this.first++;
+    }
+    if (this.start >= COMPACT_AFTER) [this.held, this.start] = [this.held.slice(this.start), 0];
+  }
+}
+
+function costOf(entry: Entry): number {
+  return entry.payload.length + ENTRY_OVERHEAD_BYTES;
 }

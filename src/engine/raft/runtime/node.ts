@@ -1,3 +1,4 @@
+import { applicableIndex } from '../core/commit.ts';
 import type { ConfigurationChange } from '../core/configuration.ts';
 import type { Heartbeat, Message } from '../core/message.ts';
 import type { Ready, Refusal, Write } from '../core/ready.ts';
@@ -7,24 +8,23 @@ import type { LogPosition, MemberId, Term } from '../core/types.ts';
 import { OlderDiskError } from '../ports/damage.ts';
 import { CallError, type NodeApi, type NodeStatus, type ProposeOptions, type ReadLevel } from '../ports/node-api.ts';
 import type { NamedSnapshot, StoredState } from '../ports/storage.ts';
-import type { Envelope } from '../ports/transport.ts';
+import { type Envelope, PROTOCOL_VERSION } from '../ports/transport.ts';
 import { AppendCalls } from './append-calls.ts';
 import { ApplyLoop } from './apply-loop.ts';
 import type { NodeObserver, NodeOptions, NodePorts } from './contract.ts';
 import { Driver } from './driver.ts';
-import { envelopeProblem } from './envelope-check.ts';
 import { nodeStatus } from './node-status.ts';
-import { PeerLevels } from './peer-levels.ts';
 import { Proposals } from './proposals.ts';
 import { Reads } from './reads.ts';
-import { placeOf, refusalError } from './refusal-error.ts';
 import { Expiry } from './expiry.ts';
 import { IncomingSnapshot } from './snapshot-receiver.ts';
 import { SnapshotKeeper } from './snapshot-keeper.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
 import { checkStored, openMachine, restoreFrom, startOf } from './start-up.ts';
 import { Ticker } from './ticker.ts';
-import { type Transferred, Transfers } from './transfers.ts';
+import { activeConfiguration } from '../core/active-configuration.ts';
+import type { Clock } from '../ports/clock.ts';
+import { PendingCall } from './pending-call.ts';
 
 /** Proposals that wait for the core, and calls that wait for their entry: beyond this the member says overloaded. */
 const MAX_OPEN_CALLS = 65_536;
@@ -93,7 +93,7 @@ export class RaftNode implements NodeApi {
     this.driver = driver;
     this.transfers = new Transfers(clock, (refusal, outcome) => refusalError(driver.state, refusal, outcome));
     this.applyLoop = new ApplyLoop(clock, machine, appliedIndex, {
-      limit: () => (driver.isEnded ? 0 : Math.min(driver.state.commit, driver.state.disk.durable)),
+      limit: () => (driver.isEnded ? 0 : applicableIndex(driver.state)),
       read: (from, until, maxBytes) => driver.tail.readSome(from, until, maxBytes),
       applied: (entry, result) => {
         observer.applied?.(entry, result);
@@ -393,5 +393,119 @@ export class RaftNode implements NodeApi {
   private checkRoom(): void {
     if (this.calls.size + this.transfers.size >= MAX_OPEN_CALLS)
       throw new CallError('failed', 'overloaded', `${MAX_OPEN_CALLS} calls are waiting already`);
+  }
+}
+
+/** What every RPC carries, whether from a member, a client or an operator. */
+interface EnvelopeHead {
+  readonly clusterId: string;
+  readonly generation: number;
+  readonly to: MemberId;
+  readonly version: number;
+}
+
+/** Whom an envelope must be meant for. */
+interface Addressee {
+  readonly clusterId: string;
+  readonly generation: number;
+  readonly memberId: MemberId;
+}
+
+type EnvelopeRule = 'wrong-cluster' | 'wrong-generation' | 'wrong-addressee' | 'wrong-version' | 'wrong-sender';
+
+/** Why a head is refused, or null. One check for peers, clients and operators: what it refuses must change nothing. */
+function headProblem(head: EnvelopeHead, own: Addressee): EnvelopeRule | null {
+  if (head.clusterId !== own.clusterId) return 'wrong-cluster';
+  if (head.generation !== own.generation) return 'wrong-generation';
+  if (head.to !== own.memberId) return 'wrong-addressee';
+  if (head.version !== PROTOCOL_VERSION) return 'wrong-version';
+  return null;
+}
+
+/**
+ * Why an envelope between members is refused, or null. The sender need not be in the own configuration: a lagging
+ * member must hear leaders that joined after its newest entry, and a removed one must be told so (Ongaro thesis 4.1).
+ * Its certificate and the lineage say that it belongs; the core judges the rest.
+ */
+function envelopeProblem(envelope: Envelope, own: Addressee): EnvelopeRule | null {
+  const problem = headProblem(envelope, own);
+  if (problem !== null) return problem;
+  const { body } = envelope;
+  if (envelope.from === own.memberId || body.from !== envelope.from) return 'wrong-sender';
+  return body.to === own.memberId ? null : 'wrong-addressee';
+}
+
+/** What the core refused, for the caller. A refused proposal, read or change was never appended. */
+function refusalError(state: RaftState, refusal: Refusal, outcome: 'failed' | 'unknown' = 'failed'): CallError {
+  return new CallError(outcome, refusal.rule, refusal.message, placeOf(state, refusal.leader));
+}
+
+/** Where a member is reached; null when it is none. */
+function placeOf(state: RaftState, member = state.leader): CallError['leader'] {
+  const found = state.configurations.at(-1)?.configuration.members.find(({ id }) => id === member);
+  return found === undefined ? null : { id: found.id, address: found.address };
+}
+
+/** The feature levels that the software of the other members supports, as they say with each message. */
+class PeerLevels {
+  private readonly levels = new Map<MemberId, number>();
+
+  constructor(private readonly own: number) {}
+
+  heard({ from, maxFeatureLevel }: Envelope): void {
+    this.levels.set(from, maxFeatureLevel);
+  }
+
+  /** @throws {CallError} `old-member`, while a member would not understand what the level brings. */
+  check(state: RaftState, level: number): void {
+    if (state.leading === null) return; // refused as such
+    const old = activeConfiguration(state).members.filter(
+      ({ id }) => (id === state.id ? this.own : (this.levels.get(id) ?? 0)) < level,
+    );
+    if (old.length === 0) return;
+    const names = old.map(({ id }) => id).join(', ');
+    throw new CallError('failed', 'old-member', `not known to support feature level ${level}: ${names}`);
+  }
+}
+
+export type Transferred = { readonly leader: MemberId; readonly term: Term };
+
+/** Calls that wait for the leadership to move. */
+class Transfers {
+  private readonly calls = new Map<number, PendingCall<Transferred>>();
+
+  constructor(
+    private readonly clock: Clock,
+    private readonly refused: (refusal: Refusal, outcome: 'failed' | 'unknown') => CallError,
+  ) {}
+
+  get size(): number {
+    return this.calls.size;
+  }
+
+  add(id: number, timeoutMs: number): Promise<Transferred> {
+    const call = new PendingCall<Transferred>(
+      this.clock,
+      timeoutMs,
+      'leadership transfer',
+      () => void this.calls.delete(id),
+    );
+    call.outcome = 'unknown';
+    this.calls.set(id, call);
+    return call.promise;
+  }
+
+  /** Leadership that did not move in time may still move: that outcome is unknown. */
+  settle(outcomes: Ready['transfers']): void {
+    for (const outcome of outcomes) {
+      const call = this.calls.get(outcome.id);
+      if (outcome.kind === 'accepted') call?.resolve(outcome.value);
+      else
+        call?.reject(this.refused(outcome.refusal, outcome.refusal.rule === 'transfer-timeout' ? 'unknown' : 'failed'));
+    }
+  }
+
+  endAll(error: (outcome: 'failed' | 'unknown') => CallError): void {
+    for (const call of this.calls.values()) call.reject(error(call.outcome));
   }
 }

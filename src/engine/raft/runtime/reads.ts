@@ -6,11 +6,12 @@ import { CallError, type ReadLevel } from '../ports/node-api.ts';
 import type { NodePorts } from './contract.ts';
 import type { Driver } from './driver.ts';
 import type { RefusalError } from './append-calls.ts';
-import { Freshness } from './freshness.ts';
 import { leaderContactMs } from './node-status.ts';
 import { PendingCall } from './pending-call.ts';
-import { ReadWaiters } from './read-waiters.ts';
-import { TurnBudget } from './turn-budget.ts';
+import type { Clock } from '../ports/clock.ts';
+
+/** Heartbeats that wait for the state machine: two seconds of them. */
+const MAX_AWAITED = 64;
 
 /** An answer, and the index of the state it is from. */
 interface ReadAnswer {
@@ -177,5 +178,102 @@ export class Reads {
         'behind-token',
         `applied up to ${applied}, the session has seen ${level.token.index}`,
       );
+  }
+}
+
+/**
+ * How old the state of this member may be. The leader says with each heartbeat what may be committed by then: the state
+ * is as fresh as the newest heartbeat up to which everything is applied. To hear the leader is not enough, for entries
+ * come another way.
+ */
+class Freshness {
+  /** In the order in which they came. */
+  private readonly awaited: { readonly upTo: LogIndex; readonly atMs: number }[] = [];
+  private freshMs: number | null = null;
+
+  heard(upTo: LogIndex, atMs: number, appliedIndex: LogIndex): void {
+    if (this.awaited.length < MAX_AWAITED) this.awaited.push({ upTo, atMs });
+    this.advanced(appliedIndex);
+  }
+
+  advanced(appliedIndex: LogIndex): void {
+    const open = this.awaited.findIndex(({ upTo }) => upTo > appliedIndex);
+    const done = this.awaited.splice(0, open === -1 ? this.awaited.length : open);
+    for (const { atMs } of done) this.freshMs = Math.max(this.freshMs ?? atMs, atMs);
+  }
+
+  get isBehind(): boolean {
+    return this.awaited.length > 0;
+  }
+
+  /** Null: never fresh since the start. */
+  ageMs(nowMs: number): number | null {
+    return this.freshMs === null ? null : nowMs - this.freshMs;
+  }
+}
+
+interface Waiter {
+  readonly index: LogIndex;
+  readonly run: () => void;
+}
+
+/** Reads that wait for the state machine to reach an index, in order of it. */
+export class ReadWaiters {
+  private readonly waiters: Waiter[] = [];
+
+  get size(): number {
+    return this.waiters.length;
+  }
+
+  add(index: LogIndex, run: () => void): void {
+    // Indexes arrive nearly in order, so the place is nearly always the end.
+    let at = this.waiters.length;
+    while (at > 0 && (this.waiters[at - 1]?.index ?? 0) > index) at--;
+    this.waiters.splice(at, 0, { index, run });
+  }
+
+  release(appliedIndex: LogIndex): void {
+    let ready = 0;
+    while (ready < this.waiters.length && (this.waiters[ready]?.index ?? 0) <= appliedIndex) ready++;
+    for (const { run } of this.waiters.splice(0, ready)) run();
+  }
+}
+
+/** Well below a heartbeat, though the caller may work as long again on the answers. */
+const TURN_MS = 5;
+
+/** Work that may take only so much of one turn of the event loop; the rest waits for the next, in order. */
+class TurnBudget {
+  private spentMs = 0;
+  private waiting: (() => void)[] = [];
+
+  constructor(private readonly clock: Clock) {}
+
+  get isSpent(): boolean {
+    return this.spentMs >= TURN_MS;
+  }
+
+  /** Does it now, and counts its time. */
+  spend<T>(work: () => T): T {
+    const [wasSpent, startedMs] = [this.isSpent, this.clock.nowMs()];
+    try {
+      return work();
+    } finally {
+      this.spentMs += this.clock.nowMs() - startedMs;
+      if (this.isSpent && !wasSpent) this.clock.soon(() => this.renew());
+    }
+  }
+
+  /** Runs it as soon as there is time left. */
+  whenLeft(run: () => void): void {
+    if (this.isSpent) this.waiting.push(run);
+    else run();
+  }
+
+  private renew(): void {
+    this.spentMs = 0;
+    let done = 0;
+    while (done < this.waiting.length && !this.isSpent) this.waiting[done++]?.();
+    this.waiting = this.waiting.slice(done);
   }
 }

@@ -9,7 +9,6 @@ import { encodeHardState, encodeIncarnation, encodePosition, type ChainPosition 
 import { StorageDamagedError, StorageMisuseError } from '../ports/damage.ts';
 import type { KvOperation, KvStore } from '../ports/kv-store.ts';
 import type { NamedSnapshot, Storage, StorageWrite, StoredState } from '../ports/storage.ts';
-import { BatchCache } from './batch-cache.ts';
 import { batchAt, LogEdit, type LogExtent } from './log-edit.ts';
 import { readBatch } from './log-walk.ts';
 import { putMeta, putTail } from './meta.ts';
@@ -300,5 +299,42 @@ function checkSnapshots(
         `snapshot ${snapshot.id} does not fit the log: term or chain hash at ${snapshot.index} differ`,
       );
     }
+  }
+}
+
+/**
+ * The batches read last, decoded, up to a number of bytes: a member that lags needs the same batch several times. Holds
+ * durable batches only.
+ */
+class BatchCache {
+  readonly #batches = new Map<number, { readonly entries: readonly ChainedEntry[]; readonly bytes: number }>();
+  readonly #maxBytes: number;
+  #bytes = 0;
+
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes;
+  }
+
+  get(first: number): readonly ChainedEntry[] | undefined {
+    const found = this.#batches.get(first);
+    if (found === undefined) return undefined;
+    this.#batches.delete(first);
+    this.#batches.set(first, found);
+    return found.entries;
+  }
+
+  set(first: number, entries: readonly ChainedEntry[], bytes: number): void {
+    this.delete(first);
+    this.#batches.set(first, { entries, bytes });
+    this.#bytes += bytes;
+    for (const oldest of this.#batches.keys()) {
+      if (this.#bytes <= this.#maxBytes || oldest === first) break;
+      this.delete(oldest);
+    }
+  }
+
+  delete(first: number): void {
+    this.#bytes -= this.#batches.get(first)?.bytes ?? 0;
+    this.#batches.delete(first);
   }
 }

@@ -1,7 +1,8 @@
-import { keyForFile } from '../native/content-frame.ts';
+import { createHash } from 'node:crypto';
+import { keyForFile, type ContentKey } from '../native/content-frame.ts';
 import { type Keyring, NO_KEYS } from '../native/keyring.ts';
 import { SNAPSHOT_DIRECTORY } from '../native/layout.ts';
-import { SnapshotContent } from '../native/snapshot-content.ts';
+import { SnapshotContent, encodePatch, type Piece } from '../native/snapshot-content.ts';
 import {
   contentEnd,
   encodeChunk,
@@ -9,6 +10,11 @@ import {
   encodeSnapshotHeader,
   PART_SUFFIX,
   SNAPSHOT_SUFFIX,
+  checkSnapshotHeader,
+  decodeManifestRecord,
+  decodeTrailer,
+  SNAPSHOT_HEADER_BYTES,
+  TRAILER_BYTES,
 } from '../native/snapshot-layout.ts';
 import {
   asFull,
@@ -17,6 +23,7 @@ import {
   manifestOf,
   MAX_INCREMENTS,
   underKey,
+  CHUNK_BYTES,
 } from '../native/snapshot-manifest.ts';
 import { StorageDamagedError, StorageMisuseError } from '../ports/damage.ts';
 import type { Disk, DiskFile } from '../ports/disk.ts';
@@ -28,10 +35,11 @@ import type {
   SnapshotReceiver,
 } from '../ports/snapshot-files.ts';
 import { ChunkWriter } from './chunk-writer.ts';
-import { writeIncrement } from './increment-writer.ts';
-import { ChunkedSnapshotReader, readSnapshotEnd } from './snapshot-reader.ts';
 import { PartReceiver } from './snapshot-receiver.ts';
 import { toStorageFailure } from './storage-failure.ts';
+import type { Decoded } from '../native/decoded.ts';
+import { compareBytes, decodeRecord, placeOf } from '../native/kv-record.ts';
+import { type KvFrame, readKvStream, readStoredKvStream } from '../native/kv-stream.ts';
 
 const RAW_BYTES = 1024 * 1024;
 /** A chain ends once its files take this many times the space of a full snapshot. */
@@ -351,4 +359,192 @@ function newestPart(names: readonly string[], kept: readonly string[]): string |
     .toSorted((a, b) => indexOfSnapshot(b) - indexOfSnapshot(a));
   const [newest] = parts;
   return newest !== undefined && kept.every((id) => indexOfSnapshot(id) < indexOfSnapshot(newest)) ? newest : null;
+}
+
+/** A finished snapshot, with the files of its chain open. Chunks are checked as they are read. */
+class ChunkedSnapshotReader implements SnapshotReader {
+  readonly manifest: SnapshotManifest;
+  readonly #content: SnapshotContent<DiskFile>;
+  readonly #path: string;
+
+  constructor(content: SnapshotContent<DiskFile>, path: string) {
+    this.#content = content;
+    this.#path = path;
+    this.manifest = content.manifest;
+  }
+
+  async read(offset: number, maxBytes: number): Promise<Uint8Array> {
+    const end = Math.min(offset + maxBytes, this.manifest.bytes);
+    const pieces: Uint8Array[] = [];
+    for (let at = offset; at < end;) {
+      const number = Math.floor(at / CHUNK_BYTES);
+      const content = await this.#chunk(number);
+      const from = at - number * CHUNK_BYTES;
+      const piece = content.subarray(from, from + end - at);
+      pieces.push(piece);
+      at += piece.length;
+    }
+    return pieces.length === 1 && pieces[0] !== undefined ? pieces[0].slice() : Uint8Array.from(Buffer.concat(pieces));
+  }
+
+  async *chunks(): AsyncGenerator<Uint8Array> {
+    const hash = createHash('sha256');
+    for (let number = 0; number < this.manifest.chunks; number++) {
+      const content = await this.#chunk(number);
+      hash.update(content);
+      yield content;
+    }
+    if (hash.digest('hex') !== this.manifest.sha256)
+      throw new StorageDamagedError(
+        'snapshot-content',
+        this.#path,
+        'the digest of the content is not the one in the manifest',
+      );
+  }
+
+  async close(): Promise<void> {
+    for (const { file } of this.#content.chain) await file.close();
+  }
+
+  async #chunk(number: number): Promise<Uint8Array> {
+    const reading = this.#content.chunk(number);
+    let step = reading.next();
+    while (!step.done) step = reading.next(await step.value.file.read(step.value.offset, step.value.length));
+    return check(`${this.#path}, chunk ${number}`, step.value);
+  }
+}
+
+/**
+ * The manifest of a finished file, and where it lies. Header, trailer and size are checked.
+ * @throws {StorageDamagedError}
+ */
+async function readSnapshotEnd(
+  file: DiskFile,
+  path: string,
+  size: number,
+): Promise<{ readonly manifest: SnapshotManifest; readonly manifestOffset: number }> {
+  if (size < SNAPSHOT_HEADER_BYTES + TRAILER_BYTES)
+    throw new StorageDamagedError('record-damaged', path, `a snapshot file of ${size} bytes`);
+  check(path, checkSnapshotHeader(await file.read(0, SNAPSHOT_HEADER_BYTES)));
+  const { manifestOffset, manifestBytes } = check(
+    path,
+    decodeTrailer(await file.read(size - TRAILER_BYTES, TRAILER_BYTES), size),
+  );
+  return {
+    manifest: check(path, decodeManifestRecord(await file.read(manifestOffset, manifestBytes), manifestOffset)),
+    manifestOffset,
+  };
+}
+
+function check<T>(path: string, result: Decoded<T>): T {
+  if (result.ok) return result.value;
+  throw new StorageDamagedError(result.rule, path, result.problem);
+}
+
+/** A stretch of the content that the base holds as well. */
+interface Match {
+  readonly offset: number;
+  readonly baseOffset: number;
+  length: number;
+}
+
+/**
+ * Writes and syncs an increment. Both contents are in key order, so one pass over each finds the records that stayed.
+ * @throws {StorageDamagedError} When the base does not verify.
+ */
+export async function writeIncrement(
+  file: DiskFile,
+  head: SnapshotHead,
+  content: AsyncIterable<Uint8Array>,
+  base: SnapshotReader,
+  key: ContentKey | null,
+): Promise<SnapshotManifest> {
+  await file.write(0, encodeSnapshotHeader());
+  const writer = new PatchWriter(file, key);
+  const older = readStoredKvStream(base.chunks());
+  let old = await older.next();
+  for await (const frame of readKvStream(writer.taking(content))) {
+    while (!old.done && !isSame(old.value, frame) && isBefore(old.value, frame)) old = await older.next();
+    if (!old.done && isSame(old.value, frame)) {
+      writer.match({ offset: frame.offset, baseOffset: old.value.offset, length: frame.length });
+      old = await older.next();
+    }
+    while (writer.nextChunkEnd <= frame.offset) await writer.flush();
+  }
+  while (!old.done) old = await older.next(); // its digest is checked at its end
+  return await writer.end(head, base.manifest.id);
+}
+
+function isSame(a: KvFrame, b: KvFrame): boolean {
+  return Buffer.compare(a.record, b.record) === 0;
+}
+
+function isBefore(a: KvFrame, b: KvFrame): boolean {
+  const place = ({ record }: KvFrame): Uint8Array => placeOf(decodeRecord('snapshot', new Uint8Array(0), record).key);
+  return a.of === b.of ? compareBytes(place(a), place(b)) < 0 : a.of === 'sessions';
+}
+
+/** Holds content until it is known which parts of a chunk the base has, then writes the patch of that chunk. */
+class PatchWriter {
+  readonly #hash = createHash('sha256');
+  readonly #patches: number[] = [];
+  #held: Uint8Array[] = [];
+  #matches: Match[] = [];
+  #contentBytes = 0;
+  #fileBytes = SNAPSHOT_HEADER_BYTES;
+
+  constructor(
+    private readonly file: DiskFile,
+    private readonly key: ContentKey | null,
+  ) {}
+
+  get nextChunkEnd(): number {
+    return (this.#patches.length + 1) * CHUNK_BYTES;
+  }
+
+  async *taking(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    for await (const bytes of content) {
+      this.#hash.update(bytes);
+      this.#held.push(bytes);
+      this.#contentBytes += bytes.length;
+      yield bytes;
+    }
+  }
+
+  match(match: Match): void {
+    const last = this.#matches.at(-1);
+    if (last && last.offset + last.length === match.offset && last.baseOffset + last.length === match.baseOffset)
+      last.length += match.length;
+    else this.#matches.push(match);
+  }
+
+  async flush(): Promise<void> {
+    const held = Buffer.concat(this.#held);
+    const start = this.#patches.length * CHUNK_BYTES;
+    const end = Math.min(this.nextChunkEnd, this.#contentBytes);
+    const pieces: Piece[] = [];
+    let at = start;
+    for (const { offset, baseOffset, length } of this.#matches.filter((match) => match.offset < end)) {
+      if (offset > at) pieces.push(held.subarray(at - start, offset - start));
+      const from = Math.max(offset, start);
+      at = Math.min(offset + length, end);
+      pieces.push({ baseOffset: baseOffset + from - offset, length: at - from });
+    }
+    if (at < end) pieces.push(held.subarray(at - start, end - start));
+    const patch = encodePatch(this.#patches.length, pieces, this.key);
+    await this.file.write(this.#fileBytes, patch);
+    this.#fileBytes += patch.length;
+    this.#patches.push(patch.length);
+    this.#held = [held.subarray(end - start)];
+    this.#matches = this.#matches.filter(({ offset, length }) => offset + length > end);
+  }
+
+  async end(head: SnapshotHead, baseId: string): Promise<SnapshotManifest> {
+    const full = manifestOf(head, { bytes: this.#contentBytes, sha256: this.#hash.digest('hex') });
+    while (this.#patches.length < full.chunks) await this.flush();
+    const manifest = underKey({ ...full, version: 2, base: { id: baseId, patches: this.#patches } }, this.key?.id);
+    await this.file.write(this.#fileBytes, encodeSnapshotEnd(manifest, this.#fileBytes));
+    await this.file.sync();
+    return manifest;
+  }
 }

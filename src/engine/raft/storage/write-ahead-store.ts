@@ -1,14 +1,22 @@
-import { META_DATABASE, META_KEY } from '../native/layout.ts';
+import { META_DATABASE, META_KEY, WAL_FILE } from '../native/layout.ts';
 import { decodeFormat, encodeFormat } from '../native/named-records.ts';
-import type { WalMark } from '../native/wal-commits.ts';
+import { type WalMark, contentBytesOf, decodeWal, encodeCommit } from '../native/wal-commits.ts';
 import type { Clock, Rng, Timer } from '../ports/clock.ts';
-import { StorageFailedError } from '../ports/damage.ts';
-import type { Disk } from '../ports/disk.ts';
-import type { KvOperation, KvPut, KvRange, KvStore, KvView } from '../ports/kv-store.ts';
+import { StorageFailedError, StorageDamagedError } from '../ports/damage.ts';
+import type { Disk, DiskFile } from '../ports/disk.ts';
+import type { KvOperation, KvPut, KvRange, KvStore, KvView, KvReader } from '../ports/kv-store.ts';
 import { putMeta, readMeta, required } from './meta.ts';
 import { toStorageFailure } from './storage-failure.ts';
-import { UnstoredPuts } from './unstored-puts.ts';
-import { readWalPuts, removeWal, WalFile } from './wal-file.ts';
+import { asBuffer } from '../native/counter.ts';
+import {
+  blankWal,
+  byteOffsetOf,
+  FIRST_SECTOR,
+  SECTOR_BYTES,
+  sectorsFor,
+  WAL_BYTES,
+  WAL_SECTORS,
+} from '../native/wal-sectors.ts';
 
 /** The store catches up after this long, or when this share of the file is used. */
 const CHECKPOINT_MS = 500;
@@ -223,4 +231,161 @@ function isFormat(operation: KvOperation): operation is KvPut {
 
 function isPlainPut(operation: KvOperation): operation is KvPut {
   return operation.kind === 'put' && !isFormat(operation);
+}
+
+type Row = readonly [key: Uint8Array, value: Uint8Array];
+
+/** Puts that a store does not hold yet, the newest of each key, and the store as it will be with them. */
+class UnstoredPuts implements KvReader {
+  constructor(
+    private readonly store: KvReader,
+    private readonly puts = new Map<string, KvPut>(),
+  ) {}
+
+  get isEmpty(): boolean {
+    return this.puts.size === 0;
+  }
+
+  all(): KvPut[] {
+    return [...this.puts.values()];
+  }
+
+  add(puts: readonly KvPut[]): void {
+    for (const put of puts) this.puts.set(nameOf(put.database, put.key), put);
+  }
+
+  /** The store holds these now. What was put over them meanwhile stays. */
+  stored(puts: readonly KvPut[]): void {
+    for (const put of puts) {
+      const name = nameOf(put.database, put.key);
+      if (this.puts.get(name) === put) this.puts.delete(name);
+    }
+  }
+
+  /** The puts of this moment, over a view of the store. */
+  over(view: KvReader): UnstoredPuts {
+    return new UnstoredPuts(view, new Map(this.puts));
+  }
+
+  get(database: string, key: Uint8Array): Uint8Array | undefined {
+    const put = this.puts.get(nameOf(database, key));
+    return put === undefined ? this.store.get(database, key) : new Uint8Array(put.value);
+  }
+
+  *range(database: string, range: KvRange = {}): Generator<Row, void, void> {
+    let left = range.limit ?? Infinity;
+    for (const row of this.merged(database, range)) {
+      if (left-- <= 0) return;
+      yield row;
+    }
+  }
+
+  databases(): string[] {
+    return [...new Set([...this.store.databases(), ...this.all().map(({ database }) => database)])].sort();
+  }
+
+  private *merged(database: string, range: KvRange): Generator<Row, void, void> {
+    const { from, until } = range;
+    const order = (a: Uint8Array, b: Uint8Array): number => (range.reverse === true ? -1 : 1) * Buffer.compare(a, b);
+    const waiting = this.all()
+      .filter((put) => put.database === database)
+      .filter(({ key }) => (!from || Buffer.compare(key, from) >= 0) && (!until || Buffer.compare(key, until) < 0))
+      .map(({ key, value }): Row => [new Uint8Array(key), new Uint8Array(value)])
+      .sort(([a], [b]) => order(b, a));
+    for (const row of this.store.range(database, range)) {
+      let isReplaced = false;
+      for (let next = waiting.at(-1); next !== undefined && order(next[0], row[0]) <= 0; next = waiting.at(-1)) {
+        isReplaced = order(next[0], row[0]) === 0;
+        waiting.pop();
+        yield next;
+      }
+      if (!isReplaced) yield row;
+    }
+    yield* waiting.reverse();
+  }
+}
+
+function nameOf(database: string, key: Uint8Array): string {
+  return `${database}/${asBuffer(key).toString('latin1')}`;
+}
+
+/** A larger commit gains nothing by being written twice. */
+const MAX_COMMIT_SECTORS = WAL_SECTORS / 4;
+/** Linux caches a file in pieces as large as the writes that made it, and each later write walks a whole piece. */
+const PIECE_BYTES = 64 * 1024;
+
+/** The write-ahead file, open for commits. `disk` is the directory of the environment. */
+class WalFile {
+  /** Number of the sector that the next commit begins with. */
+  private next = FIRST_SECTOR;
+  private readonly room = Buffer.allocUnsafeSlow(MAX_COMMIT_SECTORS * SECTOR_BYTES);
+
+  private constructor(
+    private readonly file: DiskFile,
+    private readonly id: number,
+  ) {}
+
+  /** Writes the whole file once, so that no commit has to wait for the file system to find room. */
+  static async create(disk: Disk, id: number): Promise<WalFile> {
+    const file = await disk.open(WAL_FILE, 'create');
+    try {
+      const blank = blankWal(id);
+      for (let at = 0; at < WAL_BYTES; at += PIECE_BYTES) await file.write(at, blank.subarray(at, at + PIECE_BYTES));
+      await file.sync();
+    } finally {
+      await file.close();
+    }
+    await disk.syncDirectory('');
+    return new WalFile(await disk.open(WAL_FILE, 'in-place'), id);
+  }
+
+  /** What a store that holds all commits so far says of this file. */
+  get mark(): WalMark {
+    return { id: this.id, from: this.next };
+  }
+
+  /** How much of the ring is needed by a store that says `stored`, from 0 to 1. */
+  usedSince(stored: WalMark): number {
+    return (this.next - stored.from) / WAL_SECTORS;
+  }
+
+  hasRoom(puts: readonly KvPut[], stored: WalMark): boolean {
+    const sectors = sectorsFor(contentBytesOf(puts));
+    // The ring is never quite full: a reader knows its end by a block of the lap before.
+    return sectors <= MAX_COMMIT_SECTORS && this.next + sectors < stored.from + WAL_SECTORS;
+  }
+
+  /** Durable when it settles. The sectors that it gives count once the caller has said `advance`. */
+  async write(puts: readonly KvPut[]): Promise<number> {
+    const sectors = encodeCommit(this.room, puts, this.id, this.next);
+    const at = byteOffsetOf(this.next);
+    await this.file.write(at, sectors.subarray(0, WAL_BYTES - at));
+    if (at + sectors.length > WAL_BYTES) await this.file.write(0, sectors.subarray(WAL_BYTES - at));
+    await this.file.sync();
+    return sectors.length / SECTOR_BYTES;
+  }
+
+  advance(sectors: number): void {
+    this.next += sectors;
+  }
+
+  close(): Promise<void> {
+    return this.file.close();
+  }
+}
+
+/** @throws {StorageDamagedError} `wal-damaged`, also when the file is missing. */
+async function readWalPuts(disk: Disk, mark: WalMark): Promise<readonly KvPut[]> {
+  if (!(await disk.list('')).includes(WAL_FILE))
+    throw new StorageDamagedError('wal-damaged', `raft/${WAL_FILE}`, 'it is missing, and held the newest commits');
+  const file = await disk.open(WAL_FILE, 'read');
+  const bytes = await file.read(0, WAL_BYTES).finally(() => file.close());
+  const { puts, damage } = decodeWal(asBuffer(bytes), mark);
+  const [first] = damage;
+  if (first === undefined) return puts;
+  throw new StorageDamagedError('wal-damaged', `raft/${WAL_FILE}, byte ${first.byteOffset}`, first.problem);
+}
+
+async function removeWal(disk: Disk): Promise<void> {
+  if ((await disk.list('')).includes(WAL_FILE)) await disk.remove(WAL_FILE);
 }

@@ -1,13 +1,65 @@
-import { Counter, exponentialBuckets, Gauge, Histogram, Registry } from 'prom-client';
+import { once } from 'node:events';
+import http from 'node:http';
+import { Counter, exponentialBuckets, Gauge, Histogram, Registry, collectDefaultMetrics } from 'prom-client';
 import type { Input } from '../core/input.ts';
 import type { RaftState } from '../core/state.ts';
 import type { MemberId } from '../core/types.ts';
 import type { KvStore } from '../ports/kv-store.ts';
 import { CallError, type NodeApi } from '../ports/node-api.ts';
 import type { NodeObserver, NodePorts } from '../runtime/contract.ts';
-import { type MemberFacts, registerGauges } from './gauges.ts';
-import { registerProcessMetrics } from './process-metrics.ts';
-import { Vitals } from './vitals.ts';
+import { type MemberFacts, registerGauges, Vitals } from './vitals.ts';
+
+let ofProcess: Registry | null = null;
+
+/** Memory, CPU, open files and event-loop delay. Their collectors cannot be stopped, so members of one process share them. */
+function registerProcessMetrics(registry: Registry): void {
+  if (ofProcess === null) collectDefaultMetrics({ register: (ofProcess = new Registry()) });
+  for (const { name } of ofProcess.getMetricsAsArray()) {
+    const metric = ofProcess.getSingleMetric(name);
+    // These walk every socket of the process at each scrape.
+    if (metric !== undefined && !name.startsWith('nodejs_active_')) registry.registerMetric(metric);
+  }
+}
+
+const MAX_CONNECTIONS = 256;
+const IDLE_MS = 30_000;
+
+type Page = readonly [status: number, text: string, type?: string];
+
+/** Serves `/metrics`, `/livez` and `/readyz` in plain HTTP. Returns how to stop. */
+export async function serveMetrics(
+  metrics: MemberMetrics,
+  address: { readonly host: string; readonly port: number },
+): Promise<() => void> {
+  const server = http.createServer((request, response) => {
+    void pageOf(metrics, request)
+      .catch((error: unknown): Page => [500, `${String(error)}\n`])
+      .then(([status, text, type = 'text/plain; charset=utf-8']) =>
+        response.writeHead(status, { 'content-type': type }).end(text),
+      );
+  });
+  server.maxConnections = MAX_CONNECTIONS;
+  server.timeout = IDLE_MS;
+  await once(server.listen(address), 'listening');
+  server.on('error', () => undefined); // a connection that cannot be accepted must not end the member
+  return () => server.close().closeAllConnections();
+}
+
+async function pageOf({ registry, vitals }: MemberMetrics, { method, url = '' }: http.IncomingMessage): Promise<Page> {
+  if (method !== 'GET' && method !== 'HEAD') return [405, 'only GET is served\n'];
+  switch (url.split('?')[0] ?? '') {
+    case '/metrics':
+      return [200, await registry.metrics(), registry.contentType];
+    case '/livez':
+      return [200, 'ok\n'];
+    case '/readyz': {
+      const problem = vitals.whyNotReady();
+      return problem === null ? [200, 'ok\n'] : [503, `${problem}\n`];
+    }
+    default:
+      return [404, 'try /metrics, /livez or /readyz\n'];
+  }
+}
 
 /** 0.25 ms to 8 s. */
 const SHORT = exponentialBuckets(0.000_25, 2, 16);

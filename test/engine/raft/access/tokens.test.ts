@@ -1,9 +1,7 @@
 import assert from 'node:assert/strict';
 import { SignJWT, UnsecuredJWT } from 'jose';
-import { JwtTokens } from '../../../../src/engine/raft/access/jwt-tokens.ts';
-import { KeySet } from '../../../../src/engine/raft/access/key-set.ts';
+import { JwtTokens, judgeBy, KeySet } from '../../../../src/engine/raft/access/jwt-tokens.ts';
 import { requestKeys } from '../../../../src/engine/raft/access/request-keys.ts';
-import { judgeBy } from '../../../../src/engine/raft/access/roles.ts';
 import { encodeKvWatch } from '../../../../src/engine/raft/native/kv-query.ts';
 import { inSeconds, ISSUER, tokenIssuer } from '../../../helpers/token-issuer.ts';
 

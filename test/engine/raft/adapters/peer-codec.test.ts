@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import type { PeerBody } from '../../../../src/engine/raft/ports/transport.ts';
 import { decodeFrame, encodeFrame, sizeOf } from '../../../../src/engine/raft/adapters/grpc/peer-codec.ts';
-import { QUEUE_BOUNDS, LaneQueue } from '../../../../src/engine/raft/adapters/grpc/lane-queue.ts';
+import { QUEUE_BOUNDS, LaneQueue } from '../../../../src/engine/raft/adapters/grpc/lane.ts';
 import { LIMITS } from '../../../../src/engine/raft/adapters/grpc/limits.ts';
 import { envelope, heartbeat } from '../../../helpers/transport-pair.ts';
 

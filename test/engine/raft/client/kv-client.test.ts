@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { KvClient } from '../../../../src/engine/raft/client/kv-client.ts';
 import { RaftClient } from '../../../../src/engine/raft/client/raft-client.ts';
-import { KvMachine } from '../../../../src/engine/raft/machines/kv/kv-machine.ts';
+import { KvMachine } from '../../../../src/engine/raft/machines/kv/kv-program.ts';
 import { KV_MAX_KEY_BYTES } from '../../../../src/engine/raft/native/kv-command.ts';
 import { encodeKvAnswer } from '../../../../src/engine/raft/native/kv-query.ts';
 import type { KvEvent } from '../../../../src/engine/raft/native/kv-query.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { compactionIndex } from '../../../../src/engine/raft/core/compaction.ts';
 import type { Entry } from '../../../../src/engine/raft/core/entry.ts';
-import { violationsOf } from '../../../../src/engine/raft/core/invariants.ts';
+import { violationsOf } from '../../../helpers/core-invariants.ts';
 import { FAST } from '../../../../src/engine/raft/core/settings.ts';
 import { startRaft } from '../../../../src/engine/raft/core/start.ts';
 import type { RaftState } from '../../../../src/engine/raft/core/state.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { InspectorError } from '../../../../src/engine/errors.ts';
-import { violationsBetween, violationsOf } from '../../../../src/engine/raft/core/invariants.ts';
+import { violationsBetween, violationsOf } from '../../../helpers/core-invariants.ts';
 import type { Entry } from '../../../../src/engine/raft/core/entry.ts';
 import type { Message } from '../../../../src/engine/raft/core/message.ts';
 import { configurationOf, CoreMember, initialDisk } from '../../../helpers/core-member.ts';

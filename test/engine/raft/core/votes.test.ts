@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { grantsVote } from '../../../../src/engine/raft/core/election.ts';
 import type { VoteRequest } from '../../../../src/engine/raft/core/message.ts';
-import { nextRandom } from '../../../../src/engine/raft/core/rng.ts';
+import { nextRandom } from '../../../../src/engine/raft/core/roles.ts';
 import { CALM, FAST } from '../../../../src/engine/raft/core/settings.ts';
 import { step } from '../../../../src/engine/raft/core/step.ts';
 import { importWithBugs } from '../../../helpers/planted-bugs.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { LmdbKvStore } from '../../../../src/engine/raft/adapters/lmdb-kv-store.ts';
-import { KvMachine } from '../../../../src/engine/raft/machines/kv/kv-machine.ts';
+import { KvMachine } from '../../../../src/engine/raft/machines/kv/kv-program.ts';
 import { encodeKvCommand, type KvCommand } from '../../../../src/engine/raft/native/kv-command.ts';
 import { decodeKvAnswer, encodeKvQuery } from '../../../../src/engine/raft/native/kv-query.ts';
 import { MemoryKvStore } from '../../../helpers/memory-kv-store.ts';

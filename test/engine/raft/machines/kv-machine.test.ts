@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
-import { KvMachine } from '../../../../src/engine/raft/machines/kv/kv-machine.ts';
+import { KvMachine } from '../../../../src/engine/raft/machines/kv/kv-program.ts';
 import {
   decodeKvCommand,
   decodeKvResult,

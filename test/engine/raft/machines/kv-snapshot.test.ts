@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { KvMachine } from '../../../../src/engine/raft/machines/kv/kv-machine.ts';
+import { KvMachine } from '../../../../src/engine/raft/machines/kv/kv-program.ts';
 import { decodeKvEvent, encodeKvWatch, type KvEvent } from '../../../../src/engine/raft/native/kv-query.ts';
 import { encodeRecord, placeOf } from '../../../../src/engine/raft/native/kv-record.ts';
 import { KvStateHash } from '../../../../src/engine/raft/native/kv-state-hash.ts';

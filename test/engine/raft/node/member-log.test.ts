@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import type { LogLevel } from '../../../../src/engine/raft/node/line-log.ts';
-import { MemberLog } from '../../../../src/engine/raft/node/member-log.ts';
+import { MemberLog } from '../../../../src/engine/raft/node/member-telemetry.ts';
 
 describe('what a member says in its log', () => {
   function logged(): {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { CallError } from '../../../../src/engine/raft/ports/node-api.ts';
-import { KvMachine } from '../../../../src/engine/raft/machines/kv/kv-machine.ts';
+import { KvMachine } from '../../../../src/engine/raft/machines/kv/kv-program.ts';
 import { MiniWorld } from '../../../helpers/mini-world.ts';
 
 const failure =

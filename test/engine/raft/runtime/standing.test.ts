@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { Standing } from '../../../../src/engine/raft/runtime/standing.ts';
+import { Standing } from '../../../../src/engine/raft/runtime/driver.ts';
 import { hear, leaderWith, tick } from '../../../helpers/lone-member.ts';
 import { NO_TIMERS } from '../../../helpers/write-ahead.ts';
 

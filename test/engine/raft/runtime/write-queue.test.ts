@@ -2,8 +2,7 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import type { Entry, HardState } from '../../../../src/engine/raft/core/entry.ts';
 import type { StorageWrite } from '../../../../src/engine/raft/ports/storage.ts';
-import { mergeWrites } from '../../../../src/engine/raft/runtime/merge-writes.ts';
-import { WriteQueue } from '../../../../src/engine/raft/runtime/write-queue.ts';
+import { mergeWrites, WriteQueue } from '../../../../src/engine/raft/runtime/write-queue.ts';
 
 const entry = (index: number, term: number, bytes = 1): Entry => ({
   index,

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { Backlog } from '../../../../src/engine/raft/telemetry/backlog.ts';
+import { Backlog } from '../../../../src/engine/raft/telemetry/vitals.ts';
 
 describe('the backlog of a member', () => {
   it('is as old as its oldest entry, and forgets what a deposed leader announced', () => {

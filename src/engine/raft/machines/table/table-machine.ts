@@ -1,16 +1,13 @@
-import { decodeKvWatch, type KvWatch } from '../../native/kv-query.ts';
+import { decodeKvWatch, type KvWatch, type KvEvent } from '../../native/kv-query.ts';
 import { KvStateHash } from '../../native/kv-state-hash.ts';
 import type { SessionAnswer, SessionCall } from '../../ports/session.ts';
 import { StorageDamagedError } from '../../ports/damage.ts';
-import type { KvOperation, KvStore } from '../../ports/kv-store.ts';
+import type { KvOperation, KvStore, KvView } from '../../ports/kv-store.ts';
 import { CallError } from '../../ports/node-api.ts';
-import type { Command, StateMachine, StateView } from '../../ports/state-machine.ts';
+import type { Command, StateMachine, StateView, Lease } from '../../ports/state-machine.ts';
 import { MAX_SESSIONS, SessionTable } from './session-table.ts';
-import { LeaseBook } from './lease-book.ts';
-import { OpenTable } from './open-table.ts';
-import type { Program } from './program.ts';
+import type { Program, TableReader, Table } from './program.ts';
 import { EventRing } from './event-ring.ts';
-import { fillState, KvStateView } from './state-stream.ts';
 import { LayeredState } from './layered-state.ts';
 import {
   DATA_PREFIX,
@@ -21,6 +18,19 @@ import {
   STATE_KEY,
   type StateRecord,
 } from '../../native/kv-state-record.ts';
+import {
+  startsWith,
+  afterPrefix,
+  compareBytes,
+  type KvRecord,
+  MAX_PLACE_BYTES,
+  PLAIN_KEY_BYTES,
+  decodeRecord,
+  placeOf,
+} from '../../native/kv-record.ts';
+import { KV_MAX_KEY_BYTES, KV_MAX_VALUE_BYTES } from '../../native/kv-command.ts';
+import { pooledCopy } from '../../native/pooled-bytes.ts';
+import { END_OF_SESSIONS, frameOf, readStoredKvStream, streamHead } from '../../native/kv-stream.ts';
 
 /** How much is kept in memory. */
 export interface TableOptions {
@@ -257,4 +267,182 @@ export class TableMachine implements StateMachine {
       },
     );
   }
+}
+
+/** The leases of a table, kept beside it, so that a leader need not read them all each time. */
+class LeaseBook implements NonNullable<StateMachine['leases']> {
+  private leases = new Map<string, Lease>();
+
+  constructor(private readonly rules: NonNullable<Program['leases']>) {}
+
+  all(): Iterable<Lease> {
+    return this.leases.values();
+  }
+
+  expire(due: readonly Lease[]): Uint8Array {
+    return this.rules.expire(due);
+  }
+
+  /** The table was opened, or replaced. */
+  reset(table: TableReader): void {
+    this.leases.clear();
+    for (const [, record] of table.range(this.rules.prefix)) this.changed({ kind: 'put', ...record });
+  }
+
+  changed(change: Exclude<KvEvent, { kind: 'lost' }>): void {
+    if (!startsWith(change.key, this.rules.prefix)) return;
+    const key = new TextDecoder().decode(change.key);
+    if (change.kind === 'delete') this.leases.delete(key);
+    else this.leases.set(key, { key, revision: change.revision, ttlMs: this.rules.ttlMsOf(change.value) });
+  }
+}
+
+type Change = Exclude<KvEvent, { kind: 'lost' }>;
+
+/** The table as a program sees it while its command at `index` is applied: keeps the digest, and what was changed. */
+class OpenTable implements Table {
+  private index = 0;
+  private changes: Change[] = [];
+  /** What was looked up last: a command that reads a key mostly writes it next. */
+  private found: { readonly key: Uint8Array; readonly record: KvRecord | null } | null = null;
+
+  constructor(
+    private readonly state: LayeredState,
+    private readonly hash: KvStateHash,
+  ) {}
+
+  /** Runs one command; gives its result and what it changed. */
+  at<T>(index: number, run: () => T): { readonly result: T; readonly changes: readonly Change[] } {
+    this.index = index;
+    this.changes = [];
+    this.found = null;
+    const result = run();
+    return { result, changes: this.changes };
+  }
+
+  get(key: Uint8Array): KvRecord | null {
+    if (this.found?.key !== key) this.found = { key, record: this.state.get(key) };
+    return this.found.record;
+  }
+
+  *range(prefix: Uint8Array, from: Uint8Array | null = null): Generator<readonly [Uint8Array, KvRecord]> {
+    const start = prefix.subarray(0, PLAIN_KEY_BYTES);
+    // LMDB throws on a bound that is longer than its keys. One byte beyond the longest place selects the same rows.
+    const begin = from !== null && compareBytes(from, start) > 0 ? from.subarray(0, MAX_PLACE_BYTES + 1) : start;
+    for (const found of this.state.range(begin, afterPrefix(start))) if (startsWith(found[1].key, prefix)) yield found; // a long prefix ends beyond what places tell apart
+  }
+
+  put(key: Uint8Array, value: Uint8Array): void {
+    if (key.length === 0 || key.length > KV_MAX_KEY_BYTES || value.length > KV_MAX_VALUE_BYTES)
+      throw new Error(
+        `a row of ${key.length} and ${value.length} bytes cannot be read again: the program has to refuse it`,
+      );
+    const before = this.get(key);
+    if (before !== null) this.hash.remove(before.key, before.value, before.revision);
+    // Copies: what was decoded are views into an entry, which must not be kept alive by one small value.
+    const record = { key: pooledCopy(key), value: pooledCopy(value), revision: this.index };
+    this.hash.add(record.key, record.value, record.revision);
+    this.state.set(record);
+    this.found = null;
+    this.changes.push({ kind: 'put', key: record.key, value: record.value, revision: record.revision });
+  }
+
+  delete(key: Uint8Array): void {
+    const before = this.get(key);
+    if (before === null) return;
+    this.hash.remove(before.key, before.value, before.revision);
+    this.state.delete(before.key);
+    this.found = null;
+    this.changes.push({ kind: 'delete', key: before.key, revision: this.index });
+  }
+}
+
+const PIECE_BYTES = 256 * 1024;
+const RESTORE_BYTES = 1024 * 1024;
+const RESTORE_OPERATIONS = 2000;
+
+/** Streams pairs and sessions into fresh databases; gives their digest. */
+async function fillState(store: KvStore, database: string, chunks: AsyncIterable<Uint8Array>): Promise<string> {
+  const hash = KvStateHash.empty();
+  const databases = { pairs: database, sessions: sessionsOf(database) };
+  let operations: KvOperation[] = Object.values(databases).map((database) => ({ kind: 'drop', database }));
+  let bytes = 0;
+  let last: { readonly of: 'pairs' | 'sessions'; readonly key: Uint8Array } = {
+    of: 'sessions',
+    key: new Uint8Array(0),
+  };
+  for await (const { of, record: value } of readStoredKvStream(chunks)) {
+    const record = decodeRecord('snapshot', new Uint8Array(0), value);
+    const key = placeOf(record.key).slice();
+    if (last.of === of && last.key.length > 0 && compareBytes(last.key, key) >= 0)
+      throw new StorageDamagedError('snapshot-content', 'snapshot', 'its keys are not in order');
+    last = { of, key };
+    hash.add(record.key, record.value, record.revision);
+    operations.push({ kind: 'put', database: databases[of], key, value: value.slice() });
+    bytes += value.length;
+    if (bytes < RESTORE_BYTES && operations.length < RESTORE_OPERATIONS) continue;
+    await store.transact(operations);
+    [operations, bytes] = [[], 0];
+  }
+  if (operations.length > 0) await store.transact(operations);
+  return hash.toString();
+}
+
+/** Sessions and pairs of one flush, read in pieces from a view of the store: writes go on beside it. */
+class KvStateView implements StateView {
+  readonly index: number;
+  readonly stateHash: string;
+
+  constructor(
+    private readonly view: KvView,
+    private readonly record: StateRecord,
+  ) {
+    this.index = record.appliedIndex;
+    this.stateHash = record.stateHash;
+  }
+
+  async *chunks(): AsyncGenerator<Uint8Array> {
+    const sessions = sessionsOf(this.record.database);
+    const hasSessions = !this.view.range(sessions, {})[Symbol.iterator]().next().done;
+    yield streamHead(hasSessions);
+    if (hasSessions) {
+      yield* this.frames(sessions);
+      yield END_OF_SESSIONS;
+    }
+    yield* this.frames(this.record.database);
+  }
+
+  private async *frames(database: string): AsyncGenerator<Uint8Array> {
+    let from: Uint8Array | null = new Uint8Array(0);
+    while (from !== null) {
+      // A cursor is never kept over an await: each piece seeks its own start.
+      const frames: Uint8Array[] = [];
+      let bytes = 0;
+      let next: Uint8Array | null = null;
+      for (const [place, value] of this.view.range(database, from.length === 0 ? {} : { from })) {
+        if (bytes >= PIECE_BYTES) {
+          next = place;
+          break;
+        }
+        frames.push(frameOf(value));
+        bytes += value.length;
+      }
+      if (frames.length > 0) yield joined(frames);
+      from = next;
+    }
+  }
+
+  release(): void {
+    this.view.release();
+  }
+}
+
+function joined(parts: readonly Uint8Array[]): Uint8Array {
+  const out = new Uint8Array(parts.reduce((bytes, part) => bytes + part.length, 0));
+  let at = 0;
+  for (const part of parts) {
+    out.set(part, at);
+    at += part.length;
+  }
+  return out;
 }

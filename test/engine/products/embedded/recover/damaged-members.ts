@@ -2,7 +2,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { nativeReader } from '../../../../../src/engine/products/embedded/disk/reader.ts';
 import { NodeDisk } from '../../../../../src/engine/raft/adapters/node-disk.ts';
-import { KvMachine } from '../../../../../src/engine/raft/machines/kv/kv-machine.ts';
+import { KvMachine } from '../../../../../src/engine/raft/machines/kv/kv-program.ts';
 import { NO_KEYS } from '../../../../../src/engine/raft/native/keyring.ts';
 import { readKvStream } from '../../../../../src/engine/raft/native/kv-stream.ts';
 import { decodeRecord } from '../../../../../src/engine/raft/native/kv-record.ts';

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { LmdbKvStore } from '../../../../../src/engine/raft/adapters/lmdb-kv-store.ts';
 import { NodeDisk } from '../../../../../src/engine/raft/adapters/node-disk.ts';
 import { RefusedError } from '../../../../../src/engine/errors.ts';
-import { KvMachine } from '../../../../../src/engine/raft/machines/kv/kv-machine.ts';
+import { KvMachine } from '../../../../../src/engine/raft/machines/kv/kv-program.ts';
 import { nativeReader } from '../../../../../src/engine/products/embedded/disk/reader.ts';
 import { restoreNativeSnapshot } from '../../../../../src/engine/products/embedded/recover/restore.ts';
 import { openMachine } from '../../../../../src/engine/raft/runtime/start-up.ts';
