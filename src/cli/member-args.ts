@@ -2,6 +2,7 @@ import { Args } from '@oclif/core';
 import { UsageError } from '../engine/errors.ts';
 import { ASSIGNS_IDS, type ClusterKind } from '../engine/live/cluster.ts';
 import { refuseCredentials } from './endpoints.ts';
+import { commandText } from '../engine/model/command.ts';
 
 export const memberIdArg = Args.string({ required: true, description: 'Member id; for etcd its name or id' });
 export const addressArg = Args.string({
@@ -46,7 +47,7 @@ export async function addressOf(id: string, given: string | undefined, lab: stri
   if (address !== undefined) return address;
   throw new UsageError(
     `the practice cluster in ${lab} has no ${id}`,
-    `Start it first: raft-inspector lab start ${id} --dir ${lab}`,
+    `Start it first: ${commandText('lab start', [id], { dir: lab })}`,
   );
 }
 

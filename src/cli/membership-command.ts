@@ -24,6 +24,7 @@ import { manner } from './manner.ts';
 import { showDuration } from './measure.ts';
 import { commandLine, toolCommand } from './quote.ts';
 import { type ChangeState, membershipChangeLines } from './render/cluster.ts';
+import { commandText, placeholder } from '../engine/model/command.ts';
 
 /** What `member add|promote|remove|replace` answer; `after` is in a preview what it would be. */
 export interface MembershipChangeReport extends Omit<MembershipPlan, 'steps' | 'configurationIndex'> {
@@ -94,7 +95,7 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
         throw new RefusedError(
           'no-leader',
           'the cluster has no leader, so its members cannot be changed',
-          'See which members are up: raft-inspector member list',
+          `See which members are up: ${commandText('member list')}`,
         );
       const request = use.request(cluster.kind);
       const plan = planMembership(request, list, cluster.kind);
@@ -236,7 +237,7 @@ function unreachedFrom({ members }: MembershipPlan): Finding[] {
   const joining = members.find(({ sign }) => sign === '+');
   const local = members.find((member) => member.sign === ' ' && isLocal(member));
   if (joining === undefined || local === undefined || isLocal(joining)) return [];
-  const fix = `Give ${local.name} its real address first: raft-inspector member update ${local.name} <address>`;
+  const fix = `Give ${local.name} its real address first: ${commandText('member update', [local.name, placeholder('address')])}`;
   const what = `${joining.name} cannot reach ${local.name} at ${local.addresses.join(', ')}: that is its own host`;
   return [finding('local-address', 'warn', what, { fix })];
 }

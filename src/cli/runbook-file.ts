@@ -7,9 +7,11 @@ import { PLAN_FORMAT } from '../engine/model/plan.ts';
 import type { RunbookFile } from '../engine/workflows/runbook/runbook-file.ts';
 import { toolCommand } from './quote.ts';
 import { yamlLines } from './yaml-lines.ts';
+import { commandText, unquoted } from '../engine/model/command.ts';
 
 const MAX_BYTES = 1024 * 1024;
-const HINT = 'Make one with raft-inspector runbook render -o <file>.yaml; docs/runbooks.md describes the fields';
+const RENDER = commandText('runbook render', [], { o: unquoted('<file>.yaml') });
+const HINT = `Create one with ${RENDER}; docs/runbooks.md describes the fields`;
 
 /** A runbook as it was read. */
 export interface OpenedRunbook {
@@ -29,7 +31,7 @@ export async function openRunbook(word: string, env: NodeJS.ProcessEnv = process
   if (/\.(?:md|sh)$/i.test(word))
     throw new UsageError(
       `${word} is a runbook ${word.endsWith('sh') ? 'for a shell' : 'for people'}; this command takes YAML`,
-      'Write it as YAML: raft-inspector runbook render -o <file>.yaml',
+      `Write it as YAML: ${RENDER}`,
     );
   const text = readTextFile(word, MAX_BYTES);
   const { RUNBOOK_FILE, isPlaceholder, placeholderIn } = await import('../engine/workflows/runbook/runbook-file.ts');

@@ -6,6 +6,7 @@ import { renderMarkdown } from '../engine/workflows/runbook/markdown.ts';
 import { blanksIn, introOf, type Runbook } from '../engine/workflows/runbook/runbook.ts';
 import { renderScript } from '../engine/workflows/runbook/shell-script.ts';
 import { toYaml } from './yaml-output.ts';
+import { commandText, placeholder } from '../engine/model/command.ts';
 
 export type RunbookFormat = 'md' | 'sh' | 'yaml';
 
@@ -40,7 +41,7 @@ export async function runbookText(runbook: Runbook, format: RunbookFormat): Prom
     `Runbook: ${plainText(runbook.title)}`,
     '',
     ...introOf(runbook),
-    'Look at it with: raft-inspector runbook run <this file>. It acts with --execute.',
+    `Look at it with: ${commandText('runbook run', [placeholder('this file')])}. It acts with --execute.`,
     ...(blanks.length === 0
       ? []
       : ['', 'Fill in under values:', ...blanks.map(({ name, what }) => `  ${name}: ${what}`)]),

@@ -23,6 +23,7 @@ import { settingsFor } from './membership-command.ts';
 import { commandLine, quote, toolCommand } from './quote.ts';
 import { respell } from './respell.ts';
 import { readUpgradePlan } from './upgrade-file.ts';
+import { commandText } from '../engine/model/command.ts';
 
 const MAX_PLAN_BYTES = 1024 * 1024;
 /** Pages show where the product listens as it is installed. */
@@ -93,7 +94,7 @@ export function runbookOfRecovery(
 
 /** A practice cluster starts its members itself. */
 function startInLab(directory: string): string {
-  return `raft-inspector lab start "$RAFT_INSPECTOR_MEMBER" --dir ${quote(directory)}`;
+  return `${commandText('lab start')} "$RAFT_INSPECTOR_MEMBER" --dir ${quote(directory)}`;
 }
 
 /**

@@ -6,6 +6,7 @@ import type { UpgradePlan } from '../engine/workflows/upgrade/upgrade-plan.ts';
 import type { UpgradeReport } from '../engine/workflows/upgrade/upgrade-report.ts';
 import type { Answer } from './answer.ts';
 import { upgradeReportLines } from './render/upgrade.ts';
+import { commandText } from '../engine/model/command.ts';
 
 /**
  * Where an upgrade stands, with exit 11 if it is over and could not be verified.
@@ -41,6 +42,6 @@ function unobserved({ members }: UpgradeReport): Finding[] {
 
 function unanswered(): Finding {
   return finding('cluster-unread', 'warn', 'the cluster did not answer after the last restart', {
-    fix: 'Check it with raft-inspector member list',
+    fix: `Check it with ${commandText('member list')}`,
   });
 }

@@ -7,6 +7,7 @@ import { withBoundedAliases } from '../engine/system/yaml-aliases.ts';
 import { UPGRADE_PLAN, type UpgradePlan } from '../engine/workflows/upgrade/upgrade-plan.ts';
 import type { LiveFlagValues } from './live-flags.ts';
 import { toYaml } from './yaml-output.ts';
+import { commandText, placeholder } from '../engine/model/command.ts';
 
 const MAX_PLAN_BYTES = 1024 * 1024;
 
@@ -14,21 +15,21 @@ const MAX_PLAN_BYTES = 1024 * 1024;
 export async function writeUpgradePlan(file: string, plan: UpgradePlan): Promise<void> {
   const text = file.endsWith('.json')
     ? `${JSON.stringify(plan, null, 2)}\n`
-    : `# A rolling upgrade. Look at it, then: raft-inspector upgrade run <this file> --execute\n${await toYaml(plan)}`;
+    : `# A rolling upgrade. Look at it, then: ${commandText('upgrade run', [placeholder('this file')], { execute: true })}\n${await toYaml(plan)}`;
   writeNewFile(file, text);
 }
 
 /** @throws {UsageError} When the file is not a valid plan; names the wrong field. */
 export async function readUpgradePlan(file: string): Promise<UpgradePlan> {
   const text = readTextFile(file, MAX_PLAN_BYTES);
-  if (text.trim() === '') throw new UsageError(`${file} is empty`, 'Make it again: raft-inspector upgrade plan');
+  if (text.trim() === '') throw new UsageError(`${file} is empty`, `Make it again: ${commandText('upgrade plan')}`);
   const { load } = await import('js-yaml');
   let value: unknown;
   try {
     value = withBoundedAliases(load(text));
   } catch (cause) {
     const [reason = ''] = (cause as Error).message.split('\n');
-    throw new UsageError(`${file} is not YAML: ${reason}`, 'Make it again: raft-inspector upgrade plan', { cause });
+    throw new UsageError(`${file} is not YAML: ${reason}`, `Make it again: ${commandText('upgrade plan')}`, { cause });
   }
   const parsed = UPGRADE_PLAN.safeParse(value);
   if (parsed.success) return parsed.data;
@@ -36,7 +37,7 @@ export async function readUpgradePlan(file: string): Promise<UpgradePlan> {
   const where = issue?.path.join('.') ?? '';
   throw new UsageError(
     `${file} is not an upgrade plan: ${where === '' ? '' : `${where}: `}${issue?.message ?? 'unknown format'}`,
-    'Make one: raft-inspector upgrade plan --to <version> --endpoint <host:port>',
+    `Make one: ${commandText('upgrade plan', [], { to: placeholder('version'), endpoint: placeholder('host:port') })}`,
   );
 }
 

@@ -15,6 +15,7 @@ import type { CheckLine } from '../engine/model/check-line.ts';
 import type { SnapshotFileReport } from '../engine/model/snapshot-file.ts';
 import type { UpgradePlan } from '../engine/workflows/upgrade/upgrade-plan.ts';
 import { isWholeCopy } from '../engine/disk/snapshots/check-list.ts';
+import { commandText, placeholder } from '../engine/model/command.ts';
 
 /** What `snapshot save` writes for each kind of cluster. */
 const FORMATS: Readonly<Record<ClusterKind, SnapshotFileReport['format']>> = {
@@ -63,7 +64,11 @@ export async function snapshotOfPlan(
 }
 
 function unfit(problem: string): RefusedError {
-  return new RefusedError('snapshot-unfit', problem, 'Take a new one: raft-inspector snapshot save -o <file>');
+  return new RefusedError(
+    'snapshot-unfit',
+    problem,
+    `Take a new one: ${commandText('snapshot save', [], { o: placeholder('file') })}`,
+  );
 }
 
 async function checkOrigin(

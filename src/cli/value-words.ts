@@ -1,6 +1,7 @@
 import fs from 'node:fs';
 import { UnreadableError, UsageError } from '../engine/errors.ts';
 import { isTerminal } from './output.ts';
+import { commandText } from '../engine/model/command.ts';
 
 /** Longest value a command line hands over, in bytes: the limit of the kv service. */
 export const MAX_VALUE_BYTES = 1536 * 1024;
@@ -36,7 +37,7 @@ async function readStdin(): Promise<Uint8Array> {
   if (isTerminal(0))
     throw new UsageError(
       'the value should come from stdin, but stdin is a terminal',
-      'Pipe it in: printf %s value | raft-inspector kv put key -',
+      `Pipe it in: printf %s value | ${commandText('kv put')} key -`,
     );
   const held: Buffer[] = [];
   let bytes = 0;

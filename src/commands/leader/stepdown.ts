@@ -11,6 +11,7 @@ import { RefusedError } from '../../engine/errors.ts';
 import { memberNamed, nameOf } from '../../engine/live/member-list.ts';
 import { chooseTarget, stepDown, type StepdownReport } from '../../engine/live/leader-gap.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
+import { commandText } from '../../engine/model/command.ts';
 
 interface StepdownData {
   state: 'preview' | 'done' | 'already';
@@ -70,7 +71,7 @@ Refused (exit 4): target-lagging beyond --max-lag, which --override lifts; trans
         throw new RefusedError(
           'no-leader',
           'there is no leader to step down',
-          'See which members answer: raft-inspector member list',
+          `See which members answer: ${commandText('member list')}`,
         );
       const before = { leader: list.leader, term: list.term };
       const again = [

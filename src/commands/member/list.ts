@@ -21,6 +21,7 @@ import {
 } from '../../engine/live/member-list.ts';
 import { unreadFindings } from '../../engine/live/unread-endpoints.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
+import { commandText } from '../../engine/model/command.ts';
 
 const TIMEOUT_MS = 5000;
 const WATCH_MS = 2000;
@@ -179,8 +180,8 @@ export function findingsOf(list: List): Finding[] {
       finding('alarm', 'error', `alarm: ${alarm}`, {
         fix:
           list.alarmKinds?.[at] === 'no-space'
-            ? 'Writes are refused. To free space and end the alarm: raft-inspector doctor'
-            : 'Writes are refused. Compare the members before anything else: raft-inspector inspect fsck',
+            ? `Writes are refused. To free space and end the alarm: ${commandText('doctor')}`
+            : `Writes are refused. Compare the members before anything else: ${commandText('inspect fsck')}`,
       }),
     );
   for (const member of list.members.filter((member) => !member.healthy))
@@ -205,7 +206,7 @@ export function findingsOf(list: List): Finding[] {
       finding('no-margin', 'warn', 'the cluster cannot lose another member', {
         fix: list.members.some((member) => !member.healthy)
           ? 'Bring back the members that are down, or replace them'
-          : 'Add members: raft-inspector member add',
+          : `Add members: ${commandText('member add')}`,
       }),
     );
   return findings;

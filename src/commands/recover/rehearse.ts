@@ -18,6 +18,7 @@ import { keepResult } from '../../engine/workflows/recover/case/case-results.ts'
 import { rehearse } from '../../engine/workflows/rehearsal/rehearse.ts';
 import { encryptionFlags, keySourceOf } from '../../cli/encryption-flags.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
+import { commandText } from '../../engine/model/command.ts';
 
 export default class RecoverRehearse extends CaseCommand<RehearsalReport> {
   static override summary = 'Try the plan on a copy, with a real server';
@@ -78,7 +79,7 @@ offline checks passed). The result is kept in the case directory, where recover 
       report.verdict === 'fail'
         ? [
             finding('rehearsal-failed', 'error', report.detail, {
-              fix: 'Do not apply it. See what the failed phase says, and what is planned: raft-inspector recover show',
+              fix: `Do not apply it. See what the failed phase says, and what is planned: ${commandText('recover show')}`,
             }),
           ]
         : [];

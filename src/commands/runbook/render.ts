@@ -10,6 +10,7 @@ import { isUpgradePlan, runbookOfRecovery, runbookOfReplacement, runbookOfUpgrad
 import { UsageError } from '../../engine/errors.ts';
 import { writeNewFile } from '../../engine/workflows/recover/case/case-directory.ts';
 import type { Runbook } from '../../engine/workflows/runbook/runbook.ts';
+import { commandText, placeholder } from '../../engine/model/command.ts';
 
 export interface RunbookReport {
   /** Null for the replacement of a member, which has no plan file. */
@@ -107,7 +108,7 @@ the members.`;
       if (start !== undefined)
         throw new UsageError(
           '--hook-start does not go with an upgrade',
-          'Its restart command is part of the plan: raft-inspector upgrade plan --hook-restart <command>',
+          `Its restart command is part of the plan: ${commandText('upgrade plan', [], { 'hook-restart': placeholder('command') })}`,
         );
       return { ...(await runbookOfUpgrade(word, flags)), first: toolCommand('upgrade run', word) };
     }

@@ -12,6 +12,7 @@ import { saveStream } from '../../engine/workflows/snapshot/save.ts';
 import { verifySnapshotPath } from '../../engine/workflows/snapshot/index.ts';
 import { isWholeCopy } from '../../engine/disk/snapshots/check-list.ts';
 import { withStamp } from '../../engine/products/etcd/snapshot/stamp.ts';
+import { commandText } from '../../engine/model/command.ts';
 
 interface SnapshotSaveReport {
   path: string;
@@ -48,7 +49,7 @@ etcd snapshot, in bytes that etcd does not use, so that its age is known after i
     if (flags.output === undefined)
       throw new UsageError(
         'no file given for the snapshot',
-        'Name a new one: raft-inspector snapshot save -o backup.snap',
+        `Name a new one: ${commandText('snapshot save', [], { o: 'backup.snap' })}`,
       );
     if (flags.output === '-')
       throw new UsageError(

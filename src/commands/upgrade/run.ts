@@ -23,6 +23,7 @@ import { UpgradeJournal } from '../../engine/workflows/upgrade/upgrade-journal.t
 import type { UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import { reportOf, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
 import { watchPresence } from '../../engine/workflows/upgrade/watch-presence.ts';
+import { commandText } from '../../engine/model/command.ts';
 
 const ASK_MS = 10_000;
 const SETTLE_MS = 3 * 60_000;
@@ -71,7 +72,7 @@ repeats nothing. With fewer than three voters every restart is an outage, and yo
       refuseOther(plan, list, cluster);
       const shown = reportOf(plan, list, events);
       if (shown.state === 'aborted')
-        throw new RefusedError('aborted', 'this upgrade was aborted', 'Plan again: raft-inspector upgrade plan');
+        throw new RefusedError('aborted', 'this upgrade was aborted', `Plan again: ${commandText('upgrade plan')}`);
       // Servers of Consul that left, or have just joined, have no vote for a moment: that is waited for.
       const voters = Math.max(...[list.members, plan.members].map(votersIn));
       const consent = await consentTo({

@@ -2,6 +2,7 @@ import type { LogIndex, MemberId } from '../raft/core/types.ts';
 import { RefusedError, UnreachableError } from '../errors.ts';
 import { JOINS_BY_ITSELF, type LiveCluster } from './cluster.ts';
 import { type LiveMember, memberNamed, nameOf, type MemberList } from './member-list.ts';
+import { commandText } from '../model/command.ts';
 
 interface WaitOptions {
   readonly timeoutMs: number;
@@ -56,7 +57,7 @@ export async function waitForMember(
     if (options.nowMs() - startedAt + POLL_MS >= options.timeoutMs) {
       throw new UnreachableError(
         `${name} is not healthy and caught up after ${Math.round((options.nowMs() - startedAt) / 100) / 10} s: ${seen}`,
-        `Check that it runs and can be reached, then wait on: raft-inspector member wait ${name} --timeout 5m`,
+        `Check that it runs and can be reached, then wait on: ${commandText('member wait', [name], { timeout: '5m' })}`,
       );
     }
     await options.pause(POLL_MS);

@@ -1,5 +1,6 @@
 import { EXIT, InspectorError, RefusedError, UnreachableError, UsageError, type RuleId } from '../errors.ts';
 import { CallError } from '../raft/ports/node-api.ts';
+import { commandText, placeholder } from '../model/command.ts';
 
 /** The call was sent and its outcome never came: it may take effect, now or later, or never. */
 export class OutcomeUnknownError extends InspectorError {
@@ -18,14 +19,14 @@ const HINTS: Readonly<Partial<Record<RuleId, string>>> = {
   'configuration-moved': 'The membership has changed since: check member list, then decide again',
   'id-reused':
     'An id is never used twice, not even after a removal: choose a new one and give the member an empty directory',
-  'address-in-use': 'Another member has this address: raft-inspector member list shows which',
-  'unknown-member': 'List the members: raft-inspector member list',
+  'address-in-use': `Another member has this address: ${commandText('member list')} shows which`,
+  'unknown-member': `List the members: ${commandText('member list')}`,
   'already-voter': 'Nothing to do',
-  'learner-lagging': 'Let it catch up first: raft-inspector member wait <id>',
+  'learner-lagging': `Let it catch up first: ${commandText('member wait', [placeholder('id')])}`,
   'margin-lost':
     'Too few of the resulting voters answer for a majority: start or remove the members that are down first',
   'last-voter': 'A cluster needs a voter: add and promote another one first',
-  'transfer-target': 'Name a voter that is up: raft-inspector member list',
+  'transfer-target': `Name a voter that is up: ${commandText('member list')}`,
   'too-stale': 'Allow more with --max-staleness, or use --consistency stale or linearizable',
   'behind-token': 'This member is behind what the session has already read: use another endpoint',
   'wrong-lineage': 'The endpoint belongs to another cluster, or to an older generation of this one',
@@ -40,12 +41,11 @@ const HINTS: Readonly<Partial<Record<RuleId, string>>> = {
   'no-space': "The database is full and takes no writes: free space, then end the alarm with the cluster's own tools",
   'request-too-large':
     'Store the value elsewhere, and its location here; or start the members with a larger --max-request-bytes',
-  corrupt:
-    'One member holds different data, so the cluster takes no writes. Compare the disks: raft-inspector inspect fsck',
+  corrupt: `One member holds different data, so the cluster takes no writes. Compare the disks: ${commandText('inspect fsck')}`,
   'future-revision': 'This member has not caught up yet: wait, or use another endpoint',
   'not-supported': 'This endpoint does not speak the etcd v3 API: check that it is the client port',
-  'old-member': 'Upgrade and start every member first: raft-inspector upgrade plan',
-  'no-sessions': 'Switch them on once every member is upgraded: raft-inspector upgrade enable',
+  'old-member': `Upgrade and start every member first: ${commandText('upgrade plan')}`,
+  'no-sessions': `Switch them on once every member is upgraded: ${commandText('upgrade enable')}`,
   compacted: 'History that old is compacted: read the current values, then watch without --from-revision',
 };
 
@@ -82,12 +82,12 @@ export function toFailure(error: CallError, what: string, howToFindOut: string |
   const ending = `${leader}${howToFindOut === null ? '' : '; it did not take effect'}`;
   return new UnreachableError(
     `${what}: ${error.message}${ending}`,
-    error.check ?? 'A majority of the voters has to answer. See which do: raft-inspector member list',
+    error.check ?? `A majority of the voters has to answer. See which do: ${commandText('member list')}`,
     { ...options, problem: `${error.problem}${ending}`, isSilent: error.isSilent },
   );
 }
 
-const READ_IT_BACK = 'See what is stored now: raft-inspector kv get <key> --consistency linearizable';
+const READ_IT_BACK = `See what is stored now: ${commandText('kv get', [placeholder('key')], { consistency: 'linearizable' })}`;
 
 /** Whatever a call was rejected with, as the error that commands end with. */
 export function failureOf(error: unknown, what: string, howToFindOut: string | null = READ_IT_BACK): Error {
@@ -100,7 +100,7 @@ export function failureOf(error: unknown, what: string, howToFindOut: string | n
 /** A call that failed with an error that no client has classified. */
 export function toUnreachable(cause: unknown, what: string): UnreachableError {
   const problem = cause instanceof Error ? cause.message : String(cause);
-  return new UnreachableError(`${what}: ${problem}`, 'See which members answer: raft-inspector member list', {
+  return new UnreachableError(`${what}: ${problem}`, `See which members answer: ${commandText('member list')}`, {
     cause,
     problem,
   });

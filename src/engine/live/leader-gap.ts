@@ -3,6 +3,7 @@ import { RefusedError, UnreachableError } from '../errors.ts';
 import type { LiveCluster } from './cluster.ts';
 import { OutcomeUnknownError } from './failures.ts';
 import { memberOf, nameOf, type MemberList, type LeaderView } from './member-list.ts';
+import { commandText } from '../model/command.ts';
 
 export interface StepdownReport {
   readonly before: { readonly leader: MemberId; readonly term: Term };
@@ -43,7 +44,7 @@ export function chooseTarget(
     throw new RefusedError(
       'no-leader',
       'there is no leader to step down',
-      'See which members answer: raft-inspector member list',
+      `See which members answer: ${commandText('member list')}`,
     );
   const candidates = list.members
     .filter((member) => member.role === 'voter' && !member.isLeader && member.healthy)
@@ -60,13 +61,13 @@ export function chooseTarget(
       throw new RefusedError(
         'transfer-target',
         `${nameOf(list, asked)} is a learner and cannot lead`,
-        `Make it a voter first: raft-inspector member promote ${nameOf(list, asked)}`,
+        `Make it a voter first: ${commandText('member promote', [nameOf(list, asked)])}`,
       );
     if (!member.healthy && !member.isLeader)
       throw new RefusedError(
         'transfer-target',
         `${nameOf(list, asked)} is down: ${member.problem ?? 'it does not answer'}`,
-        'Name a voter that is up: raft-inspector member list',
+        `Name a voter that is up: ${commandText('member list')}`,
       );
   }
   const target = asked === null ? candidates[0] : memberOf(list, asked);
@@ -74,7 +75,7 @@ export function chooseTarget(
     throw new RefusedError(
       'transfer-target',
       'no other voter is up',
-      'Start another voter first: raft-inspector member list',
+      `Start another voter first: ${commandText('member list')}`,
     );
   if (target.lag !== null && target.lag > maxLag && !overrides.has('target-lagging')) {
     throw new RefusedError(
@@ -193,7 +194,7 @@ async function settled(
   if (view.leader === null)
     throw new UnreachableError(
       'leadership was handed over, but no new leader appeared in time',
-      'It may have moved anyway: raft-inspector leader show',
+      `It may have moved anyway: ${commandText('leader show')}`,
     );
   return { leader: view.leader, term: view.term };
 }

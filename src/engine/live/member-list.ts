@@ -1,5 +1,6 @@
 import { quorumOf, type LogIndex, type MemberId, type Term } from '../raft/core/types.ts';
 import type { UnreadEndpoint } from './unread-endpoints.ts';
+import { helpText } from '../model/command.ts';
 
 /** One member of a running cluster. */
 export interface LiveMember {
@@ -73,8 +74,7 @@ export interface LeaderView {
 }
 
 /** What helps a member with `otherMachine`. */
-export const OTHER_MACHINE_FIX =
-  'Stop it, and replace it by a new member with the right machine: raft-inspector member replace --help';
+export const OTHER_MACHINE_FIX = `Stop it, and replace it by a new member with the right machine: ${helpText('member replace')}`;
 export const UNEQUAL_SETTINGS_FIX = 'Give all members the same setting, and restart them one at a time';
 
 const CERTIFICATE_WARNING_MS = 30 * 86_400_000;

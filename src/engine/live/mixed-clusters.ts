@@ -1,4 +1,5 @@
 import { RefusedError } from '../errors.ts';
+import { commandText } from '../model/command.ts';
 
 export const MIXED_CLUSTERS = 'the endpoints belong to different clusters';
 
@@ -25,7 +26,7 @@ export class MixedClustersError extends RefusedError {
     super(
       'mixed-clusters',
       `${MIXED_CLUSTERS}: ${groups.map(showGroup).join('; ')}`,
-      'Name endpoints of one cluster. raft-inspector doctor with the same endpoints shows what each cluster holds',
+      `Name endpoints of one cluster. ${commandText('doctor')} with the same endpoints shows what each cluster holds`,
       { lines: [`mixed-clusters: ${MIXED_CLUSTERS}`, ...groups.map(showGroup)] },
     );
   }

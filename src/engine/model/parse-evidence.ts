@@ -1,12 +1,13 @@
 import { CorruptDataError } from '../errors.ts';
 import { type Evidence, evidenceDigest } from './evidence.ts';
+import { commandText, placeholder } from './command.ts';
 
 /**
  * Reads an evidence file's text. The schema library is loaded here, on the first file.
  * @throws {CorruptDataError} When it is not JSON, not an evidence file of this version, or changed after it was sealed.
  */
 export async function parseEvidence(text: string, file: string): Promise<Evidence> {
-  const hint = 'Collect it again from the disk: raft-inspector recover collect <data directory>';
+  const hint = `Collect it again from the disk: ${commandText('recover collect', [placeholder('data directory')])}`;
   if (holdsTooMuch(text))
     throw new CorruptDataError(
       file,

@@ -3,6 +3,7 @@ import { UnreadableError } from '../errors.ts';
 import { REAL_FILES } from '../system/file-ops.ts';
 import { isStartBlocker } from '../system/start-blocker.ts';
 import { isDirectory, listDirectory } from '../system/file-source.ts';
+import { commandText } from '../model/command.ts';
 
 /** A server's own files come long before this many names, because the shallowest are checked first. */
 const MAX_NAMES = 2000;
@@ -21,7 +22,7 @@ export function refuseHalfSwapped(directory: string, shown: string): void {
       throw new UnreadableError(
         shown,
         `recover apply, undo or fence was interrupted here, and ${below || 'this file'} keeps the server from starting`,
-        'No data is lost. Run that command again to finish it; raft-inspector recover status shows where it stopped',
+        `No data is lost. Run that command again to finish it; ${commandText('recover status')} shows where it stopped`,
       );
   }
 }

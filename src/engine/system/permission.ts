@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { PermissionError } from '../errors.ts';
-import { shellQuote } from '../model/shell-quote.ts';
+import { commandText, formatCommand, placeholder, PROGRAM, shellCommand } from '../model/command.ts';
 
 /** Where the way to `file` ends for this user: a directory that may not be entered, or the file itself. */
 export function permissionError(file: string, cause?: unknown): PermissionError {
@@ -72,5 +72,7 @@ function wayIn(uid: number | null): [hint: string, ...next: string[]] {
 function typedCommand(): string {
   const [, program = '', ...words] = process.argv;
   const isTool = /^(?:run|thread|raft-inspector)(?:\.[cm]?js)?$/.test(path.basename(program));
-  return isTool ? ['raft-inspector', ...words].map(shellQuote).join(' ') : 'raft-inspector inspect member <place>';
+  return isTool
+    ? formatCommand(shellCommand(PROGRAM, ...words))
+    : commandText('inspect member', [placeholder('place')]);
 }

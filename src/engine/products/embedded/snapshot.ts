@@ -11,14 +11,14 @@ import type { FileSource } from '../../system/file-source.ts';
 import { checkSnapshotFile, readSnapshotContent } from './disk/snapshot-check.ts';
 import { blankReport, CheckList, concluded, ENCRYPTED_CHECK, type Verified } from '../../disk/snapshots/check-list.ts';
 import type { VerifyOptions } from '../../disk/snapshots/options.ts';
+import { commandText } from '../../model/command.ts';
 
 type Part = Verified['report']['parts'][number];
 
 /** Kinds of rows that are counted apart; no machine has as many. */
 const MAX_PARTS = 32;
 const FIX_KEY = 'Give the key with --encryption-key-file or --encryption-key-command';
-const FIX_BASE =
-  'Copy the whole snapshots directory of the member. raft-inspector snapshot save writes one file that needs no other';
+const FIX_BASE = `Copy the whole snapshots directory of the member. ${commandText('snapshot save')} writes one file that needs no other`;
 
 /**
  * A snapshot file of the embedded engine: trailer, manifest, the checksum of each chunk and SHA-256 over all; the kv content

@@ -5,6 +5,7 @@ import { MAX_RECORD_BYTES } from './record-file.ts';
 import { scenarioOf } from './scenarios/index.ts';
 import { readTextFile } from '../../system/text-file.ts';
 import { drillTemplate } from './template.ts';
+import { commandText } from '../../model/command.ts';
 
 /** A drill to run, and the text it came from. */
 export interface DrillSource {
@@ -47,7 +48,7 @@ function readDrill(file: string): string {
     text = readTextFile(file, MAX_RECORD_BYTES);
   } catch (error) {
     if (!(error instanceof InspectorError)) throw error;
-    throw new UsageError(error.message, 'Name a scenario or a drill file. List them: raft-inspector drill init', {
+    throw new UsageError(error.message, `Name a scenario or a drill file. List them: ${commandText('drill init')}`, {
       cause: error,
     });
   }

@@ -14,6 +14,7 @@ import {
 } from './lab-file.ts';
 import { freePorts } from '../../raft/adapters/free-ports.ts';
 import { hasGateway } from '../../raft/native/machine-names.ts';
+import { commandText } from '../../model/command.ts';
 
 /** A recovered member's data in the lab's directory, which `lab.json` does not know yet. */
 export interface Recovered {
@@ -74,7 +75,7 @@ export async function adoptMember(
     throw new RefusedError(
       'address-in-use',
       `${holder.id} runs at ${labAddress(holder)}, the address that ${id} took over`,
-      `End it first: raft-inspector lab kill ${holder.id}`,
+      `End it first: ${commandText('lab kill', [holder.id])}`,
     );
   const ports = await freePorts(2 + 2 * others.length);
   const next = (): number => ports.pop() ?? 0;

@@ -2,6 +2,7 @@ import { EXIT, InspectorError, RefusedError } from '../../errors.ts';
 import type { NodeStatus } from '../../raft/ports/node-api.ts';
 import { LabDecorators } from './decorators.ts';
 import type { FromMember, MemberError, MemberSelfReport, ToMember } from './orders.ts';
+import { commandText, placeholder } from '../../model/command.ts';
 
 const WORLD_TIMEOUT_MS = 5000;
 
@@ -26,7 +27,7 @@ export class LabAgent {
       throw new RefusedError(
         'lab-only',
         'this configuration belongs to a practice cluster',
-        'Start it through its lab: raft-inspector lab start <id> --dir <lab>. A real member has no lab: in its file',
+        `Start it through its lab: ${commandText('lab start', [placeholder('id')], { dir: placeholder('lab') })}. A real member has no lab: in its file`,
       );
     const agent = new LabAgent();
     process.once('disconnect', orphaned);
@@ -37,7 +38,7 @@ export class LabAgent {
             new RefusedError(
               'lab-only',
               'the practice cluster did not answer',
-              'Start the member through its lab: raft-inspector lab start <id>',
+              `Start the member through its lab: ${commandText('lab start', [placeholder('id')])}`,
             ),
           ),
         WORLD_TIMEOUT_MS,

@@ -19,6 +19,7 @@ import {
   writeLabFile,
 } from './lab-file.ts';
 import { freePorts } from '../../raft/adapters/free-ports.ts';
+import { commandText } from '../../model/command.ts';
 
 const LAB_BALLAST_BYTES = 1024 * 1024;
 
@@ -161,7 +162,7 @@ export function writeConfig(dir: string, lab: LabFile, member: LabMember, snapsh
   };
   fs.writeFileSync(
     labPaths.config(dir, member.id),
-    `# Member of a practice cluster; runs only there: raft-inspector lab start ${member.id}\n${dump(config)}`,
+    `# Member of a practice cluster; runs only there: ${commandText('lab start', [member.id])}\n${dump(config)}`,
     { mode: 0o600 },
   );
 }

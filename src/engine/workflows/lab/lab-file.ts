@@ -3,6 +3,7 @@ import path from 'node:path';
 import { z } from 'zod';
 import { RefusedError, UnreadableError, UsageError } from '../../errors.ts';
 import { thisHost } from '../../raft/adapters/host-facts.ts';
+import { commandText, placeholder } from '../../model/command.ts';
 
 const LAB_FILE = 'lab.json';
 const MAX_FILE_BYTES = 1024 * 1024;
@@ -132,7 +133,7 @@ export function readLabFile(dir: string): LabFile {
     if (code === 'ENOENT' || code === 'ENOTDIR') {
       throw new UsageError(
         `${dir} is not a practice cluster (no ${LAB_FILE})`,
-        'Make one: raft-inspector lab up --dir <new directory>',
+        `Make one: ${commandText('lab up', [], { dir: placeholder('new directory') })}`,
         { cause: error },
       );
     }
@@ -183,7 +184,7 @@ export function supervisorOf(dir: string, lab: LabFile): NonNullable<LabFile['su
   throw new RefusedError(
     'lab-down',
     `the practice cluster in ${dir} is not running`,
-    `Start it: raft-inspector lab up --dir ${dir}`,
+    `Start it: ${commandText('lab up', [], { dir })}`,
   );
 }
 

@@ -3,6 +3,7 @@ import { RaftClient } from '../../raft/client/raft-client.ts';
 import { encodeKvCommand } from '../../raft/native/kv-command.ts';
 import { UnreachableError } from '../../errors.ts';
 import type { LabConnection } from './lab-file.ts';
+import { commandText } from '../../model/command.ts';
 
 /** Never there: deleting it is a write that leaves nothing behind. */
 const PROBE_KEY = 'raft-inspector/lab/probe';
@@ -24,7 +25,7 @@ export async function probeWrite(connection: LabConnection, timeoutMs: number): 
   } catch (error) {
     throw new UnreachableError(
       `no write was accepted: ${(error as Error).message}`,
-      'Look at it: raft-inspector lab status',
+      `Look at it: ${commandText('lab status')}`,
       { cause: error },
     );
   } finally {

@@ -23,6 +23,7 @@ import { MemberProcess } from './member-process.ts';
 import type { CheckedOrder, LabMemberStatus, LabStatus, ToMember } from './orders.ts';
 import { checkKnown } from './partition.ts';
 import { LinkProxy } from './proxy.ts';
+import { commandText } from '../../model/command.ts';
 
 const MAX_SOCKET_PATH = 100;
 const STOP_GRACE_MS = 3000;
@@ -112,7 +113,9 @@ export class LabSupervisor {
   private carryOut(order: CheckedOrder): Promise<LabStatus> {
     if (order.kind === 'status') return this.status();
     if (this.isStopping)
-      return Promise.reject(new RefusedError('lab-down', 'the lab is ending', 'Start it again: raft-inspector lab up'));
+      return Promise.reject(
+        new RefusedError('lab-down', 'the lab is ending', `Start it again: ${commandText('lab up')}`),
+      );
     if (order.kind === 'start' && this.members.has(order.id) && this.recovered(order.id) === null)
       return this.obey(order);
     const done = this.queue.then(() => this.obey(order));

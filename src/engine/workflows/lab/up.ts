@@ -8,6 +8,7 @@ import { labDown, leftovers } from './down.ts';
 import { isLab, isLabRunning, labConnection, labPaths, readLabFile } from './lab-file.ts';
 import type { LabStatus } from './orders.ts';
 import { probeWrite } from './probe.ts';
+import { commandText } from '../../model/command.ts';
 
 const POLL_MS = 20;
 /** How often a new lab is made when its ports are taken meanwhile. */
@@ -99,7 +100,7 @@ function refuseLeftovers(dir: string): void {
     throw new RefusedError(
       'lab-leftovers',
       `members of an earlier run are still there: processes ${pids.join(', ')}`,
-      `End them first: raft-inspector lab down --dir ${dir}`,
+      `End them first: ${commandText('lab down', [], { dir })}`,
     );
 }
 
@@ -161,7 +162,7 @@ async function untilReady(
       : '';
   throw new UnreachableError(
     `the lab is not ready: ${problem}${why}`,
-    `Look at it: raft-inspector lab status --dir ${dir}; logs are in ${path.join(dir, 'log')}`,
+    `Look at it: ${commandText('lab status', [], { dir })}; logs are in ${path.join(dir, 'log')}`,
   );
 }
 

@@ -8,6 +8,7 @@ import type { ClusterKind } from '../../live/cluster.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import { yamlText } from '../../model/yaml-text.ts';
 import type { LiveMember, MemberList } from '../../live/member-list.ts';
+import { commandText, unquoted } from '../../model/command.ts';
 
 /** A member that is to be started for the first time. */
 interface Newcomer {
@@ -55,8 +56,8 @@ export function startCommand(kind: ClusterKind, settings: readonly string[], id:
   }
   return continued([
     ...writing,
-    `  > ${file} && raft-inspector node init --config ${file}`,
-    `  && raft-inspector node start --config ${file}`,
+    `  > ${file} && ${commandText('node init', [], { config: unquoted(file) })}`,
+    `  && ${commandText('node start', [], { config: unquoted(file) })}`,
   ]);
 }
 

@@ -21,6 +21,7 @@ import {
   type MemberList,
   nameOf,
 } from '../../live/member-list.ts';
+import { commandText, placeholder } from '../../model/command.ts';
 
 /** What a membership command would do, worked out from what the cluster says now. Pure. */
 export interface MembershipPlan {
@@ -138,7 +139,7 @@ function stepsOf(request: MembershipRequest, list: MemberList, assignsIds: boole
       throw new RefusedError(
         'address-in-use',
         `${joining.id} is a member already, at ${known.addresses.join(', ')} and not at ${joining.address}`,
-        'Take another id, or check the address: raft-inspector member list',
+        `Take another id, or check the address: ${commandText('member list')}`,
       );
     }
     refuseAddressOf(joining.address, joining.id, list);
@@ -237,7 +238,7 @@ function refuseLostDisk({ name, address }: { name: string; address: string }, kn
   throw new RefusedError(
     'ran-before',
     `${known.name} is a voter already and has run before`,
-    `Start it with its data. If its disk is lost: raft-inspector member replace ${known.name} ${name} ${address}`,
+    `Start it with its data. If its disk is lost: ${commandText('member replace', [known.name, name, address])}`,
   );
 }
 
@@ -278,16 +279,16 @@ function refuseUnstarted(id: MemberId, list: MemberList, assignsIds: boolean): v
     throw new RefusedError(
       'unknown-member',
       `${id} is not a member of this cluster`,
-      `${membersAre(list)}. To add it: raft-inspector member add ${id} ${assignsIds ? '<peer URL>' : '<host:port>'}`,
+      `${membersAre(list)}. To add it: ${commandText('member add', [id, placeholder(assignsIds ? 'peer URL' : 'host:port')])}`,
     );
   if (member.hasStarted !== false) return;
-  const [address = '<peer URL>'] = member.addresses;
+  const [address = placeholder('peer URL')] = member.addresses;
   throw new RefusedError(
     'learner-lagging',
     id === member.id
       ? `the member at ${address} has not started yet`
       : `${id} has not started yet: the new member at ${address} gets its name at its first start`,
-    `Start it first. The command again: raft-inspector member add ${id === member.id ? '<name>' : id} ${address}`,
+    `Start it first. The command again: ${commandText('member add', [id === member.id ? placeholder('name') : id, address])}`,
   );
 }
 

@@ -1,6 +1,7 @@
 import { finding, type Finding } from '../../model/finding.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { verdictOf } from '../../disk/snapshots/check-list.ts';
+import { commandText } from '../../model/command.ts';
 
 /** The clock of a server may be this far ahead of the one here. */
 const CLOCKS_APART_MS = 60_000;
@@ -40,7 +41,7 @@ export function judgeAge(reports: SnapshotFileReport[], target: string, maxAgeMs
           file: report.path,
           fix:
             report.takenAt === null
-              ? 'Take snapshots with raft-inspector snapshot save, or name each with its time in UTC, as in 2026-12-26T055125Z.snap'
+              ? `Take snapshots with ${commandText('snapshot save')}, or name each with its time in UTC, as in 2026-12-26T055125Z.snap`
               : 'Check the clocks of this host and of the one that took the snapshot',
         }),
       ),

@@ -5,6 +5,7 @@ import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { verifySnapshotPath, type VerifyOptions } from './index.ts';
 import type { RecordSink } from '../../disk/snapshots/record-sink.ts';
 import { ENCRYPTED_CHECK } from '../../disk/snapshots/check-list.ts';
+import { commandText } from '../../model/command.ts';
 
 /** Records held at a time, of each snapshot; with more, both are read several times, a share of the keys each time. */
 const MAX_RECORDS = 500_000;
@@ -135,7 +136,7 @@ async function read(
   const { reports, findings } = await verifySnapshotPath(target, { ...options, depth: 'restore', records });
   const [report, ...others] = reports;
   if (report === undefined || others.length > 0)
-    throw new UsageError(`${target} holds ${reports.length} snapshots`, 'Name one: raft-inspector snapshot list');
+    throw new UsageError(`${target} holds ${reports.length} snapshots`, `Name one: ${commandText('snapshot list')}`);
   const locked = report.checks.find(({ name }) => name === ENCRYPTED_CHECK);
   if (locked !== undefined)
     throw new UsageError(`${target} ${locked.detail}`, 'Add --encryption-key-file or --encryption-key-command');
@@ -144,7 +145,7 @@ async function read(
     throw new UnreadableError(
       target,
       `${broken.name}: ${broken.detail}`,
-      `See raft-inspector snapshot verify ${target}`,
+      `See ${commandText('snapshot verify', [target])}`,
     );
   return { report, findings };
 }

@@ -22,6 +22,7 @@ import { verifyRqliteSnapshot } from '../../products/hashicorp/snapshot/rqlite.t
 import { detectFormat, formatByName, type Signature } from '../../formats/archives/signature.ts';
 import { describeStranger } from './stranger.ts';
 import { verifyVaultState } from '../../products/hashicorp/snapshot/vault-state.ts';
+import { commandText } from '../../model/command.ts';
 
 export type { VerifyOptions } from '../../disk/snapshots/options.ts';
 
@@ -131,7 +132,7 @@ function verifyBolt(source: FileSource, target: string, options: VerifyOptions):
   if (owner === 'vault') return verifyVaultState(source, target);
   const list = new CheckList(source.name);
   if (owner === 'raft-log')
-    list.unknown('format', "is a server's Raft log, not a snapshot", 'Read it with: raft-inspector inspect member');
+    list.unknown('format', "is a server's Raft log, not a snapshot", `Read it with: ${commandText('inspect member')}`);
   else list.unknown('format', 'is a bbolt database of another program', 'Name the file that the backup wrote');
   return concluded(blankReport(target, 'unknown', source.size), list);
 }

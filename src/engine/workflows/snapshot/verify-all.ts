@@ -10,6 +10,7 @@ import { memberBeside } from './beside.ts';
 import { verdictOf } from '../../disk/snapshots/check-list.ts';
 import { verifySnapshotPath, type Verification, type VerifyOptions } from './index.ts';
 import type { SnapshotOrigin } from '../../disk/snapshots/origin.ts';
+import { commandText } from '../../model/command.ts';
 
 export const MEMBER_NOT_WHOLE = 'snapshot-member-not-whole';
 const BESIDE_A_LOG: readonly SnapshotFileReport['format'][] = [
@@ -84,7 +85,7 @@ function notWhole({ report, findings }: MemberReading): Finding[] {
   const { isWhole, whyNotWhole } = assess(report, findings);
   if (isWhole) return [];
   const message = `these are the snapshots only, and the member is not whole: ${whyNotWhole}`;
-  const fix = `All that is wrong with it: raft-inspector inspect member ${report.path}`;
+  const fix = `All that is wrong with it: ${commandText('inspect member', [report.path])}`;
   return [finding(MEMBER_NOT_WHOLE, 'warn', message, { member: report.label, fix })];
 }
 

@@ -3,6 +3,7 @@ import type { LiveCluster } from '../../live/cluster.ts';
 import { nameOf } from '../../live/member-list.ts';
 import type { UpgradeTime } from './upgrade-run.ts';
 import { compareVersions, minorOf } from './version-rules.ts';
+import { commandText } from '../../model/command.ts';
 
 const POLL_MS = 500;
 
@@ -20,7 +21,7 @@ export async function versionInUse(cluster: LiveCluster, timeoutMs: number, time
     throw new RefusedError(
       'member-down',
       `${silent.join(', ') || 'every member'} does not say which version runs`,
-      'Start what is down first: raft-inspector member list',
+      `Start what is down first: ${commandText('member list')}`,
     );
   const newest =
     versions
@@ -32,7 +33,7 @@ export async function versionInUse(cluster: LiveCluster, timeoutMs: number, time
     throw new RefusedError(
       'version-mixed',
       behind.map(({ id, version }) => `${nameOf(list, id)} runs ${version}, not ${newest}`).join('; '),
-      'Upgrade every member first: raft-inspector upgrade plan',
+      `Upgrade every member first: ${commandText('upgrade plan')}`,
     );
   for (;;) {
     const levels = (await cluster.features?.({ timeoutMs: Math.max(1, endsAt - time.nowMs()) })) ?? [];

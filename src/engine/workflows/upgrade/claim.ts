@@ -1,5 +1,6 @@
 import { InspectorError, RefusedError, UsageError } from '../../errors.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
+import { commandText } from '../../model/command.ts';
 
 const KEY = 'raft-inspector/upgrade';
 const ASK_MS = 5000;
@@ -34,13 +35,13 @@ export async function claimCluster(
       throw new RefusedError(
         'upgrade-running',
         `this upgrade is already run with a copy of its plan: ${elsewhere}`,
-        `Go on there. If that run is over: raft-inspector kv delete ${KEY}`,
+        `Go on there. If that run is over: ${commandText('kv delete', [KEY])}`,
       );
     if (!note.equals(holder))
       throw new RefusedError(
         'upgrade-running',
         `another upgrade of this cluster is under way: plan ${holder.toString()}`,
-        `Wait for it, or end it with upgrade abort. If nobody has that plan any more: raft-inspector kv delete ${KEY}`,
+        `Wait for it, or end it with upgrade abort. If nobody has that plan any more: ${commandText('kv delete', [KEY])}`,
       );
   } catch (error) {
     if (!isWithoutKeys(error)) throw error;

@@ -4,6 +4,7 @@ import { type MemberList, memberOf, nameOf, toleranceOf } from '../../live/membe
 import type { UpgradePlan } from './upgrade-plan.ts';
 import type { UpgradeEvent } from './upgrade-journal.ts';
 import type { UpgradeRun, UpgradeTime } from './upgrade-run.ts';
+import { commandText } from '../../model/command.ts';
 
 const ASK_MS = 5000;
 const POLL_MS = 300;
@@ -123,6 +124,6 @@ function awayIn(list: MemberList, plan: UpgradePlan): string | null {
   throw new RefusedError(
     'membership-moved',
     'the members have changed since the plan was made',
-    'Compare raft-inspector member list with the plan, and find out who changed them. Then plan again',
+    `Compare ${commandText('member list')} with the plan, and find out who changed them. Then plan again`,
   );
 }

@@ -16,6 +16,7 @@ import {
   judgeWayBack,
   WHOLE_VERSION,
 } from './version-rules.ts';
+import { commandText, helpText } from '../../model/command.ts';
 
 export const UPGRADE_FORMAT = 'raft-inspector/upgrade/v1';
 
@@ -92,12 +93,12 @@ export function wantedVersion({ members }: MemberList, to: string): string {
 
 /** What a failed check of the cluster means for an upgrade. */
 const OBSTACLES: Readonly<Record<string, Omit<Obstacle, 'message' | 'canLift'>>> = {
-  leader: { rule: 'no-leader', hint: 'Bring up a majority of the voters first: raft-inspector member list' },
+  leader: { rule: 'no-leader', hint: `Bring up a majority of the voters first: ${commandText('member list')}` },
   members: {
     rule: 'member-down',
     hint: 'An upgrade takes one member away at a time: bring the others back, or replace them, first',
   },
-  alarms: { rule: 'alarm', hint: 'End the alarm first: raft-inspector doctor' },
+  alarms: { rule: 'alarm', hint: `End the alarm first: ${commandText('doctor')}` },
 };
 
 /** Whether the cluster is fit to lose one member after the other for a moment. */
@@ -166,7 +167,7 @@ export async function compareData(cluster: LiveCluster, list: MemberList, timeou
     return { checks: [{ name: 'state', ok: null, detail: `not checked: ${hashes.message}` }], obstacles: [] };
   if (hashes.length < 2) return nothing;
   const { verdict, detail } = compareStates(list, hashes);
-  const hint = 'Replace the member that differs from the others first: raft-inspector member replace --help';
+  const hint = `Replace the member that differs from the others first: ${helpText('member replace')}`;
   return {
     checks: [{ name: 'state', ok: verdict === 'unknown' ? null : verdict === 'equal', detail }],
     obstacles: verdict === 'apart' ? [{ rule: 'state-differs', message: `state ${detail}`, hint, canLift: true }] : [],

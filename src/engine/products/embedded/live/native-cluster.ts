@@ -21,6 +21,7 @@ import type { Connection, PemTexts } from '../../../live/connection.ts';
 import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoints.ts';
 import { leadershipOf, leaderView, mergeStatuses } from './merge-statuses.ts';
 import { nativeKv } from './native-kv.ts';
+import { commandText } from '../../../model/command.ts';
 
 /**
  * How long a member may take to say how it stands, while others have answered; a leader that others name is asked
@@ -29,7 +30,7 @@ import { nativeKv } from './native-kv.ts';
 const STATUS_MS = 2000;
 /** A key that is read where only the answering matters, not the value. */
 const PROBE_KEY: Uint8Array = Buffer.from('raft-inspector/probe');
-const LOOK_AGAIN = 'Check with raft-inspector member list. You can run the same command again: nothing is done twice';
+const LOOK_AGAIN = `Check with ${commandText('member list')}. You can run the same command again: nothing is done twice`;
 
 interface Survey {
   readonly statuses: NodeStatus[];
@@ -63,7 +64,7 @@ class NativeCluster implements LiveCluster {
 
   async transferLeadership(to: MemberId | null, options: CallOptions): Promise<{ leader: MemberId; term: number }> {
     return this.client.transfer(to, options).catch((error: unknown) => {
-      throw failureOf(error, 'leader stepdown', 'See who leads now: raft-inspector leader show');
+      throw failureOf(error, 'leader stepdown', `See who leads now: ${commandText('leader show')}`);
     });
   }
 

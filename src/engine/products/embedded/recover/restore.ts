@@ -17,6 +17,7 @@ import { baseFilesOf, checkSnapshotFile } from '../disk/snapshot-check.ts';
 import { recoveredId } from '../../../raft/storage/bootstrap.ts';
 import { type NativeRestore, planNativeRestore } from '../../../raft/storage/restore-plan.ts';
 import { TERM_STEP } from './draft.ts';
+import { commandText } from '../../../model/command.ts';
 
 export interface RestoreOptions {
   /**
@@ -114,7 +115,7 @@ function verified(archive: string, copy: string): SnapshotManifest {
     'bad-snapshot',
     `${archive} is not a sound snapshot of a member: byte ${problem?.byteOffset ?? 0}: ` +
       `${problem?.problem ?? 'no manifest'}`,
-    'Take another one: raft-inspector snapshot verify shows which are sound',
+    `Take another one: ${commandText('snapshot verify')} shows which are sound`,
   );
 }
 

@@ -3,6 +3,7 @@ import type { CallOptions } from '../../../live/cluster.ts';
 import type { EtcdClient } from './etcd-client.ts';
 import { isPassing, isWorthAnother, toEtcdFailure } from './etcd-failures.ts';
 import type { EtcdMethod } from './methods.ts';
+import { commandText, placeholder } from '../../../model/command.ts';
 
 /** An election of etcd takes one to two seconds. */
 const ELECTION_MS = 3000;
@@ -41,5 +42,10 @@ export async function callAny<Request, Response>(
       }
     }
   } while (isPassing(failure) && performance.now() < electedBy);
-  throw toEtcdFailure(failure, what, method.effect, 'See what is stored now: raft-inspector kv get <key>');
+  throw toEtcdFailure(
+    failure,
+    what,
+    method.effect,
+    `See what is stored now: ${commandText('kv get', [placeholder('key')])}`,
+  );
 }

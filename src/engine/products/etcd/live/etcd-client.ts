@@ -16,6 +16,7 @@ import type { PemTexts } from '../../../live/connection.ts';
 import { knock } from '../../../live/others/hear.ts';
 import { type EtcdEndpoint, parseEtcdEndpoint } from './endpoint.ts';
 import { type EtcdMethod, METHODS } from './methods.ts';
+import { commandText, placeholder } from '../../../model/command.ts';
 
 /** A call that failed: what gRPC says, and whether the request can have reached the server. */
 export class EtcdCallError extends Error {
@@ -78,7 +79,7 @@ const MUTE: ConnectionTrouble = {
   isSilent: true,
   check:
     'etcd behaves like this when it was started without a majority of its cluster. Start the other members. ' +
-    'If they are lost, stop this one and run on its host: raft-inspector recover pick <data directory>',
+    `If they are lost, stop this one and run on its host: ${commandText('recover pick', [placeholder('data directory')])}`,
 };
 
 /** Calls to etcd members, each to the endpoint that is named. */

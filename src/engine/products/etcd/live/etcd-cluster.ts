@@ -30,6 +30,7 @@ import { staleLearnerFlag } from './learner-flag.ts';
 import { type EtcdMethod, METHODS, toDecimalId, toHexId } from './methods.ts';
 import { LOOK_AGAIN, readStatuses } from './statuses.ts';
 import { readUptimeMs } from './uptime.ts';
+import { commandText } from '../../../model/command.ts';
 
 /** How long a member may take to say how it stands. */
 const STATUS_MS = 2000;
@@ -94,7 +95,7 @@ class EtcdCluster implements LiveCluster {
     if (leader === null)
       throw new UnreachableError(
         `${change.kind} ${nameOf(look, change.id)}: the cluster has no leader; it did not take effect`,
-        'A majority of the voters has to answer. See which do: raft-inspector member list',
+        `A majority of the voters has to answer. See which do: ${commandText('member list')}`,
       );
     if (change.kind === 'add-learner') refuseOldVersions(look.statuses);
     const endpoint = at?.endpoint ?? (look.statuses[0] as EtcdStatus).endpoint;
@@ -134,7 +135,7 @@ class EtcdCluster implements LiveCluster {
     if (at === undefined)
       throw new UnreachableError(
         'leader stepdown: the leader does not answer; it did not take effect',
-        'raft-inspector leader show',
+        commandText('leader show'),
       );
     const furthest = statuses
       .filter(
@@ -148,7 +149,7 @@ class EtcdCluster implements LiveCluster {
     await this.client
       .call(at.endpoint, METHODS.moveLeader, { targetId: idOf(target) }, Math.max(1, endsAt - performance.now()))
       .catch((error: unknown) => {
-        throw toEtcdFailure(error, 'leader stepdown', 'possible', 'See who leads now: raft-inspector leader show');
+        throw toEtcdFailure(error, 'leader stepdown', 'possible', `See who leads now: ${commandText('leader show')}`);
       });
     const after = await this.leader({ timeoutMs: Math.max(1, endsAt - performance.now()) });
     return { leader: after.leader ?? target, term: after.term };
@@ -173,7 +174,7 @@ class EtcdCluster implements LiveCluster {
     if (best === undefined)
       throw new UnreachableError(
         'take a snapshot: no voter answers',
-        'See which members answer: raft-inspector member list',
+        `See which members answer: ${commandText('member list')}`,
       );
     const { endpoint, memberId } = best;
     const name = nameOf({ members }, memberId);

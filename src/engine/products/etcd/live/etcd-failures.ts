@@ -2,6 +2,7 @@ import { status } from '@grpc/grpc-js';
 import { InspectorError, RefusedError, UnreachableError, type RuleId } from '../../../errors.ts';
 import { hintOf, OutcomeUnknownError, toUnreachable } from '../../../live/failures.ts';
 import { EtcdCallError } from './etcd-client.ts';
+import { commandText } from '../../../model/command.ts';
 
 /**
  * What etcd's own words mean. It is the text that counts: some of these arrive with another gRPC code than they were
@@ -21,15 +22,14 @@ const MEANINGS: readonly (readonly [
   [
     /unhealthy cluster/,
     {
-      passing:
-        'etcd waits until members have been up for 5 s: run it again then. See who is down: raft-inspector member list',
+      passing: `etcd waits until members have been up for 5 s: run it again then. See who is down: ${commandText('member list')}`,
     },
   ],
   [/Peer URLs already exists|member ID already exist/, { refused: 'address-in-use' }],
   [/member URLs are invalid/, { refused: 'bad-change' }],
   [/member not found/, { refused: 'unknown-member' }],
   [/not supported for learner/, { passing: 'A learner answers few requests: use a voter with --endpoint' }],
-  [/no leader$/, { passing: 'A majority of the voters must be up and connected: raft-inspector member list' }],
+  [/no leader$/, { passing: `A majority of the voters must be up and connected: ${commandText('member list')}` }],
   [/too many requests/, { passing: 'The members cannot keep up with what they were sent: run it again in a moment' }],
   [/request timed out|server stopped/, { open: true }],
   [/request is too large/, { refused: 'request-too-large' }],

@@ -5,10 +5,11 @@ import type { EtcdClient } from './etcd-client.ts';
 import { toEtcdFailure } from './etcd-failures.ts';
 import type { EtcdStatus } from './merge-members.ts';
 import { type EtcdMethod, METHODS } from './methods.ts';
+import { commandText } from '../../../model/command.ts';
 
 const NO_SPACE = 1;
 const END = 2;
-const LOOK = 'See how it stands: raft-inspector doctor';
+const LOOK = `See how it stands: ${commandText('doctor')}`;
 
 /** The room in etcd's databases: history takes it, and only a defragmented file gives it back. */
 export class EtcdMaintenance implements Maintenance {

@@ -3,6 +3,7 @@ import type { MemberId } from '../../../raft/core/types.ts';
 import { RefusedError } from '../../../errors.ts';
 import { nameOf } from '../../../live/member-list.ts';
 import type { EtcdMember, EtcdStatus } from './merge-members.ts';
+import { commandText } from '../../../model/command.ts';
 
 /** The member a change is about, when the cluster shows it as done; null when it is to be asked for. */
 export function doneAlready(change: MembershipChange, members: readonly EtcdMember[]): MemberId | null {
@@ -54,7 +55,7 @@ export function refuseBesideDead(
   throw new RefusedError(
     'member-down',
     `add ${change.name}: etcd takes no new member while ${name} is down`,
-    `Start ${name}, or replace it: raft-inspector member replace ${name} ${change.name} ${change.address}`,
+    `Start ${name}, or replace it: ${commandText('member replace', [name, change.name, change.address])}`,
     { cause: error },
   );
 }

@@ -4,9 +4,9 @@ import { EtcdCallError, type EtcdClient } from './etcd-client.ts';
 import { isPassing, toEtcdFailure } from './etcd-failures.ts';
 import { type EtcdStatus, toEtcdStatus } from './merge-members.ts';
 import { METHODS } from './methods.ts';
+import { commandText, helpText } from '../../../model/command.ts';
 
-export const LOOK_AGAIN =
-  'Check with raft-inspector member list. You can run the same command again: nothing is done twice';
+export const LOOK_AGAIN = `Check with ${commandText('member list')}. You can run the same command again: nothing is done twice`;
 
 /**
  * What the member at each endpoint says of itself, and why the others say nothing.
@@ -44,7 +44,7 @@ function withoutLeader({ endpoint }: EtcdCallError): UnreachableError {
   const problem = 'runs and has no leader; without one it cannot tell who you are';
   return new UnreachableError(
     `${endpoint} ${problem}`,
-    'Start the other members. When too many are lost for a majority: raft-inspector recover --help',
+    `Start the other members. When too many are lost for a majority: ${helpText('recover')}`,
     { problem },
   );
 }

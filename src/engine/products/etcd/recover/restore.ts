@@ -17,6 +17,7 @@ import { writeSnapFile } from '../write/snap-file.ts';
 import { v2StoreJson } from '../write/v2-store.ts';
 import { writeSegment } from '../write/wal-segment.ts';
 import { bumpEdits } from './bump.ts';
+import { commandText } from '../../../model/command.ts';
 
 /** What tells the new member from all others. */
 export interface EtcdIdentity {
@@ -68,7 +69,7 @@ export async function buildEtcd(
     throw new RefusedError(
       'bad-snapshot',
       `${report.path} does not say which entry it has applied`,
-      'Take another snapshot: raft-inspector snapshot verify shows which are sound',
+      `Take another snapshot: ${commandText('snapshot verify')} shows which are sound`,
     );
   const { memberId, clusterId } = etcdIds(identity.peerUrls, identity.token);
   const member: MemberToWrite = { id: memberId, name: identity.name, peerUrls: identity.peerUrls, clientUrls: [] };

@@ -6,6 +6,7 @@ import type { FileSource } from '../../../system/file-source.ts';
 import type { ScannedLog } from './log-scan.ts';
 import type { LogFile } from './log-store.ts';
 import type { ServerStart } from './program.ts';
+import { helpText } from '../../../model/command.ts';
 
 const MAX_PROBLEMS = 10;
 /** `id u64, flags u16, count u16, overflow u32`, little-endian. */
@@ -128,6 +129,6 @@ export function grownFinding(file: LogFile, { log, first }: ScannedLog, voters =
     'Set the original aside, and put the result in its place with the same owner';
   // With fewer than three voters, the others have no majority to give the data back.
   const fix =
-    voters < 3 ? compact : `${compact}. Or, while all other voters are healthy: raft-inspector member replace --help`;
+    voters < 3 ? compact : `${compact}. Or, while all other voters are healthy: ${helpText('member replace')}`;
   return [finding('store-grown', 'warn', message, { file: file.name, fix })];
 }

@@ -13,6 +13,7 @@ import { rewriteBoltStore } from '../write/bolt-store.ts';
 import { snapshotId, writeSnapshot, writeSynced } from '../write/snapshot-files.ts';
 import { addressProblem } from './own-server.ts';
 import { isUuid } from './server-ids.ts';
+import { commandText } from '../../../model/command.ts';
 
 /** The one server of the restored cluster. */
 export interface ConsulIdentity {
@@ -70,7 +71,7 @@ export function buildConsul(
     throw new RefusedError(
       'bad-snapshot',
       `${report.path} does not say which entry it ends with`,
-      'Take another snapshot: raft-inspector snapshot verify shows which are sound',
+      `Take another snapshot: ${commandText('snapshot verify')} shows which are sound`,
     );
   const position: LogPosition = { term: report.term, index: report.index };
   const raft = path.join(into, 'raft');

@@ -2,6 +2,7 @@ import { type MemberList, nameOf } from '../../../live/member-list.ts';
 import { type DoctorCheck, good, notKnown, warning, wrong } from '../check.ts';
 import { type ClusterFacts, inWords } from './facts.ts';
 import type { Vitals } from './vitals.ts';
+import { commandText, helpText } from '../../../model/command.ts';
 
 const DAY_MS = 86_400_000;
 const SOON_DAYS = 30;
@@ -46,7 +47,7 @@ function syncCheck(vitals: readonly Vitals[], list: MemberList): DoctorCheck {
         name,
         `99 % of writes within ${inWords(slow.map(({ member, syncMs }) => `${shown(syncMs)} on ${nameOf(list, member)}`))}; ` +
           'etcd wants 10 ms',
-        'A slow disk delays heartbeats and elections. Measure it there: raft-inspector doctor host',
+        `A slow disk delays heartbeats and elections. Measure it there: ${commandText('doctor host')}`,
       );
 }
 
@@ -98,8 +99,7 @@ function certificateCheck({ certificates, nowMs }: ClusterFacts): DoctorCheck[] 
   if (first === undefined) return certificates.length === 0 ? [] : [notKnown(name, 'no endpoint shows one')];
   const day = new Date(first.validToMs).toISOString().slice(0, 10);
   const days = Math.floor((first.validToMs - nowMs) / DAY_MS);
-  const fix =
-    'Renew it. If the members still show the old one, restart them one at a time: raft-inspector upgrade plan --help';
+  const fix = `Renew it. If the members still show the old one, restart them one at a time: ${helpText('upgrade plan')}`;
   if (days < 0) return [wrong(name, `that of ${first.endpoint} expired on ${day}`, fix)];
   return [
     days < SOON_DAYS

@@ -3,6 +3,7 @@ import { type LiveMember, type MemberList, nameOf, toleranceOf } from '../../../
 import { showDuration } from '../../../model/measure-words.ts';
 import { type DoctorCheck, good, notKnown, wrong } from '../check.ts';
 import { type ClusterFacts, inWords } from './facts.ts';
+import { helpText } from '../../../model/command.ts';
 
 /** A cluster without a leader: whether a majority answers, and whether elections are tried. */
 export function leaderlessChecks(facts: ClusterFacts, kind: ClusterKind): DoctorCheck[] {
@@ -40,7 +41,7 @@ function waysBack(list: MemberList, silent: readonly LiveMember[]): string {
     );
   return (
     `Bring back ${names(silent)}; doctor host says there what is in the way. ` +
-    'If too many disks are lost: raft-inspector recover --help'
+    `If too many disks are lost: ${helpText('recover')}`
   );
 }
 

@@ -2,6 +2,7 @@ import { nameOf } from '../../../live/member-list.ts';
 import { showDuration } from '../../../model/measure-words.ts';
 import { type DoctorCheck, good, notKnown, warning, wrong } from '../check.ts';
 import { type ClusterFacts, inWords } from './facts.ts';
+import { commandText } from '../../../model/command.ts';
 
 /** Behind by more, a member is not just a heartbeat late. */
 const FAR_BEHIND = 1000;
@@ -42,7 +43,7 @@ function commitCheck({ first, last, betweenMs, majorityAnswers }: ClusterFacts):
     : wrong(
         name,
         `${stands}, and no request that needs a majority is answered`,
-        'Writes wait as well. Examine the hosts of the members: raft-inspector doctor host',
+        `Writes wait as well. Examine the hosts of the members: ${commandText('doctor host')}`,
       );
 }
 
@@ -54,7 +55,7 @@ function lagCheck({ first, last }: ClusterFacts): DoctorCheck {
     return warning(
       name,
       `${inWords(behind.map(({ id, lag }) => `${nameOf(last, id)} is ${lag} entries behind`))}, and not catching up`,
-      'Examine its host: raft-inspector doctor host',
+      `Examine its host: ${commandText('doctor host')}`,
     );
   const known = last.members.filter(({ lag }) => lag !== null);
   if (known.length === 0) return notKnown(name, 'the members do not tell');

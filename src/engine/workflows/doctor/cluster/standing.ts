@@ -13,6 +13,7 @@ import { UNREAD_FIX, unreadChecks } from '../../../live/unread-endpoints.ts';
 import { type DoctorCheck, good, notKnown, unread, warning, wrong } from '../check.ts';
 import { hostOf, isLoopback } from './host-commands.ts';
 import type { Voice } from './voices.ts';
+import { commandText, helpText } from '../../../model/command.ts';
 
 const MIB = 1024 * 1024;
 
@@ -22,9 +23,9 @@ export function standing(list: MemberList, voices: readonly Voice[]): DoctorChec
   const fixes: Readonly<Record<string, string>> = {
     members: ill.some(({ otherMachine }) => otherMachine !== undefined)
       ? OTHER_MACHINE_FIX
-      : 'Examine the host of each: raft-inspector doctor host',
-    margin: ill.length > 0 ? 'Bring back the members that are down' : 'Add members: raft-inspector member add --help',
-    alarms: 'Full: see the steps below. Corrupt: compare the disks with raft-inspector inspect fsck',
+      : `Examine the host of each: ${commandText('doctor host')}`,
+    margin: ill.length > 0 ? 'Bring back the members that are down' : `Add members: ${helpText('member add')}`,
+    alarms: `Full: see the steps below. Corrupt: compare the disks with ${commandText('inspect fsck')}`,
   };
   const silentLeader = ill.find(({ id }) => id === list.leader);
   return clusterChecks(list).map((check) => {
@@ -86,7 +87,7 @@ export function versionCheck({ members }: MemberList): DoctorCheck {
   const name = 'version';
   const versions = [...new Set(members.flatMap(({ version }) => version ?? []))].toSorted();
   if (versions.length > 1)
-    return wrong(name, `mixed: ${versions.join(', ')}`, 'Finish the upgrade: raft-inspector upgrade status');
+    return wrong(name, `mixed: ${versions.join(', ')}`, `Finish the upgrade: ${commandText('upgrade status')}`);
   return versions[0] === undefined ? notKnown(name, 'no member tells') : good(name, versions[0]);
 }
 
@@ -105,7 +106,7 @@ export function addressCheck(list: MemberList): DoctorCheck {
   return wrong(
     name,
     `the others know ${names} by an address that leads to their own host`,
-    'Give it one that they reach: raft-inspector member update --help',
+    `Give it one that they reach: ${helpText('member update')}`,
   );
 }
 
@@ -115,7 +116,7 @@ export function stateCheck(list: MemberList, hashes: readonly StateHash[] | Insp
   if (hashes === null || hashes.length < 2) return [];
   const { verdict, detail } = compareStates(list, hashes);
   if (verdict !== 'apart') return [verdict === 'equal' ? good(name, detail) : notKnown(name, detail)];
-  return [wrong(name, detail, 'Replace the member that differs from the others: raft-inspector member replace --help')];
+  return [wrong(name, detail, `Replace the member that differs from the others: ${helpText('member replace')}`)];
 }
 
 /** A user with narrow rights is not meant to compare states, so for that user the check is listed and not required. */

@@ -3,6 +3,7 @@ import type { LiveCluster } from '../../../live/cluster.ts';
 import type { MemberList } from '../../../live/member-list.ts';
 import { unreadEndpoint } from '../../../live/unread-endpoints.ts';
 import { knock } from '../../../live/others/hear.ts';
+import { commandText } from '../../../model/command.ts';
 
 /** What one endpoint says when it is asked alone. */
 export type Voice =
@@ -35,7 +36,7 @@ const KNOCK_MS = 1000;
 /** etcd serves no client before its cluster has had a first leader. */
 const HANGS = {
   problem: 'takes connections and does not answer',
-  hint: 'It waits for its first leader, or its disk hangs: see its log, and run raft-inspector doctor host there',
+  hint: `It waits for its first leader, or its disk hangs: see its log, and run ${commandText('doctor host')} there`,
 };
 
 function takesConnections(endpoint: string): Promise<boolean> {

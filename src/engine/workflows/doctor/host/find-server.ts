@@ -9,6 +9,7 @@ import { detectReader } from '../../../products/readers.ts';
 import { InspectorError, UnreadableError, UsageError } from '../../../errors.ts';
 import { foundingOf } from './founding.ts';
 import type { ServerKind } from './timing.ts';
+import { commandText } from '../../../model/command.ts';
 
 /** A member of this host, as far as it is known from its data, its process and its configuration. */
 export interface HostServer {
@@ -81,7 +82,7 @@ export async function findServer(
   if (found.length > 1)
     throw new UsageError(
       `there is more than one member on this host: ${found.join(', ')}`,
-      `Name the data directory of the one you mean: raft-inspector doctor host ${found[0]}`,
+      `Name the data directory of the one you mean: ${commandText('doctor host', [found[0]])}`,
     );
   const [only] = found;
   if (only !== undefined) return serverAt(only, null, proc);

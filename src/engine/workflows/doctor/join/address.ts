@@ -5,6 +5,7 @@ import { stoppableLookup } from '../../../live/others/lookup.ts';
 import { type DoctorCheck, good, notKnown, warning, wrong } from '../check.ts';
 import { hostOf, isLoopback } from '../cluster/host-commands.ts';
 import type { Listener } from '../host/listeners.ts';
+import { helpText } from '../../../model/command.ts';
 
 /** The address of a new member, as it was found from here. */
 export interface AddressFacts {
@@ -61,7 +62,7 @@ export function judgeAddress({ host, resolved }: AddressFacts, { members }: Pick
     return warning(
       name,
       `${shown}, and the other members are known as localhost: from there they cannot be reached`,
-      'Give them their real addresses first: raft-inspector member update --help',
+      `Give them their real addresses first: ${helpText('member update')}`,
     );
   return good(name, areLocal ? `${shown}, this host like the others` : shown);
 }

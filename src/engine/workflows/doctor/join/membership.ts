@@ -6,6 +6,7 @@ import { shellQuote } from '../../../model/shell-quote.ts';
 import { compareVersions } from '../../upgrade/version-rules.ts';
 import { type DoctorCheck, good, notKnown, warning, wrong, shellFix, toolFix } from '../check.ts';
 import { inWords } from '../cluster/facts.ts';
+import { commandText, helpText } from '../../../model/command.ts';
 
 /** The new member as it would be added. */
 export interface Newcomer {
@@ -55,7 +56,7 @@ function judgeCluster(
   down: readonly LiveMember[],
 ): DoctorCheck {
   const name = 'cluster';
-  const settle = 'Settle that first: raft-inspector doctor';
+  const settle = `Settle that first: ${commandText('doctor')}`;
   if (list.leader === null) return wrong(name, 'there is no leader, so no member can be added', settle);
   const leads = `${nameOf(list, list.leader)} leads`;
   if (majorityAnswers === false) return wrong(name, `${leads}, and a majority does not answer`, settle);
@@ -119,7 +120,7 @@ function judgeMargin({ members }: MemberList): DoctorCheck {
     ? warning(
         'membership',
         `${detail}: no more than now`,
-        'Add a further one as well, or put it in the place of another: raft-inspector member replace --help',
+        `Add a further one as well, or put it in the place of another: ${helpText('member replace')}`,
       )
     : good('membership', detail);
 }

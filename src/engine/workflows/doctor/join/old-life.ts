@@ -6,6 +6,7 @@ import type { MemberList } from '../../../live/member-list.ts';
 import { setAsideCommand } from '../../../model/old-members.ts';
 import { shellQuote } from '../../../model/shell-quote.ts';
 import { type DoctorCheck, good, notKnown, unread, wrong, shellFix } from '../check.ts';
+import { helpText } from '../../../model/command.ts';
 
 /** Whose data lie in the directory that a new member is to begin with. */
 export interface OldLife {
@@ -50,7 +51,7 @@ export function judgeOldLife(directory: string | null, life: OldLife | null, lis
     ? wrong(
         name,
         `data of ${called}, which is a member still: it need not join, only be started`,
-        'Start it with these data. To begin anew instead: raft-inspector member replace --help',
+        `Start it with these data. To begin anew instead: ${helpText('member replace')}`,
       )
     : wrong(name, `data of an earlier life of ${called}, which was removed: its server would end at once`, away);
 }

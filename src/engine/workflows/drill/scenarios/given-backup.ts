@@ -11,6 +11,7 @@ import type { ScenarioResult } from '../scenario.ts';
 import type { LabStage } from '../stage/lab-stage.ts';
 import type { DrillStage } from '../stage/drill-stage.ts';
 import { CouldNotRunError } from '../stage/stage.ts';
+import { commandText } from '../../../model/command.ts';
 
 const BEGINNING = 'the recovery begins';
 
@@ -55,7 +56,7 @@ async function fromSnapshot(stage: LabStage, archive: string, outage: Outage, ad
   const { recorder } = stage;
   const [first = '', ...others] = Array.from({ length: targetOf(stage) }, (_, at) => `restored-${at + 1}`);
   const { last, identity, manifest } = await recorder.phase('rebuild', () =>
-    recorder.step(`raft-inspector snapshot restore ${archive} --into lab/${first}`, () =>
+    recorder.step(commandText('snapshot restore', [archive], { into: `lab/${first}` }), () =>
       restoreNativeSnapshot(archive, stage.dataOf(first), { memberId: first, address }),
     ),
   );

@@ -7,6 +7,7 @@ import type { Scenario } from '../scenario.ts';
 import { catalogue } from '../scenarios/index.ts';
 import { AWAY_MS } from '../scenarios/stops.ts';
 import { keepsKeys, STAGING_PREFIX } from './staging-keys.ts';
+import { commandText } from '../../../model/command.ts';
 
 /** Fewer could not lose one and go on. */
 const LEAST_VOTERS = 3;
@@ -100,7 +101,7 @@ export function planStaging(
 
 /** A drill begins only where all are well: one that is stopped would otherwise be one too many. */
 function refuseUnwell(list: MemberList): void {
-  const look = 'Look at it first: raft-inspector doctor';
+  const look = `Look at it first: ${commandText('doctor')}`;
   if (list.leader === null) throw new RefusedError('no-leader', 'the cluster has no leader', look);
   const unwell = list.members.find(({ healthy }) => !healthy);
   if (unwell !== undefined)

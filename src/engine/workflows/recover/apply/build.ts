@@ -9,6 +9,7 @@ import type { FileChange, RecoveryPlan } from '../../../model/plan.ts';
 import { copyVerified } from './staged.ts';
 import { isNearWork } from './workplace.ts';
 import type { Job } from './world.ts';
+import { commandText, placeholder } from '../../../model/command.ts';
 
 /**
  * Builds the result of a plan as a complete new directory; the original is only read. New files get the owner
@@ -46,7 +47,7 @@ export async function buildResult(job: Job, into: string, unchanged: 'links' | '
       throw new RefusedError(
         'plan-lint',
         `the parameters of this plan do not fit its target, ${plan.target}`,
-        'Nothing was changed. Make the plan again: raft-inspector recover plan',
+        `Nothing was changed. Make the plan again: ${commandText('recover plan')}`,
         { cause },
       );
     });
@@ -78,7 +79,7 @@ export function otherFilesystem(place: string): RefusedError {
     'other-filesystem',
     `${place} is mounted in a way that does not allow its replacement by a rename`,
     'Run the command where the whole data directory is mounted, for example on the host of the container. ' +
-      'Or build the result elsewhere: raft-inspector recover apply --into <new directory>',
+      `Or build the result elsewhere: ${commandText('recover apply', [], { into: placeholder('new directory') })}`,
   );
 }
 

@@ -20,6 +20,7 @@ import { removeOtherStaging, type Site } from './staged.ts';
 import { listDirectories } from './volumes.ts';
 import { freeName, STAGING, workFor, type Workplace, workplaceAt } from './workplace.ts';
 import { type LocalWorld, REAL_WORLD } from './world.ts';
+import { commandText } from '../../../model/command.ts';
 
 /** The answer of `recover fence`. */
 export interface FenceReport {
@@ -179,7 +180,7 @@ async function lookAt({ dataDir, plan: given, planIs, lift }: FenceRequest, worl
   const identity = await world.identify(moved?.to ?? first.dataDir);
   if (identity === null && moved === null) {
     readPermitted(() => detectReader(first.dataDir)); // says so when only the rights are missing
-    const hint = 'Name the data directory of the member. Known formats: raft-inspector inspect stores';
+    const hint = `Name the data directory of the member. Known formats: ${commandText('inspect stores')}`;
     throw new UsageError(`${dataDir}: holds no Raft data`, hint);
   }
   const { store = null, clusterId = null, memberId = null } = identity ?? {};

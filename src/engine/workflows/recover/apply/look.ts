@@ -14,6 +14,7 @@ import { Checks, type Found } from './run-steps.ts';
 import { isSwapped, refuseMovedOn } from './swap.ts';
 import { MOVED_ON, someOf, undoCommand } from './workplace.ts';
 import { type ApplyWorld, type Job, jobOf, type LocalWorld, REAL_WORLD } from './world.ts';
+import { commandText } from '../../../model/command.ts';
 
 /** The result of all checks before an apply. */
 export type Looked = Awaited<ReturnType<typeof lookBeforeApply>>;
@@ -83,7 +84,7 @@ export async function predictRefusals(plan: RecoveryPlan, world: LocalWorld = RE
 function pickCommand({ plan: { why, source }, dataDir }: Job): string {
   const others = why.ranking.filter((member) => member.label !== source && member.path !== '');
   const places = [`${source}=${dataDir}`, ...others.map((member) => `${member.label}=${member.path}`)];
-  return ['raft-inspector recover pick', ...places.map(shellQuote)].join(' ');
+  return [commandText('recover pick'), ...places.map(shellQuote)].join(' ');
 }
 
 /** Whether it was another plan, sealed anew under the same id, that was begun here. */
@@ -98,7 +99,7 @@ export function refuseOther({ plan, shortId, dataDir }: Job, begun: JournalState
   throw new RefusedError(
     'other-plan',
     `another plan of the same id ${shortId} was begun on ${dataDir}`,
-    `It lies in its backup. To undo it: raft-inspector recover undo --data ${dataDir}`,
+    `It lies in its backup. To undo it: ${commandText('recover undo', [], { data: dataDir })}`,
   );
 }
 
@@ -176,7 +177,7 @@ function soundPlan({ plan, shortId, world }: Job): Found {
   throw new RefusedError(
     'plan-lint',
     `${wrong.message}${more.length > 0 ? `; and ${more.length} more` : ''}`,
-    'See all of it: raft-inspector recover lint. Then make the plan again',
+    `See all of it: ${commandText('recover lint')}. Then make the plan again`,
   );
 }
 

@@ -8,6 +8,7 @@ import { keepsVoters, ownApi, type RecoveryPlan } from '../../../model/plan.ts';
 import { listOf } from '../pick/present-quorum.ts';
 import type { Found } from './run-steps.ts';
 import type { ApplyWorld, Job } from './world.ts';
+import { commandText } from '../../../model/command.ts';
 
 /** All of them together: the addresses of dead hosts often answer nothing at all. */
 const ASK_MS = 2000;
@@ -106,11 +107,11 @@ function refuseLivingMajority({ plan, shortId }: Job, asked: readonly Asked[], s
     asked.length === 1
       ? `${namesOf(alive)} is alive and is now the only voter`
       : `${namesOf(alive)} are alive, a majority of the ${asked.length} voters`;
-  const undo = `First undo what was begun: raft-inspector recover undo ${shortId} --execute. `;
+  const undo = `First undo what was begun: ${commandText('recover undo', [shortId], { execute: true })}. `;
   throw new RefusedError(
     'others-alive',
     `${who}: this cluster needs no recovery, and one on ${plan.source} could stop it permanently. Nothing changed.`,
-    `${stage === 'begun' ? undo : ''}Start ${plan.source} as it is, or replace it: raft-inspector member replace. ` +
+    `${stage === 'begun' ? undo : ''}Start ${plan.source} as it is, or replace it: ${commandText('member replace')}. ` +
       'To build a separate cluster from it: recover apply --into <new directory>. ' +
       'No --override lifts this while they answer',
   );

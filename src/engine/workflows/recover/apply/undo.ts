@@ -16,6 +16,7 @@ import { isBlocked } from './block-start.ts';
 import { swapDirectory, swapFiles, swapState } from './swap.ts';
 import { type ApplyOptions, filesOf, freeName, MOVED_ON, movedOn, someOf, undoCommand } from './workplace.ts';
 import { type Job, jobOf, type LocalWorld, REAL_WORLD } from './world.ts';
+import { commandText } from '../../../model/command.ts';
 
 const STEPS: readonly UndoStepId[] = ['check', 'restore'];
 
@@ -206,7 +207,7 @@ function lastBegun(job: Job, begun: JournalState, journal: Journal): Found {
     throw new RefusedError(
       'nothing-to-undo',
       `plan ${shortId} was never applied to ${job.dataDir}`,
-      'raft-inspector recover undo alone lists what can be undone. ' +
+      `${commandText('recover undo')} alone lists what can be undone. ` +
         'If the disk was moved or mounted elsewhere, name the data directory with --data',
     );
   const later = state === 'undone' ? null : journal.otherThan(job.plan.planId);

@@ -5,6 +5,7 @@ import { whichCluster } from './lineage.ts';
 import type { PickOutcome } from './pick-outcome.ts';
 import { listOf } from './present-quorum.ts';
 import type { Survey } from './survey.ts';
+import { commandText, helpText, placeholder } from '../../../model/command.ts';
 
 /** What would make the answer better, the most useful first. */
 export function adviceFor(
@@ -23,7 +24,7 @@ export function adviceFor(
   if (running.length > 0)
     advice.push(
       `Stop ${listOf(running)} and ask again. If the cluster still answers, it needs ` +
-        'no recovery: raft-inspector member list --endpoint <host:port>',
+        `no recovery: ${commandText('member list', [], { endpoint: placeholder('host:port') })}`,
     );
   const nameless = outcome.surveys
     .filter(({ member }) => member.barred === null && member.serverId === null)
@@ -134,8 +135,8 @@ function adviceToStart({ start, running, replace }: NothingToRecover, outcome: O
   const surveyed = (label: string) => outcome.surveys.find((survey) => survey.member.label === label);
   if (running.length > 0)
     advice.push(
-      'A running cluster needs no recovery. Ask it instead: raft-inspector member list ' +
-        '--endpoint <host:port>. To read these disks again, stop it first',
+      'A running cluster needs no recovery. Ask it instead: ' +
+        `${commandText('member list', [], { endpoint: placeholder('host:port') })}. To read these disks again, stop it first`,
     );
   if (start.length > 0)
     advice.push(
@@ -158,8 +159,8 @@ function adviceToStart({ start, running, replace }: NothingToRecover, outcome: O
   if (replace.length > 0)
     advice.push(
       replace.length === 1
-        ? `Then replace ${replace[0]}: raft-inspector member replace --help`
-        : `Then replace ${listOf(replace)}, one at a time: raft-inspector member replace --help`,
+        ? `Then replace ${replace[0]}: ${helpText('member replace')}`
+        : `Then replace ${listOf(replace)}, one at a time: ${helpText('member replace')}`,
     );
   return advice;
 }

@@ -22,6 +22,7 @@ import { rankingOf } from './ranking-rows.ts';
 import { discountRestored } from './restored.ts';
 import { compareStates, type StateComparison } from './states.ts';
 import { countCopiesOnce, surveyOf, type Survey } from './survey.ts';
+import { commandText, placeholder } from '../../../model/command.ts';
 
 export interface PickOptions {
   /** Pairs compared beforehand with the readings at hand; default: from the evidence alone. */
@@ -245,7 +246,7 @@ function refusalOf(
       `${conflict.term}: one of them is corrupt, or they belong to different clusters`;
     findings.push(
       finding('same-position-other-content', 'error', message, {
-        fix: 'Compare the entry: raft-inspector inspect log <place> --around <index>; leave the wrong disk out',
+        fix: `Compare the entry: ${commandText('inspect log', [placeholder('place')], { around: placeholder('index') })}; leave the wrong disk out`,
       }),
     );
     return message;

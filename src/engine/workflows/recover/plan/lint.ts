@@ -4,6 +4,7 @@ import type { RecoveryPlan, TargetKind } from '../../../model/plan.ts';
 import type { StoreName } from '../../../model/member-report.ts';
 import { planForCopy } from './copies.ts';
 import { OVERRIDES } from '../../../rules/overrides.ts';
+import { commandText } from '../../../model/command.ts';
 
 /** Stores that each kind of target writes. */
 const STORES: Readonly<Record<TargetKind, readonly StoreName[]>> = {
@@ -27,7 +28,7 @@ const OLD_MS = 24 * 3_600_000;
  */
 export function lintPlan(plan: RecoveryPlan, now = new Date()): Finding[] {
   const found: Finding[] = [];
-  const fix = 'Make the plan again: raft-inspector recover plan';
+  const fix = `Make the plan again: ${commandText('recover plan')}`;
   const bad: Bad = (rule, message, file = null) =>
     void found.push(finding(rule, 'error', message, { member: plan.source, file, fix }));
   checkRange(plan, bad);

@@ -6,6 +6,7 @@ import type { PickOutcome } from '../pick/pick-outcome.ts';
 import { ifMoved } from '../pick/advice.ts';
 import type { Survey } from '../pick/survey.ts';
 import type { OVERRIDES } from '../../../rules/overrides.ts';
+import { commandText } from '../../../model/command.ts';
 
 export type PlanOverride = (typeof OVERRIDES)['recover plan'][number];
 
@@ -62,7 +63,7 @@ export function chooseSource(
   if (report.source === null)
     throw new NoSourceError(
       `no source can be named. ${report.loss.statement}`,
-      'raft-inspector recover pick with the same places and --explain says why for each disk',
+      `${commandText('recover pick')} with the same places and --explain says why for each disk`,
     );
   const wanted = asked ?? report.source;
   const ranked = report.ranking.find((member) => member.label === wanted);

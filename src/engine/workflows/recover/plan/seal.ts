@@ -18,6 +18,7 @@ import { operatorName } from './operator.ts';
 import { leftBehind } from './other-source.ts';
 import { planNotes } from './plan-notes.ts';
 import type { PlanRequest } from './request.ts';
+import { commandText } from '../../../model/command.ts';
 
 /** Everything worked out on the way to the plan. */
 interface Parts extends DraftedDisk {
@@ -96,7 +97,7 @@ export function seal(request: PlanRequest, parts: Parts): RecoveryPlan {
     joins: draft.joins,
     checks: [],
     rollback: {
-      command: `raft-inspector recover undo ${short}`,
+      command: commandText('recover undo', [short]),
       until: `${productOf(member) ?? 'the server'} has taken new writes`,
     },
     overrides: [...parts.used].map((rule) => ({ rule, at: decision.now.toISOString(), by })),

@@ -5,8 +5,8 @@ import { makeDirectories, removeTree, syncPath } from '../../../system/durable.t
 import { type FileOps, REAL_FILES } from '../../../system/file-ops.ts';
 import { homeFor, homesOf, namesIn, resume, settle, standingOf, waitingIn } from '../../../system/settle.ts';
 import { listTree } from '../../../system/tree.ts';
-import { shellQuote } from '../../../model/shell-quote.ts';
 import { followLink } from '../apply/workplace.ts';
+import { commandText } from '../../../model/command.ts';
 
 /** Ends the name of the directory where it is built: a run that was killed leaves only that. */
 const SUFFIX = '.restore';
@@ -64,7 +64,7 @@ export function removeAside(into: string, ops: FileOps = REAL_FILES): void {
         throw new RefusedError(
           'not-empty',
           `${target} is whole now: an earlier run had ended before its last step, which was done just now`,
-          `Check it: raft-inspector inspect member ${shellQuote(target)}. To restore another ` +
+          `Check it: ${commandText('inspect member', [target])}. To restore another ` +
             `snapshot, name another directory`,
         );
     } finally {

@@ -34,6 +34,7 @@ import type {
   RestoreRequest,
 } from '../../../disk/restore-recipe.ts';
 import { isWholeCopy } from '../../../disk/snapshots/check-list.ts';
+import { commandText } from '../../../model/command.ts';
 
 export type { RestoreRequest };
 
@@ -113,14 +114,14 @@ async function verified({ file, overrides, progress, keys }: RestoreRequest): Pr
   if (report === undefined || reports.length > 1)
     throw new UsageError(
       `${file} holds ${reports.length} snapshots`,
-      'Name one file: raft-inspector snapshot list shows them',
+      `Name one file: ${commandText('snapshot list')} shows them`,
     );
   if (report.verdict === 'bad')
     throw new RefusedError(
       'bad-snapshot',
       `${file} is damaged: ` +
         `${findings.find((finding) => finding.severity === 'error')?.message ?? 'see snapshot verify'}`,
-      `All that is wrong with it: raft-inspector snapshot verify ${shellQuote(file)}`,
+      `All that is wrong with it: ${commandText('snapshot verify', [file])}`,
     );
   if (report.verdict === 'unverifiable' && !overrides.includes(UNVERIFIED)) {
     const why = report.checks.find((check) => check.ok === null)?.detail ?? 'it carries no checksum';
@@ -158,7 +159,7 @@ function nativeRecipe({ file, id, addresses, now }: RestoreRequest, from: string
   const recipe: Recipe = {
     member: { id: id ?? null, name: id ?? null, addresses: [...addresses], clusterId: null },
     product: 'native',
-    start: 'raft-inspector node start, with a configuration that names this member and generation',
+    start: `${commandText('node start')}, with a configuration that names this member and generation`,
     async build(directory) {
       const made = await restoreNativeSnapshot(from, directory, {
         ...(address === undefined ? {} : { address }),
@@ -187,7 +188,7 @@ function nativeRecipe({ file, id, addresses, now }: RestoreRequest, from: string
 }
 
 function nativeStart({ memberId, generation, machine }: Identity): string {
-  const starter = isBuiltIn(machine) ? 'raft-inspector node start' : 'startMember in your service';
+  const starter = isBuiltIn(machine) ? commandText('node start') : 'startMember in your service';
   return (
     `${starter}, with a configuration that says member: {id: ${yamlText(memberId)}}, generation: ${generation}, ` +
     'and no initialMembers, join or lineageId'
