@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import type { PemTexts } from '../../src/engine/live/connection.ts';
-import { HttpClient, type HttpRequest } from '../../src/engine/products/hashicorp/live/http-client.ts';
+import { HttpClient, type HttpRequest } from '../../src/engine/system/http.ts';
 import { alike, HEALTH, PRODUCTS } from '../../src/engine/products/hashicorp/live/products.ts';
 import { ChildServer } from '../../src/engine/live/servers/child-server.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';

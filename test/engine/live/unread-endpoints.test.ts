@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { UnreachableError } from '../../../src/engine/errors.ts';
 import { toFailure } from '../../../src/engine/live/failures.ts';
 import { silenceOf } from '../../../src/engine/products/hashicorp/live/failures.ts';
-import { NoAnswerError } from '../../../src/engine/products/hashicorp/live/http-client.ts';
+import { NoAnswerError } from '../../../src/engine/system/http.ts';
 import { unreadEndpoint } from '../../../src/engine/live/unread-endpoints.ts';
 import { CallError } from '../../../src/engine/raft/ports/node-api.ts';
 

@@ -50,7 +50,7 @@ const SIGNS: readonly (readonly [HashicorpKind, path: string, sign: RegExp])[] =
 ];
 
 async function productAt({ endpoints, tls, serverName }: Connection): Promise<HashicorpKind | null> {
-  const { HttpClient } = await import('../../products/hashicorp/live/http-client.ts');
+  const { HttpClient } = await import('../../system/http.ts');
   const client = new HttpClient({ tls, serverName: serverName ?? null, headers: {} });
   const tries = endpoints.flatMap((endpoint) => {
     const url = endpoint.includes('://')

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import type { FeatureLevel } from '../../../live/cluster.ts';
 import type { PemTexts } from '../../../live/connection.ts';
-import { HttpClient } from '../../hashicorp/live/http-client.ts';
+import { HttpClient } from '../../../system/http.ts';
 import { parseEtcdEndpoint } from './endpoint.ts';
 import type { EtcdStatus } from './merge-members.ts';
 

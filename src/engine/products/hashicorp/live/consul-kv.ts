@@ -3,7 +3,7 @@ import { isRecord } from '../../../model/is-record.ts';
 import type { KvRead, KvSwapped, KvWritten } from '../../../raft/client/kv-client.ts';
 import type { KvExpectation, KvFound } from '../../../raft/native/kv-command.ts';
 import type { KvAccess } from '../../../live/cluster.ts';
-import type { HttpAnswer, HttpRequest } from './http-client.ts';
+import type { HttpAnswer, HttpRequest } from '../../../system/http.ts';
 
 type Ask = (
   what: string,

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import type { ClusterView } from '../../../live/mixed-clusters.ts';
-import type { HttpAnswer } from './http-client.ts';
+import type { HttpAnswer } from '../../../system/http.ts';
 import { alike, type CONFIGURATION, type Product } from './products.ts';
 
 const PEERS = z.array(z.string());

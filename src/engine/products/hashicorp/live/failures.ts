@@ -1,6 +1,6 @@
 import { type InspectorError, RefusedError, UnreachableError } from '../../../errors.ts';
 import { OutcomeUnknownError } from '../../../live/failures.ts';
-import { type HttpAnswer, NoAnswerError } from './http-client.ts';
+import { type HttpAnswer, NoAnswerError } from '../../../system/http.ts';
 import type { Product } from './products.ts';
 
 const SHOWN_CHARACTERS = 200;

@@ -26,7 +26,7 @@ import { ConsulKv } from './consul-kv.ts';
 import { Contacts, isRunning } from './contacts.ts';
 import { viewOf } from './endpoint-views.ts';
 import { isLeaderless, refusalOf, silenceOf } from './failures.ts';
-import type { HttpAnswer, HttpClient, HttpRequest } from './http-client.ts';
+import type { HttpAnswer, HttpClient, HttpRequest } from '../../../system/http.ts';
 import { openApi } from './open-api.ts';
 import {
   alike,

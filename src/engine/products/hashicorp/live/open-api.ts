@@ -1,6 +1,6 @@
 import type { LookupFunction } from 'node:net';
 import type { Connection } from '../../../live/connection.ts';
-import { HttpClient } from './http-client.ts';
+import { HttpClient } from '../../../system/http.ts';
 import { type HashicorpKind, PRODUCTS } from './products.ts';
 
 /** Makes the client for the HTTP API of a product, and the URLs of the endpoints. It is the only place that adds a token. */

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import type { MemberId } from '../../../raft/core/types.ts';
-import type { HttpRequest } from './http-client.ts';
+import type { HttpRequest } from '../../../system/http.ts';
 
 export type HashicorpKind = 'consul' | 'nomad' | 'vault';
 

@@ -1,7 +1,7 @@
 import { setTimeout } from 'node:timers/promises';
 import { RefusedError, UnreachableError } from '../../../errors.ts';
 import { refusalOf, silenceOf } from './failures.ts';
-import { answerOf, type HttpClient } from './http-client.ts';
+import { answerOf, type HttpClient } from '../../../system/http.ts';
 import type { Product } from './products.ts';
 
 const WHAT = 'download a snapshot';

@@ -1,8 +1,8 @@
 import http from 'node:http';
 import https from 'node:https';
 import type { LookupFunction } from 'node:net';
-import type { PemTexts } from '../../../live/connection.ts';
-import { speaksTls } from './speaks-tls.ts';
+import type { PemTexts } from '../live/connection.ts';
+import { speaksTls } from '../products/hashicorp/live/speaks-tls.ts';
 
 /** Who is asked, and as whom. */
 export interface HttpIdentity {
