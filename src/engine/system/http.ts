@@ -1,19 +1,24 @@
 import http from 'node:http';
 import https from 'node:https';
 import type { LookupFunction } from 'node:net';
-import type { PemTexts } from '../live/connection.ts';
-import { speaksTls } from '../products/hashicorp/live/speaks-tls.ts';
+import tls from 'node:tls';
 
-/** Who is asked, and as whom. */
-export interface HttpIdentity {
-  readonly tls: PemTexts | null;
-  /** Name that the certificate has to carry, where that is not the host of the URL. */
-  readonly serverName: string | null;
-  /** Sent with every request, the token among them. */
-  readonly headers: Readonly<Record<string, string>>;
+export interface HttpClientOptions {
+  /** PEM texts. */
+  readonly tls?: {
+    readonly ca: string | null;
+    readonly certificate: string | null;
+    readonly key: string | null;
+  } | null;
+  /** The name that the server's certificate must have, if it differs from the host in the URL. */
+  readonly serverName?: string | null;
+  /** Skips the check of the server's certificate. Only for requests that carry no secret. */
+  readonly acceptsAnyCertificate?: boolean;
+  /** Sent with every request. They may include a token. */
+  readonly headers?: Readonly<Record<string, string>>;
   /**
-   * URLs whose `http://` is only a guess, because the operator gave no scheme. Each is first asked whether it speaks
-   * TLS, so that a token does not cross the network in plain text on its way to a TLS port.
+   * URLs whose `http://` is only a guess, because the operator gave no scheme. Each is first tested for TLS, so that a
+   * token does not cross the network in plain text on its way to a TLS port.
    */
   readonly guessed?: readonly string[];
   /** Replaces the system's lookup of host names. */
@@ -26,18 +31,26 @@ export interface HttpRequest {
   readonly timeoutMs: number;
 }
 
+/** A request that is ended by a signal instead of a timeout. */
+type AbortableRequest = Omit<HttpRequest, 'timeoutMs'> & { readonly signal: AbortSignal };
+
 export interface HttpAnswer {
   readonly status: number;
   readonly headers: http.IncomingHttpHeaders;
   readonly body: string;
 }
 
-/** A request without an answer. `wasSent`: the server may have acted on it all the same. */
+/** A request got no complete answer. */
 export class NoAnswerError extends Error {
+  /**
+   * @param wasSent If true, the server may have acted on the request.
+   * @param wasConnected Something accepted the TCP connection, even if the TLS handshake then failed.
+   */
   constructor(
     message: string,
     readonly wasSent: boolean,
     cause: unknown,
+    readonly wasConnected = wasSent,
   ) {
     super(message, { cause });
   }
@@ -47,21 +60,21 @@ export class NoAnswerError extends Error {
   }
 }
 
-/** Lists of servers take a few hundred bytes each, a value at most 512 KiB before its base64. */
+/** A list of servers takes a few hundred bytes per server, and a value at most 512 KiB before base64 encoding. */
 const MAX_ANSWER_BYTES = 8 * 1024 * 1024;
 
-/** Reads a whole answer. @throws {NoAnswerError} */
-export async function answerOf(response: http.IncomingMessage): Promise<HttpAnswer> {
+/** Reads the body of a response to its end. @throws {NoAnswerError} */
+export async function readAnswer(response: http.IncomingMessage, maxBytes = MAX_ANSWER_BYTES): Promise<HttpAnswer> {
   const pieces: Buffer[] = [];
   let bytes = 0;
   try {
     for await (const piece of response as AsyncIterable<Buffer>) {
       bytes += piece.length;
-      if (bytes > MAX_ANSWER_BYTES) throw new Error(`its answer is longer than ${MAX_ANSWER_BYTES >> 20} MiB`);
+      if (bytes > maxBytes) throw new Error(`its answer is longer than ${maxBytes >> 20} MiB`);
       pieces.push(piece);
     }
   } catch (cause) {
-    throw new NoAnswerError(wordsOf(cause), true, cause);
+    throw new NoAnswerError(describeFailure(cause), true, cause);
   }
   return {
     status: response.statusCode ?? 0,
@@ -70,65 +83,96 @@ export async function answerOf(response: http.IncomingMessage): Promise<HttpAnsw
   };
 }
 
-/** Speaks to servers with an HTTP API. Every call is a connection of its own: these are few, and members come and go. */
+/**
+ * The tool's only HTTP client. It does not follow redirects. Every request opens its own connection, because requests
+ * are few and members come and go.
+ */
 export class HttpClient {
   private readonly isTlsAt = new Map<string, boolean>();
 
-  constructor(private readonly identity: HttpIdentity) {}
+  constructor(private readonly options: HttpClientOptions = {}) {}
 
-  /** @throws {NoAnswerError} */
+  /** Sends a request and reads the whole answer. @throws {NoAnswerError} */
   async ask(url: string, request: HttpRequest): Promise<HttpAnswer> {
-    return await answerOf(await this.open(url, request));
+    return await readAnswer(await this.open(url, request));
   }
 
-  /** An answer whose body is still to come, within the same time limit. @throws {NoAnswerError} */
-  async open(url: string, request: HttpRequest): Promise<http.IncomingMessage> {
-    const signal = AbortSignal.timeout(Math.max(1, Math.ceil(request.timeoutMs)));
-    return this.send(await this.withRealScheme(url, signal), request, signal);
+  /** Sends a request and returns the body as a stream, to which the time limit still applies. @throws {NoAnswerError} */
+  async open(url: string, request: HttpRequest | AbortableRequest): Promise<http.IncomingMessage> {
+    const signal =
+      'timeoutMs' in request ? AbortSignal.timeout(Math.max(1, Math.ceil(request.timeoutMs))) : request.signal;
+    return this.send(await this.withRealScheme(url, signal), { ...request, signal });
   }
 
   private async withRealScheme(url: string, signal: AbortSignal): Promise<string> {
-    const base = this.identity.guessed?.find((guess) => url.startsWith(`${guess}/`));
+    const base = this.options.guessed?.find((guess) => url.startsWith(`${guess}/`));
     if (base === undefined) return url;
     try {
       if (!this.isTlsAt.has(base)) this.isTlsAt.set(base, await speaksTls(new URL(base), signal));
     } catch (cause) {
-      throw new NoAnswerError(wordsOf(cause), false, cause);
+      throw new NoAnswerError(describeFailure(cause), false, cause);
     }
     return this.isTlsAt.get(base) === true ? url.replace('http:', 'https:') : url;
   }
 
-  private send(url: string, { method = 'GET', body }: HttpRequest, signal: AbortSignal): Promise<http.IncomingMessage> {
-    const { tls, serverName, headers, lookup } = this.identity;
+  private send(url: string, { method = 'GET', body, signal }: AbortableRequest): Promise<http.IncomingMessage> {
+    const { tls: pem, serverName, acceptsAnyCertificate, headers, lookup } = this.options;
     const isSecure = /^https:/i.test(url);
     return new Promise((resolve, reject) => {
+      let wasConnected = false;
       let wasSent = false;
-      const failed = (cause: unknown): void => reject(new NoAnswerError(wordsOf(cause), wasSent, cause));
+      const fail = (cause: unknown): void =>
+        reject(new NoAnswerError(describeFailure(cause), wasSent, cause, wasConnected));
       const options = { method, headers, agent: false as const, signal, lookup };
       try {
         const request = isSecure
           ? https.request(url, {
               ...options,
-              // Stated here so that NODE_TLS_REJECT_UNAUTHORIZED cannot turn it off.
-              rejectUnauthorized: true,
-              ...(tls?.ca == null ? {} : { ca: tls.ca }),
-              ...(tls?.certificate == null || tls.key === null ? {} : { cert: tls.certificate, key: tls.key }),
-              ...(serverName === null ? {} : { servername: serverName }),
+              // Always stated, so that NODE_TLS_REJECT_UNAUTHORIZED cannot turn it off.
+              rejectUnauthorized: acceptsAnyCertificate !== true,
+              ...(pem?.ca == null ? {} : { ca: pem.ca }),
+              ...(pem?.certificate == null || pem.key === null ? {} : { cert: pem.certificate, key: pem.key }),
+              ...(serverName == null ? {} : { servername: serverName }),
             })
           : http.request(url, options);
-        request.once('socket', (socket) =>
-          socket.once(isSecure ? 'secureConnect' : 'connect', () => {
-            wasSent = true;
-          }),
-        );
-        request.once('error', failed);
+        request.once('socket', (socket) => {
+          socket.once('connect', () => (wasConnected = true));
+          socket.once(isSecure ? 'secureConnect' : 'connect', () => (wasSent = true));
+        });
+        request.on('error', fail);
         request.once('response', resolve);
         request.end(body);
       } catch (cause) {
-        failed(cause); // an address that is none, or a key that does not fit its certificate
+        fail(cause); // The address is invalid, or the key does not match its certificate.
       }
     });
   }
+}
+
+/** The errors that OpenSSL reports when a server answers its handshake in plain text. */
+const PLAIN_ANSWER = /WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/;
+
+/**
+ * Starts a handshake to find out whether a port speaks TLS. Nothing else is sent, so any certificate is accepted.
+ * @throws The connection error, if the port answers neither with TLS nor in plain text.
+ */
+function speaksTls({ hostname, port }: URL, signal: AbortSignal): Promise<boolean> {
+  return new Promise<boolean>((resolve, reject) => {
+    const host = hostname.replace(/^\[(.*)\]$/, '$1');
+    const socket = tls.connect({ host, port: Number(port || 80), rejectUnauthorized: false });
+    const giveUp = (): void => void socket.destroy(signal.reason as Error);
+    signal.addEventListener('abort', giveUp, { once: true });
+    socket.once('close', () => signal.removeEventListener('abort', giveUp));
+    socket.once('secureConnect', () => {
+      resolve(true);
+      socket.destroy();
+    });
+    socket.on('error', (error: NodeJS.ErrnoException) => {
+      const code = String(error.code);
+      if (code.startsWith('ERR_SSL_')) resolve(!PLAIN_ANSWER.test(code));
+      else reject(error);
+    });
+  });
 }
 
 const REASONS: Readonly<Record<string, string>> = {
@@ -151,7 +195,7 @@ function isTimeout(cause: unknown): boolean {
   return cause instanceof Error && (cause.name === 'TimeoutError' || cause.name === 'AbortError');
 }
 
-function wordsOf(cause: unknown): string {
+function describeFailure(cause: unknown): string {
   if (!(cause instanceof Error)) return String(cause);
   if (isTimeout(cause)) return 'no answer in time';
   const { code = '' } = cause as NodeJS.ErrnoException;

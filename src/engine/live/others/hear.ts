@@ -1,21 +1,15 @@
-import http from 'node:http';
-import https from 'node:https';
 import net from 'node:net';
+import { createSecureContext } from 'node:tls';
+import { type HttpAnswer, HttpClient, NoAnswerError, readAnswer } from '../../system/http.ts';
 import type { PemTexts } from '../connection.ts';
 import { stoppableLookup } from './lookup.ts';
 
 /** What came back from an address. `something`: it took the connection and gave no answer that can be read. */
 export type Heard =
-  | {
-      readonly kind: 'answer';
-      readonly status: number;
-      readonly headers: http.IncomingHttpHeaders;
-      readonly body: string;
-    }
+  | ({ readonly kind: 'answer' } & HttpAnswer)
   | { readonly kind: 'something'; readonly why: string }
   | { readonly kind: 'silent' };
 
-const SILENT: Heard = { kind: 'silent' };
 /** A list of members takes a few hundred bytes each. */
 const MAX_ANSWER_BYTES = 1024 * 1024;
 
@@ -23,49 +17,34 @@ const MAX_ANSWER_BYTES = 1024 * 1024;
  * One GET, to find out who is there. Any certificate is taken: nothing secret is sent, and whoever pretends to be a
  * living member only keeps a recovery from starting.
  */
-export function hear(url: string, { tls, signal }: { tls: PemTexts | null; signal: AbortSignal }): Promise<Heard> {
-  return new Promise((resolve) => {
-    let isConnected = false;
-    const failed = (error: NodeJS.ErrnoException): void =>
-      resolve(
-        isConnected
-          ? { kind: 'something', why: signal.aborted ? 'and did not answer in time' : wordsOf(error) }
-          : SILENT,
-      );
-    const options = { signal, agent: false, timeout: 0, lookup: stoppableLookup(signal) };
-    try {
-      const request = url.startsWith('https:')
-        ? https.get(url, {
-            ...options,
-            rejectUnauthorized: false,
-            ...(tls?.certificate == null || tls.key === null ? {} : { cert: tls.certificate, key: tls.key }),
-          })
-        : http.get(url, options);
-      request.on('socket', (socket) => socket.once('connect', () => (isConnected = true)));
-      request.on('error', failed);
-      request.on('response', (response) => {
-        const pieces: Buffer[] = [];
-        let bytes = 0;
-        response.on('data', (piece: Buffer) => {
-          bytes += piece.length;
-          if (bytes <= MAX_ANSWER_BYTES) pieces.push(piece);
-          else response.destroy(new Error('its answer is too long'));
-        });
-        response.on('error', failed);
-        response.on('end', () =>
-          resolve({
-            kind: 'answer',
-            status: response.statusCode ?? 0,
-            headers: response.headers,
-            body: Buffer.concat(pieces).toString('utf8'),
-          }),
-        );
-      });
-    } catch {
-      // Either the address is not valid, or the certificate and the key cannot be used. Then ask without them.
-      resolve(tls === null ? SILENT : hear(url, { tls: null, signal }));
-    }
+export async function hear(
+  url: string,
+  { tls, signal }: { tls: PemTexts | null; signal: AbortSignal },
+): Promise<Heard> {
+  const client = new HttpClient({
+    tls: usableClientCertificate(tls),
+    acceptsAnyCertificate: true,
+    lookup: stoppableLookup(signal),
   });
+  try {
+    return { kind: 'answer', ...(await readAnswer(await client.open(url, { signal }), MAX_ANSWER_BYTES)) };
+  } catch (error) {
+    if (!(error instanceof NoAnswerError)) throw error;
+    if (!error.wasConnected) return { kind: 'silent' };
+    const why = signal.aborted ? 'and did not answer in time' : wordsOf(error.cause as NodeJS.ErrnoException);
+    return { kind: 'something', why };
+  }
+}
+
+/** Returns null if the certificate and the key cannot be used, so that the request is sent without them. */
+function usableClientCertificate(tls: PemTexts | null): PemTexts | null {
+  if (tls?.certificate == null || tls.key === null) return null;
+  try {
+    createSecureContext({ cert: tls.certificate, key: tls.key });
+    return { ...tls, ca: null };
+  } catch {
+    return null;
+  }
 }
 
 /** Whether anything takes a connection at `host:port`; nothing is said to it. */

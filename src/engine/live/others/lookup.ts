@@ -1,7 +1,7 @@
-import { execFile } from 'node:child_process';
 import dns from 'node:dns';
 import { setMaxListeners } from 'node:events';
 import net from 'node:net';
+import { run } from '../../system/process.ts';
 
 /** Taken now, because `--timeout` puts `stoppableLookup` in its place. */
 const systemLookup = dns.lookup;
@@ -15,9 +15,9 @@ export function stoppableLookup(signal: AbortSignal): net.LookupFunction {
   // Any number of lookups may wait for this one signal.
   setMaxListeners(0, signal);
   return (host, options, done) => {
-    execFile('getent', ['ahosts', '--', host], { signal, killSignal: 'SIGKILL', encoding: 'utf8' }, (error, stdout) => {
+    void run('getent', ['ahosts', '--', host], { signal }).then(({ stdout, startError }) => {
       // A system without that program.
-      if ((error as NodeJS.ErrnoException | null)?.code === 'ENOENT') return systemLookup(host, options, done);
+      if (startError?.code === 'ENOENT') return systemLookup(host, options, done);
       const found = [...new Set(stdout.split('\n').map((line) => line.split(' ')[0] ?? ''))]
         .map((address) => ({ address, family: net.isIP(address) }))
         .filter((address) => address.family !== 0);

@@ -1,3 +1,4 @@
+import { HttpClient } from '../../../system/http.ts';
 import { toDecimalId } from './methods.ts';
 
 /**
@@ -16,24 +17,18 @@ export async function isTurnedAway(
 ): Promise<boolean | null> {
   toDecimalId(from);
   if (!peerUrl.startsWith('http://')) return null;
-  const stopped = new AbortController();
-  const timer = setTimeout(() => stopped.abort(), timeoutMs);
+  const headers = {
+    'X-Server-From': from,
+    'X-Raft-To': to,
+    'X-Etcd-Cluster-Id': clusterId,
+    'X-Server-Version': '3.4.0',
+    'X-Min-Cluster-Version': '3.0.0',
+  };
   try {
-    const response = await fetch(`${peerUrl}/raft/stream/msgapp/${from}`, {
-      signal: stopped.signal,
-      headers: {
-        'X-Server-From': from,
-        'X-Raft-To': to,
-        'X-Etcd-Cluster-Id': clusterId,
-        'X-Server-Version': '3.4.0',
-        'X-Min-Cluster-Version': '3.0.0',
-      },
-    });
-    return [404, 410, 412].includes(response.status);
+    const response = await new HttpClient({ headers }).open(`${peerUrl}/raft/stream/msgapp/${from}`, { timeoutMs });
+    response.destroy(); // A stream that was granted never ends by itself.
+    return [404, 410, 412].includes(response.statusCode ?? 0);
   } catch {
     return null;
-  } finally {
-    clearTimeout(timer);
-    stopped.abort(); // a stream that was granted has no end of its own
   }
 }

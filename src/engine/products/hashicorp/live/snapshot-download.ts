@@ -1,7 +1,7 @@
 import { setTimeout } from 'node:timers/promises';
 import { RefusedError, UnreachableError } from '../../../errors.ts';
 import { refusalOf, silenceOf } from './failures.ts';
-import { answerOf, type HttpClient } from '../../../system/http.ts';
+import { readAnswer, type HttpClient } from '../../../system/http.ts';
 import type { Product } from './products.ts';
 
 const WHAT = 'download a snapshot';
@@ -45,7 +45,7 @@ async function open(servers: Servers, url: string, endsAt: number): Promise<Asyn
   };
   const response = await servers.client.open(url, { timeoutMs: endsAt - performance.now() }).catch(silent);
   if (response.statusCode === 200) return response;
-  const answer = await answerOf(response).catch(silent);
+  const answer = await readAnswer(response).catch(silent);
   // A standby of Vault names the active node: the token goes there only when the operator named it as well.
   const { location } = answer.headers;
   const named = servers.endpoints.find((endpoint) => location?.startsWith(`${endpoint}/`) === true);
