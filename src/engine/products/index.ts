@@ -8,7 +8,17 @@ import type { Product, ProductFamily, Store } from './product.ts';
 export const FAMILIES: readonly ProductFamily[] = [etcd, embedded, hashicorp];
 
 export const STORES: readonly Store[] = FAMILIES.flatMap((family) => family.stores);
-export const PRODUCTS: readonly Product[] = FAMILIES.flatMap((family) => family.products);
+
+/** The kind that is assumed for `host:port` when no product is detected. Practice clusters are of this kind. */
+export const DEFAULT_KIND = 'native';
+/** The kind that is assumed for a URL when no product is detected. Its variables win over those of other products. */
+export const PREFERRED_KIND = 'etcd';
+
+/** In the order in which help lists them, with the default last. */
+export const PRODUCTS: readonly Product[] = FAMILIES.flatMap((family) => family.products).toSorted(
+  (a, b) => Number(a.name === DEFAULT_KIND) - Number(b.name === DEFAULT_KIND),
+);
+export const CLUSTER_KINDS = PRODUCTS.map((product) => product.name);
 
 /** @throws {UnknownStoreError} When a file names a store that this version does not have. */
 export function storeNamed(name: string): Store {
@@ -21,6 +31,10 @@ export function storeNamed(name: string): Store {
 export function productNamed(name: string): Product {
   const product = PRODUCTS.find((candidate) => candidate.name === name);
   if (product !== undefined) return product;
-  const known = PRODUCTS.map((candidate) => candidate.name).join(', ');
-  throw new UsageError(`there is no cluster kind ${name}`, `Known kinds: ${known}`);
+  throw new UsageError(`there is no cluster kind ${name}`, `Known kinds: ${CLUSTER_KINDS.join(', ')}`);
+}
+
+/** The product that runs on a data directory, or null if this tool cannot connect to it. */
+export function findProduct({ store, product }: { store: string; product: string | null }): Product | null {
+  return PRODUCTS.find(({ name }) => name === store) ?? PRODUCTS.find(({ name }) => name === product) ?? null;
 }

@@ -1,7 +1,10 @@
 import type { StoreTraits } from '../disk/store.ts';
+import type { ClientConventions } from '../live/client-conventions.ts';
 import type { ClusterKind, LiveCluster } from '../live/cluster.ts';
 import type { Connection } from '../live/connection.ts';
 import type { HealthRules } from '../live/health-rules.ts';
+import type { MembershipRules } from '../live/membership-rules.ts';
+import type { UpgradeRules } from '../live/upgrade-rules.ts';
 import type { HostRules } from '../model/host-rules.ts';
 import type { StoreName } from '../model/member-report.ts';
 
@@ -20,6 +23,10 @@ export interface Product {
   readonly name: ClusterKind;
   /** The name in sentences. */
   readonly title: string;
+  readonly client: ClientConventions;
+  readonly membership: MembershipRules;
+  /** If null, `upgrade plan` refuses clusters of this product. */
+  readonly upgrade: UpgradeRules | null;
   readonly health: HealthRules;
   /** Opens a running cluster without sending a request yet. */
   connect(connection: Connection): Promise<LiveCluster>;

@@ -1,4 +1,7 @@
 import type { Product, ProductFamily, Store } from '../product.ts';
+import { client } from './client.ts';
+import { membership } from './membership.ts';
+import { upgrade } from './upgrade.ts';
 import { health } from './health.ts';
 import { host } from './host.ts';
 import { traits } from './store.ts';
@@ -11,6 +14,9 @@ const store: Store = {
 const product: Product = {
   name: 'etcd',
   title: 'etcd',
+  client,
+  membership,
+  upgrade,
   health,
   connect: async (connection) => (await import('./live/etcd-cluster.ts')).openEtcdCluster(connection),
 };

@@ -1,4 +1,7 @@
 import type { Product, ProductFamily, Store } from '../product.ts';
+import { client } from './client.ts';
+import { membership } from './membership.ts';
+import { upgrade } from './upgrade.ts';
 import { healthRules } from './health.ts';
 import { host } from './host.ts';
 import { traits } from './store.ts';
@@ -15,6 +18,9 @@ function product(name: HashicorpKind, title: string): Product {
   return {
     name,
     title,
+    client: client[name],
+    membership: membership[name],
+    upgrade: upgrade[name],
     health: healthRules(title),
     connect: async (connection) => (await import('./live/hashicorp-cluster.ts')).openHashicorpCluster(name, connection),
   };

@@ -1,0 +1,51 @@
+import type { OthersQuestion, VoterAnswer } from '../model/other-voters.ts';
+import type { ClusterKind } from './cluster.ts';
+import type { Connection } from './connection.ts';
+import type { OthersAccess } from './others/access.ts';
+
+/** How long an endpoint has to answer when its product is being detected. */
+export const DETECT_MS = 1500;
+
+/** The names of the environment variables that a product's own command line client reads. */
+export interface ClientVariables {
+  /** The first of these that is set wins. */
+  readonly endpoints?: readonly string[];
+  readonly cacert?: string;
+  readonly cert?: string;
+  readonly key?: string;
+  readonly token?: string;
+  readonly tokenFile?: string;
+  /** Holds `name:password`, or only the name. */
+  readonly user?: string;
+  readonly password?: string;
+  readonly serverName?: string;
+  /** A boolean that turns on TLS for every endpoint. */
+  readonly wantsTls?: string;
+  /** Only a product that has this variable accepts `--region`. */
+  readonly region?: string;
+  readonly namespace?: string;
+  readonly partition?: string;
+  /** A domain whose SRV records list the members. */
+  readonly discovery?: string;
+}
+
+export type AskVoters = (question: OthersQuestion, access: OthersAccess, signal: AbortSignal) => Promise<VoterAnswer[]>;
+
+/** How clients find the servers of a product and authenticate to them. */
+export interface ClientConventions {
+  /** Where a default installation serves clients on its own host, or null if there is no default. */
+  readonly localEndpoint: string | null;
+  readonly variables: ClientVariables;
+  /** The forms of an endpoint that are accepted besides `host:port` and `http(s)://host:port`. */
+  readonly endpointForms: readonly ('url-without-port' | 'unix-socket')[];
+  /** True if a member serves clients at the address where the other members reach it. */
+  readonly usesPeerAddress: boolean;
+  /** True if TLS is always mutual, so that a client needs the CA, a certificate and a key. */
+  readonly needsMutualTls: boolean;
+  /** A `fixed` token is read once. A `renewable` one is read again for every call. */
+  readonly token: 'none' | 'fixed' | 'renewable';
+  /** Probes the endpoints in this product's protocol. Returns the kind that the answers reveal, or null. */
+  detect(connection: Connection): Promise<ClusterKind | null>;
+  /** Loads the function that asks the voters listed in a data directory whether they are running. */
+  loadAskVoters(): Promise<AskVoters>;
+}

@@ -1,0 +1,42 @@
+import type { MemberId } from '../raft/core/types.ts';
+import type { MemberList } from './member-list.ts';
+
+/** A member that is about to be started for the first time. */
+export interface NewMember {
+  readonly id: MemberId;
+  readonly name: string;
+  readonly address: string;
+}
+
+/** How this tool reached the cluster. */
+export interface Reached {
+  readonly endpoints: readonly string[];
+  /** `ca` is the authority that the operator gave, or null for the system's. */
+  readonly tls: { readonly ca?: string | null } | null;
+}
+
+/** How members join and leave a cluster of a product. */
+export interface MembershipRules {
+  /** True if the cluster chooses the id of a new member. Operators then refer to members by name or by id. */
+  readonly assignsIds: boolean;
+  /** True if servers join and become voters by themselves. The operator starts them, and this tool only waits. */
+  readonly joinsByItself: boolean;
+  /** True if a new member must be running when it is added. Otherwise it is added first. */
+  readonly startsBeforeAdd: boolean;
+  /** True if members address each other by URL, and false for `host:port`. */
+  readonly hasPeerUrls: boolean;
+  /** What to do with a running server before it is removed, or null if removing it is enough. */
+  readonly beforeRemoval: string | null;
+  /** The settings that a new member starts with, one to a line: flags quoted for a shell, or lines of its configuration. */
+  joinSettings(list: MemberList, member: NewMember, reached?: Reached): string[];
+  /**
+   * The command that starts a new member with those settings, as lines that can be pasted together.
+   * @param machine The state machine, for a product that can run several.
+   */
+  startCommand(settings: readonly string[], id: MemberId, machine?: string): string[];
+}
+
+/** Joins lines into one shell command with backslashes. */
+export function continueLines(lines: readonly string[]): string[] {
+  return lines.map((line, at) => (at === lines.length - 1 ? line : `${line} \\`));
+}

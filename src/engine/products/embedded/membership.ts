@@ -1,0 +1,52 @@
+import type { MemberList } from '../../live/member-list.ts';
+import { continueLines, type MembershipRules, type NewMember } from '../../live/membership-rules.ts';
+import { shellQuote } from '../../model/shell-quote.ts';
+import { yamlText } from '../../model/yaml-text.ts';
+import type { MemberId } from '../../raft/core/types.ts';
+import { isBuiltIn } from '../../raft/native/machine-names.ts';
+
+export const membership: MembershipRules = {
+  assignsIds: false,
+  joinsByItself: false,
+  // The leader contacts a new member before it accepts it.
+  startsBeforeAdd: true,
+  hasPeerUrls: false,
+  beforeRemoval: null,
+  joinSettings,
+  startCommand,
+};
+
+function joinSettings(list: MemberList, { id, name, address }: NewMember): string[] {
+  return [
+    `clusterId: ${yamlText(list.clusterId)}`,
+    ...(list.generation === undefined || list.generation === 0 ? [] : [`generation: ${list.generation}`]),
+    ...(list.lineageId === undefined ? [] : [`lineageId: "${list.lineageId}"`]),
+    `member: { id: ${yamlText(id)}, name: ${yamlText(name)} }`,
+    `listen: ${yamlText(address)}`,
+    'join: true',
+    ...(list.machine !== undefined && isBuiltIn(list.machine) ? [`machine: ${list.machine}`] : []),
+    `dataDir: ${yamlText(`${id}.data`)}`,
+    `tls: { ca: ca.crt, cert: ${yamlText(`${id}.crt`)}, key: ${yamlText(`${id}.key`)} }`,
+    ...(list.encrypted === true ? [`encryption: { keyFile: ${yamlText(`${id}.keys`)} }`] : []),
+  ];
+}
+
+/** A member with a custom state machine can only be started by the service that embeds it. */
+function startCommand(settings: readonly string[], id: MemberId, machine = 'kv'): string[] {
+  const file = shellQuote(`${id}.yaml`);
+  const writing = ["printf '%s\\n'", ...settings.map((line) => `  ${shellQuote(line)}`)];
+  if (!isBuiltIn(machine)) {
+    const options = `{ config: ${JSON.stringify(`${id}.yaml`)}, machine }`;
+    return [
+      ...continueLines([...writing, `  > ${file}`]),
+      `# Then, in your service, with its state machine ${JSON.stringify(machine)}:`,
+      `#   await initMember(${options});`,
+      `#   await startMember(${options});`,
+    ];
+  }
+  return continueLines([
+    ...writing,
+    `  > ${file} && raft-inspector node init --config ${file}`,
+    `  && raft-inspector node start --config ${file}`,
+  ]);
+}

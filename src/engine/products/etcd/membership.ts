@@ -1,0 +1,60 @@
+import type { LiveMember, MemberList } from '../../live/member-list.ts';
+import { continueLines, type MembershipRules, type NewMember } from '../../live/membership-rules.ts';
+import { shellQuote } from '../../model/shell-quote.ts';
+
+export const membership: MembershipRules = {
+  assignsIds: true,
+  joinsByItself: false,
+  // etcd rejects a server that has not been added.
+  startsBeforeAdd: false,
+  hasPeerUrls: true,
+  beforeRemoval: null,
+  joinSettings,
+  startCommand: (settings) => continueLines(['etcd', ...settings.map((flag) => `  ${flag}`)]),
+};
+
+/** etcd compares `--initial-cluster` with its member list, so it must name every member with exactly the stored peer URLs. */
+function joinSettings(list: MemberList, { name, address }: NewMember): string[] {
+  const others = list.members.filter((member) => !member.addresses.includes(address));
+  const all = [
+    ...others.flatMap((other) => other.addresses.map((url) => `${other.name}=${url}`)),
+    `${name}=${address}`,
+  ];
+  const clients = guessClientUrl(address, others);
+  // The real paths are not known here. These are the file names that etcd's own guide uses.
+  const certificates = (prefix: '' | 'peer-'): string[] => [
+    `--${prefix}cert-file ${shellQuote(`${name}.crt`)}`,
+    `--${prefix}key-file ${shellQuote(`${name}.key`)}`,
+    `--${prefix}trusted-ca-file ca.crt`,
+  ];
+  return [
+    `--name ${shellQuote(name)}`,
+    `--data-dir ${shellQuote(`${name}.etcd`)}`,
+    `--initial-cluster ${shellQuote(all.join(','))}`,
+    '--initial-cluster-state existing',
+    `--initial-advertise-peer-urls ${shellQuote(address)}`,
+    `--listen-peer-urls ${shellQuote(address)}`,
+    `--advertise-client-urls ${shellQuote(clients)}`,
+    `--listen-client-urls ${shellQuote(clients)}`,
+    ...(clients.startsWith('https:') ? certificates('') : []),
+    ...(address.startsWith('https:') ? certificates('peer-') : []),
+  ];
+}
+
+/**
+ * Uses the host of the peer URL. The scheme, and the distance between the client port and the peer port (as from 2379 to
+ * 2380), are copied from another member.
+ */
+function guessClientUrl(address: string, others: readonly LiveMember[]): string {
+  const own = new URL(address);
+  const model = others.find((other) => other.addresses.length > 0 && (other.clientUrls?.length ?? 0) > 0);
+  const [peer, client] = [model?.addresses[0], model?.clientUrls?.[0]].map((url) => new URL(url ?? address));
+  const distance = model === undefined ? -1 : effectivePort(client) - effectivePort(peer);
+  const port = effectivePort(own) + distance;
+  return `${client?.protocol ?? own.protocol}//${own.hostname}:${port > 0 && port < 65_536 ? port : 2379}`;
+}
+
+/** `URL.port` is empty for the default port of the scheme. */
+function effectivePort(url: URL | undefined): number {
+  return Number(url?.port) || (url?.protocol === 'https:' ? 443 : 80);
+}

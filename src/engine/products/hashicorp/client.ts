@@ -1,0 +1,49 @@
+import type { ClientConventions, ClientVariables } from '../../live/client-conventions.ts';
+import type { HashicorpKind } from './live/products.ts';
+
+function conventions(kind: HashicorpKind, localEndpoint: string, variables: ClientVariables): ClientConventions {
+  return {
+    localEndpoint,
+    variables,
+    // These servers often have a host name of their own, behind the default port of the scheme.
+    endpointForms: ['url-without-port'],
+    usesPeerAddress: false,
+    needsMutualTls: false,
+    token: 'fixed',
+    detect: async (connection) => (await import('./live/detect.ts')).detectOverHttp(kind, connection),
+    loadAskVoters: async () => (await import('./live/others.ts')).askHashicorpVoters,
+  };
+}
+
+export const client: Readonly<Record<HashicorpKind, ClientConventions>> = {
+  consul: conventions('consul', 'http://127.0.0.1:8500', {
+    endpoints: ['CONSUL_HTTP_ADDR'],
+    cacert: 'CONSUL_CACERT',
+    cert: 'CONSUL_CLIENT_CERT',
+    key: 'CONSUL_CLIENT_KEY',
+    token: 'CONSUL_HTTP_TOKEN',
+    tokenFile: 'CONSUL_HTTP_TOKEN_FILE',
+    serverName: 'CONSUL_TLS_SERVER_NAME',
+    wantsTls: 'CONSUL_HTTP_SSL',
+    namespace: 'CONSUL_NAMESPACE',
+    partition: 'CONSUL_PARTITION',
+  }),
+  nomad: conventions('nomad', 'http://127.0.0.1:4646', {
+    endpoints: ['NOMAD_ADDR'],
+    cacert: 'NOMAD_CACERT',
+    cert: 'NOMAD_CLIENT_CERT',
+    key: 'NOMAD_CLIENT_KEY',
+    token: 'NOMAD_TOKEN',
+    serverName: 'NOMAD_TLS_SERVER_NAME',
+    region: 'NOMAD_REGION',
+  }),
+  vault: conventions('vault', 'https://127.0.0.1:8200', {
+    // Vault's own client prefers the address of an agent.
+    endpoints: ['VAULT_AGENT_ADDR', 'VAULT_ADDR'],
+    cacert: 'VAULT_CACERT',
+    cert: 'VAULT_CLIENT_CERT',
+    key: 'VAULT_CLIENT_KEY',
+    token: 'VAULT_TOKEN',
+    serverName: 'VAULT_TLS_SERVER_NAME',
+  }),
+};
