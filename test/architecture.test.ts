@@ -146,7 +146,7 @@ const WORDING_READERS: Readonly<Record<string, number>> = {
   'engine/products/etcd/live/maintenance.ts': 1,
   'engine/products/etcd/live/membership.ts': 1,
   'engine/products/hashicorp/live/consul-kv.ts': 1,
-  'engine/model/plan-schema.ts': 1, // JSON.parse
+  'engine/workflows/recover/plan/plan-file.ts': 1, // JSON.parse
   'engine/products/etcd/server.ts': 1,
   'engine/raft/adapters/lmdb-kv-store.ts': 1,
   // These look for a value (a file, a member, a quotation) in a message, so that a screen does not show it twice.

@@ -2,7 +2,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { InspectorError, UsageError } from '../engine/errors.ts';
 import { type RecoveryPlan, shortPlanId } from '../engine/model/plan.ts';
-import { parsePlan } from '../engine/model/plan-schema.ts';
+import { parsePlan } from '../engine/workflows/recover/plan/plan-file.ts';
 import { isDirectory, isFile } from '../engine/system/file-source.ts';
 import { caseDirectory, refuseInsideData, writeNewFile } from '../engine/workflows/recover/case/case-directory.ts';
 import {

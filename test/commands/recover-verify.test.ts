@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { type RecoveryPlan, sealPlan } from '../../src/engine/model/plan.ts';
-import { planText } from '../../src/engine/model/plan-schema.ts';
+import { planText } from '../../src/engine/workflows/recover/plan/plan-file.ts';
 import type { RecoveryStatus } from '../../src/engine/model/apply-report.ts';
 import type { RehearsalReport, VerifyReport } from '../../src/engine/model/verify-report.ts';
 import { applyPlan } from '../../src/engine/workflows/recover/apply/apply.ts';

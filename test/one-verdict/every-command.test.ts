@@ -8,7 +8,7 @@ import RecoverPick from '../../src/commands/recover/pick.ts';
 import RecoverPlan from '../../src/commands/recover/plan.ts';
 import SnapshotVerify from '../../src/commands/snapshot/verify.ts';
 import { RefusedError } from '../../src/engine/errors.ts';
-import { parsePlan } from '../../src/engine/model/plan-schema.ts';
+import { parsePlan } from '../../src/engine/workflows/recover/plan/plan-file.ts';
 import { applyPlan } from '../../src/engine/workflows/recover/apply/apply.ts';
 import { OFFLINE_WORLD } from '../../src/engine/workflows/recover/apply/world.ts';
 import { assess, type Assessment } from '../../src/engine/model/assessment.ts';

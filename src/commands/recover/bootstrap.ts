@@ -22,7 +22,7 @@ import { surveyAndPick } from '../../cli/survey-pick.ts';
 import { type ExitCode, UsageError } from '../../engine/errors.ts';
 import type { ApplyReport } from '../../engine/model/apply-report.ts';
 import { type RecoveryPlan, startHints } from '../../engine/model/plan.ts';
-import { planText } from '../../engine/model/plan-schema.ts';
+import { planText } from '../../engine/workflows/recover/plan/plan-file.ts';
 import { prepareApply } from '../../engine/workflows/recover/apply/apply.ts';
 import { refuse } from '../../engine/workflows/recover/apply/run-steps.ts';
 import { caseDirectory, refuseInsideData, writeNewFile } from '../../engine/workflows/recover/case/case-directory.ts';

@@ -19,7 +19,7 @@ import { surveyAndPick } from '../../cli/survey-pick.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 import type { RecoveryPlan } from '../../engine/model/plan.ts';
-import { planText } from '../../engine/model/plan-schema.ts';
+import { planText } from '../../engine/workflows/recover/plan/plan-file.ts';
 import { predictRefusals } from '../../engine/workflows/recover/apply/look.ts';
 import {
   caseDirectory,

@@ -1,107 +1,174 @@
-import { CorruptDataError, RefusedError } from '../errors.ts';
-import { canonicalDigest } from './evidence.ts';
+import { z } from 'zod';
 import { PLAN_FORMAT, PLAN_VERSION, type RecoveryPlan } from './plan.ts';
+import { MAX_PLAN_FILES } from './plan-format.ts';
 
-/** Longest plan that is read. Most of a plan is its list of files, 150 bytes each. */
-export const MAX_PLAN_BYTES = 8 * 1024 ** 2;
+// Bounds are far above what a plan needs; they keep a forged file from taking memory.
+const MAX_TEXT = 65_536;
+const MAX_LIST = 10_000;
 
-const AGAIN = 'Make it again: raft-inspector recover plan <place...>';
+const counter = z.int().nonnegative();
+const text = z.string().max(MAX_TEXT);
+const name = text.min(1);
+const maybeText = text.nullable();
+const maybeCounter = counter.nullable();
+const texts = z.array(text).max(MAX_LIST);
+const position = z.strictObject({ term: counter, index: counter });
+const sha256 = z.string().regex(/^[0-9a-f]{64}$/, 'is not a SHA-256');
+const details = z.record(text, z.unknown());
 
-/**
- * The file's text: `format` first, one line a top-level field, so that two plans can be told apart with plain diff too.
- */
-export function planText(plan: RecoveryPlan): string {
-  const { format, version, ...rest } = plan;
-  const lines = Object.entries({ format, version, ...rest }).map(
-    ([name, value]) => `  ${JSON.stringify(name)}: ${JSON.stringify(value)}`,
-  );
-  return `{\n${lines.join(',\n')}\n}\n`;
-}
+const member = z.strictObject({ id: text, name: maybeText, addresses: texts, role: z.enum(['voter', 'learner']) });
 
-/** Whether text begins like a plan; for telling files apart, not a check. */
-export function looksLikePlan(head: string): boolean {
-  return head.trimStart().startsWith('{') && head.includes(`"${PLAN_FORMAT}"`);
-}
+const loss = z.strictObject({
+  verdict: z.enum(['none', 'possible', 'unknown', 'certain']),
+  proof: z.enum(['proven', 'proven-if-torn', 'conditional', 'bounded', 'best-effort', 'certain-loss']),
+  statement: text,
+  why: text,
+  floor: counter,
+  safeTo: counter,
+  inDoubt: z.strictObject({ from: counter, to: counter, entries: counter }).nullable(),
+  missing: z.strictObject({ from: counter, to: maybeCounter }).nullable(),
+});
 
-/**
- * Reads a plan's text. Whether what it says makes sense is `lintPlan`'s question. The schema library is loaded here, on
- * the first plan.
- * @throws {CorruptDataError} When it is too long, not JSON, or not a plan.
- * @throws {RefusedError} `plan-newer` when a newer version wrote it, `plan-edited` when it was changed after it was
- * sealed.
- */
-export async function parsePlan(text: string, file: string): Promise<RecoveryPlan> {
-  if (Buffer.byteLength(text) > MAX_PLAN_BYTES)
-    throw new CorruptDataError(
-      file,
-      MAX_PLAN_BYTES,
-      `is longer than ${MAX_PLAN_BYTES} bytes, too long for a plan`,
-      AGAIN,
-    );
-  const raw = parseJson(text, file);
-  const head = headOf(raw);
-  if (head.format !== PLAN_FORMAT)
-    throw new CorruptDataError(file, 0, 'is not a recovery plan', `${AGAIN}, or name another file`);
-  if (typeof head.version === 'number' && head.version > PLAN_VERSION) {
-    const by = typeof head.tool === 'string' ? head.tool.slice(0, 64) : null;
-    throw new RefusedError(
-      'plan-newer',
-      `${file} is a plan of format version ` +
-        `${head.version}${by === null ? '' : `, written by raft-inspector ${by}`}; this ` +
-        `version reads format ${PLAN_VERSION}`,
-      `Use raft-inspector ${by ?? 'of the version that wrote it'} or newer, or make the plan again with this one`,
-    );
-  }
-  const { checkPlan } = await import('./plan-shape.ts');
-  const checked = checkPlan(raw);
-  if (typeof checked === 'string')
-    throw new CorruptDataError(file, 0, `is not a whole plan of version ${PLAN_VERSION}: ${checked}`, AGAIN);
-  if (canonicalDigest(raw as object) !== checked.digest) {
-    throw new RefusedError(
-      'plan-edited',
-      `${file} does not match its digest: it was changed after it was made`,
-      `Do not edit a plan: make a new one with other flags: raft-inspector recover plan --help`,
-    );
-  }
-  return checked;
-}
+const ranked = z.strictObject({
+  rank: counter,
+  label: text,
+  path: text,
+  role: z.enum(['voter', 'learner', 'none', 'unknown']),
+  lastEntry: position,
+  currentTerm: counter,
+  commitFloor: counter,
+  health: z.enum(['ok', 'torn-tail', 'damaged', 'unreadable', 'encrypted']),
+  disqualified: maybeText,
+  reason: text,
+});
 
-function parseJson(text: string, file: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch (cause) {
-    const at = errorIndex(text);
-    throw new CorruptDataError(
-      file,
-      Buffer.byteLength(text.slice(0, at)),
-      at >= text.length ? 'ends early: it is not whole JSON' : 'is not JSON from here on',
-      AGAIN,
-      { cause },
-    );
-  }
-}
+const doubt = z.strictObject({
+  from: counter,
+  to: counter,
+  entries: counter,
+  bytes: counter,
+  ops: z.array(z.strictObject({ op: text, entries: counter })).max(MAX_LIST),
+  prefixes: z.array(z.strictObject({ prefix: text, entries: counter })).max(MAX_LIST),
+  single: z
+    .strictObject({ index: counter, op: text, key: maybeText, valueBytes: maybeCounter, detail: text })
+    .nullable(),
+  revisions: z.strictObject({ before: counter, after: counter, exact: z.boolean() }).nullable(),
+});
 
-/** Where the text stops being the beginning of some JSON: the engine tells only sometimes, so halves are tried. */
-function errorIndex(text: string): number {
-  let [sound, broken] = [0, text.length + 1];
-  while (broken - sound > 1) {
-    const middle = Math.floor((sound + broken) / 2);
-    if (couldGoOn(text.slice(0, middle))) sound = middle;
-    else broken = middle;
-  }
-  return sound;
-}
+const onePlan = z.strictObject({
+  format: z.literal(PLAN_FORMAT),
+  version: z.literal(PLAN_VERSION),
+  planId: z.uuid(),
+  createdAt: z.iso.datetime(),
+  tool: text,
+  madeBy: text.optional(),
+  cluster: z.strictObject({ clusterId: maybeText, members: z.array(member).max(MAX_LIST) }),
+  store: z.enum(['etcd', 'raft-boltdb', 'raft-wal', 'native']),
+  product: maybeText,
+  target: z.enum([
+    'native',
+    'etcd-append',
+    'etcd-rebuild',
+    'peers-json',
+    'raft-append',
+    'raft-snapshot',
+    'raft-addresses',
+  ]),
+  evidence: z
+    .array(z.strictObject({ label: name, digest: sha256 }))
+    .min(1)
+    .max(MAX_LIST),
+  source: name,
+  dataDir: maybeText,
+  files: z.array(z.strictObject({ path: name, bytes: counter, sha256 })).max(MAX_PLAN_FILES),
+  scope: z.array(name).min(1).max(100).optional(),
+  why: z.strictObject({
+    loss,
+    ranking: z.array(ranked).max(MAX_LIST),
+    quorum: z.strictObject({ voters: counter, quorum: counter, surveyed: counter, needed: counter }),
+  }),
+  facts: texts,
+  inDoubt: z.enum(['keep', 'drop']),
+  doubt: doubt.nullable(),
+  keepTo: counter,
+  newClusterId: maybeText,
+  dead: texts,
+  targetMembers: counter,
+  steps: z
+    .array(
+      z.strictObject({
+        id: name,
+        kind: z.enum(['backup', 'build', 'check', 'swap']),
+        target: text,
+        before: details.nullable(),
+        after: details.nullable(),
+      }),
+    )
+    .max(100),
+  changes: z
+    .array(
+      z.strictObject({
+        path: name,
+        kind: z.enum(['create', 'replace', 'remove']),
+        bytesBefore: maybeCounter,
+        bytesAfter: maybeCounter,
+        lines: texts,
+      }),
+    )
+    .max(MAX_PLAN_FILES),
+  swap: z.discriminatedUnion('kind', [
+    z.strictObject({ kind: z.literal('files') }),
+    z.strictObject({ kind: z.literal('directory'), path: text }),
+  ]),
+  parameters: details,
+  outcome: z.strictObject({
+    clusterId: maybeText,
+    memberId: maybeText,
+    generation: maybeCounter,
+    voters: texts,
+    lastEntry: position,
+    commitIndex: maybeCounter,
+    termAbove: counter,
+    revision: maybeCounter,
+    stateHash: z.union([z.number(), text]).nullable(),
+    compactRevision: z.int().min(-1).optional(),
+  }),
+  fences: z.array(z.strictObject({ member: text, id: maybeText, addresses: texts, action: text })).max(MAX_LIST),
+  joins: z.array(z.strictObject({ member: text, address: text.optional(), settings: texts })).max(MAX_LIST),
+  checks: texts,
+  rollback: z.strictObject({ command: text, until: text }),
+  overrides: z.array(z.strictObject({ rule: name, at: z.iso.datetime(), by: text })).max(100),
+  notes: texts,
+  kubernetes: z.strictObject({ revision: z.enum(['bumped', 'unchanged', 'may-go-back']) }).optional(),
+  alarms: texts.optional(),
+  connection: z.strictObject({ endpoints: texts, cacert: maybeText, cert: maybeText, key: maybeText }).nullable(),
+  quotaBytes: counter.optional(),
+  digest: sha256,
+});
 
-function couldGoOn(text: string): boolean {
-  try {
-    JSON.parse(text);
-    return true;
-  } catch (error) {
-    const { message } = error as Error;
-    return message.startsWith('Unexpected end') || Number(/at position (\d+)/.exec(message)?.[1] ?? -1) >= text.length;
-  }
-}
+/** What the disk of each further voter has of its own. */
+const copy = onePlan
+  .pick({
+    dataDir: true,
+    target: true,
+    keepTo: true,
+    files: true,
+    scope: true,
+    steps: true,
+    changes: true,
+    swap: true,
+    parameters: true,
+    outcome: true,
+  })
+  .extend({ label: name, serverId: name });
 
-function headOf(raw: unknown): { format?: unknown; version?: unknown; tool?: unknown } {
-  return typeof raw === 'object' && raw !== null ? raw : {};
+/** Plan format v1. Strict: an unknown field means another version, not something to skip. */
+export const planSchema = onePlan.extend({ copies: z.array(copy).max(100).optional() });
+
+/** The plan, or in words what is wrong with it. */
+export function checkPlan(raw: unknown): RecoveryPlan | string {
+  const result = planSchema.safeParse(raw);
+  if (result.success) return result.data as RecoveryPlan;
+  const issue = result.error.issues[0];
+  return `${issue?.path.map(String).join('.') ?? ''}: ${issue?.message ?? ''}`.replace(/^: /, '');
 }

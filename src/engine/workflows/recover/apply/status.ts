@@ -5,7 +5,7 @@ import { type FileOps, REAL_FILES } from '../../../system/file-ops.ts';
 import { isRecord } from '../../../model/is-record.ts';
 import type { RecoveryStatus } from '../../../model/apply-report.ts';
 import { type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
-import { MAX_PLAN_BYTES, parsePlan } from '../../../model/plan-schema.ts';
+import { MAX_PLAN_BYTES, parsePlan } from '../plan/plan-file.ts';
 import { plansOfEach } from '../plan/copies.ts';
 import { CASE_JOURNAL, planFiles, planIn } from '../case/case-files.ts';
 import { backupOf, Journal, jsonOf, type JournalLine, type JournalState } from './journal.ts';

@@ -3,7 +3,7 @@ import path from 'node:path';
 import { InspectorError, UsageError } from '../../../errors.ts';
 import { headText, readTextFile } from '../../../system/text-file.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
-import { looksLikePlan, MAX_PLAN_BYTES, parsePlan } from '../../../model/plan-schema.ts';
+import { looksLikePlan, MAX_PLAN_BYTES, parsePlan } from '../plan/plan-file.ts';
 import { FileSource, isDirectory, isFile, listDirectory } from '../../../system/file-source.ts';
 import { detectReader } from '../../../products/readers.ts';
 import { readPermitted } from '../../../disk/permission.ts';

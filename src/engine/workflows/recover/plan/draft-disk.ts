@@ -4,7 +4,7 @@ import { fingerprintTree, listFiles } from '../../../system/tree.ts';
 import type { MemberReading } from '../../../model/reading.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import type { FileFingerprint } from '../../../model/plan.ts';
-import { MAX_PLAN_FILES } from '../../../model/plan-limits.ts';
+import { MAX_PLAN_FILES } from '../../../model/plan-format.ts';
 import type { SurveyedDisk } from '../pick/open-survey.ts';
 import { targetFor } from '../../../products/targets.ts';
 import type { Decision, SourceDirectory, TargetDraft } from '../../../disk/recovery-target.ts';

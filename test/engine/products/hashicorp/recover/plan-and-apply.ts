@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import path from 'node:path';
 import type { RecoveryPlan } from '../../../../../src/engine/model/plan.ts';
-import { parsePlan, planText } from '../../../../../src/engine/model/plan-schema.ts';
+import { parsePlan, planText } from '../../../../../src/engine/workflows/recover/plan/plan-file.ts';
 import { openPlaces } from '../../../../../src/engine/places/open.ts';
 import { applyPlan } from '../../../../../src/engine/workflows/recover/apply/apply.ts';
 import { OFFLINE_WORLD } from '../../../../../src/engine/workflows/recover/apply/world.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { makeDirectories } from '../../../../../src/engine/system/durable.ts';
-import { parsePlan } from '../../../../../src/engine/model/plan-schema.ts';
+import { parsePlan } from '../../../../../src/engine/workflows/recover/plan/plan-file.ts';
 import { applyPlan } from '../../../../../src/engine/workflows/recover/apply/apply.ts';
 import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
 import {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { EXIT, InspectorError, RefusedError } from '../../../../../src/engine/errors.ts';
-import { parsePlan, planText } from '../../../../../src/engine/model/plan-schema.ts';
+import { parsePlan, planText } from '../../../../../src/engine/workflows/recover/plan/plan-file.ts';
 import { lintPlan } from '../../../../../src/engine/workflows/recover/plan/lint.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
 import { counting, dataDirectory, FakeTarget, planOf, WAL } from './plan-builder.ts';

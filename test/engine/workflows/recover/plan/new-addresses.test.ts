@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { InspectorError } from '../../../../../src/engine/errors.ts';
 import type { RecoveryPlan } from '../../../../../src/engine/model/plan.ts';
-import { parsePlan, planText } from '../../../../../src/engine/model/plan-schema.ts';
+import { parsePlan, planText } from '../../../../../src/engine/workflows/recover/plan/plan-file.ts';
 import { examine } from '../../../../../src/engine/workflows/recover/pick/pick.ts';
 import { planAt } from '../../../../../src/engine/workflows/recover/plan/copies.ts';
 import { lintPlan } from '../../../../../src/engine/workflows/recover/plan/lint.ts';

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { CorruptDataError, RefusedError, UsageError } from '../../../../../src/engine/errors.ts';
 import type { RecoveryPlan } from '../../../../../src/engine/model/plan.ts';
 import { sealPlan } from '../../../../../src/engine/model/plan.ts';
-import { parsePlan, planText } from '../../../../../src/engine/model/plan-schema.ts';
+import { parsePlan, planText } from '../../../../../src/engine/workflows/recover/plan/plan-file.ts';
 import {
   appendTranscript,
   casePlan,
