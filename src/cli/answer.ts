@@ -1,13 +1,16 @@
 import type { ExitCode } from '../engine/errors.ts';
 import type { Finding } from '../engine/model/finding.ts';
 import type { Style } from './render/style.ts';
+import { type Command, formatCommand } from '../engine/model/command.ts';
 
 /** What a command gives back. The base command alone turns it into a screen, an envelope and an exit code. */
 export interface Answer<T> {
   data: T;
   findings: Finding[];
-  /** Commands to type next, arguments filled in and shell-quoted; at most three are shown. */
-  next: string[];
+  /** Commands to run next. A screen shows at most three. */
+  next: readonly (Command | string)[];
+  /** Instructions that a screen shows in place of `next`, where some of the next steps are manual. */
+  nextSteps?: readonly string[];
   /** Exit codes that hold besides the one that `error` findings imply; the strongest counts. */
   exits?: ExitCode[];
   /** False where error findings must not change the exit code (`recover pick`). Default true. */
@@ -36,4 +39,9 @@ export interface LiveAnswer {
   frames(style: Style): AsyncIterable<readonly string[]>;
   /** Whether a frame follows the one before, or takes its place. */
   mode: 'append' | 'redraw';
+}
+
+/** The next commands as screens and JSON print them, without duplicates. */
+export function formatNext(next: readonly (Command | string)[]): string[] {
+  return [...new Set(next.map((each) => (typeof each === 'string' ? each : formatCommand(each))))];
 }

@@ -1,6 +1,7 @@
 import { EXIT, InspectorError } from '../engine/errors.ts';
 import { BaseCommand, type EarlyEnd } from './base-command.ts';
 import { telling } from './failure.ts';
+import type { Command } from '../engine/model/command.ts';
 
 /** A run that was cut off after its first change. */
 export class PartlyDoneError extends InspectorError {
@@ -10,11 +11,11 @@ export class PartlyDoneError extends InspectorError {
 
 /** A command that changes a cluster. After its first change, Ctrl-C and `--timeout` end it with exit 8 and a command. */
 export abstract class ChangeCommand<T> extends BaseCommand<T> {
-  private underWay: string | null = null;
+  private underWay: Command | string | null = null;
   private soFar: () => unknown = () => null;
 
   /** From now on something may have changed; `resume` is the command that continues, `soFar` the answer so far. */
-  protected changing(resume: string, soFar?: () => unknown): void {
+  protected changing(resume: Command | string, soFar?: () => unknown): void {
     this.underWay = resume;
     if (soFar !== undefined) this.soFar = soFar;
   }

@@ -69,6 +69,11 @@ export function shortId(clusterId: string): string {
   return clusterId.slice(0, CONFIRM_CHARS);
 }
 
+/** The flags that carry out a previewed change. */
+export function executeFlags(clusterId: string, needsConfirmation: boolean) {
+  return { execute: true, confirm: needsConfirmation ? shortId(clusterId) : undefined };
+}
+
 function checkConfirmation(confirm: string, clusterId: string): void {
   if (confirm.length < Math.min(CONFIRM_CHARS, clusterId.length))
     throw new UsageError(

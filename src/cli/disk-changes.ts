@@ -2,7 +2,7 @@ import { EXIT, type ExitCode, InspectorError, PartialError } from '../engine/err
 import type { ApplyReport, UndoReport } from '../engine/model/apply-report.ts';
 import type { RecoveryPlan } from '../engine/model/plan.ts';
 import { type OnStep, type Prepared, refusalOf, stepOf } from '../engine/workflows/recover/apply/run-steps.ts';
-import type { Answer } from './answer.ts';
+import { type Answer, formatNext } from './answer.ts';
 import { isLabMember, refusalFindings } from './apply-consent.ts';
 import { consentTo, shortId } from './consent.ts';
 import { answerFor, type DisksOfPlan, elsewhereLines } from './disks-of-plan.ts';
@@ -156,7 +156,7 @@ export class DiskChanges<Report extends ApplyReport | UndoReport> {
   }
 
   private next(error: InspectorError, disk: Disk<Report>): string[] {
-    if (error.next.length > 0) return [...error.next];
+    if (error.next.length > 0) return formatNext(error.next);
     return error.exitCode === EXIT.partial ? [this.goesOn] : this.verb.wayOn(error, disk);
   }
 

@@ -1,6 +1,8 @@
 import { EXIT, type ExitCode, InspectorError, UsageError } from '../engine/errors.ts';
 import { nearest } from './command-line.ts';
 import { type ErrorBody, errorBody } from './envelope.ts';
+import { formatNext } from './answer.ts';
+import { type Command, type CommandId, helpCommand } from '../engine/model/command.ts';
 
 /** Any thrown thing as what to print and the code to end with. */
 export interface Failure {
@@ -19,7 +21,7 @@ export interface Failure {
 /** What an error comes with where a command had got somewhere: its answer so far, and the commands to type next. */
 export interface Told {
   readonly data: unknown;
-  readonly next: readonly string[];
+  readonly next: readonly (Command | string)[];
 }
 
 const TOLD = new WeakMap<Error, Told>();
@@ -37,11 +39,17 @@ export function telling<E extends Error>(error: E, answer: Told): E {
 export function toFailure(thrown: unknown, command: string): Failure {
   if (thrown instanceof InspectorError) {
     const { data, next } = TOLD.get(thrown) ?? { data: null, next: thrown.next };
-    return { exit: thrown.exitCode, body: plainBody(errorBody(thrown)), lines: thrown.lines, data, next };
+    return {
+      exit: thrown.exitCode,
+      body: plainBody(errorBody(thrown)),
+      lines: thrown.lines,
+      data,
+      next: formatNext(next),
+    };
   }
   if (isComplaint(thrown)) {
     const usage = usageError(thrown, command);
-    return { exit: usage.exitCode, body: errorBody(usage), next: usage.next };
+    return { exit: usage.exitCode, body: errorBody(usage), next: formatNext(usage.next) };
   }
   const error = thrown instanceof Error ? thrown : new Error(String(thrown));
   const body: ErrorBody = {
@@ -75,7 +83,7 @@ function isComplaint(thrown: unknown): thrown is Complaint {
 }
 
 function usageError({ message, flags, args, parse }: Complaint, command: string): UsageError {
-  const next = [`raft-inspector ${command} --help`];
+  const next = [helpCommand(command as CommandId)];
   const hint = 'See its help';
   const [flag] = flags ?? [];
   if (flag !== undefined) {

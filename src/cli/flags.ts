@@ -1,4 +1,4 @@
-import { Args, Flags } from '@oclif/core';
+import { Args, Flags, type Interfaces } from '@oclif/core';
 import { parseDuration, parseSize } from './measure.ts';
 import type { Redaction } from './redact.ts';
 
@@ -36,6 +36,22 @@ export function flagsIn(helpGroup: string) {
       key: text('<file>', 'Private key for --cert (PEM)'),
     },
   };
+}
+
+/** The parsed values of a set of flags. Each may be left out. */
+export type Values<F extends Interfaces.FlagInput> = Partial<Interfaces.InferredFlags<F>>;
+
+/**
+ * The flags that the operator gave, for repeating them in a suggested command. Hidden flags and flags that have their
+ * default value are left out.
+ */
+export function givenFlags<F extends Interfaces.FlagInput>(definitions: F, values: Values<F>): Values<F> {
+  const given = Object.entries(definitions).flatMap(([name, flag]) => {
+    const value: unknown = (values as Record<string, unknown>)[name];
+    const isLeftOut = flag.hidden === true || value === undefined || value === false || value === flag.default;
+    return isLeftOut ? [] : [[name, value]];
+  });
+  return Object.fromEntries(given) as Values<F>;
 }
 
 /** The words of a flag that may be repeated, or hold several with commas. */

@@ -4,8 +4,8 @@ import type { LabStatus } from '../engine/workflows/lab/orders.ts';
 import type { Answer } from './answer.ts';
 import { showDuration } from './measure.ts';
 import { writeError } from './output.ts';
-import { commandLine } from './quote.ts';
 import { renderLab } from './render/lab.ts';
+import type { Command } from '../engine/model/command.ts';
 
 /** Where the practice cluster lies: on every `lab` command. */
 export const labDirFlag = Flags.string({
@@ -37,13 +37,13 @@ export function phaseLines(isQuiet: boolean): (part: string) => void {
   };
 }
 
-/** A `lab` command to type, with the directory as it was given. */
-export function labCommand(dir: string, ...words: (string | number | false | undefined)[]): string {
-  return commandLine('raft-inspector', 'lab', ...words, ...(dir === './lab' ? [] : ['--dir', dir]));
+/** The directory as a flag of a suggested `lab` command, unless it is the default. */
+export function labFlags(dir: string) {
+  return { dir: dir === './lab' ? undefined : dir };
 }
 
 /** A lab as the answer of a command. */
-export function labAnswer<T extends LabStatus>(data: T, next: string[], headline?: string): Answer<T> {
+export function labAnswer<T extends LabStatus>(data: T, next: Command[], headline?: string): Answer<T> {
   return {
     data,
     findings: [],

@@ -8,6 +8,7 @@ import { globalFlags } from './flags.ts';
 import { manner } from './manner.ts';
 import { ClosedPipe, terminalWidth, writeAll } from './output.ts';
 import { presentFailure } from './present.ts';
+import { helpCommand, PROGRAM } from '../engine/model/command.ts';
 
 /** Commands of a program that carries them itself, instead of reading them from the package's directory. */
 export interface Carried {
@@ -51,7 +52,7 @@ function catalogueOf(commands: readonly Command.Loadable[]): Catalogue {
 
 /** @throws {UsageError} For what no command answers, with the nearest thing there is. */
 function refuseUnknown(asked: Asked): asserts asked is Exclude<Asked, { kind: 'unknown' }> {
-  const next = ['raft-inspector --help'];
+  const next = [helpCommand()];
   const hint = 'See the list of commands';
   const stray = asked.kind === 'root' ? asked.flags.find((flag) => !isGlobal(flag)) : undefined;
   if (stray !== undefined) throw new UsageError(`no command given, only ${stray}`, hint, { next });
@@ -59,7 +60,7 @@ function refuseUnknown(asked: Asked): asserts asked is Exclude<Asked, { kind: 'u
   const { words, suggestion } = asked;
   throw new UsageError(
     `"${words}" is not a command of this version`,
-    suggestion === undefined ? hint : `Did you mean: raft-inspector ${suggestion}`,
+    suggestion === undefined ? hint : `Did you mean: ${PROGRAM} ${suggestion}`,
     { next },
   );
 }

@@ -35,7 +35,10 @@ export type PlaceFlagValues = EncryptionFlagValues & { 'wal-dir'?: string | unde
 export async function openNamed(
   words: string[],
   flags: PlaceFlagValues,
-  { command = 'inspect member', ...options }: OpenOptions & { progress: Progress; command?: string },
+  {
+    command = 'inspect member',
+    ...options
+  }: OpenOptions & { progress: Progress; command?: 'inspect member' | 'recover pick' },
 ): Promise<OpenedMember[]> {
   if (words.length === 0 && flags.from === undefined)
     throw new UsageError('no data directory given', 'Add one, or --from <manifest, unit or configuration>');

@@ -1,5 +1,5 @@
 import { EXIT, type ExitCode, exitName, strongestExit } from '../engine/errors.ts';
-import type { Answer, LiveAnswer } from './answer.ts';
+import { type Answer, formatNext, type LiveAnswer } from './answer.ts';
 import { type Envelope, type ErrorBody, envelopeEnd, envelopeHead, errorEnvelope, type Run } from './envelope.ts';
 import { escapeControl, escapeLine } from './escape.ts';
 import { type Failure, toFailure } from './failure.ts';
@@ -9,6 +9,7 @@ import { ClosedPipe, Output, terminalWidth, writeAll, writeError } from './outpu
 import type { Style } from './render/style.ts';
 import { displayWidth, wrapAfter } from './render/text.ts';
 import { toYaml } from './yaml-output.ts';
+import { PROGRAM } from '../engine/model/command.ts';
 
 const SHOWN_NEXT = 3;
 const FULL_WIDTH = 100;
@@ -37,7 +38,8 @@ export async function present<T>(answer: Answer<T>, run: Run, manner: Manner): P
   }
   const exit = failure ? strongestExit([failure.exit, exitOf(answer)]) : exitOf(answer);
   if (failure) showFailure(failure, manner);
-  if (!manner.quiet) writeError(closing(answer.next, exit, manner));
+  const steps = manner.format === 'table' ? answer.nextSteps : undefined;
+  if (!manner.quiet) writeError(closing(steps ?? formatNext(answer.next), exit, manner));
   return exit;
 }
 
@@ -52,7 +54,7 @@ async function print<T>(answer: Answer<T>, run: Run, manner: Manner, output: Out
     ...envelopeEnd(run, exitOf(answer)),
     data: answer.data,
     findings: answer.findings,
-    next: answer.next,
+    next: formatNext(answer.next),
   });
   if (answer.live !== undefined) return printLive(answer.live, run, manner);
   switch (manner.format) {
@@ -127,7 +129,7 @@ function* lazyDocument(
   const exit = failure ? strongestExit([failure.exit, exitOf(answer)]) : exitOf(answer);
   const rest: Partial<Envelope<never>> & { error?: ErrorBody } = {
     findings: answer.findings,
-    next: answer.next,
+    next: formatNext(answer.next),
     ...envelopeEnd(run, exit),
   };
   if (failure) rest.error = failure.body;
@@ -135,7 +137,7 @@ function* lazyDocument(
 }
 
 function* markdown(answer: Answer<unknown>, run: Run, manner: Manner): Generator<string> {
-  yield `## raft-inspector ${run.command}`;
+  yield `## ${PROGRAM} ${run.command}`;
   yield '';
   yield '```text';
   for (const line of answer.screen(manner.style)) yield escapeLine(line, 'plain').replaceAll('```', "'''");

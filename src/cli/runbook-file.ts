@@ -5,9 +5,8 @@ import { readTextFile } from '../engine/system/text-file.ts';
 import { isRecord } from '../engine/model/is-record.ts';
 import { PLAN_FORMAT } from '../engine/model/plan.ts';
 import type { RunbookFile } from '../engine/workflows/runbook/runbook-file.ts';
-import { toolCommand } from './quote.ts';
 import { yamlLines } from './yaml-lines.ts';
-import { commandText, unquoted } from '../engine/model/command.ts';
+import { command, commandText, unquoted } from '../engine/model/command.ts';
 
 const MAX_BYTES = 1024 * 1024;
 const RENDER = commandText('runbook render', [], { o: unquoted('<file>.yaml') });
@@ -78,7 +77,7 @@ function refusePlan(file: string, value: unknown): void {
   const format = isRecord(value) ? String(value['format']) : '';
   if (format !== PLAN_FORMAT && !format.startsWith('raft-inspector/upgrade/')) return;
   throw new UsageError(`${file} is a plan, not a runbook yet`, 'Write its runbook, and run that', {
-    next: [toolCommand('runbook render', file, '-o', `steps-${path.basename(file).replace(/\.\w+$/, '')}.yaml`)],
+    next: [command('runbook render', [file], { o: `steps-${path.basename(file).replace(/\.\w+$/, '')}.yaml` })],
   });
 }
 

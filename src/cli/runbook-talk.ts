@@ -8,6 +8,7 @@ import { manner } from './manner.ts';
 import { isTerminal, writeError } from './output.ts';
 import { quote } from './quote.ts';
 import { stepHead } from './render/runbook.ts';
+import { PROGRAM } from '../engine/model/command.ts';
 
 /** What a run says while it works, on stderr: each step as it begins, and what its commands print. */
 export function talkOf(
@@ -91,7 +92,7 @@ export function pathWith([node, script]: readonly [string, string], directory: s
   if (!fs.existsSync(script)) return before;
   const bin = path.join(directory, 'bin');
   fs.mkdirSync(bin, { recursive: true });
-  const program = path.join(bin, 'raft-inspector');
+  const program = path.join(bin, PROGRAM);
   fs.writeFileSync(`${program}.new`, `#!/bin/sh\nexec ${quote(node)} ${quote(script)} "$@"\n`, { mode: 0o700 });
   fs.renameSync(`${program}.new`, program);
   return `${bin}:${before}`;

@@ -37,7 +37,7 @@ async function readStdin(): Promise<Uint8Array> {
   if (isTerminal(0))
     throw new UsageError(
       'the value should come from stdin, but stdin is a terminal',
-      `Pipe it in: printf %s value | ${commandText('kv put')} key -`,
+      `Pipe it in: printf %s value | ${commandText('kv put', ['key', '-'])}`,
     );
   const held: Buffer[] = [];
   let bytes = 0;

@@ -5,20 +5,20 @@ import { isNotData } from '../engine/system/not-data.ts';
 import { detectReader } from '../engine/products/readers.ts';
 import { isBackupFile } from '../engine/workflows/snapshot/backups.ts';
 import { type InspectorError, UnknownStoreError } from '../engine/errors.ts';
-import { commandLine, toolCommand } from './quote.ts';
+import { command, type Command } from '../engine/model/command.ts';
 
 const MAX_ENTRIES = 1000;
 
 /**
  * Places without Raft data that are next to the right ones: their errors then name those, and the one command to type.
- * @param command What members are for here, as words: `recover pick`.
+ * @param id The command to suggest with the right directories.
  */
-export function withWaysOut(opened: readonly OpenedMember[], command: string): OpenedMember[] {
+export function withWaysOut(opened: readonly OpenedMember[], id: 'inspect member' | 'recover pick'): OpenedMember[] {
   const isLost = (member: OpenedMember): boolean =>
     member.kind === 'unreadable' && member.error instanceof UnknownStoreError && !isBackupFile(member.path);
   const below = new Map(opened.filter(isLost).map((member) => [member, membersIn(member.path)]));
   const all = opened.flatMap((member) => below.get(member) ?? [member.path]);
-  const next = [commandLine('raft-inspector', ...command.split(' '), ...all)];
+  const next = [command(id, all)];
   return opened.map((member) => {
     if (member.kind !== 'unreadable' || !(member.error instanceof UnknownStoreError)) return member;
     const members = below.get(member);
@@ -29,11 +29,11 @@ export function withWaysOut(opened: readonly OpenedMember[], command: string): O
 
 function isSnapshot(place: string): InspectorError {
   return new UnknownStoreError(`${place} is a snapshot, not the data of a member`, 'Inspect it as a snapshot', {
-    next: [toolCommand('snapshot inspect', place)],
+    next: [command('snapshot inspect', [place])],
   });
 }
 
-function areBelow(place: string, members: readonly string[], next: string[]): InspectorError {
+function areBelow(place: string, members: readonly string[], next: Command[]): InspectorError {
   const names = members.map((member) => path.basename(member));
   const [list, hint] =
     names.length === 1

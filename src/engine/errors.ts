@@ -1,3 +1,4 @@
+import type { Command } from './model/command.ts';
 import type { RuleId } from './rules/catalogue.ts';
 
 export type { RuleId };
@@ -40,8 +41,8 @@ export function byPrecedence(a: ExitCode, b: ExitCode): number {
 }
 
 export interface InspectorErrorOptions extends ErrorOptions {
-  /** The commands to type next, whole and shell-quoted; the hint need not repeat them. */
-  readonly next?: readonly string[];
+  /** The commands to run next. The hint need not repeat them. */
+  readonly next?: readonly (Command | string)[];
   /** The message as several lines for a screen, where it holds a list. */
   readonly lines?: readonly string[];
 }
@@ -50,7 +51,7 @@ export interface InspectorErrorOptions extends ErrorOptions {
 export abstract class InspectorError extends Error {
   abstract readonly code: string;
   abstract readonly exitCode: ExitCode;
-  readonly next: readonly string[];
+  readonly next: readonly (Command | string)[];
   readonly lines: readonly string[] | undefined;
 
   constructor(

@@ -2,10 +2,8 @@ import path from 'node:path';
 import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { durationFlag } from '../../cli/flags.ts';
-import { commandLine } from '../../cli/quote.ts';
+import { durationFlag, givenFlags } from '../../cli/flags.ts';
 import { drillHistoryScreen } from '../../cli/render/drill.ts';
-import { respell } from '../../cli/respell.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import {
   DUE_AFTER_DAYS,
@@ -20,6 +18,7 @@ import { EXIT } from '../../engine/errors.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { drillName } from '../../engine/report/drill-page.ts';
 import type { DrillRecord } from '../../engine/model/drill-record.ts';
+import { command, type Command, type CommandFlags, commandText } from '../../engine/model/command.ts';
 
 export interface DrillHistoryReport {
   standings: ScenarioStanding[];
@@ -83,7 +82,7 @@ export default class DrillHistory extends BaseCommand<DrillHistoryReport> {
       ...new Set([...missing, ...standings.filter((standing) => standing.isDue).map((standing) => standing.scenario)]),
     ];
     // Said again in what is typed next: a run that is kept elsewhere would leave the drill due.
-    const kept = respell({ history: DrillHistory.flags.history }, flags);
+    const kept = givenFlags({ history: DrillHistory.flags.history }, flags);
     for (const standing of standings)
       for (const { measure, percent } of standing.regressions)
         findings.push(
@@ -96,16 +95,16 @@ export default class DrillHistory extends BaseCommand<DrillHistoryReport> {
         );
     const late = standings.filter(({ isDue }) => isDue);
     const { catalogue } = await import('../../engine/workflows/drill/scenarios/index.ts');
-    const run = (drill: string): string => commandLine('raft-inspector', 'drill', 'run', drill, ...kept);
+    const run = (drill: string): Command => command('drill run', [drill], kept);
     // A drill on other servers or of another size than its name stands for is run again from its record.
     const isNamed = ({ scenario, engine, nodes }: ScenarioStanding): boolean =>
       engine === 'native' && catalogue().some((drill) => drill.name === scenario && drill.nodes === nodes);
     const again = [
       ...missing.map(run),
-      ...late.map(
-        (drill) =>
-          drill.cluster?.command ??
-          run(isNamed(drill) ? drill.scenario : path.join(flags.history, `${drill.lastId}.json`)),
+      ...late.map((drill) =>
+        drill.cluster?.command !== undefined
+          ? { line: drill.cluster.command }
+          : run(isNamed(drill) ? drill.scenario : path.join(flags.history, `${drill.lastId}.json`)),
       ),
     ];
     const shownDue = late.map(drillName);
@@ -165,10 +164,10 @@ export default class DrillHistory extends BaseCommand<DrillHistoryReport> {
 function compareCommand(
   { lastId }: ScenarioStanding,
   records: readonly DrillRecord[],
-  kept: readonly string[],
+  kept: CommandFlags<'drill compare'>,
 ): string {
   const last = records.find((record) => record.drillId === lastId);
   // A regression is one against runs before, so there is one.
   const earlier = last === undefined ? undefined : runsBefore(last, records).at(-1);
-  return commandLine('raft-inspector', 'drill', 'compare', earlier?.drillId, lastId, ...kept);
+  return commandText('drill compare', [earlier?.drillId, lastId], kept);
 }

@@ -3,12 +3,12 @@ import path from 'node:path';
 import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { commandLine } from '../../cli/quote.ts';
 import { drillScreen } from '../../cli/render/drill.ts';
 import { reportFormat } from '../../cli/report-output.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { HISTORY_DIRECTORY, readHistory, runsBefore } from '../../engine/workflows/drill/history.ts';
 import type { DrillRecord } from '../../engine/model/drill-record.ts';
+import { shellCommand } from '../../engine/model/command.ts';
 
 const FORMATS = ['table', 'md', 'html', 'json', 'junit', 'yaml'] as const;
 
@@ -75,7 +75,7 @@ scripts, for screen and paper, with the trend over past runs.`;
       return {
         data: record,
         findings,
-        next: [commandLine('open', flags.output)],
+        next: [shellCommand('open', flags.output)],
         screen: (style) => [`${style.good('WRITTEN')}  ${flags.output}`],
         markdown: () => [`Written to ${flags.output}.`],
       };

@@ -7,9 +7,7 @@ import { changeFlags } from '../../cli/consent.ts';
 import { phaseLines, programOf, supervisorOf } from '../../cli/lab-frame.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { showDuration } from '../../cli/measure.ts';
-import { commandLine, toolCommand } from '../../cli/quote.ts';
 import { drillScreen, regressionWords } from '../../cli/render/drill.ts';
-import { respell } from '../../cli/respell.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { leftDown, onStagingCluster } from '../../cli/staging-drill.ts';
 import { writeError } from '../../cli/output.ts';
@@ -28,6 +26,15 @@ import type { DrillSource } from '../../engine/workflows/drill/source.ts';
 import type { StagingJournal } from '../../engine/workflows/drill/staging/staging-journal.ts';
 import type { DrillRecord } from '../../engine/model/drill-record.ts';
 import { finding } from '../../engine/model/finding.ts';
+import { givenFlags } from '../../cli/flags.ts';
+import {
+  command,
+  type Command,
+  commandText,
+  formatCommand,
+  helpCommand,
+  shellCommand,
+} from '../../engine/model/command.ts';
 
 const hookFlags = {
   'hook-stop': Flags.string({
@@ -98,9 +105,10 @@ Other clusters are not touched. Ctrl-C undoes whatever was done: processes end, 
     const { args, flags } = await this.parse(DrillRun);
     const { openDrill } = await import('../../engine/workflows/drill/source.ts');
     const { prepareResults } = await import('../../engine/workflows/drill/results.ts');
-    const isOwnCluster = respell({ ...hookFlags, ...liveFlags, confirm: changeFlags.confirm }, flags).length > 0;
+    const isOwnCluster =
+      Object.keys(givenFlags({ ...hookFlags, ...liveFlags, confirm: changeFlags.confirm }, flags)).length > 0;
     if (args.scenario === undefined && !isOwnCluster)
-      throw new UsageError('no scenario given', 'See its help', { next: ['raft-inspector drill run --help'] });
+      throw new UsageError('no scenario given', 'See its help', { next: [helpCommand('drill run')] });
     const source = openDrill(args.scenario ?? 'failover', flags.seed);
     const past = readHistory(flags.history);
     makeDirectory(flags.history, '--history');
@@ -108,15 +116,15 @@ Other clusters are not touched. Ctrl-C undoes whatever was done: processes end, 
     const last = past.records.findLast((record) => record.scenario === source.file.scenario);
     const run = (drill: DrillSource, staging?: Staging): Promise<DrillRecord> =>
       this.carryOut(drill, staging, { out: flags.output, past: past.records, last });
-    const command = toolCommand(
+    const again = command(
       'drill run',
-      args.scenario,
-      ...respell(DrillRun.flags, { ...flags, output: undefined, confirm: undefined }),
+      [args.scenario],
+      givenFlags(DrillRun.flags, { ...flags, output: undefined, confirm: undefined }),
     );
     const record = isOwnCluster
       ? await onStagingCluster(source, run, {
           flags,
-          command,
+          command: formatCommand(again),
           hookStop: flags['hook-stop'],
           hookStart: flags['hook-start'],
           confirm: flags.confirm,
@@ -128,24 +136,19 @@ Other clusters are not touched. Ctrl-C undoes whatever was done: processes end, 
     const kept = keepRecord(flags.history, record);
     const regressions = regressionsOf(record, past.records);
     const down = leftDown(this.journal);
-    const fix = commandLine(
-      'raft-inspector',
-      'drill',
-      'history',
-      ...respell({ history: DrillRun.flags.history }, flags),
-    );
+    const fix = commandText('drill history', [], givenFlags({ history: DrillRun.flags.history }, flags));
     const findings = [
       ...past.findings,
       ...down.map(({ name, line }) =>
         finding('still-down', 'error', `${name} is still down: its start command failed`, { fix: line }),
       ),
     ];
-    const nextOf = ({ verdict }: DrillRecord): string[] => {
-      if (down.length > 0) return down.map(({ line }) => line);
-      if (verdict === 'could-not-run') return [command];
+    const nextOf = ({ verdict }: DrillRecord): Command[] => {
+      if (down.length > 0) return down;
+      if (verdict === 'could-not-run') return [again];
       return flags.output === undefined
-        ? [commandLine('raft-inspector', 'drill', 'report', kept, '-o', 'report.html')]
-        : [commandLine('open', path.join(flags.output, 'report.html'))];
+        ? [command('drill report', [kept], { o: 'report.html' })]
+        : [shellCommand('open', path.join(flags.output, 'report.html'))];
     };
     return {
       data: record,
@@ -204,7 +207,7 @@ Other clusters are not touched. Ctrl-C undoes whatever was done: processes end, 
         throw new PartlyDoneError(
           `the drill was ended, and ${down.map(({ name }) => name).join(', ')} could not be started again`,
           `By hand: ${down.map(({ line }) => line).join('; ')}`,
-          { next: staging === undefined ? [] : [staging.command] },
+          { next: staging === undefined ? [] : [{ line: staging.command }] },
         );
       const undone = staging === undefined ? 'everything it started was stopped' : 'all your members run again';
       if (isLate)

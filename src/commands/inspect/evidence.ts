@@ -1,13 +1,13 @@
 import { Args } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { memberLines } from '../../cli/render/members.ts';
 import { UsageError } from '../../engine/errors.ts';
 import type { Evidence } from '../../engine/model/evidence.ts';
 import { openPlaces } from '../../engine/places/open.ts';
 import { placeFindings } from '../../cli/places.ts';
+import { command, commandText } from '../../engine/model/command.ts';
 
 export default class InspectEvidence extends BaseCommand<{ evidence: Evidence[] }> {
   static override summary = 'Show what evidence files hold, and check them';
@@ -23,13 +23,14 @@ Reads only the files themselves.`;
     const { argv } = await this.parse(InspectEvidence);
     const opened = await openPlaces(argv as string[], { depth: 'log' });
     const other = opened.find((member) => member.kind === 'reading');
-    if (other) throw new UsageError(`${other.path} is not an evidence file`, toolCommand('inspect member', other.path));
+    if (other)
+      throw new UsageError(`${other.path} is not an evidence file`, commandText('inspect member', [other.path]));
     const evidence = opened.flatMap((member) => (member.kind === 'evidence' ? [member.evidence] : []));
     const findings = placeFindings(opened);
     return {
       data: { evidence },
       findings,
-      next: evidence.length === 0 ? [] : [toolCommand('recover pick', ...(argv as string[]), '--explain')],
+      next: evidence.length === 0 ? [] : [command('recover pick', argv as string[], { explain: true })],
       exits: opened.flatMap((member) => (member.kind === 'unreadable' ? [member.error.exitCode] : [])),
       *screen(style) {
         if (evidence.length === 0) yield `${style.bad('UNREADABLE')}  no evidence file could be read`;

@@ -2,17 +2,15 @@ import { Flags } from '@oclif/core';
 import { compareOpened } from '../../cli/agreement.ts';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { placeArg } from '../../cli/flags.ts';
+import { givenFlags, placeArg } from '../../cli/flags.ts';
 import { lockedExits, openNamed, placeFindings, placeFlags } from '../../cli/places.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { fsckLines } from '../../cli/render/agreement.ts';
 import { contextOf } from '../../cli/render/words.ts';
 import { EXIT } from '../../engine/errors.ts';
 import { fsck, type FsckReport } from '../../engine/workflows/inspect/fsck.ts';
 import type { EntryDecoder, MemberReading } from '../../engine/model/reading.ts';
 import { decoderFor } from '../../engine/workflows/inspect/decoders.ts';
-import { respell } from '../../cli/respell.ts';
-import { encryptionFlags } from '../../cli/encryption-flags.ts';
+import { command } from '../../engine/model/command.ts';
 
 /** The walk over the entries reports this conflict itself, with every entry that differs. */
 const SAME_FINDING: Readonly<Record<string, string>> = { 'content-differs': 'same-position-other-content' };
@@ -63,7 +61,7 @@ export default class InspectFsck extends BaseCommand<FsckReport> {
     return {
       data: report,
       findings: all,
-      next: [toolCommand('inspect member', ...places, ...respell(encryptionFlags, flags))],
+      next: [command('inspect member', places, givenFlags(placeFlags, flags))],
       exits: [
         ...incomplete,
         ...opened.flatMap((member) => (member.kind === 'unreadable' ? [member.error.exitCode] : [])),

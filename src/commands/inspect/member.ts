@@ -1,16 +1,22 @@
 import { compareOpened, findingsToShow } from '../../cli/agreement.ts';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { placeArg } from '../../cli/flags.ts';
-import { lockedExits, nothingRead, openNamed, placeFindings, placeFlags } from '../../cli/places.ts';
-import { toolCommand } from '../../cli/quote.ts';
-import { respell } from '../../cli/respell.ts';
+import { givenFlags, placeArg } from '../../cli/flags.ts';
+import {
+  lockedExits,
+  nothingRead,
+  openNamed,
+  placeFindings,
+  placeFlags,
+  type PlaceFlagValues,
+} from '../../cli/places.ts';
 import { isSick, memberLines, type ShownMember } from '../../cli/render/members.ts';
 import { fitFindings } from '../../engine/workflows/inspect/fsck-member.ts';
 import { openIn } from '../../engine/workflows/inspect/open-in.ts';
 import type { Evidence } from '../../engine/model/evidence.ts';
 import type { OpenedMember } from '../../engine/places/open.ts';
 import { unreadableMember } from '../../engine/places/unreadable.ts';
+import { command, type Command } from '../../engine/model/command.ts';
 
 export default class InspectMember extends BaseCommand<{ members: ShownMember[] }> {
   static override summary = 'Show what members hold, and whether it is intact';
@@ -43,11 +49,10 @@ while a server runs. A damaged member is shown as far as it can be read. Exit 3 
       const member = opened.find((member) => member.label === label);
       return member?.kind === 'reading' && member.isOriginal ? openIn(member.reading.report) : null;
     };
-    const words = [...places, ...respell(placeFlags, flags)];
     return {
       data: { members },
       findings,
-      next: nextAfter(opened, words),
+      next: nextAfter(opened, places, givenFlags(placeFlags, flags)),
       exits: [
         ...lockedExits(opened),
         ...opened.flatMap((member) => (member.kind === 'unreadable' ? [member.error.exitCode] : [])),
@@ -63,16 +68,20 @@ function readOf(opened: Exclude<OpenedMember, { kind: 'unreadable' }>): Pick<Evi
 }
 
 /** Suggests `inspect stores` when no store was recognised, and nothing better is known. */
-function nextAfter(opened: readonly OpenedMember[], words: readonly string[]): string[] {
+function nextAfter(
+  opened: readonly OpenedMember[],
+  places: readonly string[],
+  flags: PlaceFlagValues,
+): (Command | string)[] {
   const failed = nothingRead(opened);
   if (failed !== null) {
-    const next = [...new Set(failed.flatMap((error) => error.next))];
+    const next = failed.flatMap((error) => error.next);
     const isUnknown = failed.some((error) => error.code === 'UNKNOWN_STORE');
-    return next.length === 0 && isUnknown ? [toolCommand('inspect stores')] : next;
+    return next.length === 0 && isUnknown ? [command('inspect stores')] : next;
   }
   return [
     opened.length > 1
-      ? toolCommand('recover pick', ...words, '--explain')
-      : toolCommand('inspect log', ...words, '--tail', 20),
+      ? command('recover pick', places, { ...flags, explain: true })
+      : command('inspect log', [places[0]], { ...flags, tail: 20 }),
   ];
 }

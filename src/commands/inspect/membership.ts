@@ -1,13 +1,13 @@
 import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { placeArg } from '../../cli/flags.ts';
+import { givenFlags, placeArg } from '../../cli/flags.ts';
 import { oneReading, openNamed, placeFlags } from '../../cli/places.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { contextOf } from '../../cli/render/words.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { membershipLines } from '../../cli/render/agreement.ts';
 import { membershipOf, type MembershipView } from '../../engine/workflows/inspect/membership.ts';
+import { command } from '../../engine/model/command.ts';
 
 export default class InspectMembership extends BaseCommand<MembershipView> {
   static override summary = 'Show the members as log, snapshot and state list them';
@@ -25,7 +25,9 @@ and the difference is a finding.`;
     return {
       data,
       findings: reading.findings,
-      next: flags.history ? [] : [toolCommand('inspect membership', ...place, '--history')],
+      next: flags.history
+        ? []
+        : [command('inspect membership', [args.place], { ...givenFlags(placeFlags, flags), history: true })],
       *screen(style) {
         yield* membershipLines(data, contextOf([reading.report]), flags.history, style);
         yield* findingLines(reading.findings, style);

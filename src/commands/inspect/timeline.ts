@@ -1,13 +1,13 @@
 import { compareOpened, findingsToShow } from '../../cli/agreement.ts';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { placeArg } from '../../cli/flags.ts';
+import { givenFlags, placeArg } from '../../cli/flags.ts';
 import { openNamed, placeFindings, placeFlags } from '../../cli/places.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { contextOf } from '../../cli/render/words.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { timelineLines } from '../../cli/render/timeline.ts';
 import { type Timeline, type TimelineSource, timelineOf } from '../../engine/workflows/inspect/timeline.ts';
+import { command } from '../../engine/model/command.ts';
 
 export default class InspectTimeline extends BaseCommand<Timeline> {
   static override summary = 'Show logs side by side: terms, snapshots, splits';
@@ -49,8 +49,8 @@ where it happened. Also marks membership changes and damage.`;
       findings: [...placeFindings(opened), ...across],
       next: [
         places.length > 1
-          ? toolCommand('recover pick', ...places, '--explain')
-          : toolCommand('inspect member', ...places),
+          ? command('recover pick', places, { ...givenFlags(placeFlags, flags), explain: true })
+          : command('inspect member', places, givenFlags(placeFlags, flags)),
       ],
       exits: opened.flatMap((member) => (member.kind === 'unreadable' ? [member.error.exitCode] : [])),
       *screen(style) {

@@ -2,8 +2,8 @@ import path from 'node:path';
 import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { commandLine } from '../../cli/quote.ts';
-import { labCommand, labDirFlag } from '../../cli/lab-frame.ts';
+import { labDirFlag, labFlags } from '../../cli/lab-frame.ts';
+import { command } from '../../engine/model/command.ts';
 
 export interface LabDownReport {
   dir: string;
@@ -29,11 +29,11 @@ export default class LabDown extends BaseCommand<LabDownReport> {
     const { labDown } = await import('../../engine/workflows/lab/down.ts');
     const { before, wasRunning, isPurged } = await labDown(path.resolve(flags.dir), flags.purge ? 'purge' : 'keep');
     const data = isPurged ? [] : before.members.map((member) => path.join(flags.dir, path.basename(member.dataDir)));
-    const inspect = commandLine('raft-inspector', 'inspect', 'timeline', ...data);
+    const inspect = command('inspect timeline', data);
     return {
       data: { dir: flags.dir, clusterId: before.clusterId, changed: wasRunning || isPurged, purged: isPurged, data },
       findings: [],
-      next: isPurged ? [] : [inspect, labCommand(flags.dir, 'up')],
+      next: isPurged ? [] : [inspect, command('lab up', [], labFlags(flags.dir))],
       *screen(style) {
         const left = isPurged ? `${flags.dir} removed` : `data kept in ${flags.dir}`;
         yield `${style.strong('DOWN')}  cluster ${before.clusterId}  ${left}`;

@@ -1,8 +1,9 @@
 import path from 'node:path';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { labAnswer, labCommand, labDirFlag } from '../../cli/lab-frame.ts';
+import { labAnswer, labDirFlag, labFlags } from '../../cli/lab-frame.ts';
 import type { LabStatus } from '../../engine/workflows/lab/orders.ts';
+import { command } from '../../engine/model/command.ts';
 
 export interface LabHealReport extends LabStatus {
   changed: boolean;
@@ -25,7 +26,7 @@ export default class LabHeal extends BaseCommand<LabHealReport> {
     const status = await giveOrder(dir, { kind: 'heal' }, this.globals.timeout ?? 10_000);
     return labAnswer(
       { ...status, dir: flags.dir, changed },
-      [labCommand(flags.dir, 'status')],
+      [command('lab status', [], labFlags(flags.dir))],
       changed ? 'HEALED' : 'NOTHING TO HEAL',
     );
   }

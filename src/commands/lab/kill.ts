@@ -2,9 +2,10 @@ import path from 'node:path';
 import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { labAnswer, labCommand, labDirFlag } from '../../cli/lab-frame.ts';
+import { labAnswer, labDirFlag, labFlags } from '../../cli/lab-frame.ts';
 import { UsageError } from '../../engine/errors.ts';
 import type { LabStatus } from '../../engine/workflows/lab/orders.ts';
+import { command } from '../../engine/model/command.ts';
 
 export interface LabKillReport extends LabStatus {
   signal: 'SIGKILL' | 'SIGSTOP' | 'SIGCONT';
@@ -45,10 +46,11 @@ export default class LabKill extends BaseCommand<LabKillReport> {
     const signal = flags.stop ? 'SIGSTOP' : flags.cont ? 'SIGCONT' : 'SIGKILL';
     const status = await giveOrder(dir, { kind: 'kill', ids, signal }, this.globals.timeout ?? 30_000);
     const word = { SIGKILL: 'KILLED', SIGSTOP: 'PAUSED', SIGCONT: 'GOES ON' }[signal];
+    const lab = labFlags(flags.dir);
     const next =
       signal === 'SIGKILL'
-        ? ids.slice(0, 2).map((id) => labCommand(flags.dir, 'start', id))
-        : [signal === 'SIGSTOP' ? labCommand(flags.dir, 'kill', ...ids, '--cont') : labCommand(flags.dir, 'status')];
+        ? ids.slice(0, 2).map((id) => command('lab start', [id], lab))
+        : [signal === 'SIGSTOP' ? command('lab kill', ids, { cont: true, ...lab }) : command('lab status', [], lab)];
     return labAnswer({ ...status, dir: flags.dir, signal, affected: ids }, next, `${word}  ${ids.join(', ')}`);
   }
 }

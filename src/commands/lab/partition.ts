@@ -3,9 +3,10 @@ import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { durationFlag, REPEATABLE, sizeFlag } from '../../cli/flags.ts';
-import { labAnswer, labCommand, labDirFlag } from '../../cli/lab-frame.ts';
+import { labAnswer, labDirFlag, labFlags } from '../../cli/lab-frame.ts';
 import { UsageError } from '../../engine/errors.ts';
 import type { LabStatus } from '../../engine/workflows/lab/orders.ts';
+import { command } from '../../engine/model/command.ts';
 
 export interface LabPartitionReport extends LabStatus {
   fault: string;
@@ -76,7 +77,7 @@ Clients reach members directly, and are not affected.`;
     const status = await giveOrder(dir, { kind: 'links', links, fault }, this.globals.timeout ?? 10_000);
     return labAnswer(
       { ...status, dir: flags.dir, fault: showFault(fault), affected: links },
-      [labCommand(flags.dir, 'status'), labCommand(flags.dir, 'heal')],
+      [command('lab status', [], labFlags(flags.dir)), command('lab heal', [], labFlags(flags.dir))],
       `IN FORCE  ${showFault(fault)} on ${links.length} of ${members.length * (members.length - 1)} links`,
     );
   }

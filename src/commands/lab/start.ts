@@ -2,9 +2,9 @@ import path from 'node:path';
 import { Args } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { labAnswer, labCommand, labDirFlag } from '../../cli/lab-frame.ts';
-import { commandLine } from '../../cli/quote.ts';
+import { labAnswer, labDirFlag, labFlags } from '../../cli/lab-frame.ts';
 import type { LabStatus } from '../../engine/workflows/lab/orders.ts';
+import { command } from '../../engine/model/command.ts';
 
 export interface LabStartReport extends LabStatus {
   started: string;
@@ -45,16 +45,7 @@ them refused.`;
     const id = member?.id ?? args.id;
     const isRecovered = member?.origin === 'recovered' && !before.members.some((member) => member.id === id);
     const isNew = known === undefined && !isRecovered;
-    const add = commandLine(
-      'raft-inspector',
-      'member',
-      'add',
-      id,
-      member?.address ?? '',
-      '--lab',
-      flags.dir,
-      '--execute',
-    );
+    const add = command('member add', [id, member?.address ?? ''], { lab: flags.dir, execute: true });
     const headline = !changed
       ? `ALREADY RUNS  ${id}`
       : isRecovered
@@ -64,7 +55,7 @@ them refused.`;
           : `STARTED  ${id}`;
     return labAnswer(
       { ...status, dir: flags.dir, started: id, isNew, isRecovered, changed },
-      isNew ? [add] : [labCommand(flags.dir, 'status')],
+      isNew ? [add] : [command('lab status', [], labFlags(flags.dir))],
       headline,
     );
   }

@@ -1,10 +1,11 @@
 import path from 'node:path';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { labAnswer, labCommand, labDirFlag } from '../../cli/lab-frame.ts';
+import { labAnswer, labDirFlag, labFlags } from '../../cli/lab-frame.ts';
 import { EXIT } from '../../engine/errors.ts';
 import { finding } from '../../engine/model/finding.ts';
 import type { LabStatus } from '../../engine/workflows/lab/orders.ts';
+import { command, type Command } from '../../engine/model/command.ts';
 
 export default class LabStatusCommand extends BaseCommand<LabStatus> {
   static override summary = 'Show the members and links, and what is broken';
@@ -40,8 +41,9 @@ export default class LabStatusCommand extends BaseCommand<LabStatus> {
   }
 }
 
-function nextOf(dir: string, status: LabStatus): string[] {
-  if (!status.isRunning) return [labCommand(dir, 'up')];
+function nextOf(dir: string, status: LabStatus): Command[] {
+  const lab = labFlags(dir);
+  if (!status.isRunning) return [command('lab up', [], lab)];
   const gone = status.members.find(
     (member) => member.state === 'killed' || member.state === 'failed' || member.state === 'stopped',
   );
@@ -49,7 +51,7 @@ function nextOf(dir: string, status: LabStatus): string[] {
     status.links.some((link) => link.fault !== null) ||
     status.members.some((member) => member.faults.length > 0 || member.state === 'paused');
   return [
-    ...(gone === undefined ? [] : [labCommand(dir, 'start', gone.id)]),
-    ...(isFaulty ? [labCommand(dir, 'heal')] : []),
+    ...(gone === undefined ? [] : [command('lab start', [gone.id], lab)]),
+    ...(isFaulty ? [command('lab heal', [], lab)] : []),
   ];
 }

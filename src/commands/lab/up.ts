@@ -4,18 +4,18 @@ import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { durationFlag } from '../../cli/flags.ts';
 import {
-  labAnswer,
-  labCommand,
   LAB_LIFETIME_MS,
+  labAnswer,
   labDirFlag,
+  labFlags,
   phaseLines,
   programOf,
   supervisorOf,
 } from '../../cli/lab-frame.ts';
 import { showDuration } from '../../cli/measure.ts';
-import { commandLine } from '../../cli/quote.ts';
 import { MACHINE_NAMES } from '../../engine/raft/native/machine-names.ts';
 import type { LabStatus } from '../../engine/workflows/lab/orders.ts';
+import { command, shellCommand } from '../../engine/model/command.ts';
 
 export interface LabUpReport extends LabStatus {
   /** `already-up`: nothing was done. */
@@ -71,12 +71,10 @@ stops by itself after --lifetime.`;
     });
     const http = status.members[0]?.http;
     const next = [
-      ...(http === undefined ? [] : [commandLine('curl', `http://${http}/v1/openapi.json`)]),
-      ...(status.machine === 'kv'
-        ? [commandLine('raft-inspector', 'kv', 'put', 'hello', 'world', '--lab', flags.dir)]
-        : []),
-      labCommand(flags.dir, 'kill', status.leader ?? 'n1'),
-      labCommand(flags.dir, 'down'),
+      ...(http === undefined ? [] : [shellCommand('curl', `http://${http}/v1/openapi.json`)]),
+      ...(status.machine === 'kv' ? [command('kv put', ['hello', 'world'], { lab: flags.dir })] : []),
+      command('lab kill', [status.leader ?? 'n1'], labFlags(flags.dir)),
+      command('lab down', [], labFlags(flags.dir)),
     ];
     return labAnswer(
       { ...status, dir: flags.dir, outcome, readyMs },

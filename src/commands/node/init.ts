@@ -2,10 +2,10 @@ import { Flags } from '@oclif/core';
 import { MACHINE_NAMES } from '../../engine/raft/native/machine-names.ts';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { commandLine } from '../../cli/quote.ts';
 import { UsageError } from '../../engine/errors.ts';
 import type { Finding } from '../../engine/model/finding.ts';
 import { finding } from '../../engine/model/finding.ts';
+import { command } from '../../engine/model/command.ts';
 
 export interface NodeInitReport {
   clusterId: string;
@@ -102,7 +102,6 @@ configuration or with --generation, instead of initialMembers.`;
             ),
           ]
         : [];
-    const start = commandLine('raft-inspector', 'node', 'start', '--config', flags.config);
     return {
       data: {
         clusterId,
@@ -115,7 +114,7 @@ configuration or with --generation, instead of initialMembers.`;
         ballastBytes: ballast === 'kept' ? config.ballastBytes : 0,
       },
       findings,
-      next: [start],
+      next: [command('node start', [], { config: flags.config })],
       *screen(style) {
         yield `${style.strong('MADE')}  member ${memberId} of cluster ${clusterId}  ${config.dataDir}`;
         if (members === null)

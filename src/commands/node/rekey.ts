@@ -2,10 +2,10 @@ import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { ChangeCommand } from '../../cli/change-command.ts';
 import { escapeControl } from '../../cli/escape.ts';
-import { toolCommand } from '../../cli/quote.ts';
-import { respell } from '../../cli/respell.ts';
 import { NO_KEY } from '../../engine/raft/native/keyring.ts';
 import type { Rekeyed } from '../../engine/raft/node/rekey.ts';
+import { givenFlags } from '../../cli/flags.ts';
+import { command } from '../../engine/model/command.ts';
 
 export default class NodeRekey extends ChangeCommand<Rekeyed> {
   static override summary = 'Encrypt the data of a stopped member, or change its key';
@@ -29,14 +29,14 @@ Each file is built aside and then renamed. If the command is interrupted, keep a
       import('../../engine/raft/node/rekey.ts'),
     ]);
     const config = readNodeConfig(flags.config);
-    this.changing(toolCommand('node rekey', ...respell(NodeRekey.flags, flags)));
+    this.changing(command('node rekey', [], givenFlags(NodeRekey.flags, flags)));
     const data = await rekeyMember(config, flags.decrypt ? 'clear' : 'encrypted');
     const { memberId, dataDir, from, to, files } = data;
     const retired = from.filter((id) => id !== to && id !== NO_KEY);
     return {
       data,
       findings: [],
-      next: [toolCommand('node start', '--config', flags.config)],
+      next: [command('node start', [], { config: flags.config })],
       *screen(style) {
         const now = to === NO_KEY ? 'in clear' : `encrypted with key ${to}`;
         yield `${style.good(files.length > 0 ? 'DONE' : 'ALREADY')}  member ${memberId} is ${now}  ${escapeControl(dataDir)}`;

@@ -4,7 +4,6 @@ import { ChangeCommand } from '../../cli/change-command.ts';
 import { changeFlags } from '../../cli/consent.ts';
 import { REPEATABLE } from '../../cli/flags.ts';
 import { programOf } from '../../cli/lab-frame.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { runbookLines } from '../../cli/render/runbook.ts';
 import { openRunbook, type OpenedRunbook } from '../../cli/runbook-file.ts';
 import { answersOf, askPerson, checkSteps, pathWith, talkOf } from '../../cli/runbook-talk.ts';
@@ -19,6 +18,7 @@ import {
   RunbookJournal,
 } from '../../engine/workflows/runbook/runbook-journal.ts';
 import { type RunbookStanding, standingOfRunbook } from '../../engine/workflows/runbook/runbook-report.ts';
+import { command, type Command, withFlags } from '../../engine/model/command.ts';
 
 interface RunbookRunReport extends RunbookStanding {
   file: string;
@@ -71,14 +71,12 @@ Questions are asked on a terminal. Elsewhere answer them with --answer <step>=<t
     const events = RunbookJournal.read(file, runbook);
     refuseEdited(runbook, values, events);
     // What was done by hand stays so in the next run, too.
-    const again = (done: readonly RunbookEvent[]): string =>
-      toolCommand(
-        'runbook run',
-        args.runbook,
-        '--execute',
-        flags.step && '--step',
-        ...skip.filter((id) => !isOver(done, id)).flatMap((id) => ['--skip', id]),
-      );
+    const again = (done: readonly RunbookEvent[]) =>
+      command('runbook run', [args.runbook], {
+        execute: true,
+        step: flags.step,
+        skip: skip.filter((id) => !isOver(done, id)),
+      });
     if (!flags.execute) {
       const open = missing.map((what) =>
         finding('not-filled-in', 'warn', what, { fix: `Write it in ${args.runbook}` }),
@@ -122,7 +120,7 @@ Questions are asked on a terminal. Elsewhere answer them with --answer <step>=<t
       return this.answer(args.runbook, opened, standing, [], standing.next === null ? [] : [resume]);
     const isAsking = failure instanceof DeclinedError;
     const rule = isAsking ? 'not-answered' : failure instanceof RefusedError ? failure.rule : 'step-failed';
-    const next = isAsking ? `${resume} --answer '${standing.next ?? ''}=<answer>'` : resume;
+    const next = isAsking ? withFlags(resume, { answer: `${standing.next ?? ''}=<answer>` }) : resume;
     const findings = [finding(rule, 'error', failure.message, { fix: failure.hint })];
     return {
       ...this.answer(args.runbook, opened, standing, findings, [next]),
@@ -136,7 +134,7 @@ Questions are asked on a terminal. Elsewhere answer them with --answer <step>=<t
     { runbook }: OpenedRunbook,
     standing: RunbookStanding,
     findings: Finding[],
-    next: string[],
+    next: Command[],
   ): Answer<RunbookRunReport> {
     return {
       data: { file, ...standing },

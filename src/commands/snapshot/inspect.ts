@@ -1,14 +1,14 @@
 import { Args } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { inspectScreen } from '../../cli/render/snapshots.ts';
 import { EXIT } from '../../engine/errors.ts';
 import { scratchRoom } from '../../engine/places/unpack-room.ts';
 import { verifyAll } from '../../engine/workflows/snapshot/verify-all.ts';
 import type { SnapshotsData } from './verify.ts';
 import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
-import { respell } from '../../cli/respell.ts';
+import { givenFlags } from '../../cli/flags.ts';
+import { command } from '../../engine/model/command.ts';
 
 export default class SnapshotInspect extends BaseCommand<SnapshotsData> {
   static override summary = 'Show what a snapshot holds';
@@ -39,7 +39,7 @@ Exit 3 when it is damaged, 11 when it has no checksum to check.`;
       findings,
       exits: reports.some((report) => report.verdict === 'unverifiable') ? [EXIT.unverifiable] : [],
       next: [
-        toolCommand('snapshot verify', ...(argv as string[]), ...respell(encryptionFlags, flags), '--trial-restore'),
+        command('snapshot verify', argv as string[], { ...givenFlags(encryptionFlags, flags), 'trial-restore': true }),
       ],
       screen: (style) => inspectScreen(reports, style),
     };

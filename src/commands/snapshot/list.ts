@@ -1,9 +1,8 @@
 import fs from 'node:fs';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { placeArg, walDirFlag } from '../../cli/flags.ts';
+import { givenFlags, placeArg, walDirFlag } from '../../cli/flags.ts';
 import { notLocal, parseHostPath } from '../../cli/host-paths.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { listScreen } from '../../cli/render/snapshots.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 import { UnknownStoreError } from '../../engine/errors.ts';
@@ -13,8 +12,8 @@ import { scratchRoom } from '../../engine/places/unpack-room.ts';
 import { isBackupFile, judgeRows, listBackups } from '../../engine/workflows/snapshot/backups.ts';
 import { cadenceFindings, snapshotRows, type SnapshotRow } from '../../engine/workflows/snapshot/cadence.ts';
 import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
-import { respell } from '../../cli/respell.ts';
 import type { VerifyOptions } from '../../engine/disk/snapshots/options.ts';
+import { command } from '../../engine/model/command.ts';
 
 export interface SnapshotListData {
   snapshots: SnapshotRow[];
@@ -70,7 +69,7 @@ A data directory can be read over ssh ([user@]host:path). Backups must be on thi
       data: { snapshots: rows },
       findings,
       next:
-        suspect === undefined ? [] : [toolCommand('snapshot verify', suspect.path, ...respell(encryptionFlags, flags))],
+        suspect === undefined ? [] : [command('snapshot verify', [suspect.path], givenFlags(encryptionFlags, flags))],
       screen: (style) => listScreen(rows, count, warnings, style),
     };
   }

@@ -6,9 +6,7 @@ import { refuseCredentials } from '../../cli/endpoints.ts';
 import { telling } from '../../cli/failure.ts';
 import { overridesOf } from '../../cli/live-command.ts';
 import { BUMP_SUMMARY } from '../../cli/plan-flags.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { restoreLines } from '../../cli/render/restore.ts';
-import { respell } from '../../cli/respell.ts';
 import { RefusedError } from '../../engine/errors.ts';
 import {
   type RestoreReport,
@@ -18,6 +16,8 @@ import {
 } from '../../engine/workflows/recover/restore/restore.ts';
 import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
+import { givenFlags } from '../../cli/flags.ts';
+import { command, type Command, withFlags } from '../../engine/model/command.ts';
 
 export default class SnapshotRestore extends ChangeCommand<RestoreReport> {
   static override summary = 'Restore a snapshot into a new data directory';
@@ -60,15 +60,12 @@ Kubernetes data gets a revision bump, and a NOSPACE alarm is cleared. The output
     const overrides = overridesOf(this.globals.override, OVERRIDES['snapshot restore']);
     const addresses = flags.address ?? [];
     for (const address of addresses) refuseCredentials(address);
-    const typed = (lifted: Iterable<string>, ...more: string[]): string =>
-      toolCommand(
-        'snapshot restore',
-        args.snapshot,
-        ...respell(SnapshotRestore.flags, { ...flags, execute: false }),
-        ...[...lifted].flatMap((rule) => ['--override', rule]),
-        ...more,
-      );
-    const again = typed(overrides, '--execute');
+    const preview = command(
+      'snapshot restore',
+      [args.snapshot],
+      givenFlags(SnapshotRestore.flags, { ...flags, execute: false }),
+    );
+    const again = withFlags(preview, { override: [...overrides], execute: true });
     if (flags.execute) this.changing(again);
     const report = await restoreSnapshot({
       file: args.snapshot,
@@ -85,7 +82,7 @@ Kubernetes data gets a revision bump, and a NOSPACE alarm is cleared. The output
     }).catch((error: unknown) => {
       // Without a checksum it goes on when the operator says so: shown first, as any other.
       if (error instanceof RefusedError && error.rule === UNVERIFIED)
-        throw telling(error, { data: null, next: [typed([UNVERIFIED])] });
+        throw telling(error, { data: null, next: [withFlags(preview, { override: UNVERIFIED })] });
       throw error;
     });
     return {
@@ -94,15 +91,16 @@ Kubernetes data gets a revision bump, and a NOSPACE alarm is cleared. The output
       next:
         report.state === 'preview'
           ? [again]
-          : [toolCommand('inspect member', flags.into, ...respell(encryptionFlags, flags)), addCommand(report)],
+          : [command('inspect member', [flags.into], givenFlags(encryptionFlags, flags)), addCommand(report)],
       screen: (style) => restoreLines(report, style),
     };
   }
 }
 
 /** Previews the addition of the first of the other members. */
-function addCommand({ regrowth: { others, endpoint } }: RestoreReport): string {
+function addCommand({ regrowth: { others, endpoint } }: RestoreReport): Command {
   const [first] = others;
-  const member = [first?.name ?? '<name>', first?.address ?? '<address>'];
-  return toolCommand('member add', ...member, '--endpoint', endpoint ?? '<host:port>');
+  return command('member add', [first?.name ?? '<name>', first?.address ?? '<address>'], {
+    endpoint: endpoint ?? '<host:port>',
+  });
 }

@@ -6,13 +6,12 @@ import { escapeControl } from '../../cli/escape.ts';
 import { withCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { showSize } from '../../cli/measure.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { CorruptDataError, UsageError } from '../../engine/errors.ts';
 import { saveStream } from '../../engine/workflows/snapshot/save.ts';
 import { verifySnapshotPath } from '../../engine/workflows/snapshot/index.ts';
 import { isWholeCopy } from '../../engine/disk/snapshots/check-list.ts';
 import { withStamp } from '../../engine/products/etcd/snapshot/stamp.ts';
-import { commandText } from '../../engine/model/command.ts';
+import { command, commandText } from '../../engine/model/command.ts';
 
 interface SnapshotSaveReport {
   path: string;
@@ -74,7 +73,7 @@ etcd snapshot, in bytes that etcd does not use, so that its age is known after i
         return {
           data: { ...saved, id, member, index, term },
           findings: [],
-          next: [toolCommand('snapshot verify', file)],
+          next: [command('snapshot verify', [file])],
           screen: (style) => [
             `${style.good('SAVED')}  ${escapeControl(file)}  ${content}  ${showSize(saved.bytes)}`,
             `  taken by ${escapeControl(memberName)}, verified after writing  ${style.dim(`sha256 ${saved.sha256}`)}`,

@@ -1,8 +1,7 @@
 import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { durationFlag } from '../../cli/flags.ts';
-import { toolCommand } from '../../cli/quote.ts';
+import { durationFlag, givenFlags } from '../../cli/flags.ts';
 import { verifyScreen } from '../../cli/render/snapshots.ts';
 import { EXIT, type ExitCode, UsageError } from '../../engine/errors.ts';
 import type { SnapshotFileReport } from '../../engine/model/snapshot-file.ts';
@@ -11,7 +10,7 @@ import { scratchRoom } from '../../engine/places/unpack-room.ts';
 import type { ComparedMember } from '../../engine/workflows/snapshot/against.ts';
 import { MEMBER_NOT_WHOLE, verifyAll } from '../../engine/workflows/snapshot/verify-all.ts';
 import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
-import { respell } from '../../cli/respell.ts';
+import { command } from '../../engine/model/command.ts';
 
 export interface SnapshotsData {
   snapshots: SnapshotFileReport[];
@@ -72,12 +71,13 @@ snapshot save took it, or if its name holds one: 2026-12-26T055125Z.snap, or <na
     if (tooOld) exits.push(EXIT['objective-missed']);
     const notes = findings.filter(({ rule }) => NOTES.includes(rule)).map(({ message }) => message);
     notes.push(...new Set(findings.flatMap(({ rule, fix }) => (rule === 'snapshot-age-unknown' ? [fix] : []))));
-    const good = reports.find((report) => report.verdict === 'verified');
+    // `snapshot inspect` suggests --trial-restore, so nothing follows that.
+    const good = flags['trial-restore'] ? undefined : reports.find((report) => report.verdict === 'verified');
     return {
       data: { snapshots: reports },
       findings,
       exits,
-      next: good === undefined ? [] : [toolCommand('snapshot inspect', good.path, ...respell(encryptionFlags, flags))],
+      next: good === undefined ? [] : [command('snapshot inspect', [good.path], givenFlags(encryptionFlags, flags))],
       screen: (style) => verifyScreen(reports, notes, style),
     };
   }

@@ -22,6 +22,9 @@ export type CommandFlags<Id extends CommandId> = {
   readonly [Name in Table[Id]['switches'] | GlobalSwitch]?: boolean | undefined;
 } & { readonly [Name in Table[Id]['options'] | GlobalOption]?: OptionValue };
 
+/** The flags that name a running cluster. `leader show` has no others. */
+export type ConnectionFlags = CommandFlags<'leader show'>;
+
 /** The compiler reports an unknown key only in an object literal. This type also reports those that a spread adds. */
 type KnownFlags<Id extends CommandId, Given> = Given &
   NoInfer<{ readonly [Name in Exclude<keyof Given, keyof CommandFlags<Id>>]: never }>;
@@ -39,7 +42,7 @@ export interface ToolCommand<Id extends CommandId | Topic | '' = CommandId | Top
   readonly needsRoot?: boolean;
 }
 
-/** A line for the shell that runs another program. It is already quoted. */
+/** A line for the shell that is already text: a command of another program, or one that was read from a file. */
 export interface ShellCommand {
   readonly line: string;
 }
@@ -93,7 +96,7 @@ export function formatCommand(value: Command): string {
     PROGRAM,
     id,
     ...args.flatMap((arg) => (arg === undefined ? [] : formatWord(protectPath(arg)))),
-    formatFlags(flags),
+    ...flagWords(flags).map(formatWord),
     ...(data.some((word) => word.startsWith('-')) ? ['--'] : []),
     ...data.map(formatWord),
   ]
@@ -115,15 +118,21 @@ export function helpText(id?: CommandId | Topic): string {
   return formatCommand(helpCommand(id));
 }
 
-/** Flags as they are typed. A flag with a list of values is repeated. */
-export function formatFlags(flags: ToolCommand['flags']): string {
-  return Object.entries(flags)
-    .flatMap(([name, value]) => {
-      const flag = name.length === 1 ? `-${name}` : `--${name}`;
-      if (value === undefined || value === null || value === false) return [];
-      return value === true ? [flag] : [value].flat().map((word) => `${flag} ${formatWord(word)}`);
-    })
-    .join(' ');
+/** The words of a command after the name of the program, without quotes. Plans and journals store them. */
+export function commandWords({ id, args, flags }: ToolCommand): string[] {
+  const words = [...id.split(' '), ...args.flatMap((arg) => arg ?? []), ...flagWords(flags)];
+  return words.map((word) => (typeof word === 'object' ? word.unquoted : String(word)));
+}
+
+/** Flags as separate words. A flag with a list of values is repeated. */
+export function flagWords<Value extends Word>(
+  flags: Readonly<Record<string, Value | readonly Value[] | boolean | null | undefined>>,
+): (Value | string)[] {
+  return Object.entries(flags).flatMap(([name, value]) => {
+    const flag = name.length === 1 ? `-${name}` : `--${name}`;
+    if (value === undefined || value === null || value === false) return [];
+    return value === true ? [flag] : ([value].flat() as Value[]).flatMap((word) => [flag, word]);
+  });
 }
 
 function formatWord(word: Word): string {

@@ -4,6 +4,7 @@ import { shellQuote } from '../../model/shell-quote.ts';
 import { yamlText } from '../../model/yaml-text.ts';
 import type { MemberId } from '../../raft/core/types.ts';
 import { isBuiltIn } from '../../raft/native/machine-names.ts';
+import { commandText } from '../../model/command.ts';
 
 export const membership: MembershipRules = {
   assignsIds: false,
@@ -46,7 +47,7 @@ function startCommand(settings: readonly string[], id: MemberId, machine = 'kv')
   }
   return continueLines([
     ...writing,
-    `  > ${file} && raft-inspector node init --config ${file}`,
-    `  && raft-inspector node start --config ${file}`,
+    `  > ${file} && ${commandText('node init', [], { config: file })}`,
+    `  && ${commandText('node start', [], { config: file })}`,
   ]);
 }

@@ -2,9 +2,10 @@ import { type InspectorError, RefusedError, UnreachableError } from '../../../er
 import { OutcomeUnknownError } from '../../../live/failures.ts';
 import { type HttpAnswer, NoAnswerError } from '../../../system/http.ts';
 import type { Product } from './products.ts';
+import { commandText } from '../../../model/command.ts';
 
 const SHOWN_CHARACTERS = 200;
-const WHO_ANSWERS = 'See which members are up: raft-inspector member list';
+const WHO_ANSWERS = `See which members are up: ${commandText('member list')}`;
 
 /** Whether the servers that were asked have no leader, in the words of each product. */
 export function isLeaderless({ status, body }: HttpAnswer): boolean {
@@ -40,7 +41,7 @@ export function refusalOf(
   if (/sealed/i.test(said)) return unreachable(said, 'Unseal it: vault operator unseal. Or name another member');
   if (status === 429) return unreachable(`the server turns away requests (${said})`, 'Run it again');
   if (/not found in the raft configuration/i.test(said))
-    return new RefusedError('unknown-member', `${what}: ${said}`, 'List the members: raft-inspector member list');
+    return new RefusedError('unknown-member', `${what}: ${said}`, `List the members: ${commandText('member list')}`);
   if (status === 404)
     return new RefusedError(
       'not-supported',

@@ -39,6 +39,7 @@ import {
 } from './products.ts';
 import { withScope } from './scope.ts';
 import { downloadSnapshot } from './snapshot-download.ts';
+import { commandText } from '../../../model/command.ts';
 
 /** How long one endpoint may take for a look, so that the next one gets its turn. */
 const LOOK_MS = 2000;
@@ -132,7 +133,7 @@ export class HashicorpCluster implements LiveCluster {
         'not-supported',
         `${change.kind} ${change.id}: ${product.title} does this by itself`,
         change.kind === 'promote'
-          ? `A server gets its vote after about 10 s of good health: raft-inspector member wait ${change.id}`
+          ? `A server gets its vote after about 10 s of good health: ${commandText('member wait', [change.id])}`
           : 'Start the server at its address with the same data',
       );
     const what = `remove ${nameOf(list, change.id)}`;
@@ -154,7 +155,7 @@ export class HashicorpCluster implements LiveCluster {
       throw new RefusedError(
         'transfer-target',
         'no other voter is up',
-        'Start another one: raft-inspector member list',
+        `Start another one: ${commandText('member list')}`,
       );
     const { path, ...call } = product.handOver(target);
     const left = (): CallOptions => ({ timeoutMs: Math.max(1, endsAt - performance.now()) });
@@ -193,7 +194,7 @@ export class HashicorpCluster implements LiveCluster {
     const product = { ...this.product, snapshot: withScope(this.product.snapshot, this.named.scope ?? {}) };
     const list = await this.memberList({ timeoutMs });
     if (list.leader === null)
-      throw new UnreachableError('take a snapshot: the cluster has no leader', 'raft-inspector member list');
+      throw new UnreachableError('take a snapshot: the cluster has no leader', commandText('member list'));
     return {
       id: 'of the leader',
       member: list.leader,
