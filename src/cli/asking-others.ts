@@ -5,7 +5,8 @@ import type { RecoveryPlan } from '../engine/model/plan.ts';
 import { withoutCredentials } from '../engine/model/secrets.ts';
 import { etcdClientAddresses } from '../engine/workflows/recover/apply/others.ts';
 import { type ApplyWorld, REAL_WORLD } from '../engine/workflows/recover/apply/world.ts';
-import { CLIENT_KINDS, clientEnvironment } from './client-environment.ts';
+import { findProduct } from '../engine/products/index.ts';
+import { clientEnvironment } from './client-environment.ts';
 import { readPem, readToken } from './credential-files.ts';
 import { checkEndpoint, withTls } from './endpoints.ts';
 import { flagsIn, listOf } from './flags.ts';
@@ -35,7 +36,7 @@ export async function askingWorld(
   plan: RecoveryPlan,
   { dataDir, given = {}, env = process.env }: Asking,
 ): Promise<ApplyWorld> {
-  const kind = CLIENT_KINDS.find((name) => name === plan.product || name === plan.store);
+  const kind = findProduct(plan)?.name;
   const client = kind === undefined ? null : clientEnvironment(kind, env);
   const known = (await labFiles(dataDir ?? plan.dataDir)) ?? plan.connection;
   const pem = (name: 'cacert' | 'cert' | 'key'): string | null =>

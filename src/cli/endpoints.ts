@@ -1,15 +1,17 @@
 import { UsageError } from '../engine/errors.ts';
 import type { ClusterKind } from '../engine/live/cluster.ts';
 import { withoutCredentials } from '../engine/model/secrets.ts';
+import { PRODUCTS } from '../engine/products/index.ts';
 
 /**
- * Consul, Nomad and Vault are often behind a name of their own, so their URLs need no port.
+ * If the kind is not known, the forms of all products are accepted.
  * @throws {UsageError} When it is not an endpoint of that kind of cluster.
  */
 export function checkEndpoint(endpoint: string, kind: ClusterKind | undefined): void {
   refuseCredentials(endpoint);
-  if (kind !== 'native' && kind !== 'etcd' && /^https?:\/\/[^\s:/@]+\/?$/i.test(endpoint)) return;
-  if ((kind === undefined || kind === 'etcd') && /^unix:\/\/\/\S/.test(endpoint)) return;
+  const forms = PRODUCTS.flatMap(({ name, client }) => ((kind ?? name) === name ? client.endpointForms : []));
+  if (forms.includes('url-without-port') && /^https?:\/\/[^\s:/@]+\/?$/i.test(endpoint)) return;
+  if (forms.includes('unix-socket') && /^unix:\/\/\/\S/.test(endpoint)) return;
   const port = /^(?:https?:\/\/)?(?:\[[0-9A-Fa-f:.%]+\]|[^\s:/@[\]]+):(\d{1,5})\/?$/i.exec(endpoint)?.[1];
   if (port === undefined || Number(port) < 1 || Number(port) > 65_535)
     throw new UsageError(
@@ -28,7 +30,7 @@ export function refuseCredentials(address: string): void {
   );
 }
 
-/** Makes an endpoint use TLS, for a client that was told so by a variable such as `CONSUL_HTTP_SSL`. */
+/** Makes an endpoint use TLS, as a variable such as `CONSUL_HTTP_SSL` demands. */
 export function withTls(endpoint: string): string {
   return endpoint.startsWith('unix:') ? endpoint : `https://${endpoint.replace(/^https?:\/\//i, '')}`;
 }

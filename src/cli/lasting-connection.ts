@@ -3,15 +3,16 @@ import { isLoopback, hostOf } from '../engine/workflows/doctor/cluster/host-comm
 import { isAmong } from '../engine/workflows/doctor/cluster/standing.ts';
 import type { ClusterKind } from '../engine/live/cluster.ts';
 import type { LiveMember, MemberList } from '../engine/live/member-list.ts';
+import { productNamed } from '../engine/products/index.ts';
 import type { MemberId } from '../engine/raft/core/types.ts';
 import { clientEnvironment } from './client-environment.ts';
 import type { LiveFlagValues } from './live-flags.ts';
 
 /**
- * The endpoints among those given that commands may still use later and on other hosts: not those of members that are
- * down or are about to leave, none that could not be read, and none that leads every host to its own server. Where no given one is left, the ones
- * that the other members announce; empty where these are not known either.
- * @param leaving The member that is replaced.
+ * Selects the given endpoints that will still work later and on other hosts. It drops those that could not be read,
+ * those of members that are down or about to leave, and loopback addresses if the cluster spans several hosts. If none
+ * is left, it returns the endpoints that the other members advertise, which may be none.
+ * @param leaving The member that is being replaced.
  */
 export function lastingEndpoints(
   { members, unreadEndpoints = [] }: Pick<MemberList, 'members' | 'unreadEndpoints'>,
@@ -20,7 +21,7 @@ export function lastingEndpoints(
   leaving: MemberId | null = null,
 ): string[] {
   const announced = ({ clientUrls, addresses }: LiveMember): readonly string[] =>
-    clientUrls ?? (kind === 'native' ? addresses : []);
+    clientUrls ?? (productNamed(kind).client.usesPeerAddress ? addresses : []);
   const isOnManyHosts = members.some(({ addresses }) => addresses.some((address) => !isLoopback(hostOf(address))));
   const isOwn = (endpoint: string): boolean => isOnManyHosts && isLoopback(hostOf(endpoint));
   const isAt = ({ addresses }: LiveMember, endpoint: string): boolean =>
@@ -39,23 +40,23 @@ export function lastingEndpoints(
 }
 
 /**
- * The same flags for another shell and another directory: with the profile, the region and the certificates that the environment
- * names, never with what a key or a token holds.
+ * Makes the flags usable in another shell and directory, by adding the profile, region and certificates from the
+ * environment and making paths absolute. The contents of keys and tokens are never included.
  */
 export function lastingFlags(
   flags: LiveFlagValues,
   kind: ClusterKind,
   env: NodeJS.ProcessEnv = process.env,
 ): LiveFlagValues {
-  const client = kind === 'native' ? null : clientEnvironment(kind, env);
-  const place = (file: string | null | undefined): string | undefined => (file ? path.resolve(file) : undefined);
+  const client = clientEnvironment(kind, env);
+  const absolute = (file: string | null | undefined): string | undefined => (file ? path.resolve(file) : undefined);
   return {
     ...flags,
     profile: flags.profile ?? (env['RAFT_INSPECTOR_PROFILE'] || undefined),
-    region: flags.region ?? client?.scope.region ?? undefined,
-    cacert: place(flags.cacert ?? client?.cacert),
-    cert: place(flags.cert ?? client?.cert),
-    key: place(flags.key ?? client?.key),
-    'token-file': place(flags['token-file'] ?? client?.tokenFile),
+    region: flags.region ?? client.scope.region ?? undefined,
+    cacert: absolute(flags.cacert ?? client.cacert),
+    cert: absolute(flags.cert ?? client.cert),
+    key: absolute(flags.key ?? client.key),
+    'token-file': absolute(flags['token-file'] ?? client.tokenFile),
   };
 }

@@ -1,9 +1,9 @@
 import { Flags } from '@oclif/core';
 import { UsageError } from '../engine/errors.ts';
-import { CLUSTER_KINDS, openLiveCluster } from '../engine/workflows/connect/registry.ts';
+import { CLUSTER_KINDS, DEFAULT_KIND, PREFERRED_KIND, productNamed, PRODUCTS } from '../engine/products/index.ts';
 import type { Connection } from '../engine/live/connection.ts';
 import type { ClusterKind, LiveCluster } from '../engine/live/cluster.ts';
-import { CLIENT_KINDS, type ClientEnvironment, clientEnvironment, isNamedIn } from './client-environment.ts';
+import { type ClientEnvironment, clientEnvironment, isNamedIn } from './client-environment.ts';
 import { readPem, readToken } from './credential-files.ts';
 import { checkEndpoint, withTls } from './endpoints.ts';
 import { flagsIn, listOf } from './flags.ts';
@@ -12,7 +12,7 @@ import { nativeToken } from './native-token.ts';
 
 const { certificates, text, texts } = flagsIn('CLUSTER');
 
-/** How a running cluster is named: the same for every command that connects to one. */
+/** The flags of every command that connects to a running cluster. */
 export const liveFlags = {
   endpoint: texts(
     '<host:port>',
@@ -23,7 +23,7 @@ export const liveFlags = {
   lab: text('<dir>', 'Directory of a practice cluster, instead of endpoints and certificates'),
   'cluster-kind': Flags.string({
     helpGroup: 'CLUSTER',
-    options: [...CLUSTER_KINDS],
+    options: CLUSTER_KINDS,
     summary: 'Type of the cluster (default: detected)',
   }),
   region: text('<name>', 'Region of a Nomad cluster (default: $NOMAD_REGION, else that of the endpoint)'),
@@ -33,25 +33,25 @@ export const liveFlags = {
 
 export type LiveFlagValues = Values<typeof liveFlags>;
 
-/** A cluster that was opened, and what the command line said of it. */
+/** An open cluster, and how it was named on the command line. */
 export interface OpenedCluster {
   readonly cluster: LiveCluster;
   readonly endpoints: readonly string[];
   readonly isLab: boolean;
-  /** The same flags as words, for the commands to type next; places of keys, never what they hold. */
+  /** The flags to repeat in suggested commands. They hold the paths of keys, never the keys. */
   readonly words: readonly string[];
-  /** What this tool shows and trusts; null: plain connections. */
+  /** The certificates in use, or null for plain connections. */
   readonly tls: Connection['tls'];
-  /** The same cluster through other endpoints, and only through them. */
+  /** Opens the same cluster through these endpoints only. */
   readonly through: (endpoints: readonly string[]) => Promise<LiveCluster>;
-  /** The same to look only: no member that these tell of is connected to, whoever leads. */
+  /** Like `through`, for reading. It does not even follow a redirect to the leader. */
   readonly only: (endpoints: readonly string[]) => Promise<LiveCluster>;
 }
 
 /**
- * Opens what the flags name. Sends no request, except to detect the type of the cluster when no flag gives it.
- * `looks`: the command changes nothing, so the server of this host will do when no cluster is named.
- * @throws {UsageError} When nothing is named, or flags exclude each other.
+ * Opens the cluster that the flags name. It sends no request, except to detect the kind when no flag gives it.
+ * A command that changes nothing sets `looks`, and then gets the server on this host if no cluster is named.
+ * @throws {UsageError} When no cluster is named, or flags conflict.
  */
 export async function openCluster(
   flags: LiveFlagValues,
@@ -59,42 +59,44 @@ export async function openCluster(
 ): Promise<OpenedCluster> {
   const completed = flags.lab === undefined ? await withProfile(flags, env) : flags;
   const [kind, found] = await (flags.lab === undefined
-    ? connectionFrom(completed, env, looks)
-    : connectionOfLab(flags.lab, flags));
+    ? resolveConnection(completed, env, looks)
+    : readLabConnection(flags.lab, flags));
   const currentToken = nativeToken((env['RAFT_INSPECTOR_TOKEN'] ? flags : completed)['token-file'], env);
-  const connection = kind === 'native' ? { ...found, currentToken, traceparent: env['TRACEPARENT'] } : found;
+  const product = productNamed(kind);
+  const traceparent = env['TRACEPARENT'];
+  const connection = { ...found, traceparent, ...(product.client.token === 'renewable' && { currentToken }) };
   return {
-    cluster: await openLiveCluster(kind, connection),
+    cluster: await product.connect(connection),
     endpoints: connection.endpoints,
     isLab: flags.lab !== undefined,
     words: respell(liveFlags, { ...flags, ...(flags.endpoint && { endpoint: [flags.endpoint.join(',')] }) }),
     tls: connection.tls,
-    through: (endpoints) => openLiveCluster(kind, { ...connection, endpoints, onlyEndpoints: true }),
+    through: (endpoints) => product.connect({ ...connection, endpoints, onlyEndpoints: true }),
     only: (endpoints) => {
       const dial = (_id: string | null, address: string): string =>
         endpoints.includes(address) ? address : (endpoints[0] ?? address);
-      return openLiveCluster(kind, { ...connection, endpoints, onlyEndpoints: true, dial });
+      return product.connect({ ...connection, endpoints, onlyEndpoints: true, dial });
     },
   };
 }
 
-async function connectionOfLab(directory: string, flags: LiveFlagValues): Promise<[ClusterKind, Connection]> {
+async function readLabConnection(directory: string, flags: LiveFlagValues): Promise<[ClusterKind, Connection]> {
   const { lab: _lab, 'cluster-kind': kind, ...others } = flags;
-  const [other] = respell(liveFlags, kind === 'native' ? others : { ...others, 'cluster-kind': kind });
+  const [other] = respell(liveFlags, kind === DEFAULT_KIND ? others : { ...others, 'cluster-kind': kind });
   if (other !== undefined)
     throw new UsageError(`--lab already says how to connect: leave out ${other}`, 'Use one or the other');
   const { endpoints, clusterId, tls } = (await import('../engine/workflows/lab/lab-file.ts')).readLab(directory);
-  return ['native', { endpoints, clusterId, tls }];
+  return [DEFAULT_KIND, { endpoints, clusterId, tls }];
 }
 
-/** What is typed counts first, then the environment, then the profile. */
+/** Flags take precedence over the environment, and the environment over the profile. */
 async function withProfile(flags: LiveFlagValues, env: NodeJS.ProcessEnv): Promise<LiveFlagValues> {
   const name = flags.profile ?? env['RAFT_INSPECTOR_PROFILE'];
   if (name === undefined || name === '') return flags;
   const { readProfile } = await import('../engine/workflows/connect/profile.ts');
   const profile = await readProfile(name, env);
-  const kind = (flags['cluster-kind'] ?? profile['cluster-kind']) as ClusterKind | undefined;
-  const client = kind === undefined || kind === 'native' ? null : clientEnvironment(kind, env);
+  const kind = flags['cluster-kind'] ?? profile['cluster-kind'];
+  const client = kind === undefined ? null : clientEnvironment(kind, env);
   return {
     ...flags,
     'cluster-kind': kind,
@@ -107,119 +109,93 @@ async function withProfile(flags: LiveFlagValues, env: NodeJS.ProcessEnv): Promi
   };
 }
 
-/** Where each product takes its clients on its own host, as it is installed. */
-const OWN_HOST = {
-  etcd: '127.0.0.1:2379',
-  consul: 'http://127.0.0.1:8500',
-  nomad: 'http://127.0.0.1:4646',
-  vault: 'https://127.0.0.1:8200',
-} as const;
-
-/** The server on this host: of the requested kind, or the only one listening. */
-async function ownHost(asked: ClusterKind | undefined): Promise<string[]> {
-  const { knock } = await import('../engine/live/others/hear.ts');
-  const kinds = CLIENT_KINDS.filter((kind) => asked === undefined || kind === asked);
-  const found = await Promise.all(
-    kinds.map(async (kind) => {
-      const address = OWN_HOST[kind].replace(/^https?:\/\//, '');
-      return (await knock(address, AbortSignal.timeout(KNOCK_MS))) ? [kind] : [];
-    }),
-  );
-  const listening = found.flat();
-  if (listening.length > 1)
-    throw new UsageError(
-      `no cluster given, and ${listening.join(' and ')} both listen on this host`,
-      `Say which you mean: --cluster-kind ${listening[0] ?? ''}`,
-    );
-  return listening.map((kind) => OWN_HOST[kind]);
-}
-
-const KNOCK_MS = 500;
-
-/** What runs there is known from the flags, from whose variables were used, or by asking. */
-async function connectionFrom(
+/** The kind of the cluster comes from the flags, else from the product whose variables name it, else from probing. */
+async function resolveConnection(
   flags: LiveFlagValues,
   env: NodeJS.ProcessEnv,
-  looks: boolean,
+  isReadOnly: boolean,
 ): Promise<[ClusterKind, Connection]> {
-  const asked = flags['cluster-kind'] as ClusterKind | undefined;
+  const asked = flags['cluster-kind'];
   const own = listOf(flags.endpoint ?? [env['RAFT_INSPECTOR_ENDPOINTS'] ?? '']);
-  const client = own.length > 0 ? undefined : clientKind(asked, env);
+  const client = own.length > 0 ? undefined : kindInEnvironment(asked, env);
   const theirs = client === undefined ? null : clientEnvironment(client, env).endpoints;
   const named = [...new Set(own.length > 0 ? own : listOf([theirs ?? '']))];
-  if (named.length === 0 && (asked ?? 'etcd') === 'etcd' && clientEnvironment('etcd', env).discovery !== null)
+  const likelyKind = asked ?? PREFERRED_KIND;
+  const likely = clientEnvironment(likelyKind, env);
+  if (named.length === 0 && likely.discovery !== null)
     throw new UsageError(
-      'ETCDCTL_DISCOVERY_SRV is set, but this tool does not look up members in the DNS',
+      `${productNamed(likelyKind).client.variables.discovery} is set, but this tool does not look up members in the DNS`,
       'Name them with --endpoint <host:port>',
     );
-  const endpoints = named.length === 0 && looks ? await ownHost(asked) : named;
+  const endpoints = named.length === 0 && isReadOnly ? await (await loadDetection()).findLocalEndpoints(asked) : named;
   if (endpoints.length === 0)
     throw new UsageError(
       'no cluster given',
       'Add --endpoint <host:port>, or set RAFT_INSPECTOR_ENDPOINTS; for a practice cluster add --lab <dir>',
     );
-  const kindKnown = asked ?? client;
-  for (const endpoint of endpoints) checkEndpoint(endpoint, kindKnown);
-  const connect = (kind: ClusterKind): Connection => connectionOfKind(kind, endpoints, flags, env);
-  const hasEtcdctl = clientEnvironment('etcd', env).cacert !== null;
-  const kind = kindKnown ?? (await detect(connect(hasEtcdctl ? 'etcd' : 'native')));
-  if (flags.region !== undefined && kind !== 'nomad' && (kindKnown ?? kind !== 'native'))
-    throw new UsageError(`--region is for Nomad, and this is a cluster of ${kind}`, 'Leave it out');
+  const knownKind = asked ?? client;
+  for (const endpoint of endpoints) checkEndpoint(endpoint, knownKind);
+  const connect = (kind: ClusterKind): Connection => buildConnection(kind, endpoints, flags, env);
+  const detect = async (): Promise<ClusterKind | null> =>
+    (await loadDetection()).detectKind(connect(likely.cacert === null ? DEFAULT_KIND : likelyKind));
+  // If no member answers, the first request reports that.
+  const kind = knownKind ?? (await detect()) ?? DEFAULT_KIND;
+  if (flags.region !== undefined && (knownKind !== undefined || kind !== DEFAULT_KIND)) checkHasRegions(kind);
   return [kind, connect(kind)];
 }
 
-/** Whose variables say where the cluster is. @throws {UsageError} When those of several products do. */
-function clientKind(asked: ClusterKind | undefined, env: NodeJS.ProcessEnv): (typeof CLIENT_KINDS)[number] | undefined {
-  const set = CLIENT_KINDS.filter((kind) => clientEnvironment(kind, env).endpoints !== null);
-  if (asked !== undefined) return set.find((kind) => kind === asked);
-  if (set.length > 1 && set[0] !== 'etcd')
-    throw new UsageError(
-      `the environment names clusters of ${set.join(' and ')}`,
-      `Say which you mean: --cluster-kind ${set[0]}`,
-    );
-  return set[0];
+const loadDetection = () => import('../engine/workflows/connect/detect.ts');
+
+function checkHasRegions(kind: ClusterKind): void {
+  const products = PRODUCTS.filter(({ client }) => client.variables.region !== undefined);
+  if (products.some(({ name }) => name === kind)) return;
+  const titles = products.map(({ title }) => title).join(' and ');
+  throw new UsageError(`--region is for ${titles}, and this is a cluster of ${kind}`, 'Leave it out');
 }
 
-function connectionOfKind(
+/** The product whose variables name a cluster. @throws {UsageError} When those of several products do. */
+function kindInEnvironment(asked: ClusterKind | undefined, env: NodeJS.ProcessEnv): ClusterKind | undefined {
+  const kinds = CLUSTER_KINDS.filter((kind) => clientEnvironment(kind, env).endpoints !== null);
+  if (asked !== undefined) return kinds.find((kind) => kind === asked);
+  if (kinds.includes(PREFERRED_KIND)) return PREFERRED_KIND;
+  if (kinds.length > 1)
+    throw new UsageError(
+      `the environment names clusters of ${kinds.join(' and ')}`,
+      `Say which you mean: --cluster-kind ${kinds[0]}`,
+    );
+  return kinds[0];
+}
+
+function buildConnection(
   kind: ClusterKind,
   named: readonly string[],
   flags: LiveFlagValues,
   env: NodeJS.ProcessEnv,
 ): Connection {
-  const isNative = kind === 'native';
-  const client = isNative ? null : clientEnvironment(kind, env);
-  const tls = tlsFrom(flags, client, isNative ? (flags['cluster-kind'] as ClusterKind | undefined) : kind);
-  const endpoints = client?.wantsTls === true ? named.map(withTls) : named;
+  const { needsMutualTls, token } = productNamed(kind).client;
+  const client = clientEnvironment(kind, env);
+  // Without --cluster-kind, the kind may only be a guess.
+  const tls = readCertificates(flags, client, needsMutualTls && flags['cluster-kind'] !== undefined);
+  const endpoints = client.wantsTls ? named.map(withTls) : named;
   return {
     endpoints,
     clusterId: null,
     tls,
     requiresTls: endpoints.every((endpoint) => (endpoint.includes('://') ? /^https:/i.test(endpoint) : tls !== null)),
     isNamed: true,
-    scope: { ...client?.scope, region: flags.region ?? client?.scope.region ?? null },
-    user: client?.user ?? null,
-    token: isNative || kind === 'etcd' ? null : readToken(flags['token-file'], client),
-    serverName: client?.serverName ?? null,
+    scope: { ...client.scope, region: flags.region ?? client.scope.region ?? null },
+    user: client.user,
+    token: token === 'fixed' ? readToken(flags['token-file'], client) : null,
+    serverName: client.serverName,
   };
 }
 
-/** Where no member answers, the calls that follow say so. */
-async function detect(connection: Connection): Promise<ClusterKind> {
-  const { detectKind } = await import('../engine/workflows/connect/detect.ts');
-  return (await detectKind(connection)) ?? 'native';
-}
-
-/** Members of the embedded engine and their clients identify each other, so they need all three files; etcd does not. */
-function tlsFrom(
-  flags: LiveFlagValues,
-  fallback: ClientEnvironment | null,
-  kind: ClusterKind | undefined,
-): Connection['tls'] {
+function readCertificates(flags: LiveFlagValues, fallback: ClientEnvironment, needsAll: boolean): Connection['tls'] {
   const names = ['cacert', 'cert', 'key'] as const;
-  const files = names.map((name) => flags[name] ?? fallback?.[name] ?? null);
+  const files = names.map((name) => flags[name] ?? fallback[name]);
   const missing = names.filter((_, at) => files[at] === null);
   if (missing.length === names.length) return null;
-  if (kind === 'native' ? missing.length > 0 : missing.includes('cert') !== missing.includes('key'))
+  if (needsAll ? missing.length > 0 : missing.includes('cert') !== missing.includes('key'))
     throw new UsageError(
       `certificates are incomplete without ${missing.map((name) => `--${name}`).join(' and ')}`,
       'Give all three: --cacert, --cert, --key',

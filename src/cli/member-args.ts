@@ -1,6 +1,7 @@
 import { Args } from '@oclif/core';
 import { UsageError } from '../engine/errors.ts';
-import { ASSIGNS_IDS, type ClusterKind } from '../engine/live/cluster.ts';
+import type { ClusterKind } from '../engine/live/cluster.ts';
+import { productNamed } from '../engine/products/index.ts';
 import { refuseCredentials } from './endpoints.ts';
 import { commandText } from '../engine/model/command.ts';
 
@@ -15,7 +16,7 @@ export const addressArg = Args.string({
  * @throws {UsageError} For anything else.
  */
 export function checkMemberId(id: string, kind: ClusterKind): string {
-  if (ASSIGNS_IDS.has(kind)) {
+  if (productNamed(kind).membership.assignsIds) {
     if (/^[^\p{Cc},=]{1,255}$/u.test(id) && id.trim() !== '') return id;
     throw new UsageError(`"${id}" is not a name for a member`, 'A name has no commas, equals signs or line ends');
   }

@@ -2,9 +2,11 @@ import path from 'node:path';
 import { Flags, type Interfaces } from '@oclif/core';
 import { EXIT, InspectorError, RefusedError } from '../engine/errors.ts';
 import { hostOf, isLoopback } from '../engine/workflows/doctor/cluster/host-commands.ts';
-import { waitForMember } from '../engine/live/caught-up.ts';
-import { ASSIGNS_IDS, type ClusterKind, JOINS_BY_ITSELF, type LiveCluster } from '../engine/live/cluster.ts';
-import { joinSettings, type Reached, startCommand } from '../engine/workflows/membership/join-settings.ts';
+import { waitForMember } from '../engine/workflows/membership/wait-for-member.ts';
+import type { ClusterKind, LiveCluster } from '../engine/live/cluster.ts';
+import { productNamed } from '../engine/products/index.ts';
+import type { Reached } from '../engine/live/membership-rules.ts';
+import { joinSettings, startCommand } from '../engine/workflows/membership/join-settings.ts';
 import { memberNamed, type MemberList } from '../engine/live/member-list.ts';
 import type { MemberDiff } from '../engine/workflows/membership/effect.ts';
 import { type MembershipPlan, type MembershipRequest, planMembership } from '../engine/workflows/membership/plan.ts';
@@ -149,7 +151,8 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
     const run = await runMembership(cluster, plan, options).finally(() => journal?.close());
     const saysItAll = run.failure !== null && (changedNothing(run.failure) || plan.steps.length === 1);
     if (saysItAll && !hasChanged(plan, run.steps)) throw run.failure;
-    const isAwaited = run.failure === null && !this.globals['no-wait'] && !ASSIGNS_IDS.has(cluster.kind);
+    const isAwaited =
+      run.failure === null && !this.globals['no-wait'] && !productNamed(cluster.kind).membership.assignsIds;
     const leftMs = timeoutMs - (REAL_TIME.nowMs() - startedAt);
     const wait = isAwaited && use.awaits !== null ? await caughtUp(cluster, use.awaits, leftMs) : null;
     const failure = run.failure ?? wait?.failure ?? null;
@@ -211,7 +214,7 @@ function answerOf(
     }));
   // A member that caught up during this run is started already.
   const hasStarted =
-    (state === 'already' && JOINS_BY_ITSELF.has(kind)) ||
+    (state === 'already' && productNamed(kind).membership.joinsByItself) ||
     (run?.steps.some((step, at) => step.status === 'done' && planned[at]?.kind === 'wait') ?? false);
   // It is called as the operator did; its id names the files of its start command.
   const newcomer = planned.find((step) => step.kind === 'add-learner')?.target ?? 'new';
@@ -268,8 +271,11 @@ export function settingsFor(
  * id until it has told its name.
  */
 function nextCommands(use: MembershipUse, opened: OpenedCluster, given: RunReport['given']): string[] {
-  if (JOINS_BY_ITSELF.has(opened.cluster.kind)) return [toolCommand('member list', ...opened.words)];
-  const wait = use.awaits !== null && ASSIGNS_IDS.has(opened.cluster.kind) ? [['member', 'wait', use.awaits]] : [];
+  if (productNamed(opened.cluster.kind).membership.joinsByItself) return [toolCommand('member list', ...opened.words)];
+  const wait =
+    use.awaits !== null && productNamed(opened.cluster.kind).membership.assignsIds
+      ? [['member', 'wait', use.awaits]]
+      : [];
   return [...wait, ...use.nextWhenDone].map((words) =>
     commandLine('raft-inspector', ...words.map((word) => given.get(word) ?? word), ...opened.words),
   );

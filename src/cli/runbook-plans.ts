@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import { UsageError } from '../engine/errors.ts';
 import { readTextFile } from '../engine/system/text-file.ts';
-import { ASSIGNS_IDS } from '../engine/live/cluster.ts';
+import { productNamed } from '../engine/products/index.ts';
 import { checkPeerAddress, startCommand } from '../engine/workflows/membership/join-settings.ts';
 import { type LiveMember, memberNamed, type MemberList, nameOf } from '../engine/live/member-list.ts';
 import { type MembershipRequest, planMembership } from '../engine/workflows/membership/plan.ts';
@@ -133,7 +133,7 @@ export function runbookOfReplacement(flags: ReplaceFlags, timeoutMs: number): Pr
         `${flags.replace} is not a member of this cluster`,
         `The members are ${list.members.map(({ id }) => nameOf(list, id)).join(', ')}`,
       );
-    const name = checkMemberId(flags.by ?? sameName(old, list, ASSIGNS_IDS.has(kind)), kind);
+    const name = checkMemberId(flags.by ?? sameName(old, list, productNamed(kind).membership.assignsIds), kind);
     const isInPlace = name === nameOf(list, old.id);
     const given = flags.address ?? (isInPlace ? old.addresses[0] : undefined);
     const address = checkPeerAddress(kind, await addressOf(name, given, flags.lab));

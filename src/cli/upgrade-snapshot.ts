@@ -9,22 +9,14 @@ import {
   type Sameness,
   type SnapshotOrigin,
 } from '../engine/disk/snapshots/origin.ts';
-import type { ClusterKind, LiveCluster } from '../engine/live/cluster.ts';
+import type { LiveCluster } from '../engine/live/cluster.ts';
 import type { MemberList } from '../engine/live/member-list.ts';
 import type { CheckLine } from '../engine/model/check-line.ts';
 import type { SnapshotFileReport } from '../engine/model/snapshot-file.ts';
 import type { UpgradePlan } from '../engine/workflows/upgrade/upgrade-plan.ts';
+import { upgradeRules } from '../engine/workflows/upgrade/version-rules.ts';
 import { isWholeCopy } from '../engine/disk/snapshots/check-list.ts';
 import { commandText, placeholder } from '../engine/model/command.ts';
-
-/** What `snapshot save` writes for each kind of cluster. */
-const FORMATS: Readonly<Record<ClusterKind, SnapshotFileReport['format']>> = {
-  etcd: 'etcd-db',
-  consul: 'consul-archive',
-  nomad: 'nomad-archive',
-  vault: 'vault-archive',
-  native: 'native',
-};
 
 /** The cluster that is to be upgraded. */
 interface Upgraded {
@@ -48,7 +40,7 @@ export async function snapshotOfPlan(
   const problem =
     report === undefined || !isWholeCopy(report)
       ? (wrong ?? `${file} is not a whole snapshot`)
-      : reports.length > 1 || report.format !== FORMATS[kind]
+      : reports.length > 1 || report.format !== upgradeRules(kind).snapshotFormat
         ? `${file} is not a snapshot that ${kind} takes`
         : null;
   if (report === undefined || problem !== null) throw unfit(problem ?? `${file} cannot be used`);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import type { LiveCluster } from '../../src/engine/live/cluster.ts';
 import type { MemberList } from '../../src/engine/live/member-list.ts';
-import { openLiveCluster } from '../../src/engine/workflows/connect/registry.ts';
+import { productNamed } from '../../src/engine/products/index.ts';
 import type { LabStatus } from '../../src/engine/workflows/lab/orders.ts';
 import { RunningCli } from './cli-process.ts';
 import { cli, type Ran, TestLab, until } from './lab.ts';
@@ -59,7 +59,7 @@ export async function list(lab: TestLab, exit = 0): Promise<MemberList> {
 }
 
 export function connect({ connection: { endpoints, clusterId, tls } }: TestLab): Promise<LiveCluster> {
-  return openLiveCluster('native', { endpoints, clusterId, tls });
+  return productNamed('native').connect({ endpoints, clusterId, tls });
 }
 
 /** The leader by the word of the members themselves: those that were removed, or are dead, do not count. */

@@ -1,6 +1,6 @@
 import type { InspectorError } from '../../src/engine/errors.ts';
 import type { LiveCluster } from '../../src/engine/live/cluster.ts';
-import { openLiveCluster } from '../../src/engine/workflows/connect/registry.ts';
+import { productNamed } from '../../src/engine/products/index.ts';
 import type { LabConnection } from '../../src/engine/workflows/lab/lab-file.ts';
 import { pause } from './pause.ts';
 
@@ -28,7 +28,7 @@ export class LiveWriter {
     options: { prefix: string; tasks: number; everyMs: number },
   ): Promise<LiveWriter> {
     const writer = new LiveWriter(
-      await openLiveCluster('native', { endpoints: lab.endpoints, clusterId: lab.clusterId, tls: lab.tls }),
+      await productNamed('native').connect({ endpoints: lab.endpoints, clusterId: lab.clusterId, tls: lab.tls }),
       options.prefix,
     );
     for (let task = 0; task < options.tasks; task += 1) writer.tasks.push(writer.work(options.everyMs));

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { RefusedError, UnreachableError } from '../../src/engine/errors.ts';
-import { waitForMember } from '../../src/engine/live/caught-up.ts';
+import { waitForMember } from '../../src/engine/workflows/membership/wait-for-member.ts';
 import type { LiveCluster } from '../../src/engine/live/cluster.ts';
 import { detectKind } from '../../src/engine/workflows/connect/detect.ts';
 import { joinSettings } from '../../src/engine/workflows/membership/join-settings.ts';

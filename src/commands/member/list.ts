@@ -11,7 +11,8 @@ import { memberListLines } from '../../cli/render/cluster.ts';
 import { prometheusLines } from '../../cli/render/prometheus.ts';
 import { StreamCommand } from '../../cli/stream-command.ts';
 import { EXIT, type ExitCode, InspectorError, UsageError } from '../../engine/errors.ts';
-import { type ClusterKind, JOINS_BY_ITSELF } from '../../engine/live/cluster.ts';
+import type { ClusterKind } from '../../engine/live/cluster.ts';
+import { productNamed } from '../../engine/products/index.ts';
 import {
   certificateWarning,
   OTHER_MACHINE_FIX,
@@ -219,7 +220,7 @@ function exitsOf(list: List): ExitCode[] {
 
 function nextAfter(list: List, kind: ClusterKind, words: readonly string[]): string[] {
   if (list.leader === null) return [toolCommand('doctor', ...words)];
-  if (JOINS_BY_ITSELF.has(kind)) return [];
+  if (productNamed(kind).membership.joinsByItself) return [];
   const learner = list.members.find((member) => member.role === 'learner' && member.healthy);
   return learner === undefined ? [] : [toolCommand('member promote', nameOf(list, learner.id), ...words)];
 }

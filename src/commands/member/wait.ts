@@ -6,8 +6,8 @@ import { showDuration } from '../../cli/measure.ts';
 import { memberIdArg } from '../../cli/member-args.ts';
 import { toolCommand } from '../../cli/quote.ts';
 import { escapeControl } from '../../cli/escape.ts';
-import { waitForMember } from '../../engine/live/caught-up.ts';
-import { ASSIGNS_IDS, JOINS_BY_ITSELF } from '../../engine/live/cluster.ts';
+import { waitForMember } from '../../engine/workflows/membership/wait-for-member.ts';
+import { productNamed } from '../../engine/products/index.ts';
 import { type LiveMember, memberNamed, nameOf } from '../../engine/live/member-list.ts';
 
 interface MemberWaitReport {
@@ -34,16 +34,16 @@ Exit 6 when that takes longer than --timeout (default 1m), 4 when the member doe
       flags,
       async ({ cluster, words }) => {
         const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
-        const id = ASSIGNS_IDS.has(cluster.kind)
+        const id = productNamed(cluster.kind).membership.assignsIds
           ? (memberNamed(await cluster.memberList({ timeoutMs }), args.id)?.id ?? args.id)
           : args.id;
         const { list, member, waitedMs } = await waitForMember(cluster, id, { timeoutMs, ...REAL_TIME });
-        const name = ASSIGNS_IDS.has(cluster.kind) ? nameOf(list, member.id) : member.id;
+        const name = productNamed(cluster.kind).membership.assignsIds ? nameOf(list, member.id) : member.id;
         return {
           data: { member, waitedMs },
           findings: [],
           next:
-            member.role === 'learner' && !JOINS_BY_ITSELF.has(cluster.kind)
+            member.role === 'learner' && !productNamed(cluster.kind).membership.joinsByItself
               ? [toolCommand('member promote', name, ...words)]
               : [],
           screen: (style) => [

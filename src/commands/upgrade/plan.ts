@@ -20,7 +20,7 @@ import {
   type UpgradePlan as Plan,
   wantedVersion,
 } from '../../engine/workflows/upgrade/upgrade-plan.ts';
-import { WHOLE_VERSION } from '../../engine/workflows/upgrade/version-rules.ts';
+import { FULL_VERSION } from '../../engine/model/version.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 
 interface UpgradePlanReport extends Plan {
@@ -77,7 +77,7 @@ is written without it.`;
     const { flags } = await this.parse(UpgradePlan);
     const overrides = [...overridesOf(this.globals.override, OVERRIDES['upgrade plan'])];
     const asked = flags.to.replace(/^v(?=\d)/, '');
-    if (!WHOLE_VERSION.test(asked))
+    if (!FULL_VERSION.test(asked))
       throw new UsageError(`--to "${flags.to}" is not a version`, 'Write all three numbers: 3.5.16');
     const file = flags.output ?? `upgrade-${asked}.yaml`;
     return withCluster(

@@ -5,8 +5,8 @@ import type { LogIndex, MemberId, Term } from '../raft/core/types.ts';
 import type { KvEvent } from '../raft/native/kv-query.ts';
 import type { LeaderView, LiveMember, MemberList } from './member-list.ts';
 
-/** The kinds of running clusters that can be operated. */
-export type ClusterKind = 'native' | 'etcd' | 'consul' | 'nomad' | 'vault';
+/** The name of a product in the registry, as `--cluster-kind` takes it. */
+export type ClusterKind = string;
 
 /** Kinds where a member's id is given by the cluster when it is added; operators name members by name or id there. */
 export const ASSIGNS_IDS: ReadonlySet<ClusterKind> = new Set(['etcd', 'consul', 'nomad', 'vault']);

@@ -25,6 +25,8 @@ export interface MembershipRules {
   readonly startsBeforeAdd: boolean;
   /** True if members address each other by URL, and false for `host:port`. */
   readonly hasPeerUrls: boolean;
+  /** The usual time from the start of a stopped member until it has caught up. */
+  readonly rejoinMs: number;
   /** What to do with a running server before it is removed, or null if removing it is enough. */
   readonly beforeRemoval: string | null;
   /** The settings that a new member starts with, one to a line: flags quoted for a shell, or lines of its configuration. */

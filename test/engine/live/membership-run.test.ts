@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { RefusedError, UnreachableError } from '../../../src/engine/errors.ts';
 import { OutcomeUnknownError } from '../../../src/engine/live/failures.ts';
-import { waitForMember } from '../../../src/engine/live/caught-up.ts';
+import { waitForMember } from '../../../src/engine/workflows/membership/wait-for-member.ts';
 import { type MembershipRequest, planMembership } from '../../../src/engine/workflows/membership/plan.ts';
 import { runMembership, type RunReport } from '../../../src/engine/workflows/membership/run.ts';
 import { NO_JOURNAL, StepJournalFile } from '../../../src/engine/workflows/membership/step-journal.ts';

@@ -8,6 +8,7 @@ export const membership: MembershipRules = {
   // etcd rejects a server that has not been added.
   startsBeforeAdd: false,
   hasPeerUrls: true,
+  rejoinMs: 5000,
   beforeRemoval: null,
   joinSettings,
   startCommand: (settings) => continueLines(['etcd', ...settings.map((flag) => `  ${flag}`)]),

@@ -11,7 +11,7 @@ function conventions(kind: HashicorpKind, localEndpoint: string, variables: Clie
     needsMutualTls: false,
     token: 'fixed',
     detect: async (connection) => (await import('./live/detect.ts')).detectOverHttp(kind, connection),
-    loadAskVoters: async () => (await import('./live/others.ts')).askHashicorpVoters,
+    loadAskVoters: async () => (await import('./live/others.ts')).askHashicorpVoters.bind(null, kind),
   };
 }
 

@@ -3,7 +3,13 @@ import { continueLines, type MembershipRules, type Reached } from '../../live/me
 import { shellQuote } from '../../model/shell-quote.ts';
 import type { HashicorpKind } from './live/products.ts';
 
-const AUTOPILOT = { assignsIds: true, joinsByItself: true, startsBeforeAdd: false, hasPeerUrls: false };
+const AUTOPILOT = {
+  assignsIds: true,
+  joinsByItself: true,
+  startsBeforeAdd: false,
+  hasPeerUrls: false,
+  rejoinMs: 12_000,
+};
 const LOOPBACK_HOST = /^(?:localhost|\[::1\]|127(?:\.\d{1,3}){3})$/;
 
 export const membership: Readonly<Record<HashicorpKind, MembershipRules>> = {

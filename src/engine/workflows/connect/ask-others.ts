@@ -1,12 +1,14 @@
-import type { AskOthers, OthersQuestion, VoterAnswer } from '../../model/other-voters.ts';
-import type { OthersAccess } from '../../live/others/access.ts';
+import type { AskOthers, VoterAnswer } from '../../model/other-voters.ts';
+import type { AskVoters } from '../../live/client-conventions.ts';
+import { type OthersAccess, probeRaftPort } from '../../live/others/access.ts';
+import { findProduct } from '../../products/index.ts';
 
 const FRESH_MS = 5000;
 
 /**
- * Finds out whether the other voters of a disk live: one request to each of the addresses that the disk has for them,
- * all at once. It never speaks as a member would, and changes nothing. An answer is good for a few seconds: a preview
- * and the run behind it wait once.
+ * Finds out whether the other voters listed in a data directory are running, with one request to each of their addresses
+ * in parallel. It never poses as a member and changes nothing. Answers are cached for a few seconds, so that a preview
+ * and the run after it wait only once.
  */
 export function askOthersWith(access: OthersAccess): AskOthers {
   const known = new Map<string, { readonly at: number; readonly answers: readonly VoterAnswer[] }>();
@@ -14,9 +16,9 @@ export function askOthersWith(access: OthersAccess): AskOthers {
     const key = JSON.stringify(question);
     const last = known.get(key);
     if (last !== undefined && performance.now() - last.at < FRESH_MS) return last.answers;
-    // A slow machine must not make living members look silent. So the code is loaded before the time starts, and
+    // A slow machine must not make running members look silent. So the code is loaded before the time starts, and
     // connections that have already been made are noticed before it ends.
-    const ask = await loadAsk(question.store);
+    const ask = (await findProduct(question)?.client.loadAskVoters()) ?? probeRaftPorts;
     const stopped = new AbortController();
     const timer = setTimeout(() => setImmediate(() => stopped.abort()), question.timeoutMs);
     try {
@@ -29,10 +31,6 @@ export function askOthersWith(access: OthersAccess): AskOthers {
   };
 }
 
-type Ask = (question: OthersQuestion, access: OthersAccess, signal: AbortSignal) => Promise<VoterAnswer[]>;
-
-async function loadAsk(store: OthersQuestion['store']): Promise<Ask> {
-  if (store === 'etcd') return (await import('../../products/etcd/live/others.ts')).askEtcdVoters;
-  if (store === 'native') return (await import('../../products/embedded/live/others.ts')).askNativeVoters;
-  return (await import('../../products/hashicorp/live/others.ts')).askHashicorpVoters;
-}
+/** The fallback for programs whose API this tool does not know. */
+const probeRaftPorts: AskVoters = ({ voters }, _access, signal) =>
+  Promise.all(voters.map((voter) => probeRaftPort(voter, signal)));

@@ -1,66 +1,37 @@
+import { UsageError } from '../../errors.ts';
 import type { ClusterKind } from '../../live/cluster.ts';
 import type { Connection } from '../../live/connection.ts';
-import type { HashicorpKind } from '../../products/hashicorp/live/products.ts';
+import { knock } from '../../live/others/hear.ts';
+import { PREFERRED_KIND, PRODUCTS } from '../../products/index.ts';
 
-/** How long the endpoints have to say what they are. */
-const DETECT_MS = 1500;
+const LOCAL_CONNECT_MS = 500;
+
+/** Finds out which product runs at the endpoints. The first probe that identifies one wins. Returns null if none does. */
+export async function detectKind(connection: Connection): Promise<ClusterKind | null> {
+  const probes = PRODUCTS.map(async ({ name, client }) => {
+    const kind = await client.detect(connection);
+    if (kind === null) throw new Error(`not ${name}`);
+    return kind;
+  });
+  const hasUrl = connection.endpoints.some((endpoint) => /^https?:\/\//i.test(endpoint));
+  return Promise.any(probes).catch(() => (hasUrl ? PREFERRED_KIND : null));
+}
 
 /**
- * What runs at the endpoints, from the first that says. With a scheme it is an HTTP API: that of Consul, Nomad or Vault,
- * else etcd's. Without one etcd's status call is tried, which the embedded engine answers as unknown. Null: no answer.
+ * Returns the default endpoint of the server that listens on this host, if there is one.
+ * @throws {UsageError} When no kind is given and servers of several products listen.
  */
-export async function detectKind(connection: Connection): Promise<ClusterKind | null> {
-  const { hasScheme } = await import('../../products/etcd/live/endpoint.ts');
-  const product = productAt(connection);
-  if (connection.endpoints.some(hasScheme)) return (await product) ?? 'etcd';
-  return (await speaksGrpc(connection)) ?? product;
-}
-
-async function speaksGrpc(connection: Connection): Promise<ClusterKind | null> {
-  const [{ EtcdCallError, EtcdClient }, { METHODS }] = await Promise.all([
-    import('../../products/etcd/live/etcd-client.ts'),
-    import('../../products/etcd/live/methods.ts'),
-  ]);
-  const client = new EtcdClient({ tls: connection.tls, user: null, anyHostName: true });
-  try {
-    const kinds = connection.endpoints.map(async (endpoint): Promise<ClusterKind> => {
-      try {
-        await client.call(endpoint, METHODS.status, {}, DETECT_MS);
-        return 'etcd';
-      } catch (error) {
-        // An HTTP/1 server answers a gRPC call with "404 page not found" or a bad request, which says nothing of Raft.
-        if (error instanceof EtcdCallError && error.isUnknownCall && !/HTTP/i.test(error.message)) return 'native';
-        if (error instanceof EtcdCallError && error.message.startsWith('etcdserver: ')) return 'etcd';
-        throw error;
-      }
-    });
-    return await Promise.any(kinds);
-  } catch {
-    return null;
-  } finally {
-    client.close();
-  }
-}
-
-/** Calls that each product answers to anybody, and no other product in the same way. */
-const SIGNS: readonly (readonly [HashicorpKind, path: string, sign: RegExp])[] = [
-  ['vault', '/v1/sys/health', /"sealed":/],
-  ['nomad', '/v1/agent/health', /"(?:server|client)":/],
-  ['consul', '/v1/agent/health/service/name/raft-inspector', /^(?:\[|Permission denied|ACL not found)/],
-];
-
-async function productAt({ endpoints, tls, serverName }: Connection): Promise<HashicorpKind | null> {
-  const { HttpClient } = await import('../../system/http.ts');
-  const client = new HttpClient({ tls, serverName: serverName ?? null, headers: {} });
-  const tries = endpoints.flatMap((endpoint) => {
-    const url = endpoint.includes('://')
-      ? endpoint.replace(/\/+$/, '')
-      : `http${tls === null ? '' : 's'}://${endpoint}`;
-    return SIGNS.map(async ([kind, path, sign]) => {
-      const { body } = await client.ask(`${url}${path}`, { timeoutMs: DETECT_MS });
-      if (!sign.test(body)) throw new Error(`not ${kind}`);
-      return kind;
-    });
+export async function findLocalEndpoints(kind: ClusterKind | undefined): Promise<string[]> {
+  const probes = PRODUCTS.map(async ({ name, client: { localEndpoint } }) => {
+    if (localEndpoint === null || (kind ?? name) !== name) return [];
+    const isOpen = await knock(localEndpoint.replace(/^https?:\/\//, ''), AbortSignal.timeout(LOCAL_CONNECT_MS));
+    return isOpen ? [{ name, localEndpoint }] : [];
   });
-  return Promise.any(tries).catch(() => null);
+  const listening = (await Promise.all(probes)).flat();
+  if (listening.length > 1)
+    throw new UsageError(
+      `no cluster given, and ${listening.map(({ name }) => name).join(' and ')} both listen on this host`,
+      `Say which you mean: --cluster-kind ${listening[0]?.name ?? ''}`,
+    );
+  return listening.map(({ localEndpoint }) => localEndpoint);
 }

@@ -3,6 +3,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { z } from 'zod';
 import { UsageError } from '../../errors.ts';
+import { CLUSTER_KINDS } from '../../products/index.ts';
 import { readTextFile } from '../../system/text-file.ts';
 import { withBoundedAliases } from '../../system/yaml-aliases.ts';
 
@@ -10,10 +11,10 @@ const MAX_CONFIG_BYTES = 1024 * 1024;
 
 const texts = z.union([z.string().transform((text) => [text]), z.array(z.string()).min(1)]);
 
-/** A cluster as the configuration file names it: the flags that would name it on the command line. */
+/** A profile holds the flags that would name a cluster on the command line. */
 const PROFILE = z.strictObject({
   endpoint: texts.optional(),
-  'cluster-kind': z.enum(['etcd', 'consul', 'nomad', 'vault', 'native']).optional(),
+  'cluster-kind': z.enum(CLUSTER_KINDS).optional(),
   region: z.string().optional(),
   cacert: z.string().optional(),
   cert: z.string().optional(),
@@ -25,13 +26,13 @@ const CONFIG = z.strictObject({ profiles: z.record(z.string(), PROFILE) });
 
 export type Profile = z.output<typeof PROFILE>;
 
-/** Where the configuration file lies: `~/.config/raft-inspector/config.yaml`, or as XDG_CONFIG_HOME has it. */
+/** Returns `~/.config/raft-inspector/config.yaml`, unless XDG_CONFIG_HOME names another directory. */
 export function configFile(env: NodeJS.ProcessEnv): string {
   const home = env['XDG_CONFIG_HOME'] || path.join(env['HOME'] || os.homedir(), '.config');
   return path.join(home, 'raft-inspector/config.yaml');
 }
 
-/** @throws {UsageError} When there is no such profile, or the file is wrong: with the field. */
+/** @throws {UsageError} When there is no such profile, or the file is invalid. */
 export async function readProfile(name: string, env: NodeJS.ProcessEnv): Promise<Profile> {
   const { load } = await import('js-yaml');
   const file = configFile(env);

@@ -1,6 +1,7 @@
 import { RefusedError } from '../../errors.ts';
-import { waitForMember } from '../../live/caught-up.ts';
-import { JOINS_BY_ITSELF, type LiveCluster } from '../../live/cluster.ts';
+import { waitForMember } from '../membership/wait-for-member.ts';
+import type { LiveCluster } from '../../live/cluster.ts';
+import { productNamed } from '../../products/index.ts';
 import { memberNamed, type MemberList } from '../../live/member-list.ts';
 import { type MembershipRequest, planMembership } from '../membership/plan.ts';
 import { runMembership } from '../membership/run.ts';
@@ -46,7 +47,7 @@ export async function growBy(
   const endsAt = stage.nowMs() + timeoutMs;
   const address = await stage.prepare(name);
   stage.members.push(name);
-  if (JOINS_BY_ITSELF.has(stage.kind)) {
+  if (productNamed(stage.kind).membership.joinsByItself) {
     await stage.join(name, settings);
     await waitFor(stage, name, address, timeoutMs);
     await stage.until(`the vote of ${name}`, () => isVoter(stage, name), Math.max(1, endsAt - stage.nowMs()));

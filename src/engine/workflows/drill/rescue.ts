@@ -1,7 +1,7 @@
 import path from 'node:path';
 import type { PickReport } from '../../model/pick-report.ts';
 import type { RecoveryPlan } from '../../model/plan.ts';
-import { JOINS_BY_ITSELF } from '../../live/cluster.ts';
+import { productNamed } from '../../products/index.ts';
 import { openPlaces } from '../../places/open.ts';
 import { applyPlan } from '../recover/apply/apply.ts';
 import type { OperatorFacts } from '../recover/pick/facts.ts';
@@ -94,7 +94,7 @@ export async function regrow(
   const early = stage.file.reopen === 'after-check' ? await recorder.phase('reopen', reopen) : null;
   const joining = joins.map(({ member, settings }) => ({ name: stage.memberMeant(member), settings }));
   // Servers that get their votes by themselves are started together, as an operator does: each waits for its own.
-  for (const group of JOINS_BY_ITSELF.has(stage.kind) ? [joining] : joining.map((one) => [one]))
+  for (const group of productNamed(stage.kind).membership.joinsByItself ? [joining] : joining.map((one) => [one]))
     await recorder.phase(growPhase(group.map(({ name }) => name)), () =>
       Promise.all(group.map(({ name, settings }) => growBy(stage, name, GROW_MS, settings))),
     );

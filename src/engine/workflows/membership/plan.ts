@@ -1,7 +1,8 @@
 import type { MembershipChange } from '../../raft/core/configuration.ts';
 import type { MemberId } from '../../raft/core/types.ts';
 import { RefusedError, UsageError } from '../../errors.ts';
-import { ASSIGNS_IDS, type ClusterKind, JOINS_BY_ITSELF } from '../../live/cluster.ts';
+import type { ClusterKind } from '../../live/cluster.ts';
+import { DEFAULT_KIND, productNamed } from '../../products/index.ts';
 import {
   applyChange,
   type ConfigurationView,
@@ -58,10 +59,10 @@ export type MembershipRequest =
 export function planMembership(
   asked: MembershipRequest,
   list: MemberList,
-  kind: ClusterKind = 'native',
+  kind: ClusterKind = DEFAULT_KIND,
 ): MembershipPlan {
-  const assignsIds = ASSIGNS_IDS.has(kind);
-  if (asked.kind === 'update' && JOINS_BY_ITSELF.has(kind))
+  const { assignsIds, joinsByItself } = productNamed(kind).membership;
+  if (asked.kind === 'update' && joinsByItself)
     throw new RefusedError(
       'not-supported',
       `servers of ${kind} tell their new address by themselves`,
@@ -78,7 +79,7 @@ export function planMembership(
   return {
     clusterId: list.clusterId,
     title: titleOf(asked),
-    steps: JOINS_BY_ITSELF.has(kind) ? byThemselves(steps, list) : steps,
+    steps: joinsByItself ? byThemselves(steps, list) : steps,
     before,
     after: resulting,
     members: diffOf(list.members, after),

@@ -1,6 +1,6 @@
 import type { MemberId } from '../../raft/core/types.ts';
 import { RefusedError, UnreachableError } from '../../errors.ts';
-import { waitForMember } from '../../live/caught-up.ts';
+import { waitForMember } from './wait-for-member.ts';
 import type { Finding } from '../../model/finding.ts';
 import type { ChangeOutcome, LiveCluster } from '../../live/cluster.ts';
 import { OutcomeUnknownError } from '../../live/failures.ts';

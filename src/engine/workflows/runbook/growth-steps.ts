@@ -1,6 +1,6 @@
-import { JOINS_BY_ITSELF } from '../../live/cluster.ts';
+import { findProduct } from '../../products/index.ts';
 import { mdBlock, mdText } from '../../model/markdown-text.ts';
-import { calledIn, liveKind, type RecoveryPlan } from '../../model/plan.ts';
+import { calledIn, type RecoveryPlan } from '../../model/plan.ts';
 import { type Blank, blank, type RunbookStep } from './runbook.ts';
 import { CATCH_UP, type RunbookWords, startedBy, WITH_CATCH_UP } from './words.ts';
 
@@ -14,6 +14,7 @@ export function addressBlank(member: string, at: number): Blank {
 
 /** One new member after the other: a step on a page; in a program one for each thing that happens. */
 export function grow(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
+  const { joinsByItself = false, startsBeforeAdd = false } = findProduct(plan)?.membership ?? {};
   return plan.joins.map((join, at) => {
     const called = calledIn(plan)(join.member);
     const name = mdText(called);
@@ -22,7 +23,7 @@ export function grow(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
       at,
     );
     const settings = mdBlock(join.settings, 'text').join('\n');
-    const guesses = joinsByItself(plan) ? ['The ports to join at are guesses: the data does not store them.'] : [];
+    const guesses = joinsByItself ? ['The ports to join at are guesses: the data does not store them.'] : [];
     const { announce, vote } = joinCommands(plan, at, words);
     const outcome = {
       expect: 'it is a voter, healthy and caught up',
@@ -48,13 +49,12 @@ export function grow(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
       ...outcome,
       isResumable: true,
     };
-    // Members of the embedded engine are spoken to before they are taken in; etcd refuses strangers.
-    const inOrder = plan.store === 'native' ? [start, add, wait] : [add, start, wait];
+    const inOrder = startsBeforeAdd ? [start, add, wait] : [add, start, wait];
     const pieces = inOrder.filter((piece) => piece === start || piece.commands?.length !== 0);
     const order =
       announce.length === 0
         ? 'start it, and it joins'
-        : plan.store === 'native'
+        : startsBeforeAdd
           ? 'start it first, then add it'
           : 'the first command announces it, then start it';
     return {
@@ -70,11 +70,6 @@ export function grow(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
       pieces,
     };
   });
-}
-
-function joinsByItself(plan: RecoveryPlan): boolean {
-  const kind = liveKind(plan);
-  return kind !== null && JOINS_BY_ITSELF.has(kind);
 }
 
 /** A member's name where it can be part of an id; its place elsewhere, and where two ids would be equal. */
@@ -95,7 +90,8 @@ function joinCommands(plan: RecoveryPlan, at: number, words: RunbookWords): { an
   if (connection === null) return { announce: [], vote: [] };
   const line = (typed: string): string => `raft-inspector member ${typed} ${connection}`.trimEnd();
   const address = addressOf(plan, at, words);
-  if (joinsByItself(plan)) return { announce: [], vote: [line(`wait ${address} --timeout ${CATCH_UP}`)] };
+  if (findProduct(plan)?.membership.joinsByItself === true)
+    return { announce: [], vote: [line(`wait ${address} --timeout ${CATCH_UP}`)] };
   const name = quote(member);
   const { clusterId } = plan.outcome;
   // The id confirms where the change leaves no margin.

@@ -1,5 +1,5 @@
-import { type ClusterKind, JOINS_BY_ITSELF } from '../../live/cluster.ts';
-import { type HashicorpKind, PRODUCTS } from '../../products/hashicorp/live/products.ts';
+import type { ClusterKind } from '../../live/cluster.ts';
+import { productNamed } from '../../products/index.ts';
 import { type LiveMember, type MemberList, nameOf } from '../../live/member-list.ts';
 import type { MembershipPlan } from '../membership/plan.ts';
 import { fileNameFor } from '../../model/file-names.ts';
@@ -93,6 +93,7 @@ function gone(name: string): RunbookStep {
 
 function changes(replacement: Replacement, words: Words): RunbookStep[] {
   const { kind, plan, name, address, old } = replacement;
+  const { joinsByItself, startsBeforeAdd } = productNamed(kind).membership;
   const member = words.quote(name);
   const confirm = `--execute --confirm ${words.confirm}`;
   const vote: RunbookStep = {
@@ -124,11 +125,10 @@ function changes(replacement: Replacement, words: Words): RunbookStep[] {
             expect: 'it is a member, exit 0',
             otherwise: 'the refusal names the rule and what to do',
           };
-          // Members of the embedded engine are spoken to before they are taken in; etcd refuses strangers.
-          return kind === 'native' ? [start(replacement, words), add] : [add, start(replacement, words)];
+          return startsBeforeAdd ? [start(replacement, words), add] : [add, start(replacement, words)];
         }
         case 'wait':
-          return JOINS_BY_ITSELF.has(kind)
+          return joinsByItself
             ? [start(replacement, words), { ...vote, commands: vote.commands?.slice(0, 1) ?? [] }]
             : [];
         default:
@@ -157,7 +157,7 @@ function start({ name, kind, start: lines }: Replacement, words: Words): Runbook
 /** One that is up leaves last: where gossip would bring it back, its server is stopped before, else after. */
 function remove(old: LiveMember, target: string, { kind, list }: Replacement, words: Words): RunbookStep[] {
   const name = mdText(nameOf(list, old.id));
-  const leave = old.healthy && JOINS_BY_ITSELF.has(kind) ? PRODUCTS[kind as HashicorpKind].leave : null;
+  const leave = productNamed(kind).membership.beforeRemoval;
   const stop: RunbookStep = {
     id: 'stop-old',
     title: `Stop ${name}`,

@@ -1,8 +1,8 @@
 import { RefusedError } from '../../errors.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
 import { nameOf } from '../../live/member-list.ts';
+import { compareVersions, majorMinor } from '../../model/version.ts';
 import type { UpgradeTime } from './upgrade-run.ts';
-import { compareVersions, minorOf } from './version-rules.ts';
 import { commandText } from '../../model/command.ts';
 
 const POLL_MS = 500;
@@ -37,9 +37,9 @@ export async function versionInUse(cluster: LiveCluster, timeoutMs: number, time
     );
   for (;;) {
     const levels = (await cluster.features?.({ timeoutMs: Math.max(1, endsAt - time.nowMs()) })) ?? [];
-    const old = levels.find(({ versions: own }) => own.some((version) => minorOf(version) !== minorOf(newest)));
+    const old = levels.find(({ versions: own }) => own.some((version) => majorMinor(version) !== majorMinor(newest)));
     if (old === undefined) return newest;
-    const still = old.versions.find((version) => minorOf(version) !== minorOf(newest)) ?? '';
+    const still = old.versions.find((version) => majorMinor(version) !== majorMinor(newest)) ?? '';
     if (time.nowMs() + POLL_MS >= endsAt)
       throw new RefusedError(
         'version-mixed',

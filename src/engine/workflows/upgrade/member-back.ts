@@ -4,7 +4,7 @@ import { type LiveMember, memberOf } from '../../live/member-list.ts';
 import { forgetCommand } from '../steps/command-once.ts';
 import type { UpgradePlan } from './upgrade-plan.ts';
 import type { UpgradeRun } from './upgrade-run.ts';
-import { isWanted } from './version-rules.ts';
+import { isTargetVersion } from './version-rules.ts';
 import type { Presence, ProcessSign } from './watch-presence.ts';
 
 const ASK_MS = 5000;
@@ -76,5 +76,5 @@ export async function waitUntilBack(
 }
 
 function signOfVersion({ version }: LiveMember, plan: UpgradePlan): ProcessSign {
-  return version !== null && isWanted(version, plan) ? 'restarted' : 'same';
+  return version !== null && isTargetVersion(version, plan) ? 'restarted' : 'same';
 }

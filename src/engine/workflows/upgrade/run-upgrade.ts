@@ -8,10 +8,10 @@ import { standingOf } from '../steps/command-once.ts';
 import { restartByHook } from './restart-hook.ts';
 import { waitUntilBack } from './member-back.ts';
 import { restartRecord, type UpgradeEvent } from './upgrade-journal.ts';
-import { settled, STABLE_MS } from './settled.ts';
+import { settled } from './settled.ts';
 import type { UpgradeRun, UpgradeTime } from './upgrade-run.ts';
 import { orderOf, preflight, type UpgradePlan } from './upgrade-plan.ts';
-import { isWanted, judgeWayBack } from './version-rules.ts';
+import { isTargetVersion, judgeWayBack, upgradeRules } from './version-rules.ts';
 import { writeArrives } from './write-arrives.ts';
 
 const ASK_MS = 5000;
@@ -30,7 +30,7 @@ function isRestartOnly({ from, to }: UpgradePlan): boolean {
 /** Whether a member is done: its version says so; for a mere restart, and of one that is down, the journal. */
 export function isUpgraded(plan: UpgradePlan, member: LiveMember, events: readonly UpgradeEvent[]): boolean {
   if (isRestartOnly(plan) || member.version === null) return restartRecord(plan, member.id, events) !== undefined;
-  return isWanted(member.version, plan);
+  return isTargetVersion(member.version, plan);
 }
 
 /**
@@ -165,7 +165,8 @@ async function restart(
   // A run that was killed before it started the command has noted the restart already.
   const isNoted = begun !== undefined && begun === journal.events.findLast(({ member: id }) => id === member.id);
   if (!mayBeDone && !isNoted) journal.add({ event: 'restart', member: member.id });
-  const earlier = mayBeDone ? { agoMs: Date.now() - Date.parse(begun.at), uptimeMs: STABLE_MS[plan.kind] } : null;
+  const { stableMs } = upgradeRules(plan.kind);
+  const earlier = mayBeDone ? { agoMs: Date.now() - Date.parse(begun.at), uptimeMs: stableMs } : null;
   const others = await throughOthers(member, list, run);
   const presence = isRestartOnly(plan) ? await run.watchPresence(member, list, earlier) : null;
   const gap = measureGap(others ?? cluster, run);

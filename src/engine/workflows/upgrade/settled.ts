@@ -1,26 +1,17 @@
 import { RefusedError, UnreachableError } from '../../errors.ts';
-import { JOINS_BY_ITSELF, type LiveCluster } from '../../live/cluster.ts';
+import type { LiveCluster } from '../../live/cluster.ts';
+import { productNamed } from '../../products/index.ts';
 import { type MemberList, memberOf, nameOf, toleranceOf } from '../../live/member-list.ts';
 import type { UpgradePlan } from './upgrade-plan.ts';
 import type { UpgradeEvent } from './upgrade-journal.ts';
 import type { UpgradeRun, UpgradeTime } from './upgrade-run.ts';
+import { upgradeRules } from './version-rules.ts';
 import { commandText } from '../../model/command.ts';
 
 const ASK_MS = 5000;
 const POLL_MS = 300;
 const FIRST_MS = 10_000;
 const RESTART_MS = 60_000;
-/**
- * How long all has to be well before a member is stopped: autopilot of hashicorp/raft and etcd's own measure. Vault
- * calls a node that is gone, or sealed, healthy for 10 s and a little.
- */
-export const STABLE_MS = { etcd: 5000, consul: 10_000, nomad: 10_000, vault: 15_000, native: 1500 };
-
-/**
- * An old server that has handed over meets what the new leader writes, and older releases of Consul and Nomad end on
- * entries that they do not know: it is stopped as soon as the others are well.
- */
-const STOPS_AT_ONCE: ReadonlySet<string> = new Set(['consul', 'nomad']);
 
 /**
  * Waits until nothing stands in the way of stopping a member. `after`: what was done last.
@@ -32,7 +23,8 @@ export async function settled(
   run: UpgradeRun,
   after: 'restart' | 'hand-over' = 'restart',
 ): Promise<MemberList> {
-  const stableMs = after === 'hand-over' && STOPS_AT_ONCE.has(plan.kind) ? 0 : STABLE_MS[plan.kind];
+  const rules = upgradeRules(plan.kind);
+  const stableMs = after === 'hand-over' && rules.stopsAfterHandover ? 0 : rules.stableMs;
   const endsAt = run.nowMs() + run.settleMs;
   let since = run.nowMs();
   let term: number | null = null;
@@ -109,7 +101,7 @@ function troubleIn(list: MemberList, plan: UpgradePlan): string | null {
  * back some time after it has returned: that is waited for.
  */
 function awayIn(list: MemberList, plan: UpgradePlan): string | null {
-  const joinsByItself = JOINS_BY_ITSELF.has(plan.kind);
+  const { joinsByItself } = productNamed(plan.kind).membership;
   const moved = plan.members.find(({ id, role }) => {
     const now = memberOf(list, id)?.role;
     // It had just joined when the plan was made, and has got its vote.

@@ -1,22 +1,16 @@
 import { z } from 'zod';
-import { InspectorError, RefusedError, UsageError } from '../../errors.ts';
+import { InspectorError, UsageError } from '../../errors.ts';
 import type { ClusterKind, LiveCluster } from '../../live/cluster.ts';
 import { clusterChecks } from '../../live/cluster-checks.ts';
 import { compareStates } from '../../live/compare-states.ts';
 import { type LiveMember, type MemberList, nameOf } from '../../live/member-list.ts';
+import type { Obstacle, Preflight } from '../../live/upgrade-rules.ts';
 import type { CheckLine } from '../../model/check-line.ts';
-import { claimOf } from './claim.ts';
-import {
-  compareVersions,
-  judgeStep,
-  minorOf,
-  type Obstacle,
-  tellsRootOnly,
-  versionOf,
-  judgeWayBack,
-  WHOLE_VERSION,
-} from './version-rules.ts';
 import { commandText, helpText } from '../../model/command.ts';
+import { compareVersions, FULL_VERSION, parseVersion } from '../../model/version.ts';
+import { CLUSTER_KINDS } from '../../products/index.ts';
+import { claimOf } from './claim.ts';
+import { judgeStep, judgeWayBack, upgradeRules } from './version-rules.ts';
 
 export const UPGRADE_FORMAT = 'raft-inspector/upgrade/v1';
 
@@ -34,10 +28,10 @@ export const UPGRADE_PLAN = z.object({
   planId: z.uuid(),
   createdAt: z.string(),
   tool: z.string(),
-  kind: z.enum(['native', 'etcd', 'consul', 'nomad', 'vault']),
+  kind: z.enum(CLUSTER_KINDS),
   clusterId: z.string(),
   from: z.string(),
-  to: z.string().regex(WHOLE_VERSION, 'not a version'),
+  to: z.string().regex(FULL_VERSION, 'not a version'),
   /** In the order in which they are restarted; whoever leads then comes last. */
   members: z.array(member).min(1),
   /** Runs once for each member, through `sh -c`; null: people restart them. */
@@ -58,12 +52,6 @@ export const UPGRADE_PLAN = z.object({
 });
 
 export type UpgradePlan = z.output<typeof UPGRADE_PLAN>;
-
-/** What was looked at before an upgrade, and what stands in its way. */
-export interface Preflight {
-  readonly checks: readonly CheckLine[];
-  readonly obstacles: readonly Obstacle[];
-}
 
 /** Followers before the leader, learners first of all: the fewer people notice, the earlier. */
 export function orderOf(list: MemberList): LiveMember[] {
@@ -108,6 +96,7 @@ export async function preflight(
   to: string,
   timeoutMs: number,
 ): Promise<Preflight> {
+  const { checkCluster } = upgradeRules(cluster.kind);
   const checks: CheckLine[] = [];
   const obstacles: Obstacle[] = [];
   const look = (name: string, ok: boolean | null, detail: string, obstacle?: Omit<Obstacle, 'message' | 'canLift'>) => {
@@ -123,31 +112,17 @@ export async function preflight(
   const claim = await claimOf(cluster, timeoutMs);
   if (claim !== null)
     look('others', null, `plan ${claim} is not ended here: go on with it, or upgrade abort it, before this one runs`);
-  const isAuthStep = cluster.kind === 'etcd' && minorOf(from) === '3.4' && minorOf(to) === '3.5';
-  const hidesState = tellsRootOnly(cluster.kind, to);
-  // A cluster without a leader cannot say, and is refused anyway.
-  const isAsked = (isAuthStep || hidesState) && list.leader !== null;
-  const hasAuth = isAsked ? await cluster.hasUsers?.({ timeoutMs }) : undefined;
-  if (hasAuth !== undefined && isAuthStep)
-    look('auth', !hasAuth, hasAuth ? 'authentication is on' : 'authentication is off', {
-      rule: 'auth-on',
-      hint:
-        'From 3.4 to 3.5 the entries for users changed, and old members read new ones wrongly. ' +
-        'Switch it off for the upgrade: etcdctl auth disable',
-    });
-  else if (hasAuth === true && !(await isRoot(cluster, timeoutMs)))
-    look('user', false, `etcd ${to} tells only users with the root role how its members stand`, {
-      rule: 'root-needed',
-      hint: 'Or the upgrade would not see the first member come back. Use such a user: ETCDCTL_USER=<name>:<password>',
-    });
-  return { checks, obstacles };
+  // A cluster without a leader cannot answer, and is refused anyway.
+  if (checkCluster === null || list.leader === null) return { checks, obstacles };
+  const more = await checkCluster(cluster, { from, to }, timeoutMs);
+  return { checks: [...checks, ...more.checks], obstacles: [...obstacles, ...more.obstacles] };
 }
 
 /** The newest version that any member works as; null unless all of them tell. */
 async function newestInUse(cluster: LiveCluster, list: MemberList, timeoutMs: number): Promise<string | null> {
   const levels = (await cluster.features?.({ timeoutMs })) ?? [];
   const versions = levels.flatMap((level) => level.versions);
-  if (levels.length < list.members.length || versions.some((version) => versionOf(version) === null)) return null;
+  if (levels.length < list.members.length || versions.some((version) => parseVersion(version) === null)) return null;
   return versions.toSorted(compareVersions).at(-1) ?? null;
 }
 
@@ -172,17 +147,6 @@ export async function compareData(cluster: LiveCluster, list: MemberList, timeou
     checks: [{ name: 'state', ok: verdict === 'unknown' ? null : verdict === 'equal', detail }],
     obstacles: verdict === 'apart' ? [{ rule: 'state-differs', message: `state ${detail}`, hint, canLift: true }] : [],
   };
-}
-
-/** Hashes of the data are for the same users only, in every release. */
-async function isRoot(cluster: LiveCluster, timeoutMs: number): Promise<boolean> {
-  try {
-    await cluster.stateHashes?.(null, { timeoutMs });
-    return true;
-  } catch (error) {
-    if (error instanceof RefusedError && error.rule === 'not-authorized') return false;
-    throw error;
-  }
 }
 
 function wordsOf({ members }: MemberList, from: string, to: string): string {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { waitForMember } from '../../../../src/engine/live/caught-up.ts';
+import { waitForMember } from '../../../../src/engine/workflows/membership/wait-for-member.ts';
 import { openEtcdCluster } from '../../../../src/engine/products/etcd/live/etcd-cluster.ts';
 import { isTurnedAway } from '../../../../src/engine/products/etcd/live/knock.ts';
 import { joinSettings } from '../../../../src/engine/workflows/membership/join-settings.ts';

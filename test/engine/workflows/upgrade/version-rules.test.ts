@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
-import { compareVersions, judgeStep, judgeWayBack } from '../../../../src/engine/workflows/upgrade/version-rules.ts';
+import { compareVersions } from '../../../../src/engine/model/version.ts';
+import { judgeStep, judgeWayBack } from '../../../../src/engine/workflows/upgrade/version-rules.ts';
 
 const rules = (...step: Parameters<typeof judgeStep>): string[] => judgeStep(...step).map(({ rule }) => rule);
 

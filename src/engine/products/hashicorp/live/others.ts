@@ -2,8 +2,7 @@ import { z } from 'zod';
 import type { OthersQuestion, OtherVoter, VoterAnswer } from '../../../model/other-voters.ts';
 import { openApi } from './open-api.ts';
 import { alike, type HashicorpKind, PRODUCTS } from './products.ts';
-import type { OthersAccess } from '../../../live/others/access.ts';
-import { knock } from '../../../live/others/hear.ts';
+import { type OthersAccess, probeRaftPort } from '../../../live/others/access.ts';
 import { stoppableLookup } from '../../../live/others/lookup.ts';
 
 /** A server in the leader's health report. Consul and Nomad send `voter` and `serfstatus`, Vault sends `status`. */
@@ -43,41 +42,32 @@ interface View {
  * API, at the endpoints that the operator named.
  */
 export async function askHashicorpVoters(
-  { voters, product, timeoutMs }: OthersQuestion,
+  kind: HashicorpKind,
+  { voters, timeoutMs }: OthersQuestion,
   access: OthersAccess,
   signal: AbortSignal,
 ): Promise<VoterAnswer[]> {
   const [views, ports] = await Promise.all([
-    isKind(product) ? readViews(product, access, timeoutMs, signal) : [],
-    Promise.all(voters.map((voter) => openPort(voter, signal))),
+    readViews(kind, access, timeoutMs, signal),
+    Promise.all(voters.map((voter) => probeRaftPort(voter, signal))),
   ]);
-  return voters.map(({ id, addresses }, at): VoterAnswer => {
-    const port = ports[at] ?? null;
+  return ports.map((port, at): VoterAnswer => {
+    const { id } = port;
+    const addresses = voters[at]?.addresses ?? [];
     // Two Vault clusters may use the same node ids, so an id alone proves nothing.
     const view = views.find(({ servers }) =>
       servers.some(
         (server) =>
           server.id === id &&
           server.isAlive &&
-          (server.address === null ? port !== null : addresses.includes(server.address) || UUID.test(id)),
+          (server.address === null ? port.life !== 'silent' : addresses.includes(server.address) || UUID.test(id)),
       ),
     );
-    if (view !== undefined) return { id, life: 'lives', address: view.url, detail: '', voters: votersIn(view) };
-    if (port === null) return { id, life: 'silent', address: null, detail: '' };
-    return { id, life: 'unidentified', address: port, detail: 'and its Raft port does not say of which cluster' };
+    return view === undefined ? port : { id, life: 'lives', address: view.url, detail: '', voters: votersIn(view) };
   });
 }
 
 const UUID = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
-
-function isKind(product: string | null): product is HashicorpKind {
-  return product !== null && Object.hasOwn(PRODUCTS, product);
-}
-
-async function openPort({ addresses }: OtherVoter, signal: AbortSignal): Promise<string | null> {
-  const open = await Promise.all(addresses.map((address) => knock(address, signal)));
-  return addresses.find((_, at) => open[at]) ?? null;
-}
 
 async function readViews(
   kind: HashicorpKind,

@@ -8,18 +8,11 @@ import { catalogue } from '../scenarios/index.ts';
 import { AWAY_MS } from '../scenarios/stops.ts';
 import { keepsKeys, STAGING_PREFIX } from './staging-keys.ts';
 import { commandText } from '../../../model/command.ts';
+import { productNamed } from '../../../products/index.ts';
 
 /** Fewer could not lose one and go on. */
 const LEAST_VOTERS = 3;
 const ASK_MS = 5000;
-/** How long a member takes from its start command until it has caught up, by experience. */
-const BACK_MS: Readonly<Record<ClusterKind, number>> = {
-  native: 3000,
-  etcd: 5000,
-  consul: 12_000,
-  nomad: 12_000,
-  vault: 12_000,
-};
 
 /** One step of a drill on a running cluster. */
 export interface StagingStep {
@@ -95,7 +88,9 @@ export function planStaging(
     order,
     prefix,
     rate: load.rate,
-    seconds: Math.round((load.warmupMs + steps.length * (AWAY_MS + BACK_MS[kind]) + 5000) / 1000),
+    seconds: Math.round(
+      (load.warmupMs + steps.length * (AWAY_MS + productNamed(kind).membership.rejoinMs) + 5000) / 1000,
+    ),
   };
 }
 

@@ -1,5 +1,6 @@
 import { InspectorError, RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
-import { type ClusterKind, JOINS_BY_ITSELF, type LiveCluster } from '../../../live/cluster.ts';
+import type { ClusterKind, LiveCluster } from '../../../live/cluster.ts';
+import { productNamed } from '../../../products/index.ts';
 import { memberOf, type MemberList, nameOf } from '../../../live/member-list.ts';
 import { releaseCluster } from '../../upgrade/claim.ts';
 import { hookLine, type StagingJournal } from './staging-journal.ts';
@@ -83,7 +84,8 @@ export async function untilWell(cluster: LiveCluster, timeoutMs = WELL_MS): Prom
       const list = await cluster.memberList({ timeoutMs: ASK_MS });
       const isWell = list.leader !== null && list.members.every(({ healthy }) => healthy);
       if (isWell) votesBy = Math.min(votesBy, performance.now() + VOTE_MS);
-      const areWaiting = JOINS_BY_ITSELF.has(cluster.kind) && list.members.some(({ role }) => role === 'learner');
+      const areWaiting =
+        productNamed(cluster.kind).membership.joinsByItself && list.members.some(({ role }) => role === 'learner');
       if ((isWell && (!areWaiting || performance.now() > votesBy)) || performance.now() > endsAt) return list;
     } catch (error) {
       if (!(error instanceof UnreachableError) || performance.now() > endsAt) throw error;

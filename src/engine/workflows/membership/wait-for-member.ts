@@ -1,8 +1,9 @@
-import type { LogIndex, MemberId } from '../raft/core/types.ts';
-import { RefusedError, UnreachableError } from '../errors.ts';
-import { JOINS_BY_ITSELF, type LiveCluster } from './cluster.ts';
-import { type LiveMember, memberNamed, nameOf, type MemberList } from './member-list.ts';
-import { commandText } from '../model/command.ts';
+import type { LogIndex, MemberId } from '../../raft/core/types.ts';
+import { RefusedError, UnreachableError } from '../../errors.ts';
+import { productNamed } from '../../products/index.ts';
+import type { LiveCluster } from '../../live/cluster.ts';
+import { type LiveMember, memberNamed, nameOf, type MemberList } from '../../live/member-list.ts';
+import { commandText } from '../../model/command.ts';
 
 interface WaitOptions {
   readonly timeoutMs: number;
@@ -26,6 +27,7 @@ export async function waitForMember(
   id: MemberId,
   options: WaitOptions,
 ): Promise<{ list: MemberList; member: LiveMember; waitedMs: number }> {
+  const { joinsByItself } = productNamed(cluster.kind).membership;
   const startedAt = options.nowMs();
   let mark: LogIndex | null = null;
   let seen = 'no member of the cluster answered';
@@ -38,7 +40,7 @@ export async function waitForMember(
       // An etcd member tells its name when it starts, so until then no name leads to it.
       const isNameless = list.members.some(({ hasStarted }) => hasStarted === false);
       seen = isNameless ? 'it has not started yet' : 'it has not joined';
-      if (!JOINS_BY_ITSELF.has(cluster.kind) && !isNameless)
+      if (!joinsByItself && !isNameless)
         throw new RefusedError(
           'unknown-member',
           `${id} is not a member of this cluster`,
@@ -47,7 +49,7 @@ export async function waitForMember(
     }
     if (list !== null && member !== undefined) {
       if (list.leader !== null) mark ??= list.commitIndex;
-      const hasVote = member.role === 'voter' || !JOINS_BY_ITSELF.has(cluster.kind);
+      const hasVote = member.role === 'voter' || !joinsByItself;
       if (mark !== null && member.healthy && member.matchIndex !== null && member.matchIndex >= mark && hasVote)
         return { list, member, waitedMs: Math.round(options.nowMs() - startedAt) };
       seen = describe(list, member, mark);
