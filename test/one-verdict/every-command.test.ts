@@ -11,7 +11,8 @@ import { RefusedError } from '../../src/engine/errors.ts';
 import { parsePlan } from '../../src/engine/workflows/recover/plan/plan-file.ts';
 import { applyPlan } from '../../src/engine/workflows/recover/apply/apply.ts';
 import { OFFLINE_WORLD } from '../../src/engine/workflows/recover/apply/world.ts';
-import { assess, type Assessment } from '../../src/engine/model/assessment.ts';
+import { type Assessment } from '../../src/engine/model/assessment.ts';
+import { assessMember } from '../../src/engine/workflows/inspect/verdict.ts';
 import type { Evidence } from '../../src/engine/model/evidence.ts';
 import type { Finding } from '../../src/engine/model/finding.ts';
 import type { MemberReport } from '../../src/engine/model/member-report.ts';
@@ -43,7 +44,7 @@ async function judge(places: string[]): Promise<Map<string, Judged>> {
   return new Map(
     members.map((report) => {
       const findings = (answer?.findings ?? []).filter((finding) => finding.member === report.label);
-      return [report.label, { report, findings, assessment: assess(report, findings) }];
+      return [report.label, { report, findings, assessment: assessMember(report, findings) }];
     }),
   );
 }
@@ -110,7 +111,7 @@ describe('one verdict on a disk', function () {
         for (const file of files) {
           const { report, findings } = JSON.parse(fs.readFileSync(file, 'utf8')) as Evidence;
           const known = judged.get(report.label) as Judged;
-          assert.deepEqual(assess(report, findings), known.assessment, report.label);
+          assert.deepEqual(assessMember(report, findings), known.assessment, report.label);
         }
       });
 

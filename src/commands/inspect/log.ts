@@ -10,17 +10,12 @@ import type { Style } from '../../cli/render/style.ts';
 import { type LogSelection, rangeOf, selectRecords } from '../../engine/workflows/inspect/log-rows.ts';
 import { UsageError } from '../../engine/errors.ts';
 import type { EntryDecoder, MemberReading } from '../../engine/model/reading.ts';
+import { storeNamed } from '../../engine/products/index.ts';
 import { decoderFor } from '../../engine/workflows/inspect/decoders.ts';
 import { respell } from '../../cli/respell.ts';
 import { encryptionFlags } from '../../cli/encryption-flags.ts';
 
 const counter = { min: 0 };
-const STORE_WORDS = {
-  etcd: 'etcd WAL',
-  'raft-boltdb': 'raft-boltdb',
-  'raft-wal': 'raft-wal',
-  native: 'native',
-} as const;
 
 export default class InspectLog extends BaseCommand<{ label: string; entries: Iterable<LogRow> }> {
   static override summary = 'Show the entries of a log, decoded';
@@ -150,6 +145,6 @@ function headOf(
     style,
     lost > 0 ? 'DAMAGED' : 'LOG',
     lost > 0 ? `${lost} of ${total} entries` : `${total} entries`,
-    `${STORE_WORDS[report.store]}  ${shown}  ${hidden}`,
+    `${storeNamed(report.store).reading.logTitle}  ${shown}  ${hidden}`,
   );
 }

@@ -1,6 +1,6 @@
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { READERS } from '../../engine/products/readers.ts';
+import { STORES } from '../../engine/products/index.ts';
 
 interface Stores {
   stores: { store: string; title: string; looksFor: string[] }[];
@@ -14,7 +14,11 @@ export default class InspectStores extends BaseCommand<Stores> {
 
   protected async execute(): Promise<Answer<Stores>> {
     await this.parse(InspectStores);
-    const stores = READERS.map(({ store, title, looksFor }) => ({ store, title, looksFor }));
+    const stores = STORES.map(({ name, reading }) => ({
+      store: name,
+      title: reading.title,
+      looksFor: [...reading.looksFor],
+    }));
     return {
       data: { stores },
       findings: [],

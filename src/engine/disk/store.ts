@@ -1,3 +1,29 @@
+import type { FindingEffects } from '../model/assessment.ts';
+import type { MemberReport } from '../model/member-report.ts';
+import type { EntryDecoder, StoreReader } from '../model/reading.ts';
+
+/** How the data directory of a member is recognised, read and judged. */
+export interface StoreReading {
+  /** The products, versions and files that can be read, for `inspect stores`. */
+  readonly title: string;
+  /** The name of the log format, for the last line of `inspect log`. */
+  readonly logTitle: string;
+  /** The files by which the reader recognises a directory, for `inspect stores`. */
+  readonly looksFor: readonly string[];
+  /** Paths of the database file that a server opens first, the most likely one first. */
+  readonly mainFiles: readonly RegExp[];
+  readonly findingEffects: FindingEffects;
+  loadReader(): Promise<StoreReader>;
+  loadDecoders(): Promise<EntryDecoders>;
+}
+
+export interface EntryDecoders {
+  /** The decoders that `--decode` accepts by name. */
+  readonly byName: Readonly<Record<string, EntryDecoder>>;
+  /** The decoder to use without `--decode`. */
+  forMember(member: Pick<MemberReport, 'software' | 'machine'>): EntryDecoder;
+}
+
 /** The facts in which stores differ, for the code that compares and judges members. */
 export interface StoreTraits {
   /** The state machine numbers its changes with revisions, which clients see. */

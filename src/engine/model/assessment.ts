@@ -1,9 +1,5 @@
 import { comparePositions, type LogPosition } from '../raft/core/types.ts';
 import type { Finding } from './finding.ts';
-import { COMMON_MEANINGS } from './meanings/common.ts';
-import { ETCD_MEANINGS } from '../products/etcd/disk/meanings.ts';
-import { HASHICORP_MEANINGS } from '../products/hashicorp/disk/meanings.ts';
-import type { Meaning, Meanings } from './meanings/meaning.ts';
 import type { MemberReport } from './member-report.ts';
 
 /**
@@ -32,29 +28,51 @@ export interface Assessment {
   end: LogPosition | null;
 }
 
-const MEANINGS: Meanings = { ...COMMON_MEANINGS, ...ETCD_MEANINGS, ...HASHICORP_MEANINGS };
+/** What a finding implies for the member, beyond its message. */
+interface FindingEffect {
+  /** The server does not start on this data, or has lost some of it. */
+  isNotWhole?: true;
+  /** The member may lack entries that it acknowledged, so the proof ignores it. Completes "it does not count: ". */
+  whyNotCounted?: string;
+  /** The state machine's content cannot be read in full, and can only be rebuilt from the log. */
+  isStateLost?: true;
+  /** The finding's `fix` says what is left to do when this is the last member and it cannot be the source. */
+  namesWayOut?: true;
+}
+
+/** By rule. A finding of severity `info` has no effect, and any error means that the member is not whole. */
+export type FindingEffects = Readonly<Record<string, FindingEffect>>;
+
+type JudgedFinding = Finding & FindingEffect;
+
+const COMMON_EFFECTS: FindingEffects = {
+  'state-damaged': { isNotWhole: true },
+  'term-behind-log': {
+    whyNotCounted: 'its term and vote are older than its log: its parts are from different moments',
+  },
+};
 
 /** Judges a disk by its report and the findings of its reader: the same for a directory and for an evidence file. */
-export function assess(report: MemberReport, findings: readonly Finding[]): Assessment {
+export function assess(report: MemberReport, reported: readonly Finding[], storeEffects: FindingEffects): Assessment {
+  const effects = { ...COMMON_EFFECTS, ...storeEffects };
+  const findings = reported
+    .filter(({ severity }) => severity !== 'info')
+    .map((finding): JudgedFinding => ({ ...finding, ...effects[finding.rule] }));
   const end = endOf(report);
   const { whyNotWhole, whatHelps } = reasonNotWhole(report, findings);
   const missing = uncounted(report, findings, end);
   const judged = missing === null ? standingOf(report, end) : { standing: 'missing' as const, whyNotCounted: missing };
-  const isStateLost = findings.some((finding) => meaningOf(finding).isStateLost === true);
-  const last = findings.find((finding) => finding.severity === 'error' && meaningOf(finding).namesWayOut === true);
+  const isStateLost = findings.some((finding) => finding.isStateLost === true);
+  const last = findings.find((finding) => finding.severity === 'error' && finding.namesWayOut === true);
   const wayOut = report.startable.ok ? null : (last?.fix ?? null);
   return { isWhole: whyNotWhole === null, whyNotWhole, whatHelps, wayOut, isStateLost, end, ...judged };
 }
 
-function meaningOf({ rule, severity }: Finding): Meaning {
-  return severity === 'info' ? {} : (MEANINGS[rule] ?? {});
-}
-
 function reasonNotWhole(
   report: MemberReport,
-  findings: readonly Finding[],
+  findings: readonly JudgedFinding[],
 ): Pick<Assessment, 'whyNotWhole' | 'whatHelps'> {
-  const fault = findings.find((finding) => finding.severity === 'error' || meaningOf(finding).isNotWhole === true);
+  const fault = findings.find((finding) => finding.severity === 'error' || finding.isNotWhole === true);
   const because = (whyNotWhole: string | null): Pick<Assessment, 'whyNotWhole' | 'whatHelps'> => ({
     whyNotWhole,
     whatHelps: whyNotWhole === null ? '' : (fault?.fix ?? ''),
@@ -73,14 +91,14 @@ function whyNoStart({ serverSays, startable }: MemberReport, fault: Finding | un
 }
 
 /** Why what it acknowledged last may not be on it. */
-function uncounted(report: MemberReport, findings: readonly Finding[], end: LogPosition | null): string | null {
+function uncounted(report: MemberReport, findings: readonly JudgedFinding[], end: LogPosition | null): string | null {
   if (report.running) return 'it is running, so its files change while they are read';
   if (report.health === 'unreadable') return `it is ${report.health}`;
   // Behind damage the descriptors tell where the log ended: what cannot be read there was not cut off.
   const last = (end ?? report.lastEntry).index;
   if (report.commitFloor > last)
     return `it knows ${report.commitFloor} committed, but its log ends at ${last}: it lost its tail`;
-  return findings.flatMap((finding) => meaningOf(finding).uncounted ?? [])[0] ?? null;
+  return findings.flatMap((finding) => finding.whyNotCounted ?? [])[0] ?? null;
 }
 
 function standingOf(report: MemberReport, end: LogPosition | null): Pick<Assessment, 'standing' | 'whyNotCounted'> {

@@ -1,6 +1,7 @@
 import type { LogIndex, LogPosition, MemberId, Term } from '../raft/core/types.ts';
 
-export type StoreName = 'etcd' | 'raft-boltdb' | 'raft-wal' | 'native';
+/** The name of a store in the registry of products. */
+export type StoreName = string;
 export type Health = 'ok' | 'torn-tail' | 'damaged' | 'unreadable' | 'encrypted';
 
 export interface HardState {

@@ -84,13 +84,9 @@ export interface ReadOptions {
   keys?: Keyring;
 }
 
-/** One on-disk format. A new store is a folder with one of these and a line in the registry. */
+/** Reads the data directories of one store. */
 export interface StoreReader {
   store: MemberReport['store'];
-  /** For people: what it reads, e.g. `etcd 3.3 to 3.6: WAL, .snap, db (bbolt)`. */
-  title: string;
-  /** Names and shapes that `detect` looks for, for `inspect stores`. */
-  looksFor: string[];
   /**
    * True when the directory (or file) is this store's. Looks at names and magic numbers only; never throws on bad
    * content.

@@ -1,4 +1,5 @@
 import { UnknownStoreError, UsageError } from '../errors.ts';
+import type { ReadOptions, StoreReader } from '../model/reading.ts';
 import { embedded } from './embedded/index.ts';
 import { etcd } from './etcd/index.ts';
 import { hashicorp } from './hashicorp/index.ts';
@@ -37,4 +38,29 @@ export function productNamed(name: string): Product {
 /** The product that runs on a data directory, or null if this tool cannot connect to it. */
 export function findProduct({ store, product }: { store: string; product: string | null }): Product | null {
   return PRODUCTS.find(({ name }) => name === store) ?? PRODUCTS.find(({ name }) => name === product) ?? null;
+}
+
+export interface Readers {
+  /** The reader of the first store that recognises `path`, or null. */
+  readonly detectReader: (path: string, options?: ReadOptions) => StoreReader | null;
+  /** The same for a path that must hold Raft data. @throws {UnknownStoreError} When it does not. */
+  readonly readerFor: (path: string, shown: string, options?: ReadOptions) => StoreReader;
+}
+
+/** Loads the readers of all stores. Detecting and reading are synchronous after that. */
+export async function loadReaders(): Promise<Readers> {
+  const readers = await Promise.all(STORES.map(({ reading }) => reading.loadReader()));
+  const detectReader: Readers['detectReader'] = (path, options = {}) =>
+    readers.find((reader) => reader.detect(path, options)) ?? null;
+  return {
+    detectReader,
+    readerFor(path, shown, options) {
+      const reader = detectReader(path, options);
+      if (reader !== null) return reader;
+      throw new UnknownStoreError(
+        `${shown} holds no Raft data`,
+        'Name the data directory, the Raft directory in it, or one store file: inspect stores lists the known formats',
+      );
+    },
+  };
 }

@@ -1,4 +1,4 @@
-import type { StoreTraits } from '../disk/store.ts';
+import type { StoreReading, StoreTraits } from '../disk/store.ts';
 import type { ClientConventions } from '../live/client-conventions.ts';
 import type { ClusterKind, LiveCluster } from '../live/cluster.ts';
 import type { Connection } from '../live/connection.ts';
@@ -15,6 +15,7 @@ import type { StoreName } from '../model/member-report.ts';
 export interface Store {
   readonly name: StoreName;
   readonly traits: StoreTraits;
+  readonly reading: StoreReading;
 }
 
 /** A program that runs a Raft cluster. */

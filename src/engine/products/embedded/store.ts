@@ -1,4 +1,4 @@
-import type { StoreTraits } from '../../disk/store.ts';
+import type { StoreReading, StoreTraits } from '../../disk/store.ts';
 
 export const traits: StoreTraits = {
   hasRevisions: false,
@@ -11,4 +11,18 @@ export const traits: StoreTraits = {
   hasExactSnapshotMembers: true,
   canChangeAddresses: false,
   lastResort: 'snapshot-file',
+};
+
+export const reading: StoreReading = {
+  title: 'raft-inspector members: raft/ and state/ (LMDB environments), snapshots/',
+  logTitle: 'native',
+  looksFor: [
+    'raft/data.mdb with our format record',
+    'snapshots/ and state/ beside it',
+    'data.mdb of a raft/ directory alone',
+  ],
+  mainFiles: [/^raft\/data\.mdb$/],
+  findingEffects: {},
+  loadReader: async () => (await import('./disk/reader.ts')).nativeReader,
+  loadDecoders: async () => (await import('./disk/kv-commands.ts')).nativeDecoders,
 };

@@ -4,11 +4,12 @@ import { membership } from './membership.ts';
 import { upgrade } from './upgrade.ts';
 import { health } from './health.ts';
 import { host } from './host.ts';
-import { traits } from './store.ts';
+import { reading, traits } from './store.ts';
 
 const store: Store = {
   name: 'etcd',
   traits,
+  reading,
 };
 
 const product: Product = {

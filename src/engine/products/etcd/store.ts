@@ -1,4 +1,4 @@
-import type { StoreTraits } from '../../disk/store.ts';
+import type { StoreReading, StoreTraits } from '../../disk/store.ts';
 
 export const traits: StoreTraits = {
   hasRevisions: true,
@@ -11,4 +11,22 @@ export const traits: StoreTraits = {
   hasExactSnapshotMembers: false,
   canChangeAddresses: false,
   lastResort: 'state-file',
+};
+
+export const reading: StoreReading = {
+  title: 'etcd 3.3 to 3.6: write-ahead log, .snap files, db (bbolt)',
+  logTitle: 'etcd WAL',
+  looksFor: ['member/wal/*.wal', 'member/snap/db', 'wal/*.wal beside data/member/snap', '<seq>-<index>.wal', 'db'],
+  mainFiles: [/(?:^|\/)snap\/db$/],
+  findingEffects: {
+    'wal-end-missing': { whyNotCounted: 'its newest log segment is full, and the next one is missing' },
+    'db-page-bad': { isStateLost: true },
+    'db-unreadable': { isStateLost: true },
+    'wal-repaired': { whyNotCounted: 'etcd cut intact entries off its log' },
+  },
+  loadReader: async () => (await import('./disk/reader.ts')).etcdReader,
+  async loadDecoders() {
+    const { decodeEtcdEntry } = await import('./disk/requests.ts');
+    return { byName: { etcd: decodeEtcdEntry }, forMember: () => decodeEtcdEntry };
+  },
 };

@@ -4,13 +4,14 @@ import { membership } from './membership.ts';
 import { upgrade } from './upgrade.ts';
 import { healthRules } from './health.ts';
 import { host } from './host.ts';
-import { traits } from './store.ts';
+import { boltdbReading, traits, walReading } from './store.ts';
 import type { HashicorpKind } from './live/products.ts';
 
-function store(name: 'raft-boltdb' | 'raft-wal'): Store {
+function store(name: 'raft-boltdb' | 'raft-wal', reading: Store['reading']): Store {
   return {
     name,
     traits,
+    reading,
   };
 }
 
@@ -28,7 +29,7 @@ function product(name: HashicorpKind, title: string): Product {
 
 export const hashicorp: ProductFamily = {
   // raft-boltdb comes first, because a server that has both stores uses raft.db.
-  stores: [store('raft-boltdb'), store('raft-wal')],
+  stores: [store('raft-boltdb', boltdbReading), store('raft-wal', walReading)],
   products: [product('consul', 'Consul'), product('nomad', 'Nomad'), product('vault', 'Vault')],
   host,
 };

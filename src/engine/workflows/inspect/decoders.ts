@@ -1,8 +1,8 @@
-import { isBuiltIn } from '../../raft/native/machine-names.ts';
 import { spawnSync } from 'node:child_process';
 import { UsageError } from '../../errors.ts';
 import type { MemberReport } from '../../model/member-report.ts';
 import type { DecodedEntry, EntryDecoder, LogEntry } from '../../model/reading.ts';
+import { STORES, storeNamed } from '../../products/index.ts';
 
 type Decodable = Pick<MemberReport, 'store' | 'software' | 'machine' | 'encryption'>;
 
@@ -16,10 +16,9 @@ const FIELD_CHARS = 4096;
  * valueBytes?, detail?}`. It has five seconds and 64 KB; what goes wrong makes the entry undecodable, with the reason.
  * @throws {UsageError} When the command is empty.
  */
-export function commandDecoder(command: string): EntryDecoder {
+export function commandDecoder(command: string, hint = 'Name a program'): EntryDecoder {
   const [program, ...args] = command.trim().split(/\s+/);
-  if (program === undefined || program === '')
-    throw new UsageError('--decode needs a name or a command', 'Built in: etcd, consul, sider, kv');
+  if (program === undefined || program === '') throw new UsageError('--decode needs a name or a command', hint);
   return (entry) => {
     const env = {
       ...process.env,
@@ -36,7 +35,7 @@ export function commandDecoder(command: string): EntryDecoder {
       killSignal: 'SIGKILL',
     });
     if ((done.error as NodeJS.ErrnoException | undefined)?.code === 'ENOENT')
-      throw new UsageError(`--decode: there is no program called ${program}`, 'Built in: etcd, consul, sider, kv');
+      throw new UsageError(`--decode: there is no program called ${program}`, hint);
     if (done.status !== 0)
       return undecoded(entry, done.error ? 'the decoder was stopped' : `the decoder ended with ${done.status}`);
     return answered(entry, done.stdout.toString('utf8'));
@@ -69,7 +68,10 @@ function undecoded(entry: LogEntry, detail: string): DecodedEntry {
  * @throws {UsageError} When the name is neither built in nor a program.
  */
 export async function decoderFor(report: Decodable, asked?: string): Promise<EntryDecoder> {
-  const decode = await decoderOfContent(report, asked);
+  const decode =
+    asked === undefined
+      ? (await storeNamed(report.store).reading.loadDecoders()).forMember(report)
+      : await namedDecoder(asked);
   if (report.encryption === undefined) return decode;
   return (entry) =>
     entry.lockedBy === undefined
@@ -77,28 +79,8 @@ export async function decoderFor(report: Decodable, asked?: string): Promise<Ent
       : { op: 'encrypted', key: null, valueBytes: null, detail: `key ${entry.lockedBy}` };
 }
 
-async function decoderOfContent(report: Decodable, asked: string | undefined): Promise<EntryDecoder> {
-  const name =
-    asked ??
-    (report.store === 'etcd'
-      ? 'etcd'
-      : report.store === 'native'
-        ? (report.machine ?? 'kv')
-        : (report.software?.name.toLowerCase() ?? ''));
-  if (name === 'etcd') return (await import('../../products/etcd/disk/requests.ts')).decodeEtcdEntry;
-  if (name === 'kv' || (report.store === 'native' && asked === undefined)) {
-    const native = await import('../../products/embedded/disk/kv-commands.ts');
-    if (name === 'kv') return native.decodeNativeEntry;
-    return isBuiltIn(name) ? native.decodeJsonEntry : native.decodeOtherEntry;
-  }
-  const commands = await import('../../products/hashicorp/disk/commands.ts');
-  const known: Record<string, EntryDecoder> = {
-    consul: commands.decodeConsulEntry,
-    nomad: commands.decodeNomadEntry,
-    sider: commands.decodeSiderEntry,
-    vault: commands.decodeVaultEntry,
-  };
-  const builtIn = Object.hasOwn(known, name) ? known[name] : undefined;
-  if (builtIn !== undefined) return builtIn;
-  return asked === undefined ? commands.decodeRaftEntry : commandDecoder(asked);
+async function namedDecoder(name: string): Promise<EntryDecoder> {
+  const all = await Promise.all(STORES.map(({ reading }) => reading.loadDecoders()));
+  const builtIn = new Map(all.flatMap(({ byName }) => Object.entries(byName)));
+  return builtIn.get(name) ?? commandDecoder(name, `Built in: ${[...builtIn.keys()].join(', ')}`);
 }

@@ -1,6 +1,7 @@
 import type { LogIndex, Term } from '../../raft/core/types.ts';
 import { UsageError } from '../../errors.ts';
 import type { MemberReading, EntryRange, LogRecord } from '../../model/reading.ts';
+import { storeNamed } from '../../products/index.ts';
 
 /** Which records of a log are wanted. */
 export interface LogSelection {
@@ -44,15 +45,15 @@ export function rangeOf(selection: LogSelection, reading: MemberReading): EntryR
  */
 export function* selectRecords(reading: MemberReading, selection: LogSelection): Generator<LogRecord> {
   const range = rangeOf(selection, reading);
+  const { hasEntriesInFileOrder } = storeNamed(reading.report.store).traits;
   let held: LogRecord | null = null;
   for (const record of reading.records(range)) {
     if (selection.atByte !== undefined) {
       if (record.byteOffset > selection.atByte) {
-        // Pages of our own store lie in any order; elsewhere what follows lies behind.
-        if (held !== null && reading.report.store !== 'native') break;
+        if (held !== null && hasEntriesInFileOrder) break;
         continue;
       }
-      if (held !== null && reading.report.store === 'native' && record.byteOffset < held.byteOffset) continue;
+      if (held !== null && !hasEntriesInFileOrder && record.byteOffset < held.byteOffset) continue;
       held = record.type === 'entry' ? { ...record, data: Uint8Array.from(record.data) } : record;
       continue;
     }

@@ -2,6 +2,7 @@ import type { LogIndex, Term } from '../../raft/core/types.ts';
 import { firstComparedIndex } from '../../model/comparison-rules.ts';
 import type { MemberReport, TermRun } from '../../model/member-report.ts';
 import type { ConfigurationChange, MemberReading } from '../../model/reading.ts';
+import { storeNamed } from '../../products/index.ts';
 import { readableSpans, type Span } from './coverage.ts';
 
 /** One member's log as bands of terms, with what happened along it. */
@@ -190,7 +191,7 @@ function electionsIn(lanes: readonly Lane[], sources: readonly TimelineSource[])
   const starts = new Map<Term, Election>();
   for (const lane of lanes) {
     const reading = sources.find((source) => source.label === lane.label)?.reading;
-    const timed = reading !== undefined && reading.report.store !== 'etcd';
+    const timed = reading !== undefined && storeNamed(reading.report.store).traits.hasEntryTimes;
     for (const run of lane.runs) {
       const known = starts.get(run.term);
       if (known !== undefined && (known.index < run.first || (known.index === run.first && known.at !== null)))

@@ -1,6 +1,12 @@
-import { assess } from '../../model/assessment.ts';
+import { assess, type Assessment } from '../../model/assessment.ts';
 import type { Finding } from '../../model/finding.ts';
 import type { MemberReport } from '../../model/member-report.ts';
+import { storeNamed } from '../../products/index.ts';
+
+/** Judges a member by the rules of its store. All commands use this, so that they agree with each other. */
+export function assessMember(report: MemberReport, findings: readonly Finding[]): Assessment {
+  return assess(report, findings, storeNamed(report.store).reading.findingEffects);
+}
 
 /**
  * What is wrong with a disk, null when nothing is: the one judgement, as every looking command gives it. A lone log or
@@ -11,10 +17,10 @@ export function faultOf(report: MemberReport, findings: readonly Finding[]): str
   const isSound = ['ok', 'torn-tail', 'encrypted'].includes(report.health);
   if (isSound && report.serverStarts !== false && findings.every((finding) => finding.severity !== 'error'))
     return null;
-  return assess({ ...report, startable: { ok: true } }, findings).whyNotWhole;
+  return assessMember({ ...report, startable: { ok: true } }, findings).whyNotWhole;
 }
 
 /** Whether the file with the state is missing or damaged, even if the server can build it again. */
 export function isStateDamaged({ report, findings }: { report: MemberReport; findings: readonly Finding[] }): boolean {
-  return assess(report, findings).isStateLost || findings.some(({ rule }) => rule === 'state-damaged');
+  return assessMember(report, findings).isStateLost || findings.some(({ rule }) => rule === 'state-damaged');
 }

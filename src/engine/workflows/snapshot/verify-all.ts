@@ -1,6 +1,6 @@
 import path from 'node:path';
 import { InspectorError } from '../../errors.ts';
-import { assess } from '../../model/assessment.ts';
+import { assessMember } from '../inspect/verdict.ts';
 import { finding, type Finding } from '../../model/finding.ts';
 import type { MemberReading } from '../../model/reading.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
@@ -82,7 +82,7 @@ function place(reports: SnapshotFileReport[], target: string, findings: Finding[
 
 /** Sound snapshots are not a sound member: who names a whole data directory asks for both. */
 function notWhole({ report, findings }: MemberReading): Finding[] {
-  const { isWhole, whyNotWhole } = assess(report, findings);
+  const { isWhole, whyNotWhole } = assessMember(report, findings);
   if (isWhole) return [];
   const message = `these are the snapshots only, and the member is not whole: ${whyNotWhole}`;
   const fix = `All that is wrong with it: ${commandText('inspect member', [report.path])}`;

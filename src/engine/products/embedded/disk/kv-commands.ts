@@ -1,3 +1,5 @@
+import type { EntryDecoders } from '../../../disk/store.ts';
+import { isBuiltIn } from '../../../raft/native/machine-names.ts';
 import { decodeConfiguration, learnersOf, votersOf } from '../../../raft/core/configuration.ts';
 import type { DecodedEntry, EntryDecoder } from '../../../model/reading.ts';
 import { decodeKvCommand, type KvCommand } from '../../../raft/native/kv-command.ts';
@@ -86,3 +88,11 @@ function expectation(expected: Extract<KvCommand, { op: 'cas' }>['expected']): s
   if (expected.kind === 'absent') return 'absent';
   return expected.kind === 'revision' ? `at revision ${expected.revision}` : `equal to ${expected.value.length} bytes`;
 }
+
+export const nativeDecoders: EntryDecoders = {
+  byName: { kv: decodeNativeEntry },
+  forMember({ machine }) {
+    if (machine == null || machine === 'kv') return decodeNativeEntry;
+    return isBuiltIn(machine) ? decodeJsonEntry : decodeOtherEntry;
+  },
+};

@@ -8,12 +8,6 @@ import { assemble, configurationsOf } from './report.ts';
 /** Members of our own engine: docs/formats/native.md. The storage library is never asked: it dies on damaged files. */
 export const nativeReader: StoreReader = {
   store: 'native',
-  title: 'raft-inspector members: raft/ and state/ (LMDB environments), snapshots/',
-  looksFor: [
-    'raft/data.mdb with our format record',
-    'snapshots/ and state/ beside it',
-    'data.mdb of a raft/ directory alone',
-  ],
   detect: (place) => findNativeDir(place) !== null,
   read(place, options) {
     const parts = readNativeParts(place, options);

@@ -13,8 +13,6 @@ import { readBroken } from './wal-broken.ts';
 /** etcd 3.3 to 3.6: data directories, a separate WAL, or single files of them. */
 export const etcdReader: StoreReader = {
   store: 'etcd',
-  title: 'etcd 3.3 to 3.6: write-ahead log, .snap files, db (bbolt)',
-  looksFor: ['member/wal/*.wal', 'member/snap/db', 'wal/*.wal beside data/member/snap', '<seq>-<index>.wal', 'db'],
   detect: detectEtcd,
   read: readMember,
 };

@@ -1,3 +1,4 @@
+import type { EntryDecoders } from '../../../disk/store.ts';
 import type { DecodedEntry, EntryDecoder, LogEntry } from '../../../model/reading.ts';
 import { ProtobufError, ProtobufReader, WIRE } from '../../../formats/protobuf.ts';
 import { chunkOf } from './chunk.ts';
@@ -238,3 +239,16 @@ function vaultOperation(message: Uint8Array): DecodedEntry {
   }
   return decoded;
 }
+
+const BY_PROGRAM = {
+  consul: decodeConsulEntry,
+  nomad: decodeNomadEntry,
+  sider: decodeSiderEntry,
+  vault: decodeVaultEntry,
+};
+
+export const hashicorpDecoders: EntryDecoders = {
+  byName: BY_PROGRAM,
+  forMember: ({ software }) =>
+    Object.entries(BY_PROGRAM).find(([name]) => name === software?.name.toLowerCase())?.[1] ?? decodeRaftEntry,
+};

@@ -2,6 +2,7 @@ import path from 'node:path';
 import type { LogPosition, Term } from '../../../raft/core/types.ts';
 import { InspectorError } from '../../../errors.ts';
 import { assess } from '../../../model/assessment.ts';
+import { findingEffects } from '../store.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import type { MemberReading } from '../../../model/reading.ts';
 import { BoltFile } from '../../../formats/bbolt/file.ts';
@@ -29,7 +30,7 @@ export function tryReadResult(
     const reading = readResult(directory);
     const { startable } = reading.report;
     // A plan of an older version does not know that the state has to be rebuilt.
-    const { isStateLost, whyNotWhole } = assess(reading.report, reading.findings);
+    const { isStateLost, whyNotWhole } = assess(reading.report, reading.findings, findingEffects);
     if (isStateLost) return { reading, line: { name: 'read back', ok: false, detail: `${whyNotWhole}. Plan again` } };
     const line = startable.ok
       ? { name: 'read back', ok: true, detail: 'every part can be read, and a server can start from it' }

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { RefusedError } from '../../../errors.ts';
 import type { LogPosition } from '../../../raft/core/types.ts';
 import { assess } from '../../../model/assessment.ts';
+import { findingEffects } from '../store.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import type { FileChange } from '../../../model/plan.ts';
 import type { MemberReading } from '../../../model/reading.ts';
@@ -25,7 +26,7 @@ export type VaultRebuild = z.output<typeof vaultRebuildSchema>;
 
 /** Whether the file in which the server keeps its state is missing or damaged. */
 export function isStateLost({ report, findings }: MemberReading): boolean {
-  return assess(report, findings).isStateLost;
+  return assess(report, findings, findingEffects).isStateLost;
 }
 
 /**
@@ -57,7 +58,7 @@ export function refuseLostState(reading: MemberReading): void {
   if (!isStateLost(reading)) return;
   throw new RefusedError(
     'not-startable',
-    `no server can start from this data: ${assess(reading.report, reading.findings).whyNotWhole}`,
+    `no server can start from this data: ${assess(reading.report, reading.findings, findingEffects).whyNotWhole}`,
     'Give the other members their new addresses, then replace this one',
   );
 }

@@ -11,7 +11,7 @@ import { encodeFence } from '../../../raft/native/fence-record.ts';
 import { FENCE_FILE } from '../../../raft/native/layout.ts';
 import { refuseFenceWithoutLog } from '../plan/data-directory.ts';
 import { memberScope } from '../plan/scope.ts';
-import { findMainFile } from '../../../disk/main-file.ts';
+import { findMainFile } from '../main-file.ts';
 import { holdsData, type InnerFence, isHalfMovedOut, moveBack, moveOut } from './fence-inside.ts';
 import { Journal, type JournalEvent } from './journal.ts';
 import { notInUse } from './place-checks.ts';

@@ -1,6 +1,7 @@
 import path from 'node:path';
 import { comparePositions, type LogIndex, type MemberId } from '../../../raft/core/types.ts';
-import { assess, type Assessment } from '../../../model/assessment.ts';
+import { type Assessment } from '../../../model/assessment.ts';
+import { assessMember } from '../../inspect/verdict.ts';
 import { canonicalJson, type Evidence } from '../../../model/evidence.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
@@ -28,7 +29,7 @@ export function surveyOf(
   const findings: Finding[] = [];
   const configurations = viewsOf(evidence);
   const serverId = serverIdOf(evidence, configurations, facts, findings);
-  const assessment = assess(report, evidence.findings);
+  const assessment = assessMember(report, evidence.findings);
   const isRestored = facts.restored?.includes(report.label) === true;
   const whyNot = isRestored
     ? 'it is a restored copy: what it acknowledged later is not on it'

@@ -11,7 +11,7 @@ import {
   shortPlanId,
 } from '../../../model/plan.ts';
 import { workplaceAt } from '../apply/workplace.ts';
-import { findMainFile } from '../../../disk/main-file.ts';
+import { findMainFile } from '../main-file.ts';
 import type { PickOutcome } from '../pick/pick-outcome.ts';
 import type { DraftedDisk } from './draft-disk.ts';
 import { operatorName } from './operator.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { etcdReader } from '../../../../../src/engine/products/etcd/disk/reader.ts';
-import { assess } from '../../../../../src/engine/model/assessment.ts';
+import { assessMember } from '../../../../../src/engine/workflows/inspect/verdict.ts';
 import type { MemberReading } from '../../../../../src/engine/model/reading.ts';
 import { unpackMember } from '../../../../helpers/corpus.ts';
 import { FAULTS } from '../../../../helpers/etcd-faults.ts';
@@ -81,7 +81,7 @@ function check({ report, findings }: MemberReading, { says, rules, isWhole = fal
   assert.equal(told.length, says === null ? 0 : 1, text);
   if (says) assert.ok(told[0]?.message.includes(`"${says}"`), text);
   assert.equal(report.health === 'ok', errors.length === 0, `health ${report.health}: ${text}`);
-  assert.equal(assess(report, findings).isWhole, isWhole, text);
+  assert.equal(assessMember(report, findings).isWhole, isWhole, text);
 }
 
 // test/live/etcd-starts.test.ts holds the same to what real servers do.

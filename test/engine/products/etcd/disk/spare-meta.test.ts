@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { assess } from '../../../../../src/engine/model/assessment.ts';
+import { assessMember } from '../../../../../src/engine/workflows/inspect/verdict.ts';
 import { etcdReader } from '../../../../../src/engine/products/etcd/disk/reader.ts';
 import { copyMember } from '../../../../helpers/corpus.ts';
 
@@ -19,7 +19,7 @@ describe('a db with one meta page lost', () => {
         const { report, findings } = etcdReader.read(directory, {});
         assert.deepEqual([report.health, report.serverStarts], ['ok', true]);
         assert.ok(findings.some(({ rule, severity }) => rule === 'db-meta-bad' && severity === 'warn'));
-        assert.equal(assess(report, findings).isWhole, true);
+        assert.equal(assessMember(report, findings).isWhole, true);
       } finally {
         fs.rmSync(path.dirname(directory), { recursive: true, force: true });
       }

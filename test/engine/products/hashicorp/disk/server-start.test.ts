@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import { assess } from '../../../../../src/engine/model/assessment.ts';
+import { assessMember } from '../../../../../src/engine/workflows/inspect/verdict.ts';
 import { raftBoltdbReader } from '../../../../../src/engine/products/hashicorp/disk/raft-boltdb/reader.ts';
 import { CONSUL_DISKS, layConsulDisk } from '../../../../helpers/consul-disks.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
@@ -20,7 +20,7 @@ describe('whether Consul starts, as the reader says it', () => {
           errors.some((error) => error.message.includes(disk.says ?? '')),
           'an error says it with the words of the server',
         );
-        assert.equal(assess(report, findings).isWhole, false);
+        assert.equal(assessMember(report, findings).isWhole, false);
       }
       if (errors.length > 0) assert.notEqual(report.health, 'ok');
     });

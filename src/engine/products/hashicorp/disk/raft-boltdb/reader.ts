@@ -19,16 +19,6 @@ const STABLE_BUCKET = 'conf';
 /** hashicorp/raft with raft-boltdb v1 or v2: one Bolt file, or one each for log and stable store. */
 export const raftBoltdbReader: StoreReader = {
   store: 'raft-boltdb',
-  title:
-    'hashicorp/raft on raft-boltdb (Consul, Nomad, Vault, rqlite): raft.db, or raft-log.db and raft-stable.db, and file snapshots',
-  looksFor: [
-    'raft.db',
-    'raft-log.db',
-    'raft-stable.db',
-    'raft/raft.db',
-    'server/raft/raft.db',
-    'a Bolt file with the buckets logs and conf',
-  ],
   detect: (place) => findLayout(place)?.store === 'raft-boltdb',
   read(place, options) {
     const layout = findLayout(place);

@@ -19,8 +19,6 @@ const STABLE_BUCKET = 'stable';
 /** hashicorp/raft with raft-wal: segment files, and term, vote and segment list in wal-meta.db. */
 export const raftWalReader: StoreReader = {
   store: 'raft-wal',
-  title: 'hashicorp/raft on raft-wal (Consul, Nomad, Vault): wal/ with wal-meta.db and segments, and file snapshots',
-  looksFor: ['wal/wal-meta.db', 'wal/<base index>-<id>.wal', 'raft/wal/', 'server/raft/wal/'],
   detect: (place) => findLayout(place)?.store === 'raft-wal',
   read(place, options) {
     const layout = findLayout(place);

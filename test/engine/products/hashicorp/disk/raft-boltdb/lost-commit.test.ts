@@ -4,7 +4,7 @@ import path from 'node:path';
 import { BoltFile } from '../../../../../../src/engine/formats/bbolt/file.ts';
 import { FileSource } from '../../../../../../src/engine/system/file-source.ts';
 import { raftBoltdbReader } from '../../../../../../src/engine/products/hashicorp/disk/raft-boltdb/reader.ts';
-import { assess } from '../../../../../../src/engine/model/assessment.ts';
+import { assessMember } from '../../../../../../src/engine/workflows/inspect/verdict.ts';
 import { CONSUL_DISKS, layConsulDisk } from '../../../../../helpers/consul-disks.ts';
 import { temporaryDirectory } from '../../../../../helpers/temporary-directory.ts';
 
@@ -37,7 +37,7 @@ describe('a meta page of raft.db is lost', () => {
       findings.find((finding) => finding.rule === 'bolt-commit-lost')?.message ?? '',
       /^entry 92 was written by a commit/,
     );
-    const { isWhole, standing } = assess(report, findings);
+    const { isWhole, standing } = assessMember(report, findings);
     assert.deepEqual([isWhole, standing], [false, 'missing']);
   });
 
