@@ -6,9 +6,10 @@ import type { ClusterKind, LiveCluster } from '../engine/live/cluster.ts';
 import { type ClientEnvironment, clientEnvironment, isNamedIn } from './client-environment.ts';
 import { readPem, readToken } from './credential-files.ts';
 import { checkEndpoint, withTls } from './endpoints.ts';
-import { flagsIn, listOf } from './flags.ts';
+import { flagsIn, givenFlags, listOf } from './flags.ts';
 import { respell, type Values } from './respell.ts';
 import { nativeToken } from './native-token.ts';
+import type { ConnectionFlags } from '../engine/model/command.ts';
 
 const { certificates, text, texts } = flagsIn('CLUSTER');
 
@@ -39,6 +40,7 @@ export interface OpenedCluster {
   readonly endpoints: readonly string[];
   readonly isLab: boolean;
   /** The flags to repeat in suggested commands. They hold the paths of keys, never the keys. */
+  readonly connection: ConnectionFlags;
   readonly words: readonly string[];
   /** The certificates in use, or null for plain connections. */
   readonly tls: Connection['tls'];
@@ -69,6 +71,7 @@ export async function openCluster(
     cluster: await product.connect(connection),
     endpoints: connection.endpoints,
     isLab: flags.lab !== undefined,
+    connection: givenFlags(liveFlags, { ...flags, ...(flags.endpoint && { endpoint: [flags.endpoint.join(',')] }) }),
     words: respell(liveFlags, { ...flags, ...(flags.endpoint && { endpoint: [flags.endpoint.join(',')] }) }),
     tls: connection.tls,
     through: (endpoints) => product.connect({ ...connection, endpoints, onlyEndpoints: true }),
@@ -82,9 +85,9 @@ export async function openCluster(
 
 async function readLabConnection(directory: string, flags: LiveFlagValues): Promise<[ClusterKind, Connection]> {
   const { lab: _lab, 'cluster-kind': kind, ...others } = flags;
-  const [other] = respell(liveFlags, kind === DEFAULT_KIND ? others : { ...others, 'cluster-kind': kind });
+  const [other] = Object.keys(givenFlags(liveFlags, kind === 'native' ? others : { ...others, 'cluster-kind': kind }));
   if (other !== undefined)
-    throw new UsageError(`--lab already says how to connect: leave out ${other}`, 'Use one or the other');
+    throw new UsageError(`--lab already says how to connect: leave out --${other}`, 'Use one or the other');
   const { endpoints, clusterId, tls } = (await import('../engine/workflows/lab/lab-file.ts')).readLab(directory);
   return [DEFAULT_KIND, { endpoints, clusterId, tls }];
 }

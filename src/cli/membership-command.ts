@@ -16,7 +16,7 @@ import { type Finding, finding } from '../engine/model/finding.ts';
 import { caseDirectory } from '../engine/workflows/recover/case/case-directory.ts';
 import type { Answer } from './answer.ts';
 import { ChangeCommand } from './change-command.ts';
-import { changeFlags, consentTo, shortId } from './consent.ts';
+import { changeFlags, consentTo, executeFlags } from './consent.ts';
 import { changedNothing, overridesOf, REAL_TIME, withCluster } from './live-command.ts';
 import { liveFlags, type OpenedCluster } from './live-flags.ts';
 import { hostAdviceLines, thirdVoterCommands } from './growth-advice.ts';
@@ -24,9 +24,16 @@ import { escapeControl } from './escape.ts';
 import { writeError } from './output.ts';
 import { manner } from './manner.ts';
 import { showDuration } from './measure.ts';
-import { commandLine, toolCommand } from './quote.ts';
 import { type ChangeState, membershipChangeLines } from './render/cluster.ts';
-import { commandText, placeholder } from '../engine/model/command.ts';
+import {
+  command,
+  type Command,
+  commandText,
+  commandWords,
+  placeholder,
+  type ToolCommand,
+  withFlags,
+} from '../engine/model/command.ts';
 
 /** What `member add|promote|remove|replace` answer; `after` is in a preview what it would be. */
 export interface MembershipChangeReport extends Omit<MembershipPlan, 'steps' | 'configurationIndex'> {
@@ -57,14 +64,12 @@ export interface MembershipUse {
   readonly request: (kind: ClusterKind) => MembershipRequest;
   /** The members as this command takes them. Throws what speaks against the change as they are now. */
   readonly look?: (list: MemberList) => MemberList;
-  /** The command with its arguments: `['member', 'add', 'n4', '10.0.0.14:7001']`. */
-  readonly words: readonly string[];
+  /** The command as it was given, without the flags for the connection and the confirmation. */
+  readonly command: ToolCommand<`member ${MembershipRequest['kind']}`>;
   readonly timeoutMs: number;
   /** Whether the run ends only when this member is healthy and caught up. */
   readonly awaits: string | null;
   readonly keepsJournal: boolean;
-  /** Commands to type when it is done. */
-  readonly nextWhenDone: readonly (readonly string[])[];
 }
 
 /** A change as it is about to be made. */
@@ -75,7 +80,7 @@ interface Planned {
   /** Embedded engine: the cluster's state machine, where that is not `kv`. */
   readonly machine: string | undefined;
   /** The command that makes it. */
-  readonly again: string;
+  readonly again: Command;
   /** Whether a prompt asks for the cluster id, so that no flag has to. */
   readonly isAsked: boolean;
 }
@@ -102,8 +107,10 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
       const request = use.request(cluster.kind);
       const plan = planMembership(request, list, cluster.kind);
       const { severe } = plan;
-      const confirming = severe !== null && !isLab ? ['--confirm', shortId(clusterId)] : [];
-      const again = commandLine('raft-inspector', ...use.words, ...opened.words, '--execute', ...confirming);
+      const again = withFlags(use.command, {
+        ...opened.connection,
+        ...executeFlags(clusterId, severe !== null && !isLab),
+      });
       const settings = isLab ? [] : settingsFor(request, list, cluster.kind, opened);
       const planned = { opened, plan, settings, machine: list.machine, again, isAsked: flags.execute };
       if (plan.steps.every((step) => step.isDone)) {
@@ -138,7 +145,7 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
     const { cluster } = opened;
     const { timeoutMs } = use;
     const startedAt = REAL_TIME.nowMs();
-    const journal = use.keepsJournal ? openJournal(plan, use.words, caseDir) : null;
+    const journal = use.keepsJournal ? openJournal(plan, use.command, caseDir) : null;
     this.changing(again);
     const newcomer = plan.steps.find((step) => step.kind === 'wait' && !step.isDone)?.target ?? '';
     const start = newcomer === '' ? [] : startCommand(cluster.kind, settings, newcomer, planned.machine);
@@ -161,7 +168,7 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
       const third = use.awaits === null && !opened.isLab ? thirdVoterCommands(plan, opened.words) : [];
       return answerOf(planned, 'done', [...nextCommands(use, opened, run.given), ...third], whole, journal?.file);
     }
-    const resume = run.failure === null ? toolCommand('member wait', use.awaits ?? '', ...opened.words) : again;
+    const resume = run.failure === null ? command('member wait', [use.awaits ?? ''], opened.connection) : again;
     const answer = answerOf(planned, 'partial', [resume], whole, journal?.file);
     const fix = failure instanceof InspectorError ? failure.hint : '';
     answer.findings.push(finding(ruleOf(failure), 'error', failure.message, { fix }));
@@ -169,7 +176,8 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
   }
 }
 
-function openJournal({ clusterId, steps }: MembershipPlan, words: readonly string[], caseDir: string | undefined) {
+function openJournal({ clusterId, steps }: MembershipPlan, change: ToolCommand, caseDir: string | undefined) {
+  const words = commandWords(change);
   const name = words
     .slice(0, 4)
     .join('-')
@@ -198,7 +206,7 @@ async function caughtUp(
 function answerOf(
   { opened, plan, settings, machine, isAsked }: Planned,
   state: ChangeState,
-  next: string[],
+  next: (Command | string)[],
   run: RunReport | null = null,
   journal: string | null = null,
 ): Answer<MembershipChangeReport> {
@@ -270,15 +278,16 @@ export function settingsFor(
  * Where the cluster gives ids, the newcomer is waited for by the operator, who starts it first; and it is named by its
  * id until it has told its name.
  */
-function nextCommands(use: MembershipUse, opened: OpenedCluster, given: RunReport['given']): string[] {
-  if (productNamed(opened.cluster.kind).membership.joinsByItself) return [toolCommand('member list', ...opened.words)];
-  const wait =
-    use.awaits !== null && productNamed(opened.cluster.kind).membership.assignsIds
-      ? [['member', 'wait', use.awaits]]
-      : [];
-  return [...wait, ...use.nextWhenDone].map((words) =>
-    commandLine('raft-inspector', ...words.map((word) => given.get(word) ?? word), ...opened.words),
-  );
+function nextCommands(
+  { awaits }: MembershipUse,
+  { cluster, connection }: OpenedCluster,
+  given: RunReport['given'],
+): Command[] {
+  const { joinsByItself, assignsIds } = productNamed(cluster.kind).membership;
+  if (awaits === null || joinsByItself) return [command('member list', [], connection)];
+  const member = given.get(awaits) ?? awaits;
+  const promote = command('member promote', [member], connection);
+  return assignsIds ? [command('member wait', [member], connection), promote] : [promote];
 }
 
 function ruleOf(error: Error): string {

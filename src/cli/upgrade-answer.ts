@@ -6,7 +6,7 @@ import type { UpgradePlan } from '../engine/workflows/upgrade/upgrade-plan.ts';
 import type { UpgradeReport } from '../engine/workflows/upgrade/upgrade-report.ts';
 import type { Answer } from './answer.ts';
 import { upgradeReportLines } from './render/upgrade.ts';
-import { commandText } from '../engine/model/command.ts';
+import { type Command, commandText } from '../engine/model/command.ts';
 
 /**
  * Where an upgrade stands, with exit 11 if it is over and could not be verified.
@@ -16,7 +16,7 @@ export function upgradeAnswer(
   report: UpgradeReport,
   plan: UpgradePlan,
   list: MemberList | null,
-  next: string[],
+  next: Command[],
 ): Answer<UpgradeReport> {
   const shown: UpgradeReport = list === null && report.state === 'done' ? { ...report, state: 'unverified' } : report;
   const findings = [...unobserved(shown), ...(list === null ? [unanswered()] : unreadFindings(list))];

@@ -5,11 +5,11 @@ import { escapeBytes } from '../../cli/escape.ts';
 import { KV_TIMEOUT_MS, keyArg, keyBytes, literalFlag, valueArg } from '../../cli/kv-args.ts';
 import { withCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { kvWrittenLine } from '../../cli/render/cluster.ts';
 import { jsonValue, type ShownValue, valueFrom } from '../../cli/value-words.ts';
 import { EXIT, UsageError } from '../../engine/errors.ts';
 import type { KvExpectation } from '../../engine/raft/native/kv-command.ts';
+import { command } from '../../engine/model/command.ts';
 
 interface KvCasReport {
   key: string;
@@ -52,7 +52,7 @@ export default class KvCas extends BaseCommand<KvCasReport> {
       );
     const expected = await expectationFrom(flags, mode);
     const value = await valueFrom(args.value, mode);
-    return withCluster(flags, async ({ cluster, words }) => {
+    return withCluster(flags, async ({ cluster, connection }) => {
       const outcome = await cluster
         .kv()
         .cas(key, expected, value, { timeoutMs: this.globals.timeout ?? KV_TIMEOUT_MS });
@@ -60,14 +60,12 @@ export default class KvCas extends BaseCommand<KvCasReport> {
         outcome.swapped || outcome.found === null
           ? null
           : { ...jsonValue(outcome.found.value), revision: outcome.found.revision };
+      const retry = command('kv cas', [], { ...connection, 'revision-is': found?.revision, literal: flags.literal });
       return {
         data: { key: args.key, swapped: outcome.swapped, revision: outcome.swapped ? outcome.revision : null, found },
         findings: [],
         exits: outcome.swapped ? [] : [EXIT.findings],
-        next:
-          outcome.swapped || outcome.found === null
-            ? []
-            : [toolCommand('kv cas', ...words, '--revision-is', outcome.found.revision, '--', args.key, args.value)],
+        next: found === null ? [] : [{ ...retry, data: [args.key, args.value] }],
         screen: function* (style) {
           if (outcome.swapped) yield kvWrittenLine('cas', key, outcome.revision, '', style);
           else {

@@ -3,9 +3,9 @@ import { BaseCommand } from '../../cli/base-command.ts';
 import { KV_TIMEOUT_MS, keyArg, keyBytes, literalFlag, valueArg } from '../../cli/kv-args.ts';
 import { withCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { kvWrittenLine } from '../../cli/render/cluster.ts';
 import { valueFrom } from '../../cli/value-words.ts';
+import { command } from '../../engine/model/command.ts';
 
 interface KvPutReport {
   key: string;
@@ -33,23 +33,18 @@ it took effect.`;
     const { args, flags } = await this.parse(KvPut);
     const key = keyBytes(args.key);
     const value = await valueFrom(args.value, flags.literal ? 'literal' : 'styled');
-    return withCluster(flags, async ({ cluster, words }) => {
+    return withCluster(flags, async ({ cluster, connection }) => {
       const { revision, existed } = await cluster
         .kv()
         .put(key, value, { timeoutMs: this.globals.timeout ?? KV_TIMEOUT_MS });
       return {
         data: { key: args.key, revision, existed, bytes: value.length },
         findings: [],
-        next: [toolCommand('kv get', ...words, ...dashed(args.key))],
+        next: [{ ...command('kv get', [], connection), data: [args.key] }],
         screen: (style) => [
           kvWrittenLine('put', key, revision, existed === null ? '' : existed ? 'replaced' : 'new key', style),
         ],
       };
     });
   }
-}
-
-/** A key that looks like a flag comes after `--`. */
-function dashed(key: string): string[] {
-  return key.startsWith('-') ? ['--', key] : [key];
 }

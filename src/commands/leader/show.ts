@@ -2,10 +2,10 @@ import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { withCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { leaderLines } from '../../cli/render/cluster.ts';
 import { EXIT } from '../../engine/errors.ts';
 import type { LeaderView } from '../../engine/live/member-list.ts';
+import { command } from '../../engine/model/command.ts';
 
 const TIMEOUT_MS = 3000;
 
@@ -23,14 +23,14 @@ export default class LeaderShow extends BaseCommand<LeaderView> {
     const { flags } = await this.parse(LeaderShow);
     return withCluster(
       flags,
-      async ({ cluster, words }) => {
+      async ({ cluster, connection }) => {
         const view = await cluster.leader({ timeoutMs: this.globals.timeout ?? TIMEOUT_MS });
         const { leader } = view;
         return {
           data: view,
           findings: [],
           exits: leader === null ? [EXIT.unreachable] : [],
-          next: leader === null ? [toolCommand('member list', ...words)] : [],
+          next: leader === null ? [command('member list', [], connection)] : [],
           screen: (style) => leaderLines(view, cluster.kind, Date.now(), style),
         };
       },

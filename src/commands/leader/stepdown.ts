@@ -1,17 +1,16 @@
 import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { ChangeCommand } from '../../cli/change-command.ts';
-import { changeFlags, consentTo, shortId } from '../../cli/consent.ts';
+import { changeFlags, consentTo, executeFlags } from '../../cli/consent.ts';
 import { overridesOf, REAL_TIME, withCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
-import { commandLine, toolCommand } from '../../cli/quote.ts';
 import { stepdownLines } from '../../cli/render/cluster.ts';
 import type { Style } from '../../cli/render/style.ts';
 import { RefusedError } from '../../engine/errors.ts';
 import { memberNamed, nameOf } from '../../engine/live/member-list.ts';
 import { chooseTarget, stepDown, type StepdownReport } from '../../engine/live/leader-gap.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
-import { commandText } from '../../engine/model/command.ts';
+import { command, commandText, withFlags } from '../../engine/model/command.ts';
 
 interface StepdownData {
   state: 'preview' | 'done' | 'already';
@@ -56,7 +55,7 @@ Refused (exit 4): target-lagging beyond --max-lag, which --override lifts; trans
     const { flags } = await this.parse(LeaderStepdown);
     const overrides = overridesOf(this.globals.override, OVERRIDES['leader stepdown']);
     const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
-    return withCluster(flags, async ({ cluster, isLab, words }) => {
+    return withCluster(flags, async ({ cluster, isLab, connection }) => {
       const list = await cluster.memberList({ timeoutMs });
       if (flags.to !== undefined && cluster.choosesLeader === false)
         throw new RefusedError(
@@ -74,14 +73,11 @@ Refused (exit 4): target-lagging beyond --max-lag, which --override lifts; trans
           `See which members answer: ${commandText('member list')}`,
         );
       const before = { leader: list.leader, term: list.term };
-      const again = [
-        'raft-inspector',
-        'leader',
-        'stepdown',
-        ...words,
-        ...(cluster.choosesLeader === false ? [] : ['--to', nameOf(list, target)]),
-        ...[...overrides].flatMap((rule) => ['--override', rule]),
-      ];
+      const again = command('leader stepdown', [], {
+        ...connection,
+        to: cluster.choosesLeader === false ? undefined : nameOf(list, target),
+        override: [...overrides],
+      });
       const severe = overrides.size > 0 ? `a rule is lifted: ${[...overrides].join(', ')}` : null;
       const screen = (style: Style, done: StepdownReport | null = null): string[] =>
         stepdownLines(list, cluster.kind, chosen, done, style);
@@ -105,17 +101,11 @@ Refused (exit 4): target-lagging beyond --max-lag, which --override lifts; trans
         return {
           data: { state: 'preview', before, after: null, gapMs: null, target, overrides: [...overrides] },
           findings: [],
-          next: [
-            commandLine(
-              ...again,
-              '--execute',
-              ...(severe !== null && !isLab ? ['--confirm', shortId(list.clusterId)] : []),
-            ),
-          ],
+          next: [withFlags(again, executeFlags(list.clusterId, severe !== null && !isLab))],
           screen,
         };
       }
-      this.changing(toolCommand('leader show', ...words));
+      this.changing(command('leader show', [], connection));
       const done = await stepDown(cluster, before, target, { timeoutMs, ...REAL_TIME });
       return {
         data: {
@@ -127,7 +117,7 @@ Refused (exit 4): target-lagging beyond --max-lag, which --override lifts; trans
           overrides: [...overrides],
         },
         findings: [],
-        next: [toolCommand('member list', ...words)],
+        next: [command('member list', [], connection)],
         screen: (style) => screen(style, done),
       };
     });

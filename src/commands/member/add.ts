@@ -2,8 +2,8 @@ import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { addressArg, addressOf, checkNewMember, memberIdArg } from '../../cli/member-args.ts';
 import { type MembershipChangeReport, MembershipCommand, membershipFlags } from '../../cli/membership-command.ts';
-import { respell } from '../../cli/respell.ts';
 import { checkPeerAddress, refuseUsedDirectory } from '../../engine/workflows/membership/join-settings.ts';
+import { command } from '../../engine/model/command.ts';
 
 const TIMEOUT_MS = 60_000;
 
@@ -46,11 +46,10 @@ name-in-use, address-in-use, not-empty, too-many-learners, change-pending.`;
         name: flags.name ?? id,
         address: checkPeerAddress(kind, address),
       }),
-      words: ['member', 'add', id, address, ...respell({ name: MemberAdd.flags.name }, flags)],
+      command: command('member add', [id, address], { name: flags.name }),
       timeoutMs: this.globals.timeout ?? TIMEOUT_MS,
       awaits: id,
       keepsJournal: false,
-      nextWhenDone: [['member', 'promote', id]],
     });
   }
 }

@@ -6,7 +6,6 @@ import { liveFlags, type OpenedCluster } from '../../cli/live-flags.ts';
 import { parseDuration } from '../../cli/measure.ts';
 import { WatchMemory } from '../../cli/member-watch.ts';
 import { isTerminal } from '../../cli/output.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { memberListLines } from '../../cli/render/cluster.ts';
 import { prometheusLines } from '../../cli/render/prometheus.ts';
 import { StreamCommand } from '../../cli/stream-command.ts';
@@ -22,7 +21,7 @@ import {
 } from '../../engine/live/member-list.ts';
 import { unreadFindings } from '../../engine/live/unread-endpoints.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
-import { commandText } from '../../engine/model/command.ts';
+import { command, type Command, commandText, type ConnectionFlags } from '../../engine/model/command.ts';
 
 const TIMEOUT_MS = 5000;
 const WATCH_MS = 2000;
@@ -66,13 +65,13 @@ a line of JSON each time.`;
     }
     return withCluster(
       flags,
-      async ({ cluster, words }) => {
+      async ({ cluster, connection }) => {
         const list = await cluster.memberList({ timeoutMs });
         return {
           data: list,
           findings: findingsOf(list),
           exits: exitsOf(list),
-          next: nextAfter(list, cluster.kind, words),
+          next: nextAfter(list, cluster.kind, connection),
           screen: (style) =>
             flags.format === 'prom' ? prometheusLines(list, cluster.kind) : memberListLines(list, cluster.kind, style),
         };
@@ -218,11 +217,11 @@ function exitsOf(list: List): ExitCode[] {
   return list.unreadEndpoints === undefined ? [] : [EXIT.unverifiable];
 }
 
-function nextAfter(list: List, kind: ClusterKind, words: readonly string[]): string[] {
-  if (list.leader === null) return [toolCommand('doctor', ...words)];
+function nextAfter(list: List, kind: ClusterKind, connection: ConnectionFlags): Command[] {
+  if (list.leader === null) return [command('doctor', [], connection)];
   if (productNamed(kind).membership.joinsByItself) return [];
   const learner = list.members.find((member) => member.role === 'learner' && member.healthy);
-  return learner === undefined ? [] : [toolCommand('member promote', nameOf(list, learner.id), ...words)];
+  return learner === undefined ? [] : [command('member promote', [nameOf(list, learner.id)], connection)];
 }
 
 function pauseOr(stopped: AbortSignal, ms: number): Promise<void> {

@@ -1,6 +1,7 @@
 import type { Answer } from '../../cli/answer.ts';
 import { checkMemberId, memberIdArg } from '../../cli/member-args.ts';
 import { type MembershipChangeReport, MembershipCommand, membershipFlags } from '../../cli/membership-command.ts';
+import { command } from '../../engine/model/command.ts';
 
 const TIMEOUT_MS = 10_000;
 
@@ -23,11 +24,10 @@ voter.`;
     const { id } = args;
     return this.change(flags, {
       request: (kind) => ({ kind: 'promote', id: checkMemberId(id, kind) }),
-      words: ['member', 'promote', id],
+      command: command('member promote', [id]),
       timeoutMs: this.globals.timeout ?? TIMEOUT_MS,
       awaits: null,
       keepsJournal: false,
-      nextWhenDone: [['member', 'list']],
     });
   }
 }

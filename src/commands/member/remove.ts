@@ -2,9 +2,11 @@ import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { memberIdArg } from '../../cli/member-args.ts';
 import { type MembershipChangeReport, MembershipCommand, membershipFlags } from '../../cli/membership-command.ts';
-import { respell, type Values } from '../../cli/respell.ts';
+import { type Values } from '../../cli/respell.ts';
 import { RefusedError } from '../../engine/errors.ts';
 import { memberNamed, type MemberList, nameOf } from '../../engine/live/member-list.ts';
+import { givenFlags } from '../../cli/flags.ts';
+import { command } from '../../engine/model/command.ts';
 
 const TIMEOUT_MS = 15_000;
 
@@ -34,11 +36,10 @@ with the cluster id. Exit 0 if it was already removed.`;
     return this.change(flags, {
       request: () => ({ kind: 'remove', id: args.id }),
       look: (list) => asPlanned(list, args.id, flags),
-      words: ['member', 'remove', args.id, ...respell(EARLIER, flags)],
+      command: command('member remove', [args.id], givenFlags(EARLIER, flags)),
       timeoutMs: this.globals.timeout ?? TIMEOUT_MS,
       awaits: null,
       keepsJournal: false,
-      nextWhenDone: [['member', 'list']],
     });
   }
 }

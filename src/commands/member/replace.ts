@@ -7,8 +7,8 @@ import {
   MembershipCommand,
   membershipFlags,
 } from '../../cli/membership-command.ts';
-import { respell } from '../../cli/respell.ts';
 import { checkPeerAddress, refuseUsedDirectory } from '../../engine/workflows/membership/join-settings.ts';
+import { command } from '../../engine/model/command.ts';
 
 const TIMEOUT_MS = 5 * 60_000;
 
@@ -51,18 +51,10 @@ After an interruption (exit 8), run the same command again: it continues where i
         name: flags.name ?? id,
         address: checkPeerAddress(kind, address),
       }),
-      words: [
-        'member',
-        'replace',
-        args.old,
-        id,
-        address,
-        ...respell({ name: MemberReplace.flags.name, case: caseFlag }, flags),
-      ],
+      command: command('member replace', [args.old, id, address], { name: flags.name, case: flags.case }),
       timeoutMs: this.globals.timeout ?? TIMEOUT_MS,
       awaits: null,
       keepsJournal: true,
-      nextWhenDone: [['member', 'list']],
     });
   }
 }

@@ -2,6 +2,7 @@ import type { Answer } from '../../cli/answer.ts';
 import { addressArg, addressOf, memberIdArg } from '../../cli/member-args.ts';
 import { type MembershipChangeReport, MembershipCommand, membershipFlags } from '../../cli/membership-command.ts';
 import { checkPeerAddress } from '../../engine/workflows/membership/join-settings.ts';
+import { command } from '../../engine/model/command.ts';
 
 const TIMEOUT_MS = 15_000;
 
@@ -23,11 +24,10 @@ A cluster restored from a snapshot is often known as localhost: no other host ca
     const address = await addressOf(args.id, args.address, flags.lab);
     return this.change(flags, {
       request: (kind) => ({ kind: 'update', id: args.id, address: checkPeerAddress(kind, address) }),
-      words: ['member', 'update', args.id, address],
+      command: command('member update', [args.id, address]),
       timeoutMs: this.globals.timeout ?? TIMEOUT_MS,
       awaits: null,
       keepsJournal: false,
-      nextWhenDone: [['member', 'list']],
     });
   }
 }

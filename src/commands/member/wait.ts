@@ -4,11 +4,11 @@ import { REAL_TIME, withCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { showDuration } from '../../cli/measure.ts';
 import { memberIdArg } from '../../cli/member-args.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { escapeControl } from '../../cli/escape.ts';
 import { waitForMember } from '../../engine/workflows/membership/wait-for-member.ts';
 import { productNamed } from '../../engine/products/index.ts';
 import { type LiveMember, memberNamed, nameOf } from '../../engine/live/member-list.ts';
+import { command } from '../../engine/model/command.ts';
 
 interface MemberWaitReport {
   member: LiveMember;
@@ -32,7 +32,7 @@ Exit 6 when that takes longer than --timeout (default 1m), 4 when the member doe
     const { args, flags } = await this.parse(MemberWait);
     return withCluster(
       flags,
-      async ({ cluster, words }) => {
+      async ({ cluster, connection }) => {
         const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
         const id = productNamed(cluster.kind).membership.assignsIds
           ? (memberNamed(await cluster.memberList({ timeoutMs }), args.id)?.id ?? args.id)
@@ -44,7 +44,7 @@ Exit 6 when that takes longer than --timeout (default 1m), 4 when the member doe
           findings: [],
           next:
             member.role === 'learner' && !productNamed(cluster.kind).membership.joinsByItself
-              ? [toolCommand('member promote', name, ...words)]
+              ? [command('member promote', [name], connection)]
               : [],
           screen: (style) => [
             `${style.good('OK')}  ${escapeControl(name)} is healthy and caught up, entry ${member.matchIndex}` +

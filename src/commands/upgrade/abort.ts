@@ -4,7 +4,6 @@ import { ChangeCommand } from '../../cli/change-command.ts';
 import { changeFlags } from '../../cli/consent.ts';
 import { withCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { upgradeReportLines } from '../../cli/render/upgrade.ts';
 import { connectionOf, readUpgradePlan, refuseOther } from '../../cli/upgrade-file.ts';
 import { RefusedError } from '../../engine/errors.ts';
@@ -12,6 +11,7 @@ import { releaseCluster } from '../../engine/workflows/upgrade/claim.ts';
 import { UpgradeJournal } from '../../engine/workflows/upgrade/upgrade-journal.ts';
 import type { UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import { reportOf, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
+import { command, type ConnectionFlags } from '../../engine/model/command.ts';
 
 const TIMEOUT_MS = 10_000;
 
@@ -26,7 +26,7 @@ is touched: it says which members run which version, and how the old one comes b
   protected async execute(): Promise<Answer<UpgradeReport>> {
     const { args, flags } = await this.parse(UpgradeAbort);
     const plan = await readUpgradePlan(args.plan);
-    return withCluster(connectionOf(plan, flags), async ({ cluster, words }) => {
+    return withCluster(connectionOf(plan, flags), async ({ cluster, connection }) => {
       const list = await cluster.memberList({ timeoutMs: this.globals.timeout ?? TIMEOUT_MS });
       refuseOther(plan, list, cluster);
       if (flags.execute) {
@@ -43,7 +43,9 @@ is touched: it says which members run which version, and how the old one comes b
       return {
         data: report,
         findings: [],
-        next: flags.execute ? backFrom(plan, report, words) : [toolCommand('upgrade abort', args.plan, '--execute')],
+        next: flags.execute
+          ? backFrom(plan, report, connection)
+          : [command('upgrade abort', [args.plan], { execute: true })],
         screen: (style) => upgradeReportLines(report, plan, style, { isAborting: !flags.execute }),
       };
     });
@@ -51,10 +53,9 @@ is touched: it says which members run which version, and how the old one comes b
 }
 
 /** Half-way the old version can be planned like any other. */
-function backFrom({ from, to, hookRestart }: UpgradePlan, { members }: UpgradeReport, words: readonly string[]) {
+function backFrom({ from, to, hookRestart }: UpgradePlan, { members }: UpgradeReport, connection: ConnectionFlags) {
   const isHalfWay = from !== to && members.some(({ isDone }) => isDone) && members.some(({ isDone }) => !isDone);
-  const hook = hookRestart === null ? [] : ['--hook-restart', hookRestart];
-  return isHalfWay ? [toolCommand('upgrade plan', '--to', from, ...hook, ...words)] : [];
+  return isHalfWay ? [command('upgrade plan', [], { to: from, 'hook-restart': hookRestart, ...connection })] : [];
 }
 
 /** A restart command outlives the run that started it, and the next plan would not know of it. */

@@ -1,13 +1,13 @@
 import { randomUUID } from 'node:crypto';
 import type { Answer } from '../../cli/answer.ts';
 import { ChangeCommand } from '../../cli/change-command.ts';
-import { changeFlags, consentTo, shortId } from '../../cli/consent.ts';
+import { changeFlags, consentTo, executeFlags } from '../../cli/consent.ts';
 import { REAL_TIME, withCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { head } from '../../cli/render/screen.ts';
 import type { Style } from '../../cli/render/style.ts';
 import { versionInUse } from '../../engine/workflows/upgrade/all-features.ts';
+import { command, withFlags } from '../../engine/model/command.ts';
 
 interface UpgradeEnableReport {
   /** `already`: all that the version brings is switched on. */
@@ -38,7 +38,7 @@ old-member, while one does not know the new features.`;
   protected async execute(): Promise<Answer<UpgradeEnableReport>> {
     const { flags } = await this.parse(UpgradeEnable);
     const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
-    return withCluster(flags, async ({ cluster, isLab, words }) => {
+    return withCluster(flags, async ({ cluster, isLab, connection }) => {
       const version = await versionInUse(cluster, timeoutMs, REAL_TIME);
       const raising = cluster.raising?.();
       const level = (await raising?.level({ timeoutMs })) ?? null;
@@ -69,14 +69,10 @@ old-member, while one does not know the new features.`;
         severe: 'no member can go back to an older version afterwards',
         preview: screenOf('preview', change),
       });
-      if (consent === 'preview') {
-        const confirm = isLab ? [] : ['--confirm', shortId(clusterId)];
-        return {
-          ...answer('preview', change),
-          next: [toolCommand('upgrade enable', ...words, '--execute', ...confirm)],
-        };
-      }
-      this.changing(toolCommand('upgrade enable', ...words));
+      const again = command('upgrade enable', [], connection);
+      if (consent === 'preview')
+        return { ...answer('preview', change), next: [withFlags(again, executeFlags(clusterId, !isLab))] };
+      this.changing(again);
       await raising.raise(level.supported, { changeId: randomUUID(), timeoutMs });
       return answer('done', `every member runs ${version}, with all its features`);
     });

@@ -5,7 +5,6 @@ import { BaseCommand } from '../../cli/base-command.ts';
 import { overridesOf, withCluster } from '../../cli/live-command.ts';
 import { lastingEndpoints, lastingFlags } from '../../cli/lasting-connection.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { upgradePlanLines } from '../../cli/render/upgrade.ts';
 import { writeUpgradePlan } from '../../cli/upgrade-file.ts';
 import { snapshotOfPlan } from '../../cli/upgrade-snapshot.ts';
@@ -22,6 +21,8 @@ import {
 } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import { FULL_VERSION } from '../../engine/model/version.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
+import { givenFlags } from '../../cli/flags.ts';
+import { command } from '../../engine/model/command.ts';
 
 interface UpgradePlanReport extends Plan {
   /** Where the plan was written. */
@@ -30,17 +31,6 @@ interface UpgradePlanReport extends Plan {
 }
 
 const TIMEOUT_MS = 10_000;
-const CONNECTION = [
-  'endpoint',
-  'profile',
-  'lab',
-  'cluster-kind',
-  'region',
-  'cacert',
-  'cert',
-  'key',
-  'token-file',
-] as const;
 
 export default class UpgradePlan extends BaseCommand<UpgradePlanReport> {
   static override summary = 'Plan a rolling upgrade, or a rolling restart';
@@ -82,7 +72,7 @@ is written without it.`;
     const file = flags.output ?? `upgrade-${asked}.yaml`;
     return withCluster(
       flags,
-      async ({ cluster, endpoints, words, through }) => {
+      async ({ cluster, endpoints, connection, through }) => {
         const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
         const list = await cluster.memberList({ timeoutMs });
         const to = wantedVersion(list, asked);
@@ -104,9 +94,7 @@ is written without it.`;
         const snapshot = saved?.snapshot ?? null;
         if (saved !== null) looked.checks.push(saved.check);
         const lasting = flags.lab === undefined ? lastingFlags(flags, cluster.kind) : flags;
-        const given = Object.fromEntries(
-          CONNECTION.flatMap((name) => (lasting[name] === undefined ? [] : [[name, lasting[name]]])),
-        ) as Plan['connection'];
+        const given = givenFlags(liveFlags, lasting) as Plan['connection'];
         const answering = await withOtherEndpoints(endpoints, list, through);
         const stays = lastingEndpoints(list, cluster.kind, answering);
         const plan = planUpgrade(list, {
@@ -131,10 +119,10 @@ is written without it.`;
           exits: list.unreadEndpoints !== undefined ? [EXIT.unverifiable] : [],
           next: [
             ...(snapshot === null && plan.from !== plan.to
-              ? [toolCommand('snapshot save', '-o', `before-${to}.snap`, ...words)]
+              ? [command('snapshot save', [], { o: `before-${to}.snap`, ...connection })]
               : []),
-            toolCommand('upgrade run', file),
-            toolCommand('upgrade run', file, '--execute'),
+            command('upgrade run', [file]),
+            command('upgrade run', [file], { execute: true }),
           ],
           screen: (style) => upgradePlanLines(plan, looked, style),
         };

@@ -8,7 +8,6 @@ import { durationFlag } from '../../cli/flags.ts';
 import { REAL_TIME, withCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { isTerminal, writeError } from '../../cli/output.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { showDuration } from '../../cli/measure.ts';
 import { upgradeReportLines } from '../../cli/render/upgrade.ts';
 import { upgradeAnswer } from '../../cli/upgrade-answer.ts';
@@ -23,7 +22,7 @@ import { UpgradeJournal } from '../../engine/workflows/upgrade/upgrade-journal.t
 import type { UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import { reportOf, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
 import { watchPresence } from '../../engine/workflows/upgrade/watch-presence.ts';
-import { commandText } from '../../engine/model/command.ts';
+import { command, commandText, withFlags } from '../../engine/model/command.ts';
 
 const ASK_MS = 10_000;
 const SETTLE_MS = 3 * 60_000;
@@ -64,9 +63,9 @@ repeats nothing. With fewer than three voters every restart is an outage, and yo
   protected async execute(): Promise<Answer<UpgradeReport>> {
     const { args, flags } = await this.parse(UpgradeRun);
     const plan = await readUpgradePlan(args.plan);
-    const part = [flags.step && '--step', ...(flags.members === undefined ? [] : ['--members', flags.members])];
-    const again = toolCommand('upgrade run', args.plan, '--execute', ...part);
-    return withCluster(connectionOf(plan, flags), async ({ cluster, endpoints, isLab, through, words }) => {
+    const onward = command('upgrade run', [args.plan], { execute: true, step: flags.step });
+    const again = withFlags(onward, { members: flags.members });
+    return withCluster(connectionOf(plan, flags), async ({ cluster, endpoints, isLab, through, connection }) => {
       const events = UpgradeJournal.read(args.plan, plan.planId);
       const list = await firstLook(cluster, events, REAL_TIME);
       refuseOther(plan, list, cluster);
@@ -135,9 +134,8 @@ repeats nothing. With fewer than three voters every restart is an outage, and yo
         ? lastLook(cluster, REAL_TIME)
         : cluster.memberList({ timeoutMs: ASK_MS }).catch(() => null));
       const report = reportOf(plan, after ?? list, journal.events);
-      const onward = toolCommand('upgrade run', args.plan, '--execute', flags.step && '--step');
       if (failure === null) {
-        const next = isOver(report) ? toolCommand('member list', ...words) : onward;
+        const next = isOver(report) ? command('member list', [], connection) : onward;
         const answer = upgradeAnswer(report, plan, after, [next]);
         return unobserved.length === 0 ? answer : { ...answer, exits: [EXIT.unverifiable] };
       }

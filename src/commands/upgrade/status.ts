@@ -3,11 +3,11 @@ import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { withCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { upgradeAnswer } from '../../cli/upgrade-answer.ts';
 import { connectionOf, readUpgradePlan, refuseOther } from '../../cli/upgrade-file.ts';
 import { UpgradeJournal } from '../../engine/workflows/upgrade/upgrade-journal.ts';
 import { reportOf, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
+import { command } from '../../engine/model/command.ts';
 
 const TIMEOUT_MS = 10_000;
 
@@ -27,7 +27,7 @@ whether the old version can still come back. Exit 11 when no member is left to d
       refuseOther(plan, list, cluster);
       const report = reportOf(plan, list, UpgradeJournal.read(args.plan, plan.planId));
       const isOver = ['done', 'unverified', 'aborted'].includes(report.state);
-      return upgradeAnswer(report, plan, list, isOver ? [] : [toolCommand('upgrade run', args.plan, '--execute')]);
+      return upgradeAnswer(report, plan, list, isOver ? [] : [command('upgrade run', [args.plan], { execute: true })]);
     });
   }
 }
