@@ -9,7 +9,7 @@ import { initMember } from '../../raft/node/init.ts';
 import type { NodeStatus } from '../../raft/ports/node-api.ts';
 import type { ChildServer } from '../../live/servers/child-server.ts';
 import { type Program, runNativeMember } from './server.ts';
-import { type BenchCluster, CALL_MS, type ReadConsistency, START_MS } from '../../workflows/bench/bench-cluster.ts';
+import { type BenchCluster, CALL_MS, type ReadConsistency, START_MS } from '../../live/servers/bench-cluster.ts';
 
 const CLUSTER_ID = 'bench';
 

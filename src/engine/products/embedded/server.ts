@@ -2,7 +2,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { ChildServer } from '../../live/servers/child-server.ts';
 import { freePorts } from '../../raft/adapters/free-ports.ts';
-import type { StartedServer } from '../../live/servers/server.ts';
+import type { StartedServer } from '../../live/servers/driver.ts';
 import type { KeySource } from '../../raft/node/key-source.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 

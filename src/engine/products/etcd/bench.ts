@@ -2,8 +2,8 @@ import path from 'node:path';
 import { METHODS } from './live/methods.ts';
 import { freePorts } from '../../raft/adapters/free-ports.ts';
 import { startEtcd, type StartedEtcd } from './server.ts';
-import { type BenchCluster, CALL_MS, type ReadConsistency, START_MS } from '../../workflows/bench/bench-cluster.ts';
-import { LeanGrpc } from '../../workflows/bench/lean-grpc.ts';
+import { type BenchCluster, CALL_MS, type ReadConsistency, START_MS } from '../../live/servers/bench-cluster.ts';
+import { LeanGrpc } from './lean-grpc.ts';
 
 const ONE_KEY = { rangeEnd: new Uint8Array(0), limit: 0, revision: 0, keysOnly: false, countOnly: false };
 

@@ -4,7 +4,7 @@ import { EtcdClient } from './live/etcd-client.ts';
 import { METHODS } from './live/methods.ts';
 import { ChildServer } from '../../live/servers/child-server.ts';
 import { freePorts } from '../../raft/adapters/free-ports.ts';
-import type { StartedServer } from '../../live/servers/server.ts';
+import type { StartedServer } from '../../live/servers/driver.ts';
 
 const READY_MS = 30_000;
 const VERSION_MS = 5000;

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { UnreachableError } from '../../errors.ts';
 import { ChildServer } from '../../live/servers/child-server.ts';
 import { freePorts } from '../../raft/adapters/free-ports.ts';
-import type { StartedServer } from '../../live/servers/server.ts';
+import type { StartedServer } from '../../live/servers/driver.ts';
 
 const READY_MS = 60_000;
 const VERSION_MS = 5000;

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
 import { UnreachableError } from '../../errors.ts';
 import type { Figures } from '../../model/bench-record.ts';
-import { type BenchCluster, CALL_MS, type ReadConsistency, START_MS } from './bench-cluster.ts';
+import { type BenchCluster, CALL_MS, type ReadConsistency, START_MS } from '../../live/servers/bench-cluster.ts';
 import { drive, type Load, percentile, repeat } from './load.ts';
 import type { NativeBench } from '../../products/embedded/bench.ts';
 import { largestMemoryBytes, processorUs } from './process-use.ts';

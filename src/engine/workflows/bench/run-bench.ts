@@ -6,7 +6,7 @@ import type { BenchResult, BenchSettings, Figure, Figures } from '../../model/be
 import { showSize } from '../../model/measure-words.ts';
 import { findEtcd } from '../../products/etcd/server.ts';
 import type { Program } from '../../products/embedded/server.ts';
-import type { BenchCluster } from './bench-cluster.ts';
+import type { BenchCluster } from '../../live/servers/bench-cluster.ts';
 import { EtcdBench } from '../../products/etcd/bench.ts';
 import { percentile } from './load.ts';
 import { measureElections, measureReads, measureSnapshot, measureWrites } from './measures.ts';

@@ -12,7 +12,7 @@ import { isBuiltIn } from '../../raft/native/machine-names.ts';
 import { findConsul, startConsul } from '../../products/hashicorp/consul-server.ts';
 import { findEtcd, startEtcd } from '../../products/etcd/server.ts';
 import { startNativeMember } from '../../products/embedded/server.ts';
-import type { StartedServer } from '../../live/servers/server.ts';
+import type { StartedServer } from '../../live/servers/driver.ts';
 import { verifyConsul } from './verify-consul.ts';
 import { verifyRecovery } from './verify.ts';
 import { type KeySource, readKeyring } from '../../raft/node/key-source.ts';

@@ -1,6 +1,6 @@
 import net from 'node:net';
 import { toPlain } from '../../raft/adapters/grpc/bytes.ts';
-import type { EtcdMethod } from '../../products/etcd/live/methods.ts';
+import type { EtcdMethod } from './live/methods.ts';
 
 /** Frames, flags and settings of HTTP/2 (RFC 9113, section 6). */
 const FRAME = { data: 0, headers: 1, reset: 3, settings: 4, ping: 6, goAway: 7, windowUpdate: 8 } as const;
