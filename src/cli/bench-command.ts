@@ -11,6 +11,7 @@ import {
   type Figure,
   judgeBench,
 } from '../engine/model/bench-record.ts';
+import { PRODUCTS } from '../engine/products/index.ts';
 import { KV_MAX_VALUE_BYTES } from '../engine/raft/native/kv-command.ts';
 import type { Answer } from './answer.ts';
 import { BaseCommand } from './base-command.ts';
@@ -43,8 +44,14 @@ export const membersFlag = (options: readonly string[], standard: string) =>
 export const runsFlag = (standard: number, summary: string) =>
   Flags.integer({ min: 1, max: 1000, default: standard, helpValue: '<n>', summary });
 
-export const againstFlag = Flags.option({ options: ['etcd'] as const })({
-  summary: 'Also measure etcd, from ETCD_BINARY or PATH',
+/** The products that can be measured beside the embedded engine. */
+const RIVALS = PRODUCTS.flatMap(({ name, title, server }) =>
+  server?.openBench == null || server.binaryVariable === null ? [] : [{ name, title, variable: server.binaryVariable }],
+);
+
+export const againstFlag = Flags.string({
+  options: RIVALS.map(({ name }) => name),
+  summary: `Also measure ${RIVALS.map(({ title, variable }) => `${title}, from ${variable} or PATH`).join(', or ')}`,
 });
 
 /** What `bench write` and `bench read` take besides. */

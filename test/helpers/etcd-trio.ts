@@ -91,7 +91,6 @@ export class EtcdTrio {
     const initialCluster = this.names.map((other) => `${other}=${this.peerUrl(other)}`).join(',');
     const started = await startEtcd({
       binary: path.join(etcdBinaries(minor), 'etcd'),
-      version: minor,
       dataDir: path.join(this.root, name),
       name,
       ports,

@@ -321,7 +321,7 @@ export class HashicorpServers {
       const ended = [...this.running.values()].find((server) => server.hasEnded);
       if (ended !== undefined || performance.now() > endsAt)
         throw new Error(
-          `${this.product}: no ${what}: ${(ended ?? this.running.get(0))?.lastWords().slice(-500) ?? ''}`,
+          `${this.product}: no ${what}: ${(ended ?? this.running.get(0))?.outputTail().slice(-500) ?? ''}`,
         );
       await new Promise((resolve) => setTimeout(resolve, POLL_MS));
     }

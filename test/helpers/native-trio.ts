@@ -88,7 +88,7 @@ export class NativeTrio {
   /** The latest lines of a member's log, or of all members. */
   log(...ids: string[]): Record<string, unknown>[] {
     return (ids.length > 0 ? ids : this.names)
-      .flatMap((id) => this.server(id)?.lastWords().split('\n').slice(0, -1) ?? [])
+      .flatMap((id) => this.server(id)?.outputTail().split('\n').slice(0, -1) ?? [])
       .filter((line) => line.startsWith('{"time"'))
       .map((line) => JSON.parse(line) as Record<string, unknown>);
   }

@@ -39,7 +39,7 @@ describe('live: members of the embedded engine whose configurations differ', fun
       );
     await until('n2 and n3 to be a cluster without n1', () => healthy().join() === 'n2,n3', 30_000);
     const refusal = /set up with other initialMembers/;
-    await until('a refusal in the log', () => refusal.test(trio.server('n2')?.lastWords() ?? ''));
+    await until('a refusal in the log', () => refusal.test(trio.server('n2')?.outputTail() ?? ''));
     await trio.restart('n1', BIN);
     const both = ask('member', 'list', '--endpoint', `${first},${second}`);
     assert.equal(both.code, 4);

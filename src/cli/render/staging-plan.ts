@@ -1,5 +1,5 @@
 import type { Hooks } from '../../engine/workflows/drill/staging/staging-journal.ts';
-import { keepsKeys } from '../../engine/workflows/drill/staging/staging-keys.ts';
+import { writesKeys } from '../../engine/workflows/drill/engines.ts';
 import type { StagingPlan, StagingStep } from '../../engine/workflows/drill/staging/staging-plan.ts';
 import { head, paragraphs, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
@@ -22,7 +22,7 @@ export function* stagingPlanScreen(plan: StagingPlan, hooks: Hooks, endpoints: r
   yield* paragraphs(style, [
     ['stop', hooks.stop],
     ['start', hooks.start],
-    keepsKeys(kind)
+    writesKeys(kind)
       ? ['writes', `${rate} operations a second, on keys under ${prefix} only; removed at the end`]
       : ['writes', `nothing: ${rate} requests a second show whether it serves, and lost writes are not counted`],
     ['lasts', `about ${seconds} s${steps.length > 1 ? '; a member is well again before the next one is stopped' : ''}`],

@@ -35,7 +35,7 @@ export type Figure = keyof typeof FIGURES;
 export type Figures = { readonly [name in Figure]?: number | null };
 
 export interface BenchResult {
-  readonly engine: 'native' | 'etcd';
+  readonly engine: string;
   readonly software: string;
   /** Medians of the rounds. */
   readonly figures: Figures;

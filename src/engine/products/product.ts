@@ -4,6 +4,7 @@ import type { ClusterKind, LiveCluster } from '../live/cluster.ts';
 import type { Connection } from '../live/connection.ts';
 import type { HealthRules } from '../live/health-rules.ts';
 import type { MembershipRules } from '../live/membership-rules.ts';
+import type { DrillProfile, ServerDriver } from '../live/servers/driver.ts';
 import type { UpgradeRules } from '../live/upgrade-rules.ts';
 import type { HostRules } from '../model/host-rules.ts';
 import type { StoreName } from '../model/member-report.ts';
@@ -29,6 +30,9 @@ export interface Product {
   /** If null, `upgrade plan` refuses clusters of this product. */
   readonly upgrade: UpgradeRules | null;
   readonly health: HealthRules;
+  /** If null, the tool cannot start this product, and a rehearsal ends after the offline check. */
+  readonly server: ServerDriver | null;
+  readonly drill: DrillProfile;
   /** Opens a running cluster without sending a request yet. */
   connect(connection: Connection): Promise<LiveCluster>;
 }

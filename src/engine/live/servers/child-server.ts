@@ -1,31 +1,68 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { UnreachableError } from '../../errors.ts';
+import { run } from '../../system/process.ts';
+import { waitUntil } from '../../system/wait.ts';
 
-/** What is kept of a server's log, from its end. */
-const LAST_WORDS_BYTES = 16 * 1024;
+const OUTPUT_TAIL_BYTES = 16 * 1024;
 const STOP_MS = 10_000;
-const POLL_MS = 50;
+const READY_INTERVAL_MS = 50;
+const VERSION_MS = 5000;
+const LOG_HINT = "See the end of the server's log, above";
 
-/** Servers that this process started and that still run: none may outlive it. */
+/** This tool itself, which is also the server of the embedded engine. */
+export interface Tool {
+  /** The command that runs it, such as `[node, run.js]`. */
+  readonly program: readonly [file: string, ...args: string[]];
+  readonly version: string;
+}
+
+/** A server on loopback. The code that started it has to stop it. */
+export type StartedServer = ChildServer & { readonly endpoints: readonly string[] };
+
+export interface FoundProgram {
+  readonly binary: string;
+  readonly version: string;
+}
+
+/** Asks a program for its version, which is the first group of `pattern`. Returns null if it does not report one. */
+export async function findProgram(
+  binary: string,
+  args: readonly string[],
+  pattern: RegExp,
+  env: NodeJS.ProcessEnv,
+): Promise<FoundProgram | null> {
+  const { stdout } = await run(binary, args, { timeoutMs: VERSION_MS, maxBytes: 64 * 1024, env });
+  const version = pattern.exec(stdout)?.[1];
+  return version === undefined ? null : { binary, version };
+}
+
+/** Explains why a rehearsal found no program. `binary` is the value of `--binary`. */
+export function programMissing(name: string, binary: string | undefined): string {
+  return binary === undefined
+    ? `${name} was not found on PATH: name the program with --binary`
+    : `${binary} cannot be run here: name another program with --binary`;
+}
+
+/** The servers that this process started and that are still running. None of them may outlive it. */
 const running = new Set<ChildProcess>();
-let isWatching = false;
 
-/**
- * A server process: started without a shell, its log kept to the last 16 KiB, ended by its own pid, at the latest when
- * this process ends.
- */
+function killRunning(): void {
+  for (const child of running) child.kill('SIGKILL');
+}
+
+/** A server process that is started without a shell. It is killed at the latest when this process exits. */
 export class ChildServer {
-  private log = Buffer.alloc(0);
-  private readonly gone: Promise<void>;
+  private output = Buffer.alloc(0);
+  private readonly exited: Promise<void>;
   private failure: Error | null = null;
 
   private constructor(
     private readonly child: ChildProcess,
-    private readonly what: string,
+    private readonly name: string,
   ) {
     running.add(child);
-    watch();
-    this.gone = new Promise((resolve) => {
+    if (!process.listeners('exit').includes(killRunning)) process.on('exit', killRunning);
+    this.exited = new Promise((resolve) => {
       const end = (): void => {
         running.delete(child);
         resolve();
@@ -37,21 +74,20 @@ export class ChildServer {
       });
     });
     const keep = (chunk: Buffer): void => {
-      const all = Buffer.concat([this.log, chunk]);
-      this.log = Buffer.from(all.subarray(Math.max(0, all.length - LAST_WORDS_BYTES)));
+      this.output = Buffer.from(Buffer.concat([this.output, chunk]).subarray(-OUTPUT_TAIL_BYTES));
     };
     child.stdout?.on('data', keep);
     child.stderr?.on('data', keep);
   }
 
-  /** @param what The server in words, for errors: `etcd`. */
+  /** @param name What error messages call the server, such as `etcd`. */
   static start(
-    what: string,
+    name: string,
     file: string,
     args: readonly string[],
     options: { cwd?: string; env?: NodeJS.ProcessEnv } = {},
   ): ChildServer {
-    return new ChildServer(spawn(file, args, { stdio: ['ignore', 'pipe', 'pipe'], ...options }), what);
+    return new ChildServer(spawn(file, args, { stdio: ['ignore', 'pipe', 'pipe'], ...options }), name);
   }
 
   get pid(): number {
@@ -62,66 +98,48 @@ export class ChildServer {
     return this.failure !== null || this.child.exitCode !== null || this.child.signalCode !== null;
   }
 
-  lastWords(): string {
-    return this.log.toString('utf8');
+  /** The last 16 KiB of stdout and stderr. */
+  outputTail(): string {
+    return this.output.toString('utf8');
   }
 
   /**
-   * Polls until it serves. @throws {UnreachableError} When it ends first, or not in time: with its last words; it is
-   * ended then.
+   * Waits until `isServing` returns true.
+   * @throws {UnreachableError} When the server exits first, or after the timeout, in which case it is killed.
    */
-  async ready(serves: () => Promise<boolean>, timeoutMs: number): Promise<void> {
-    const endsAt = performance.now() + timeoutMs;
-    for (;;) {
-      if (this.hasEnded)
-        throw new UnreachableError(
-          `${this.what} ended as soon as it was started (${this.endedHow()}): ${this.shortWords()}`,
-          'Its last words say why',
-        );
-      if (await serves()) return;
-      if (performance.now() >= endsAt) {
-        await this.kill();
-        throw new UnreachableError(
-          `${this.what} did not serve within ${Math.round(timeoutMs / 1000)} s: ${this.shortWords()}`,
-          'Its last words say why',
-        );
-      }
-      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-    }
+  async ready(isServing: () => Promise<boolean>, timeoutMs: number): Promise<void> {
+    const check = (): Promise<boolean> => {
+      if (!this.hasEnded) return isServing();
+      const how = this.failure?.message ?? this.child.signalCode ?? `exit ${this.child.exitCode}`;
+      throw new UnreachableError(
+        `${this.name} ended as soon as it was started (${how}): ${this.lastLines()}`,
+        LOG_HINT,
+      );
+    };
+    if (await waitUntil(check, { timeoutMs, intervalMs: READY_INTERVAL_MS })) return;
+    await this.kill();
+    const seconds = Math.round(timeoutMs / 1000);
+    throw new UnreachableError(`${this.name} did not serve within ${seconds} s: ${this.lastLines()}`, LOG_HINT);
   }
 
-  /** SIGTERM, and SIGKILL to one that does not listen. Settles when it is gone. */
-  async stop(): Promise<void> {
-    await this.end('SIGTERM');
+  /** Sends SIGTERM, followed by SIGKILL if the server ignores it. Resolves when the process has exited. */
+  stop(): Promise<void> {
+    return this.end('SIGTERM');
   }
 
-  async kill(): Promise<void> {
-    await this.end('SIGKILL');
+  kill(): Promise<void> {
+    return this.end('SIGKILL');
   }
 
   private async end(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     if (this.hasEnded) return;
     const timer = setTimeout(() => this.child.kill('SIGKILL'), STOP_MS);
     this.child.kill(signal);
-    await this.gone;
+    await this.exited;
     clearTimeout(timer);
   }
 
-  private endedHow(): string {
-    if (this.failure !== null) return this.failure.message;
-    return this.child.signalCode ?? `exit ${this.child.exitCode}`;
+  private lastLines(): string {
+    return this.outputTail().trim().split('\n').slice(-3).join(' | ').slice(-1000) || 'it printed nothing';
   }
-
-  private shortWords(): string {
-    const lines = this.lastWords().trim().split('\n');
-    return lines.slice(-3).join(' | ').slice(-1000) || 'it said nothing';
-  }
-}
-
-function watch(): void {
-  if (isWatching) return;
-  isWatching = true;
-  process.on('exit', () => {
-    for (const child of running) child.kill('SIGKILL');
-  });
 }

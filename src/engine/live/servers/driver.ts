@@ -1,14 +1,127 @@
-/** A server started for a rehearsal, a drill or a test: on loopback only, ended by the code that started it. */
-export interface StartedServer {
-  /** `embedded engine`, `etcd 3.4.23`. */
+import type { RecoveryPlan } from '../../model/plan.ts';
+import type { KeySource } from '../../raft/node/key-source.ts';
+import type { LiveCluster } from '../cluster.ts';
+import type { Connection } from '../connection.ts';
+import type { StartBench } from './bench-cluster.ts';
+import type { StartedServer, Tool } from './child-server.ts';
+
+/**
+ * Starts real servers of a product for rehearsals, drills and benchmarks. The servers listen on loopback only, and must
+ * never dial an address that they find in their data.
+ */
+export interface ServerDriver {
+  /** The environment variable that names the server's program. Null if this tool is the server. */
+  readonly binaryVariable: string | null;
+  /** Checks whether a server can be started on a recovered copy. It starts nothing yet. */
+  prepareRehearsal(copy: RecoveredCopy): Promise<Rehearsable | NotRehearsable>;
+  /** Resolves to null if the program is not installed. Null if drills do not start servers through this driver. */
+  readonly openDrill: (() => Promise<DrillDriver | null>) | null;
+  /** Resolves to null if the program is not installed. Null if the product cannot be benchmarked. */
+  readonly openBench: ((tool: Tool) => Promise<StartBench | null>) | null;
+}
+
+/** The operator's choices for the server of a rehearsal. */
+export interface RehearsalServerOptions {
+  readonly program: Tool['program'];
+  /** The server's program. By default it is taken from the driver's variable, and then from PATH. */
+  readonly binary?: string | undefined;
+  readonly env?: NodeJS.ProcessEnv | undefined;
+  /** How long the server may take to start. The default can depend on the size of the data. */
+  readonly startMs?: number | undefined;
+  /** Needed to read and write if authentication is enabled in the data. */
+  readonly user?: Connection['user'] | undefined;
+  /** The source of the keys for an encrypted member. */
+  readonly encryption?: KeySource | undefined;
+}
+
+/** A disposable copy of a data directory to which the plan has been applied. */
+export interface RecoveredCopy extends RehearsalServerOptions {
+  readonly plan: RecoveryPlan;
+  readonly directory: string;
+  /** A directory for configuration files. The caller removes it. */
+  readonly scratch: string;
+}
+
+export interface Rehearsable {
+  /** The name and version of the server, such as `etcd 3.4.23`. */
   readonly software: string;
-  /** `host:port` for clients. */
-  readonly endpoints: readonly string[];
-  readonly pid: number;
-  /** Ends it, and waits until it is gone. */
-  stop(): Promise<void>;
-  /** SIGKILL, and waits until it is gone. */
-  kill(): Promise<void>;
-  /** What it wrote to its log last, for errors. */
-  lastWords(): string;
+  /** Starts the server and connects to it. The connection must reach no other address. */
+  start(): Promise<{ readonly server: StartedServer; readonly cluster: LiveCluster }>;
+}
+
+export interface NotRehearsable {
+  readonly why: string;
+}
+
+/** `fast` has short election timeouts. `calm` suits slow links and busy machines. */
+export type DrillTiming = 'fast' | 'calm';
+
+/** Facts that every drill needs, including a drill on the operator's own cluster, which starts no server. */
+export interface DrillProfile {
+  /** The time that an election may take, for scenarios whose own limit is shorter. */
+  readonly electionMs: Readonly<Record<DrillTiming, number>>;
+  /** Whether a drill may write keys. If not, its clients only check that the cluster answers. */
+  readonly writesKeys: boolean;
+}
+
+/** One server of a drill. Its ports stay the same across restarts. */
+export interface DrillMember {
+  readonly name: string;
+  readonly dataDir: string;
+  readonly ports: { readonly client: number; readonly peer: number; readonly gossip: number };
+}
+
+/** The Raft status that a server reports. */
+export interface ServerStatus {
+  /** Identifies this server in the same form as `leader`. */
+  readonly self: string;
+  readonly leader: string | null;
+  readonly role: 'leader' | 'candidate' | 'follower' | null;
+  readonly term: number | null;
+  readonly commitIndex: number | null;
+  readonly appliedIndex: number | null;
+}
+
+/** The result of a linearizable read of all keys below a prefix. */
+export interface KeyListing {
+  /** In the order of their last write. `writes` is above 1 for a key that was written more than once. */
+  readonly keys: readonly { readonly key: string; readonly writes: number }[];
+  readonly revision: number;
+}
+
+/** Only states that have the same `at` can be compared by their hashes. */
+export interface MemberState {
+  readonly hash: string;
+  readonly at: string;
+}
+
+/** Starts and queries the servers of one drill. An `endpoint` is the `http://` URL of a member's client port. */
+export interface DrillDriver {
+  /** The name and version of the servers, such as `etcd 3.4.23`. */
+  readonly software: string;
+  /** How long a new cluster may take to elect its first leader. */
+  readonly firstLeaderMs: number;
+  /** A pause between acknowledgements that only the loss of a leader causes, and how soon after a fault it begins. */
+  readonly electionGap: { readonly gapMs: number; readonly withinMs: number };
+  /** The reason why this version cannot add members to a recovered cluster. Null if it can. */
+  readonly whyNoGrowth: string | null;
+  readonly timingFlags: Readonly<Record<DrillTiming, readonly string[]>>;
+  /** The flags with which a member starts a new cluster. */
+  bootstrapFlags(member: DrillMember, all: readonly DrillMember[]): string[];
+  /** The flags with which a member joins the running ones. `settings` are those that the recovery plan gives for it. */
+  joinFlags(running: readonly DrillMember[], settings: readonly string[]): string[];
+  /** The start of a member's command line, as the report shows it. */
+  commandLine(name: string): string;
+  start(member: DrillMember, flags: readonly string[], awaitLeader: boolean): Promise<StartedServer>;
+  /** The address under which the member appears in the cluster's configuration. */
+  peerAddress(member: DrillMember): string;
+  /** The id by which a recovery plan refers to a member that has run. */
+  readPlanName(member: DrillMember): string;
+  /** Resolves to null if the server does not answer. */
+  status(endpoint: string, member: DrillMember): Promise<ServerStatus | null>;
+  /** The prefix ends with a slash. */
+  listKeys(endpoint: string, prefix: string, timeoutMs: number): Promise<KeyListing>;
+  /** Hashes one server's own copy of the keys below a prefix. Null if the servers report a hash of their state. */
+  readonly hashKeys: ((endpoint: string, prefix: string) => Promise<MemberState>) | null;
+  close(): void;
 }

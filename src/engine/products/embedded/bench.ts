@@ -1,5 +1,13 @@
 import fs from 'node:fs';
 import path from 'node:path';
+import {
+  type BenchCluster,
+  CALL_MS,
+  type ReadConsistency,
+  START_MS,
+  type StartBench,
+} from '../../live/servers/bench-cluster.ts';
+import type { ChildServer, Tool } from '../../live/servers/child-server.ts';
 import { issueClient, type IssuedCertificate, issueMember, makeAuthority } from '../../raft/adapters/certificates.ts';
 import { freePorts } from '../../raft/adapters/free-ports.ts';
 import { KvClient } from '../../raft/client/kv-client.ts';
@@ -7,61 +15,62 @@ import { RaftClient } from '../../raft/client/raft-client.ts';
 import { readNodeConfig } from '../../raft/node/config.ts';
 import { initMember } from '../../raft/node/init.ts';
 import type { NodeStatus } from '../../raft/ports/node-api.ts';
-import type { ChildServer } from '../../live/servers/child-server.ts';
-import { type Program, runNativeMember } from './server.ts';
-import { type BenchCluster, CALL_MS, type ReadConsistency, START_MS } from '../../live/servers/bench-cluster.ts';
+import { runNativeMember } from './server.ts';
 
 const CLUSTER_ID = 'bench';
+/** Only the two requested snapshots are taken, and no margin keeps the log from being trimmed. */
+const SNAPSHOT_SETTINGS = {
+  snapshot: { entries: 100_000_000, bytes: 2 ** 40 },
+  limits: { compactionMargin: 0 },
+  timing: 'calm',
+};
 
-export interface NativeBenchOptions {
-  readonly program: Program;
-  readonly version: string;
-  /** An empty directory; the caller removes it. */
-  readonly directory: string;
-  readonly nodes: number;
-  /** More keys for the configuration of each member. */
-  readonly settings?: object;
-}
-
-/** Members as in production: mutual TLS, default settings, and none of the proxies of a practice cluster. */
-export class NativeBench implements BenchCluster {
-  readonly software: string;
-  private readonly servers: ChildServer[] = [];
-  private readonly kv: KvClient;
-
-  private constructor(
-    private readonly options: NativeBenchOptions,
-    private readonly addresses: readonly string[],
-    readonly client: RaftClient,
-  ) {
-    this.software = `raft-inspector ${options.version}`;
-    this.kv = new KvClient(client);
-  }
-
-  static async start(options: NativeBenchOptions): Promise<NativeBench> {
-    const { directory, nodes, settings } = options;
+export function openBench(tool: Tool): StartBench {
+  return async (directory, { nodes, kind }) => {
     const addresses = (await freePorts(nodes)).map((port) => `127.0.0.1:${port}`);
-    const initialMembers = addresses.map((address, at) => ({ id: idOf(at), address }));
+    const initialMembers = addresses.map((address, at) => ({ id: memberId(at), address }));
     const authority = await makeAuthority('benchmark');
-    const pemsOf = ({ certificatePem: certificate, privateKeyPem: key }: IssuedCertificate) => ({
+    const toPems = ({ certificatePem: certificate, privateKeyPem: key }: IssuedCertificate) => ({
       ca: authority.certificatePem,
       certificate,
       key,
     });
     for (const { id, address } of initialMembers) {
-      const pems = pemsOf(await issueMember(authority, { clusterId: CLUSTER_ID, memberId: id, hosts: ['127.0.0.1'] }));
+      const pems = toPems(await issueMember(authority, { clusterId: CLUSTER_ID, memberId: id, hosts: ['127.0.0.1'] }));
       for (const [ending, text] of Object.entries(pems))
         fs.writeFileSync(path.join(directory, `${id}.${ending}`), text);
       const tls = { ca: `${id}.ca`, cert: `${id}.certificate`, key: `${id}.key` };
       const own = { clusterId: CLUSTER_ID, member: { id }, dataDir: id, listen: address, initialMembers, tls };
       const file = path.join(directory, `${id}.json`);
-      fs.writeFileSync(file, JSON.stringify({ ...own, ballastBytes: 0, ...settings }));
+      fs.writeFileSync(
+        file,
+        JSON.stringify({ ...own, ballastBytes: 0, ...(kind === 'snapshot' && SNAPSHOT_SETTINGS) }),
+      );
       await initMember(readNodeConfig(file));
     }
-    const tls = pemsOf(await issueClient(authority, { clusterId: CLUSTER_ID, name: 'bench' }));
-    const cluster = new NativeBench(options, addresses, new RaftClient({ endpoints: addresses, tls }));
+    const tls = toPems(await issueClient(authority, { clusterId: CLUSTER_ID, name: 'bench' }));
+    const cluster = new NativeBench(tool, directory, addresses, new RaftClient({ endpoints: addresses, tls }));
     await Promise.all(addresses.map((_, at) => cluster.restart(at)));
     return cluster;
+  };
+}
+
+/** Members that run as in production, with mutual TLS and without the proxies of a practice cluster. */
+class NativeBench implements BenchCluster {
+  readonly software: string;
+  readonly snapshotClient: RaftClient;
+  private readonly servers: ChildServer[] = [];
+  private readonly kv: KvClient;
+
+  constructor(
+    private readonly tool: Tool,
+    private readonly directory: string,
+    private readonly addresses: readonly string[],
+    private readonly client: RaftClient,
+  ) {
+    this.software = `raft-inspector ${tool.version}`;
+    this.snapshotClient = client;
+    this.kv = new KvClient(client);
   }
 
   get pids(): number[] {
@@ -79,7 +88,7 @@ export class NativeBench implements BenchCluster {
   async settledLeader(): Promise<number | null> {
     const statuses = await this.statuses();
     const views = new Set(statuses.map(({ leader, appliedIndex }) => `${leader} ${appliedIndex}`));
-    const leader = this.addresses.findIndex((_, at) => idOf(at) === statuses[0]?.leader);
+    const leader = this.addresses.findIndex((_, at) => memberId(at) === statuses[0]?.leader);
     return statuses.length === this.addresses.length && views.size === 1 && leader >= 0 ? leader : null;
   }
 
@@ -92,8 +101,8 @@ export class NativeBench implements BenchCluster {
   }
 
   async restart(member: number): Promise<void> {
-    const { program, directory } = this.options;
-    this.servers[member] = await runNativeMember(program, path.join(directory, `${idOf(member)}.json`), START_MS);
+    const configFile = path.join(this.directory, `${memberId(member)}.json`);
+    this.servers[member] = await runNativeMember(this.tool.program, configFile, START_MS);
   }
 
   async close(): Promise<void> {
@@ -106,6 +115,6 @@ export class NativeBench implements BenchCluster {
   }
 }
 
-function idOf(member: number): string {
+function memberId(member: number): string {
   return `n${member + 1}`;
 }

@@ -1,6 +1,7 @@
 import type { Product, ProductFamily, Store } from '../product.ts';
 import { client } from './client.ts';
 import { membership } from './membership.ts';
+import { drill, server } from './server-driver.ts';
 import { upgrade } from './upgrade.ts';
 import { health } from './health.ts';
 import { host } from './host.ts';
@@ -19,6 +20,8 @@ const product: Product = {
   membership,
   upgrade,
   health,
+  server,
+  drill,
   connect: async (connection) => (await import('./live/native-cluster.ts')).openNativeCluster(connection),
 };
 

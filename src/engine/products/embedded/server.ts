@@ -1,37 +1,68 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { ChildServer } from '../../live/servers/child-server.ts';
-import { freePorts } from '../../raft/adapters/free-ports.ts';
-import type { StartedServer } from '../../live/servers/driver.ts';
-import type { KeySource } from '../../raft/node/key-source.ts';
+import { ChildServer, type StartedServer, type Tool } from '../../live/servers/child-server.ts';
+import type { NotRehearsable, RecoveredCopy, Rehearsable } from '../../live/servers/driver.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
+import { freePorts } from '../../raft/adapters/free-ports.ts';
+import { isBuiltIn } from '../../raft/native/machine-names.ts';
+import { type KeySource, readKeyring } from '../../raft/node/key-source.ts';
+import { nativeReader } from './disk/reader.ts';
+import { openNativeCluster } from './live/native-cluster.ts';
 
 const READY_MS = 30_000;
 
-/** How to run the tool: `[node, run.js]`. */
-export type Program = readonly [file: string, ...args: string[]];
-
 export interface NativeMemberOptions {
-  readonly program: Program;
+  readonly program: Tool['program'];
   readonly dataDir: string;
-  /** Where its configuration and ready file go; the caller removes it. */
+  /** The directory for the member's configuration and ready file. The caller removes it. */
   readonly scratch: string;
   readonly clusterId: string;
   readonly generation: number;
   readonly member: { readonly id: string; readonly name?: string | undefined };
-  /** Of the built-in state machines, the one that the data is of. Default: `kv`. */
+  /** The built-in state machine that the data belongs to. Defaults to `kv`. */
   readonly machine?: string | undefined;
   readonly encryption?: KeySource | undefined;
-  /** Default: a free one. */
+  /** Defaults to a free port. */
   readonly port?: number | undefined;
   readonly timing?: 'fast' | 'calm' | undefined;
   readonly readyMs?: number | undefined;
 }
 
+export function prepareRehearsal(copy: RecoveredCopy): Rehearsable | NotRehearsable {
+  const { plan, directory: dataDir, program, scratch } = copy;
+  const [clusterId, id] = [plan.outcome.clusterId ?? plan.cluster.clusterId, plan.outcome.memberId];
+  if (clusterId === null || id === null) return { why: 'the plan names no cluster and member to start' };
+  const keys = copy.encryption && { keys: readKeyring(copy.encryption) };
+  const { report } = nativeReader.read(dataDir, { depth: 'log', ...keys });
+  const [missingKey] = report.encryption?.missing ?? [];
+  if (missingKey !== undefined)
+    return { why: `the data is encrypted with key ${missingKey}: give it with --encryption-key-file` };
+  const machine = report.machine ?? 'kv';
+  if (!isBuiltIn(machine)) return { why: `the data belongs to the service ${machine}, which alone can start it` };
+  return {
+    software: 'embedded engine',
+    start: async () => {
+      const server = await startNativeMember({
+        program,
+        dataDir,
+        scratch,
+        clusterId,
+        generation: plan.outcome.generation ?? 1,
+        member: { id },
+        machine,
+        encryption: report.encryption && copy.encryption,
+        readyMs: copy.startMs,
+      });
+      // The configuration in the data has the address of the real host, so every call is redirected to this server.
+      const dial = (): string => `127.0.0.1:${server.port}`;
+      return { server, cluster: await openNativeCluster({ endpoints: server.endpoints, clusterId, tls: null, dial }) };
+    },
+  };
+}
+
 /**
- * Starts a real member process of our own engine on a directory that holds its data already, on loopback and without
- * certificates.
- * @throws {UnreachableError} When it does not come up: with its last words.
+ * Starts a member process on existing data, on loopback and without certificates.
+ * @throws {UnreachableError} When it does not start. The message includes the end of its log.
  */
 export async function startNativeMember(
   options: NativeMemberOptions,
@@ -50,45 +81,30 @@ export async function startNativeMember(
     timing: options.timing ?? 'fast',
     machine: options.machine ?? 'kv',
     ballastBytes: 0,
-    ...(encryption && { encryption: asFromHere(encryption) }),
+    ...(encryption && { encryption: resolveKeySource(encryption) }),
   };
   const configFile = path.join(scratch, `${member.id}.yaml`);
   fs.writeFileSync(configFile, dump(config), { mode: 0o600 });
   const child = await runNativeMember(options.program, configFile, options.readyMs ?? READY_MS);
-  return {
-    software: 'embedded engine',
-    endpoints: [address],
-    port,
-    pid: child.pid,
-    stop: () => child.stop(),
-    kill: () => child.kill(),
-    lastWords: () => child.lastWords(),
-  };
+  return Object.assign(child, { endpoints: [address], port });
 }
 
-/** A member takes paths and commands from the directory of its configuration; these are meant from ours. */
-function asFromHere(source: KeySource): KeySource {
+/** A member resolves paths and commands from its configuration's directory, but these are relative to ours. */
+function resolveKeySource(source: KeySource): KeySource {
   if ('keyFile' in source) return { keyFile: path.resolve(source.keyFile) };
   return { keyCommand: `cd ${shellQuote(process.cwd())} || exit\n${source.keyCommand}` };
 }
 
-/** Starts the process of a member, and waits until it serves. @throws {UnreachableError} With its last words. */
+/** Runs `node start` with this configuration, and waits until the member serves. @throws {UnreachableError} */
 export async function runNativeMember(
-  [file, ...args]: Program,
+  [file, ...args]: Tool['program'],
   configFile: string,
   readyMs: number,
 ): Promise<ChildServer> {
   const readyFile = `${configFile}.ready`;
   fs.rmSync(readyFile, { force: true });
-  const child = ChildServer.start('the member', file, [
-    ...args,
-    'node',
-    'start',
-    '--config',
-    configFile,
-    '--ready-file',
-    readyFile,
-  ]);
+  const words = [...args, 'node', 'start', '--config', configFile, '--ready-file', readyFile];
+  const child = ChildServer.start('the member', file, words);
   await child.ready(async () => fs.existsSync(readyFile), readyMs);
   return child;
 }

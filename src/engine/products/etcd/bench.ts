@@ -1,42 +1,49 @@
 import path from 'node:path';
-import { METHODS } from './live/methods.ts';
+import {
+  type BenchCluster,
+  CALL_MS,
+  type ReadConsistency,
+  START_MS,
+  type StartBench,
+} from '../../live/servers/bench-cluster.ts';
+import type { FoundProgram } from '../../live/servers/child-server.ts';
 import { freePorts } from '../../raft/adapters/free-ports.ts';
-import { startEtcd, type StartedEtcd } from './server.ts';
-import { type BenchCluster, CALL_MS, type ReadConsistency, START_MS } from '../../live/servers/bench-cluster.ts';
 import { LeanGrpc } from './lean-grpc.ts';
+import { METHODS } from './live/methods.ts';
+import { findEtcd, startEtcd, type StartedEtcd } from './server.ts';
 
 const ONE_KEY = { rangeEnd: new Uint8Array(0), limit: 0, revision: 0, keysOnly: false, countOnly: false };
+/** The election timeouts of the embedded engine. etcd's own are a second or more. */
+const COMPARABLE_TIMING = ['--heartbeat-interval', '30', '--election-timeout', '150'];
 
-export interface EtcdBenchOptions {
-  readonly etcd: { readonly binary: string; readonly version: string };
-  /** An empty directory; the caller removes it. */
-  readonly directory: string;
-  readonly nodes: number;
-  /** More of each server's command line. */
-  readonly extra?: readonly string[];
+export async function openBench(): Promise<StartBench | null> {
+  const etcd = await findEtcd();
+  if (etcd === null) return null;
+  return async (directory, { nodes, kind }) => {
+    const free = await freePorts(2 * nodes);
+    const ports = free.slice(nodes).map((peer, at) => ({ client: free[at] ?? 0, peer }));
+    const cluster = new EtcdBench(etcd, directory, ports, kind === 'election' ? COMPARABLE_TIMING : []);
+    await Promise.all(ports.map((_, at) => cluster.restart(at)));
+    return cluster;
+  };
 }
 
-/** etcd servers without TLS. Calls go to the leader, and to the next member once one fails. */
-export class EtcdBench implements BenchCluster {
+/** etcd servers without TLS. Calls go to the leader, and to the next member after a failure. */
+class EtcdBench implements BenchCluster {
   readonly software: string;
+  readonly snapshotClient = null;
   private readonly servers: StartedEtcd[] = [];
   private readonly clients: LeanGrpc[];
   private current = 0;
 
-  private constructor(
-    private readonly options: EtcdBenchOptions,
-    private readonly ports: readonly { readonly client: number; readonly peer: number }[],
+  constructor(
+    private readonly etcd: FoundProgram,
+    private readonly directory: string,
+    private readonly ports: readonly StartedEtcd['ports'][],
+    private readonly flags: readonly string[],
   ) {
-    this.software = `etcd ${options.etcd.version}`;
+    this.software = `etcd ${etcd.version}`;
     this.clients = ports.map(({ client }) => new LeanGrpc(client));
-  }
-
-  static async start(options: EtcdBenchOptions): Promise<EtcdBench> {
-    const free = await freePorts(2 * options.nodes);
-    const ports = free.slice(options.nodes).map((peer, at) => ({ client: free[at] ?? 0, peer }));
-    const cluster = new EtcdBench(options, ports);
-    await Promise.all(ports.map((_, at) => cluster.restart(at)));
-    return cluster;
   }
 
   get pids(): number[] {
@@ -77,14 +84,13 @@ export class EtcdBench implements BenchCluster {
   }
 
   async restart(member: number): Promise<void> {
-    const { etcd, directory, extra } = this.options;
     this.servers[member] = await startEtcd({
-      ...etcd,
+      binary: this.etcd.binary,
       name: `e${member}`,
-      dataDir: path.join(directory, `e${member}`),
+      dataDir: path.join(this.directory, `e${member}`),
       ports: this.ports[member],
       initialCluster: this.ports.map(({ peer }, at) => `e${at}=http://127.0.0.1:${peer}`).join(','),
-      extra,
+      extra: this.flags,
       readyMs: START_MS,
     });
   }

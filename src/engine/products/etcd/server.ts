@@ -1,145 +1,108 @@
-import { execFile } from 'node:child_process';
-import type { PemTexts } from '../../live/connection.ts';
+import type { Connection, PemTexts } from '../../live/connection.ts';
+import { ChildServer, findProgram, type FoundProgram, type StartedServer } from '../../live/servers/child-server.ts';
+import { freePorts } from '../../raft/adapters/free-ports.ts';
+import { HttpClient } from '../../system/http.ts';
 import { EtcdClient } from './live/etcd-client.ts';
 import { METHODS } from './live/methods.ts';
-import { ChildServer } from '../../live/servers/child-server.ts';
-import { freePorts } from '../../raft/adapters/free-ports.ts';
-import type { StartedServer } from '../../live/servers/driver.ts';
 
 const READY_MS = 30_000;
-const VERSION_MS = 5000;
-const ASK_MS = 1000;
+const STATUS_MS = 1000;
+const NEEDS_USER = /user name is empty|permission denied|authentication failed|invalid auth token/;
+/** No server listens on this port, so a request that is sent there goes nowhere. */
+const DEAD_PROXY = 'http://127.0.0.1:1';
 
-/** An etcd server that runs. */
-export interface StartedEtcd extends StartedServer {
+export type StartedEtcd = StartedServer & {
   readonly clientUrl: string;
   readonly peerUrl: string;
-  /** To start it again at the same place after a kill. */
+  /** Pass these to restart the server at the same addresses. */
   readonly ports: { readonly client: number; readonly peer: number };
-}
+};
 
 export interface EtcdOptions {
-  /** Default: `etcd` on PATH. */
+  /** Defaults to `ETCD_BINARY`, and then to `etcd` on PATH. */
   readonly binary?: string | undefined;
-  /** `3.4.23`, when it was asked already. */
-  readonly version?: string | undefined;
   readonly dataDir: string;
   readonly name: string;
-  /** Default: free ones. */
-  readonly ports?: { readonly client: number; readonly peer: number } | undefined;
-  /** `n1=http://127.0.0.1:2380,...`; default: itself alone. A directory that holds a member does not look at it. */
+  /** Defaults to free ports. */
+  readonly ports?: StartedEtcd['ports'] | undefined;
+  /** Such as `n1=http://127.0.0.1:2380,...`. Defaults to this member alone. etcd ignores it if the member has data. */
   readonly initialCluster?: string | undefined;
   readonly state?: 'new' | 'existing' | undefined;
-  /** More of its command line; a flag that is given twice counts as it stands here. */
+  /** Additional command-line arguments. They override the flags that are set here. */
   readonly extra?: readonly string[] | undefined;
-  /** False: serving is enough; members of a new cluster have no leader before a majority is up. Default true. */
+  /** Pass false for the members of a new cluster, which have no leader until a majority of them runs. */
   readonly awaitLeader?: boolean | undefined;
   readonly readyMs?: number | undefined;
-  /** The user to ask as whether it is ready, where it has users. */
-  readonly user?: { readonly name: string; readonly password: string } | null | undefined;
-  /** As whom to ask a server that takes TLS for clients and peers; `extra` gives it its own certificates. */
+  /** The user for the readiness check, if authentication is enabled. */
+  readonly user?: Connection['user'] | undefined;
+  /** The client's certificates, if the server uses TLS for clients and peers. Pass the server's own in `extra`. */
   readonly tls?: PemTexts | null | undefined;
 }
 
-/** Which etcd would be started, and its version; null when there is none. `binary`, else `ETCD_BINARY`, else PATH. */
-export async function findEtcd(
-  binary?: string,
-  env: NodeJS.ProcessEnv = process.env,
-): Promise<{ binary: string; version: string } | null> {
-  const file = binary ?? (env['ETCD_BINARY'] || 'etcd');
-  const text = await new Promise<string>((resolve) =>
-    execFile(file, ['--version'], { timeout: VERSION_MS, maxBuffer: 64 * 1024, env }, (_error, stdout) =>
-      resolve(stdout),
-    ),
-  );
-  const version = /etcd Version: (\d+\.\d+\.\d+\S*)/.exec(text)?.[1];
-  return version === undefined ? null : { binary: file, version };
+/** Looks for `binary`, then for `ETCD_BINARY`, then on PATH. */
+export function findEtcd(binary?: string, env = process.env): Promise<FoundProgram | null> {
+  return findProgram(binary ?? defaultBinary(env), ['--version'], /etcd Version: (\d+\.\d+\.\d+\S*)/, env);
 }
 
 /**
  * Starts an etcd server on loopback.
- * @throws {UnreachableError} When it does not come up: with its last words.
+ * @throws {UnreachableError} When it does not start. The message includes the end of its log.
  */
 export async function startEtcd(options: EtcdOptions): Promise<StartedEtcd> {
-  const { dataDir, name } = options;
+  const { name, tls = null, user = null, binary = defaultBinary(process.env), extra = [] } = options;
   const [client = 0, peer = 0] =
     options.ports === undefined ? await freePorts(2) : [options.ports.client, options.ports.peer];
-  const tls = options.tls ?? null;
   const scheme = tls === null ? 'http' : 'https';
   const [clientUrl, peerUrl] = [`${scheme}://127.0.0.1:${client}`, `${scheme}://127.0.0.1:${peer}`];
-  const version = options.version ?? (await findEtcd(options.binary))?.version ?? '';
-  const args = [
-    '--name',
-    name,
-    '--data-dir',
-    dataDir,
-    '--listen-client-urls',
-    clientUrl,
-    '--advertise-client-urls',
-    clientUrl,
-    '--listen-peer-urls',
-    peerUrl,
-    '--initial-advertise-peer-urls',
-    peerUrl,
-    '--initial-cluster',
-    options.initialCluster ?? `${name}=${peerUrl}`,
-    '--initial-cluster-state',
-    options.state ?? 'new',
-    ...(options.extra ?? []),
-  ];
-  const child = ChildServer.start('etcd', options.binary ?? (process.env['ETCD_BINARY'] || 'etcd'), args, {
-    env: isolated(process.env),
-  });
-  const asking = new EtcdClient({ tls, user: options.user ?? null });
+  const flags = {
+    '--name': name,
+    '--data-dir': options.dataDir,
+    '--listen-client-urls': clientUrl,
+    '--advertise-client-urls': clientUrl,
+    '--listen-peer-urls': peerUrl,
+    '--initial-advertise-peer-urls': peerUrl,
+    '--initial-cluster': options.initialCluster ?? `${name}=${peerUrl}`,
+    '--initial-cluster-state': options.state ?? 'new',
+  };
+  const env = isolatedEnvironment(process.env);
+  const child = ChildServer.start('etcd', binary, [...Object.entries(flags).flat(), ...extra], { env });
+  const statusClient = new EtcdClient({ tls, user });
   try {
     await child.ready(async () => {
       try {
-        const { leader } = await asking.call(clientUrl, METHODS.status, {}, ASK_MS);
+        const { leader } = await statusClient.call(clientUrl, METHODS.status, {}, STATUS_MS);
         return options.awaitLeader === false || leader !== '0';
       } catch (error) {
-        // Some versions show their status to users alone; their health, which takes a leader, is public.
+        // Some versions show their status only to users. The health endpoint is public, and also requires a leader.
         return NEEDS_USER.test(String(error)) && (await isHealthy(clientUrl));
       }
     }, options.readyMs ?? READY_MS);
   } finally {
-    asking.close();
+    statusClient.close();
   }
-  return {
-    software: `etcd ${version}`.trim(),
-    endpoints: [clientUrl],
-    pid: child.pid,
-    clientUrl,
-    peerUrl,
-    ports: { client, peer },
-    stop: () => child.stop(),
-    kill: () => child.kill(),
-    lastWords: () => child.lastWords(),
-  };
+  return Object.assign(child, { endpoints: [clientUrl], clientUrl, peerUrl, ports: { client, peer } });
 }
 
-const NEEDS_USER = /user name is empty|permission denied|authentication failed|invalid auth token/;
+function defaultBinary(env: NodeJS.ProcessEnv): string {
+  return env['ETCD_BINARY'] || 'etcd';
+}
 
 async function isHealthy(clientUrl: string): Promise<boolean> {
-  try {
-    return (await fetch(`${clientUrl}/health`, { signal: AbortSignal.timeout(ASK_MS) })).ok;
-  } catch {
-    return false; // not yet; the deadline counts
-  }
+  const answer = await new HttpClient().ask(`${clientUrl}/health`, { timeoutMs: STATUS_MS }).catch(() => null);
+  return answer?.status === 200;
 }
 
-/** No server listens on this port: a request that is sent there goes nowhere. */
-const NOWHERE = 'http://127.0.0.1:1';
-
 /**
- * What is set for the operator's own etcd must not lead this one to that data or into that cluster. And a directory
- * of a cluster names its old members until the entries that remove them are applied: those that still run must not
- * hear of a copy that calls itself one of them. etcd sends what is not for this machine to the proxy of its
- * environment, which leads nowhere.
+ * Removes the operator's `ETCD_*` settings, which could point this server at the real data or the real cluster.
+ *
+ * A copied directory also lists the old members until the entries that remove them are applied. Members that are still
+ * running must not hear from a copy that claims to be one of them. etcd sends every request for another machine through
+ * the proxy in its environment, so the proxy is set to an address that leads nowhere.
  */
-function isolated(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
-  const own = Object.entries(env).filter(
+function isolatedEnvironment(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  const kept = Object.entries(env).filter(
     ([name]) =>
       (!name.startsWith('ETCD_') || name === 'ETCD_UNSUPPORTED_ARCH') && !/^(?:https?|no|all)_proxy$/i.test(name),
   );
-  return { ...Object.fromEntries(own), HTTP_PROXY: NOWHERE, HTTPS_PROXY: NOWHERE };
+  return { ...Object.fromEntries(kept), HTTP_PROXY: DEAD_PROXY, HTTPS_PROXY: DEAD_PROXY };
 }

@@ -1,163 +1,155 @@
-import { execFile } from 'node:child_process';
+import fs from 'node:fs';
+import path from 'node:path';
 import { UnreachableError } from '../../errors.ts';
-import { ChildServer } from '../../live/servers/child-server.ts';
+import type { CallOptions } from '../../live/cluster.ts';
+import type { MemberList } from '../../live/member-list.ts';
+import {
+  ChildServer,
+  findProgram,
+  type FoundProgram,
+  programMissing,
+  type StartedServer,
+} from '../../live/servers/child-server.ts';
+import type {
+  DrillMember,
+  NotRehearsable,
+  RecoveredCopy,
+  Rehearsable,
+  ServerStatus,
+} from '../../live/servers/driver.ts';
 import { freePorts } from '../../raft/adapters/free-ports.ts';
-import type { StartedServer } from '../../live/servers/driver.ts';
+import { HttpClient, readAnswer } from '../../system/http.ts';
+import { HashicorpCluster } from './live/hashicorp-cluster.ts';
 
 const READY_MS = 60_000;
-const VERSION_MS = 5000;
-const ASK_MS = 1000;
-const NO_PORTS = { http: 0, server: 0, serf: 0 };
+const STATUS_MS = 1000;
+/** A drill reads all of its keys in one response. Node cannot hold a much longer string. */
+const MAX_ANSWER_BYTES = 500 * 1024 * 1024;
+const UUID = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 
-/** A Consul server that runs, and where its HTTP API is. */
-export interface StartedConsul extends StartedServer {
-  /** `http://127.0.0.1:<port>`. */
-  readonly url: string;
-}
-
-/** Where one server listens: its HTTP API, Raft and RPC, and gossip. */
-export interface ConsulPorts {
-  readonly http: number;
-  readonly server: number;
-  readonly serf: number;
-}
-
-export interface ConsulOptions {
-  readonly binary: string;
-  /** `1.15.2`. */
-  readonly version: string;
-  readonly dataDir: string;
-  /** Name of the node. */
-  readonly name: string;
-  /** Its server id, a UUID: what its configuration knows it by. */
-  readonly id?: string | undefined;
-  /** Default: free ones. */
-  readonly ports?: ConsulPorts | undefined;
-  /** More of its command line. */
-  readonly extra?: readonly string[] | undefined;
-  /** False: answering is enough; servers of a new cluster have no leader before a majority is up. Default true. */
-  readonly awaitLeader?: boolean | undefined;
+interface ConsulOptions extends FoundProgram, DrillMember {
+  /** Additional command-line arguments. */
+  readonly extra: readonly string[];
+  /** False for the servers of a new cluster, which have no leader until a majority of them runs. */
+  readonly awaitLeader: boolean;
   readonly readyMs?: number | undefined;
 }
 
-/**
- * Which Consul would be started, and its version; null when there is none. `binary`, else `CONSUL_BINARY`, else PATH.
- */
-export async function findConsul(
-  binary?: string,
-  env: NodeJS.ProcessEnv = process.env,
-): Promise<{ binary: string; version: string } | null> {
-  const file = binary ?? (env['CONSUL_BINARY'] || 'consul');
-  const text = await new Promise<string>((resolve) =>
-    execFile(file, ['version'], { timeout: VERSION_MS, maxBuffer: 64 * 1024, env }, (_error, stdout) =>
-      resolve(stdout),
-    ),
-  );
-  const version = /Consul v?(\d+\.\d+\.\d+\S*)/.exec(text)?.[1];
-  return version === undefined ? null : { binary: file, version };
-}
-
-/** Free ports for so many servers, all different. */
-export async function freeConsulPorts(count: number): Promise<ConsulPorts[]> {
-  const free = await freePorts(count * 3);
-  return Array.from({ length: count }, (_, at) => {
-    const [http = 0, server = 0, serf = 0] = free.slice(at * 3);
-    return { http, server, serf };
-  });
-}
-
-/**
- * Starts a Consul server on loopback, without gossip beyond this machine: it is bound to 127.0.0.1, and the caller has
- * taken what it remembers of other nodes out of the directory.
- * @throws {UnreachableError} When it does not come up with a leader: with its last words.
- */
-export async function startConsul({
-  binary,
-  version,
-  dataDir,
-  name,
-  id,
-  ports,
-  extra = [],
-  awaitLeader = true,
-  readyMs,
-}: ConsulOptions): Promise<StartedConsul> {
-  const [{ http, server, serf } = NO_PORTS] = ports === undefined ? await freeConsulPorts(1) : [ports];
-  const url = `http://127.0.0.1:${http}`;
-  const [major = 0, minor = 0] = version.split('.').map(Number);
-  const child = ChildServer.start(
-    'consul',
-    binary,
-    [
-      'agent',
-      '-server',
-      // It would ask its maker for a newer version.
-      '-hcl=disable_update_check = true',
-      '-data-dir',
-      dataDir,
-      '-node',
-      name,
-      '-bind',
-      '127.0.0.1',
-      '-client',
-      '127.0.0.1',
-      '-log-level',
-      'warn',
-      '-http-port',
-      String(http),
-      '-server-port',
-      String(server),
-      '-serf-lan-port',
-      String(serf),
-      '-serf-wan-port',
-      '-1',
-      '-dns-port',
-      '-1',
-      '-grpc-port',
-      '-1',
-      ...(id === undefined ? [] : ['-node-id', id]),
-      ...(major > 1 || minor >= 14 ? ['-grpc-tls-port', '-1'] : []),
-      ...extra,
-    ],
-    { env: Object.fromEntries(Object.entries(process.env).filter(([variable]) => !variable.startsWith('CONSUL_'))) },
-  );
-  await child.ready(async () => {
-    try {
-      return (await consulGet<string>(url, '/v1/status/leader', ASK_MS)) !== '' || !awaitLeader;
-    } catch {
-      return false; // not yet; the deadline counts
-    }
-  }, readyMs ?? READY_MS);
-  return {
-    software: `Consul ${version}`,
-    endpoints: [`127.0.0.1:${http}`],
-    url,
-    pid: child.pid,
-    stop: () => child.stop(),
-    kill: () => child.kill(),
-    lastWords: () => child.lastWords(),
+interface AgentSelf {
+  readonly Stats?: {
+    readonly consul?: { readonly leader_addr?: string };
+    readonly raft?: Partial<Record<'state' | 'term' | 'commit_index' | 'applied_index', string>>;
   };
 }
 
-/** A GET of Consul's HTTP API, as JSON. @throws {UnreachableError} With what it said. */
-export async function consulGet<T>(url: string, path: string, timeoutMs: number): Promise<T> {
-  const found = await consulFind<T>(url, path, timeoutMs);
-  if (found === null) throw new UnreachableError(`${path}: 404`, 'Look at the log of the server');
-  return found;
+/** Looks for `binary`, then for `CONSUL_BINARY`, then on PATH. */
+export function findConsul(binary?: string, env = process.env): Promise<FoundProgram | null> {
+  return findProgram(binary ?? (env['CONSUL_BINARY'] || 'consul'), ['version'], /Consul v?(\d+\.\d+\.\d+\S*)/, env);
 }
 
-/** The same; null where there is nothing, as for a prefix without keys. @throws {UnreachableError} With what it said. */
-export async function consulFind<T>(url: string, path: string, timeoutMs: number): Promise<T | null> {
+/**
+ * Starts a Consul server that is bound to 127.0.0.1, so that its gossip cannot leave this machine.
+ * @throws {UnreachableError} When it does not start. The message includes the end of its log.
+ */
+export async function startConsul(options: ConsulOptions): Promise<StartedServer> {
+  const { ports } = options;
+  const [major = 0, minor = 0] = options.version.split('.').map(Number);
+  const flags = {
+    '-data-dir': options.dataDir,
+    '-node': options.name,
+    '-bind': '127.0.0.1',
+    '-client': '127.0.0.1',
+    '-log-level': 'warn',
+    '-http-port': String(ports.client),
+    '-server-port': String(ports.peer),
+    '-serf-lan-port': String(ports.gossip),
+    '-serf-wan-port': '-1',
+    '-dns-port': '-1',
+    '-grpc-port': '-1',
+    ...((major > 1 || minor >= 14) && { '-grpc-tls-port': '-1' }),
+  };
+  const child = ChildServer.start(
+    'consul',
+    options.binary,
+    // Without this setting, Consul asks HashiCorp whether there is a newer version.
+    ['agent', '-server', '-hcl=disable_update_check = true', ...Object.entries(flags).flat(), ...options.extra],
+    { env: Object.fromEntries(Object.entries(process.env).filter(([variable]) => !variable.startsWith('CONSUL_'))) },
+  );
+  const url = `http://127.0.0.1:${ports.client}`;
+  await child.ready(async () => {
+    const leader = await consulGet<string>(url, '/v1/status/leader', STATUS_MS).catch(() => null);
+    return leader !== null && (leader !== '' || !options.awaitLeader);
+  }, options.readyMs ?? READY_MS);
+  return Object.assign(child, { endpoints: [url] });
+}
+
+export async function prepareRehearsal(copy: RecoveredCopy): Promise<Rehearsable | NotRehearsable> {
+  const { plan, directory } = copy;
+  const found = await findConsul(copy.binary, copy.env);
+  if (found === null) return { why: programMissing('consul', copy.binary) };
+  if (!fs.existsSync(path.join(directory, 'raft')))
+    return { why: 'the plan covers only the raft directory, and Consul needs its whole data directory to start' };
+  return {
+    software: `Consul ${found.version}`,
+    start: async () => {
+      // The gossip state lists the other nodes, and the server would try to reach them.
+      fs.rmSync(path.join(directory, 'serf'), { recursive: true, force: true });
+      const [client = 0, peer = 0, gossip = 0] = await freePorts(3);
+      const id = plan.outcome.memberId ?? '';
+      const server = await startConsul({
+        ...found,
+        dataDir: directory,
+        name: plan.source,
+        ports: { client, peer, gossip },
+        extra: UUID.test(id) ? ['-node-id', id] : [],
+        awaitLeader: true,
+        readyMs: copy.startMs,
+      });
+      return { server, cluster: new RehearsedConsul(server.endpoints[0] ?? '') };
+    },
+  };
+}
+
+/**
+ * A single server that runs on a copy. The Raft configuration marks the leader by comparing addresses, and it still has
+ * the address of the real host, so no server is marked. The leader, term and commit index are read from the agent.
+ */
+class RehearsedConsul extends HashicorpCluster {
+  constructor(private readonly url: string) {
+    super('consul', new HttpClient(), [url]);
+  }
+
+  override async memberList(options: CallOptions): Promise<MemberList> {
+    const list = await super.memberList(options);
+    const { role, term, commitIndex } = await readRaftStatus(this.url, options.timeoutMs);
+    const leader = role === 'leader' ? (list.members.find((member) => member.role === 'voter')?.id ?? null) : null;
+    return { ...list, leader, term: term ?? 0, commitIndex: commitIndex ?? 0 };
+  }
+}
+
+/** `leader` is the leader's Raft address. @throws {UnreachableError} */
+export async function readRaftStatus(url: string, timeoutMs: number): Promise<Omit<ServerStatus, 'self'>> {
+  const { raft = {}, consul = {} } = (await consulGet<AgentSelf>(url, '/v1/agent/self', timeoutMs))?.Stats ?? {};
+  const toNumber = (text: string | undefined): number | null => (text === undefined ? null : Number(text));
+  return {
+    leader: consul.leader_addr ?? null,
+    role: raft.state ? (raft.state.toLowerCase() as ServerStatus['role']) : null,
+    term: toNumber(raft.term),
+    commitIndex: toNumber(raft.commit_index),
+    appliedIndex: toNumber(raft.applied_index),
+  };
+}
+
+/** Reads JSON from the HTTP API. Returns null for 404, as for a prefix without keys. @throws {UnreachableError} */
+export async function consulGet<T>(url: string, route: string, timeoutMs: number): Promise<T | null> {
   try {
-    const response = await fetch(`${url}${path}`, { signal: AbortSignal.timeout(timeoutMs) });
-    if (response.ok) return (await response.json()) as T;
-    if (response.status === 404) return null;
-    throw new Error(`${response.status} ${(await response.text()).slice(0, 200)}`);
+    const response = await new HttpClient().open(`${url}${route}`, { timeoutMs });
+    const { status, body } = await readAnswer(response, MAX_ANSWER_BYTES);
+    if (status === 200) return JSON.parse(body) as T;
+    if (status === 404) return null;
+    throw new Error(`${status} ${body.slice(0, 200)}`);
   } catch (cause) {
-    throw new UnreachableError(
-      `${path}: ${cause instanceof Error ? cause.message : String(cause)}`,
-      'Look at the log of the server',
-      { cause },
-    );
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    throw new UnreachableError(`${route}: ${reason}`, "Check the server's log", { cause });
   }
 }

@@ -1,6 +1,7 @@
 import type { Product, ProductFamily, Store } from '../product.ts';
 import { client } from './client.ts';
 import { membership } from './membership.ts';
+import { drill, server } from './server-driver.ts';
 import { upgrade } from './upgrade.ts';
 import { healthRules } from './health.ts';
 import { host } from './host.ts';
@@ -23,6 +24,8 @@ function product(name: HashicorpKind, title: string): Product {
     membership: membership[name],
     upgrade: upgrade[name],
     health: healthRules(title),
+    server: server[name],
+    drill: drill[name],
     connect: async (connection) => (await import('./live/hashicorp-cluster.ts')).openHashicorpCluster(name, connection),
   };
 }

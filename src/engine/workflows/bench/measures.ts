@@ -4,7 +4,6 @@ import { UnreachableError } from '../../errors.ts';
 import type { Figures } from '../../model/bench-record.ts';
 import { type BenchCluster, CALL_MS, type ReadConsistency, START_MS } from '../../live/servers/bench-cluster.ts';
 import { drive, type Load, percentile, repeat } from './load.ts';
-import type { NativeBench } from '../../products/embedded/bench.ts';
 import { largestMemoryBytes, processorUs } from './process-use.ts';
 
 /** Keys are used in turn, so that the state has a bound whatever the speed. */
@@ -65,15 +64,16 @@ export async function measureElections(
  * The leader saves its state and trims its log. A log is trimmed only up to the older of two snapshots, so the second
  * one is timed. The stall is the longest time that the leader took to answer meanwhile.
  */
-export async function measureSnapshot(cluster: NativeBench, stateBytes: number): Promise<Figures> {
-  const { client } = cluster;
+export async function measureSnapshot(cluster: BenchCluster, stateBytes: number): Promise<Figures> {
+  const client = cluster.snapshotClient;
+  if (client === null) throw new Error(`${cluster.software} has no snapshot benchmark`);
   await fill(cluster, Math.ceil(stateBytes / SNAPSHOT_VALUE_BYTES), SNAPSHOT_VALUE_BYTES);
   const { member, index } = await client.takeSnapshot({ timeoutMs: SNAPSHOT_MS });
   await fill(cluster, 1, SNAPSHOT_VALUE_BYTES);
   const startedAt = performance.now();
   const ended = new AbortController();
   const taking = client.takeSnapshot({ member, timeoutMs: SNAPSHOT_MS }).finally(() => ended.abort());
-  const [, stallMs] = await Promise.all([taking, longestAnswer(cluster, ended.signal)]);
+  const [, stallMs] = await Promise.all([taking, longestAnswer(client, ended.signal)]);
   const totalMs = performance.now() - startedAt;
   const { firstIndex } = await client.compact({ member, timeoutMs: CALL_MS });
   if (firstIndex <= index)
@@ -81,7 +81,7 @@ export async function measureSnapshot(cluster: NativeBench, stateBytes: number):
   return { totalMs, stallMs, memoryBytes: largestMemoryBytes(cluster.pids) };
 }
 
-async function longestAnswer({ client }: NativeBench, until: AbortSignal): Promise<number> {
+async function longestAnswer(client: NonNullable<BenchCluster['snapshotClient']>, until: AbortSignal): Promise<number> {
   let longestMs = 0;
   while (!until.aborted) {
     const askedAt = performance.now();

@@ -2,65 +2,43 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { RefusedError, UsageError } from '../../errors.ts';
+import type { BenchCluster, StartBench } from '../../live/servers/bench-cluster.ts';
+import type { Tool } from '../../live/servers/child-server.ts';
 import type { BenchResult, BenchSettings, Figure, Figures } from '../../model/bench-record.ts';
 import { showSize } from '../../model/measure-words.ts';
-import { findEtcd } from '../../products/etcd/server.ts';
-import type { Program } from '../../products/embedded/server.ts';
-import type { BenchCluster } from '../../live/servers/bench-cluster.ts';
-import { EtcdBench } from '../../products/etcd/bench.ts';
+import { productNamed } from '../../products/index.ts';
 import { percentile } from './load.ts';
 import { measureElections, measureReads, measureSnapshot, measureWrites } from './measures.ts';
-import { NativeBench } from '../../products/embedded/bench.ts';
 
-export interface BenchOptions {
-  readonly program: Program;
-  readonly version: string;
-  /** Below it the data directories are made, and removed again: its disk is the one that is measured. */
+export interface BenchOptions extends Tool {
+  /** The data directories are created below this one, so its disk is the one that is measured. */
   readonly scratch: string;
-  readonly against: 'etcd' | undefined;
+  /** A product to measure in addition to the embedded engine. */
+  readonly against: string | undefined;
   readonly onProgress: (part: string) => void;
 }
 
-/** The election timeouts of the embedded engine; etcd's own are a second and more. */
-const ETCD_LIKE_OURS = ['--heartbeat-interval', '30', '--election-timeout', '150'];
-/** No snapshot but the two that are asked for, and no margin that would keep the log from being trimmed. */
-const SNAPSHOT_SETTINGS = {
-  snapshot: { entries: 100_000_000, bytes: 2 ** 40 },
-  limits: { compactionMargin: 0 },
-  timing: 'calm',
-};
-/** Log, state, two snapshots, and room for LMDB's pages. */
+/** The log, the state, two snapshots, and room for LMDB's pages. */
 const COPIES_OF_STATE = 5;
 
 /**
- * Runs a benchmark, each round on a new cluster. With `against`, the two take turns, so that a machine whose speed
- * drifts treats both alike.
+ * Runs a benchmark, with a new cluster for each round. With `against`, the two products take turns, so that a change in
+ * the machine's speed affects both alike.
  */
 export async function runBench(settings: BenchSettings, options: BenchOptions): Promise<BenchResult[]> {
   const { kind, nodes, runs } = settings;
-  const etcd = options.against === undefined ? null : await findEtcd();
-  if (options.against !== undefined && etcd === null)
-    throw new UsageError('etcd was not found', 'Put it on PATH, or name it in ETCD_BINARY');
-  const starters: [BenchResult['engine'], (directory: string) => Promise<BenchCluster>][] = [
-    [
-      'native',
-      (directory) =>
-        NativeBench.start({ ...options, directory, nodes, settings: kind === 'snapshot' ? SNAPSHOT_SETTINGS : {} }),
-    ],
-  ];
-  if (etcd !== null)
-    starters.push([
-      'etcd',
-      (directory) => EtcdBench.start({ etcd, directory, nodes, extra: kind === 'election' ? ETCD_LIKE_OURS : [] }),
-    ]);
-  const results = new Map<BenchResult['engine'], BenchResult>();
+  const engines = options.against === undefined ? ['native'] : ['native', options.against];
+  const starters = await Promise.all(
+    engines.map(async (engine) => [engine, await openBench(engine, options)] as const),
+  );
+  const results = new Map<string, BenchResult>();
   const count = kind === 'election' ? 1 : runs;
   for (let round = 1; round <= count; round++)
     for (const [engine, start] of starters) {
       if (kind !== 'election') options.onProgress(`${engine}: round ${round} of ${count}`);
       await inScratch(options.scratch, async (directory) => {
         if (kind === 'snapshot') checkRoom(directory, COPIES_OF_STATE * nodes * settings.sizeBytes);
-        const cluster = await start(directory);
+        const cluster = await start(directory, settings);
         const onKill = (number: number): void => options.onProgress(`${engine}: kill ${number} of ${runs}`);
         const figures = await measure(cluster, settings, onKill).finally(() => cluster.close());
         const rounds = [...(results.get(engine)?.rounds ?? []), figures];
@@ -68,6 +46,13 @@ export async function runBench(settings: BenchSettings, options: BenchOptions): 
       });
     }
   return [...results.values()];
+}
+
+async function openBench(engine: string, tool: Tool): Promise<StartBench> {
+  const { title, server } = productNamed(engine);
+  const start = await server?.openBench?.(tool);
+  if (start != null) return start;
+  throw new UsageError(`${title} was not found`, `Put it on PATH, or name it in ${server?.binaryVariable}`);
 }
 
 function measure(cluster: BenchCluster, settings: BenchSettings, onKill: (number: number) => void): Promise<Figures> {
@@ -79,7 +64,7 @@ function measure(cluster: BenchCluster, settings: BenchSettings, onKill: (number
     case 'election':
       return measureElections(cluster, settings.runs, onKill);
     case 'snapshot':
-      return measureSnapshot(cluster as NativeBench, settings.sizeBytes);
+      return measureSnapshot(cluster, settings.sizeBytes);
   }
 }
 

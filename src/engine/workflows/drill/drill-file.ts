@@ -4,7 +4,7 @@ import { UsageError } from '../../errors.ts';
 import { withBoundedAliases } from '../../system/yaml-aliases.ts';
 import { isRecord } from '../../model/is-record.ts';
 import { MACHINE_NAMES } from '../../raft/native/machine-names.ts';
-import { ENGINES } from './engines.ts';
+import { ENGINES, PRACTICE_ENGINE } from './engines.ts';
 import { faultSchema, MAX_DRILL_MS } from './fault.ts';
 import { fieldError } from './field-error.ts';
 
@@ -58,7 +58,7 @@ export const drillSchema = z.strictObject({
   version: z.literal(1).default(1),
   scenario: z.string().regex(/^[a-z0-9][a-z0-9-]{0,62}$/),
   title: text.optional(),
-  engine: z.enum(ENGINES).default('native'),
+  engine: z.enum(ENGINES).default(PRACTICE_ENGINE),
   /** The state machine of the embedded engine; default: kv. */
   machine: z.enum(MACHINE_NAMES).optional(),
   nodes: z.literal([3, 5, 7]).optional(),

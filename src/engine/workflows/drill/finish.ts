@@ -1,8 +1,9 @@
 import { operatorCheck } from '../rehearsal/operator-check.ts';
+import type { MemberState } from '../../live/servers/driver.ts';
 import { parseHistory } from '../histories/history.ts';
 import { checkBySearch } from '../histories/search-check.ts';
 import { audit, type Audit } from './audit.ts';
-import type { ClusterStage, MemberState } from './stage/stage.ts';
+import type { ClusterStage } from './stage/stage.ts';
 import type { Write } from './traffic.ts';
 import { IN_DOUBT_CHECK } from '../../model/drill-names.ts';
 

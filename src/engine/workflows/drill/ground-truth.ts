@@ -1,5 +1,6 @@
 import type { PickReport } from '../../model/pick-report.ts';
 import type { MemberReading } from '../../model/reading.ts';
+import { storeNamed } from '../../products/index.ts';
 import type { SurveyedDisk } from '../recover/pick/open-survey.ts';
 import type { DrillStage } from './stage/drill-stage.ts';
 import type { Write } from './traffic.ts';
@@ -15,7 +16,7 @@ export interface Held {
 /** Looks in the log of a disk for every write that was acknowledged. */
 export async function heldBy(stage: DrillStage, reading: MemberReading): Promise<Held> {
   const there = await stage.writesIn(reading);
-  const hasEntries = stage.kind !== 'etcd';
+  const hasEntries = !storeNamed(reading.report.store).traits.hasRevisions;
   const first = hasEntries ? reading.report.log.firstIndex : 0;
   const isLacked = ({ outcome, revision, key, mark }: Write): boolean =>
     outcome === 'ok' && revision >= first && !there.has(`${key} ${mark}`);

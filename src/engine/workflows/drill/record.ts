@@ -6,7 +6,7 @@ import type { DrillLimits } from './drill-file.ts';
 import type { Finish } from './finish.ts';
 import { HISTORY_FILE } from './history-file.ts';
 import { carryFollowUps, failureRateOf, type Measure, type Measured, objectivesOf, verdictOf } from './judge.ts';
-import { limitsOn } from './limits.ts';
+import { limitsOn } from './engines.ts';
 import { provenanceOf } from './provenance.ts';
 import type { Scenario, ScenarioResult } from './scenario.ts';
 import type { ClusterStage } from './stage/stage.ts';

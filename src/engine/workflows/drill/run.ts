@@ -5,6 +5,7 @@ import path from 'node:path';
 import { RefusedError, UsageError } from '../../errors.ts';
 import type { DrillRecord, FollowUp } from '../../model/drill-record.ts';
 import type { DrillFile } from './drill-file.ts';
+import { startsRealServers } from './engines.ts';
 import { FieldError } from './field-error.ts';
 import { finish } from './finish.ts';
 import { HISTORY_FILE, HistoryFile } from './history-file.ts';
@@ -16,10 +17,9 @@ import type { Scenario, ScenarioResult } from './scenario.ts';
 import { clusterOf } from './scenarios/given-backup.ts';
 import { refuseEngine, scenarioOf, takesFaults } from './scenarios/index.ts';
 import type { DrillSource } from './source.ts';
-import { stagingTemplate } from './template.ts';
-import { ConsulStage } from '../../products/hashicorp/consul-drill.ts';
-import { EtcdStage } from '../../products/etcd/drill.ts';
+import { formatTemplate } from './template.ts';
 import { LabStage } from './stage/lab-stage.ts';
+import { ServerStage } from './stage/server-stage.ts';
 import { DrillStage } from './stage/drill-stage.ts';
 import { type StagingCluster, StagingStage } from './stage/staging-stage.ts';
 import { MOST_KEYS } from './staging/staging-keys.ts';
@@ -67,7 +67,7 @@ export async function runDrill(source: DrillSource, options: DrillOptions): Prom
   const text =
     staging === undefined || source.name !== null
       ? source.text
-      : stagingTemplate(scenario.name, file.engine, staging.command);
+      : formatTemplate(scenario, file.engine, staging.command);
   const scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-drill-'));
   const { seed } = file;
   const { snapshotEntries } = scenario;
@@ -76,7 +76,8 @@ export async function runDrill(source: DrillSource, options: DrillOptions): Prom
   const head = { seed, nodes, version: tool.version };
   const history = new HistoryFile(path.join(scratch, HISTORY_FILE), head, recorder.nowMs);
   const shared = { file, scratch, tool, recorder, history, random: randomOf(seed), signal, snapshotEntries };
-  const stage = staging === undefined ? new STAGES[file.engine](shared) : new StagingStage(shared, staging);
+  const OwnStage = startsRealServers(file.engine) ? ServerStage : LabStage;
+  const stage = staging === undefined ? new OwnStage(shared) : new StagingStage(shared, staging);
   signal.addEventListener('abort', () => onPhase?.(stage.lastAct()), { once: true });
   const acting = act(stage, scenario);
   try {
@@ -110,11 +111,9 @@ function checked({ file, text, name }: DrillSource, scenario: Scenario): Filled 
 
 /** The cluster says how many members there are, and nobody knows its timing. */
 function onStaging(file: DrillFile, { cluster, list }: StagingCluster): Filled {
-  const { kind } = cluster;
   return {
     ...file,
-    // For its limits: Nomad and Vault have the Raft of Consul.
-    engine: kind === 'etcd' || kind === 'native' ? kind : 'consul',
+    engine: cluster.kind,
     nodes: list.members.length,
     timing: 'calm',
     seed: file.seed ?? newSeed(),
@@ -139,7 +138,7 @@ function filledIn(file: DrillFile, scenario: Scenario): Filled {
   if (file.backup !== undefined && scenario.takesBackup !== true)
     refuse('backup', `${name} does not start from a backup`, 'Use scenario: backup-only');
   refuseEngine(scenario, file.engine);
-  if (file.machine !== undefined && file.engine !== 'native')
+  if (file.machine !== undefined && startsRealServers(file.engine))
     refuse('machine', `machine is for the embedded engine, not for ${file.engine}`, 'Leave machine out');
   if (file.machine !== undefined && scenario.machines?.includes(file.machine) === false)
     refuse('machine', `${name} does not run with ${file.machine}`, `Use machine: ${scenario.machines.join(' or ')}`);
@@ -155,8 +154,6 @@ function filledIn(file: DrillFile, scenario: Scenario): Filled {
     seed: file.seed ?? newSeed(),
   };
 }
-
-const STAGES = { native: LabStage, etcd: EtcdStage, consul: ConsulStage } as const;
 
 async function act(stage: ClusterStage, scenario: Scenario): Promise<Acted> {
   const { recorder } = stage;

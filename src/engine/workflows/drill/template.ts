@@ -1,31 +1,29 @@
+import type { ClusterKind } from '../../live/cluster.ts';
 import { MACHINE_NAMES } from '../../raft/native/machine-names.ts';
 import { drillSchema } from './drill-file.ts';
-import type { Engine } from './engines.ts';
-import { limitsOn } from './limits.ts';
+import { limitsOn, PRACTICE_ENGINE, SERVER_PRODUCTS, startsRealServers } from './engines.ts';
 import { PRESETS } from './presets.ts';
 import type { Scenario } from './scenario.ts';
 import { refuseEngine, scenarioOf } from './scenarios/index.ts';
 
-/** The drill file of a run on the operator's own cluster that was started without one. */
-export function stagingTemplate(name: string, engine: Engine, command: string): string {
-  const isOurs = (line: string): boolean =>
-    !/^(?:# native:|# Either way|engine:|# machine:|nodes:|# fast:|timing:)/.test(line);
-  const [title = '', , ...fields] = drillTemplate(name, engine, 'calm').split('\n').filter(isOurs);
-  return [title, `# Run on a cluster of your own, as: ${command.replaceAll(/\s+/g, ' ')}`, ...fields].join('\n');
-}
-
 /**
- * A drill file to begin with, every field explained; its limits are those of the engine.
- * @throws {UsageError} For a scenario that does not exist, or not on this engine.
+ * Returns a drill file to start from, with every field explained and with the limits for this engine.
+ * @throws {UsageError} When the scenario does not exist, or does not run on this engine.
  */
-export function drillTemplate(name: string, engine: Engine = 'native', timing?: Scenario['timing']): string {
+export function drillTemplate(name: string, engine = PRACTICE_ENGINE): string {
   const scenario = scenarioOf(name);
   refuseEngine(scenario, engine);
+  return formatTemplate(scenario, engine, null);
+}
+
+/** @param stagingCommand The command of a run on the operator's own cluster, whose size and timing cannot be chosen. */
+export function formatTemplate(scenario: Scenario, engine: ClusterKind, stagingCommand: string | null): string {
+  const isStaging = stagingCommand !== null;
   const { load } = drillSchema.parse({
     scenario: scenario.name,
     ...(scenario.load === undefined ? {} : { load: scenario.load }),
   });
-  const limits = Object.entries(limitsOn(engine, scenario, timing ?? scenario.timing)).map(
+  const limits = Object.entries(limitsOn(engine, scenario, isStaging ? 'calm' : scenario.timing)).map(
     ([key, value]) => `  ${key}: ${value}`,
   );
   const faults =
@@ -61,24 +59,19 @@ export function drillTemplate(name: string, engine: Engine = 'native', timing?: 
       : [];
   return [
     `# ${scenario.title}.`,
-    `# Run it with: raft-inspector drill run <this file> --output results`,
+    isStaging
+      ? `# Run on a cluster of your own, as: ${stagingCommand.replaceAll(/\s+/g, ' ')}`
+      : `# Run it with: raft-inspector drill run <this file> --output results`,
     'version: 1',
     `scenario: ${scenario.name}`,
     '# What the report calls it.',
     `title: ${JSON.stringify(scenario.title)}`,
-    ...(scenario.runAnywhere === undefined
-      ? ['# Real processes of the embedded engine, started for the drill and ended with it.']
-      : [
-          '# native: the embedded engine. etcd, consul: real servers, from PATH, ETCD_BINARY or CONSUL_BINARY.',
-          '# Either way they are started for the drill and ended with it. Limits differ: drill init has --cluster-kind.',
-        ]),
-    `engine: ${engine}`,
-    ...(engine === 'native' ? [`# machine: kv    # one of: ${(scenario.machines ?? MACHINE_NAMES).join(', ')}`] : []),
-    `nodes: ${scenario.nodes}`,
+    ...(isStaging ? [] : clusterLines(scenario, engine)),
     '# The same seed hits the same members. Without one, a random seed is used.',
     '# seed: 4711',
-    '# fast: elections within 150 to 300 ms; calm: ten times that.',
-    `timing: ${scenario.timing}`,
+    ...(isStaging
+      ? []
+      : ['# fast: elections within 150 to 300 ms; calm: ten times that.', `timing: ${scenario.timing}`]),
     'load:',
     `  clients: ${load.clients}`,
     '  # Operations a second, all clients together; a run that reaches fewer than minRate before the fault is void.',
@@ -108,4 +101,21 @@ export function drillTemplate(name: string, engine: Engine = 'native', timing?: 
     '# - {id: DR-1, text: rehearse with the night shift, owner: null, openedAt: 2026-01-31, due: null, state: open}',
     '',
   ].join('\n');
+}
+
+function clusterLines(scenario: Scenario, engine: ClusterKind): string[] {
+  const products = SERVER_PRODUCTS.map(({ name }) => name).join(', ');
+  const variables = SERVER_PRODUCTS.map(({ server }) => server?.binaryVariable).join(' or ');
+  const machines = (scenario.machines ?? MACHINE_NAMES).join(', ');
+  return [
+    ...(scenario.runAnywhere === undefined
+      ? ['# Real processes of the embedded engine, started for the drill and ended with it.']
+      : [
+          `# native: the embedded engine. ${products}: real servers, from PATH, ${variables}.`,
+          '# Either way they are started for the drill and ended with it. Limits differ: drill init has --cluster-kind.',
+        ]),
+    `engine: ${engine}`,
+    ...(startsRealServers(engine) ? [] : [`# machine: kv    # one of: ${machines}`]),
+    `nodes: ${scenario.nodes}`,
+  ];
 }

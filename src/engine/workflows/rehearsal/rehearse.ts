@@ -2,46 +2,52 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { DriftError, InspectorError, RefusedError, UnreachableError, UsageError } from '../../errors.ts';
-import { showSize } from '../../model/measure-words.ts';
-import { isTimeUp } from '../../system/time-limit.ts';
+import type { LiveCluster } from '../../live/cluster.ts';
+import type { NotRehearsable, RecoveredCopy, Rehearsable, RehearsalServerOptions } from '../../live/servers/driver.ts';
 import type { CheckLine } from '../../model/check-line.ts';
-import type { RecoveryPlan } from '../../model/plan.ts';
+import { showSize } from '../../model/measure-words.ts';
+import { liveKind, type RecoveryPlan, whyRehearsedOffline } from '../../model/plan.ts';
 import type { Progress } from '../../model/reading.ts';
 import type { RehearsalReport, RehearsedPhase } from '../../model/verify-report.ts';
+import { PRODUCTS } from '../../products/index.ts';
+import { copyFile, keepFacts } from '../../system/copy.ts';
+import type { FileOps } from '../../system/file-ops.ts';
+import { isTimeUp } from '../../system/time-limit.ts';
+import { listTree } from '../../system/tree.ts';
 import { applyPlan } from '../recover/apply/apply.ts';
-import { OFFLINE_WORLD } from '../recover/apply/world.ts';
 import { workplaceOf } from '../recover/apply/workplace.ts';
+import { OFFLINE_WORLD } from '../recover/apply/world.ts';
 import { memberOps } from '../recover/plan/scope.ts';
-import { copyTree } from './copy-tree.ts';
-import { type StartedResult, starterFor, type StartOptions } from './start-result.ts';
+import { type Verification, verifyRecovery } from './verify.ts';
 
-export interface RehearseOptions extends Omit<StartOptions, 'scratch'> {
-  /** Where the source lies on this machine; default the plan's own. Only read. */
+export interface RehearseOptions extends RehearsalServerOptions {
+  /** The source's data directory on this machine, which is only read. Defaults to the one in the plan. */
   readonly dataDir?: string | undefined;
-  /**
-   * Where the copy is made, in a directory of its own that is removed again; default: the system's place for temporary
-   * files.
-   */
+  /** The copy is made in a temporary directory below this one. Defaults to the system's temporary directory. */
   readonly scratch?: string | undefined;
   readonly overrides?: readonly string[] | undefined;
   readonly verifyMs?: number | undefined;
   readonly progress?: Progress | undefined;
-  /** Called as each phase begins, for screens. */
+  /** Called when a phase begins. */
   readonly onPhase?: ((name: RehearsedPhase['name']) => void) | undefined;
 }
 
+type CopyChecks = Pick<Verification, 'checks' | 'stateHash' | 'revision' | 'compactRevision'>;
+
+const NOT_CHECKED: CopyChecks = { checks: [], stateHash: null, revision: null, compactRevision: null };
 const VERIFY_MS = 60_000;
+/** Room for the files that the started server writes, in addition to the data. */
+const SPARE_BYTES = 128 * 1024 * 1024;
 
 /**
- * The whole plan on a copy: copied, applied in place like the real thing, started, verified with a write, stopped,
- * thrown away. The source is only read, and nothing is started that could speak to its cluster: everything listens on
- * loopback, alone.
- * @throws {DriftError} The source is not what the plan was made for. @throws {RefusedError} A rule would refuse the
- * apply as well.
+ * Copies the source, applies the plan to the copy in place, starts a server on it, verifies the server with a write, and
+ * removes the copy. The source is only read. The server listens on loopback and cannot contact the real cluster.
+ * @throws {DriftError} When the source is not the data that the plan was made for.
+ * @throws {RefusedError} When a rule would refuse the real apply as well.
  */
 export async function rehearse(plan: RecoveryPlan, options: RehearseOptions): Promise<RehearsalReport> {
   const source = workplaceOf(plan, options).dataDir;
-  const root = scratchIn(options.scratch ?? os.tmpdir());
+  const root = makeScratch(options.scratch ?? os.tmpdir());
   const remove = (): void => fs.rmSync(root, { recursive: true, force: true, maxRetries: 2 });
   process.once('exit', remove);
   try {
@@ -52,47 +58,39 @@ export async function rehearse(plan: RecoveryPlan, options: RehearseOptions): Pr
   }
 }
 
-function scratchIn(parent: string): string {
+/** Asks the product's driver whether it can start a server on the copy. */
+export async function prepareServer(copy: RecoveredCopy): Promise<Rehearsable | NotRehearsable> {
+  const why = whyRehearsedOffline(copy.plan);
+  const driver = PRODUCTS.find(({ name }) => name === liveKind(copy.plan))?.server ?? null;
+  if (why !== null || driver === null) return { why: why ?? 'this tool cannot start the server' };
+  return driver.prepareRehearsal(copy);
+}
+
+/** The operator's own checks are left out: they are written for the real cluster, and could contact any address. */
+export async function verifyCopy(
+  plan: RecoveryPlan,
+  cluster: LiveCluster,
+  options: { readonly timeoutMs: number; readonly endpoints: readonly string[] },
+): Promise<CopyChecks> {
   try {
-    return fs.mkdtempSync(path.join(parent, 'raft-inspector-rehearsal-'));
-  } catch (cause) {
-    throw new UsageError(
-      `no copy can be made in ${parent} (${(cause as NodeJS.ErrnoException).code ?? String(cause)})`,
-      'Name a directory that exists and can be written with --scratch',
-      { cause },
-    );
+    return await verifyRecovery({ ...plan, checks: [] }, cluster, { ...options, isIsolated: true });
+  } catch (error) {
+    if (!(error instanceof RefusedError) || error.rule !== 'not-authorized') throw error;
+    // Some versions answer only authenticated users. The start phase has already shown that the server is serving.
+    const detail = 'it serves; nothing else could be checked without a user (ETCDCTL_USER=<name>:<password>)';
+    return { ...NOT_CHECKED, checks: [{ name: 'user', ok: null, detail }] };
   }
 }
 
-/** What a phase found to be wrong, in its own words. */
+/** A phase ran to its end and found a problem. */
 class PhaseFailed extends Error {}
-
-/** Whether an error is the system's: a full disk, no permission. */
-function isSystemError(error: unknown): error is NodeJS.ErrnoException {
-  return error instanceof Error && typeof (error as NodeJS.ErrnoException).syscall === 'string';
-}
-
-/**
- * What is wrong with the copy is wrong with what it was copied from; the copy itself is gone when the result is read.
- */
-function ofSource(error: unknown, copy: string, source: string): unknown {
-  if (!(error instanceof DriftError) && !(error instanceof RefusedError)) return error;
-  const named = (text: string): string => text.replaceAll(copy, source);
-  return Object.assign(
-    error,
-    { message: named(error.message), hint: named(error.hint) },
-    error instanceof DriftError ? { files: error.files.map(named) } : {},
-  );
-}
 
 class Rehearsal {
   private readonly phases: RehearsedPhase[] = [];
-  private readonly checks: CheckLine[] = [];
   private readonly startedAt = performance.now();
-  private server: string | null = null;
-  private stateHash: number | string | null = null;
-  private revision: number | null = null;
-  private compactRevision: number | null = null;
+  private software: string | null = null;
+  private running: Awaited<ReturnType<Rehearsable['start']>> | null = null;
+  private checked = NOT_CHECKED;
 
   constructor(
     private readonly plan: RecoveryPlan,
@@ -102,77 +100,66 @@ class Rehearsal {
   ) {}
 
   async run(): Promise<RehearsalReport> {
-    const { plan, options } = this;
-    const data = path.join(this.root, 'data');
-    const copied = await this.phase('copy', async () => {
-      const { files, bytes } = await copyTree(this.source, data, {
-        progress: options.progress,
-        ops: memberOps(plan, this.source),
-      });
-      return `${files} files, ${showSize(bytes)}`;
-    });
-    if (!copied) return this.report('fail', 'the copy could not be made');
-    const applied = await this.phase('apply', async () => {
-      const report = await applyPlan(
-        plan,
-        { dataDir: data, caseDir: null, overrides: options.overrides ?? [], progress: options.progress },
-        OFFLINE_WORLD,
-      ).catch((error: unknown) => {
-        throw ofSource(error, data, this.source);
-      });
-      const failed = report.steps.find((step) => step.status === 'failed');
-      if (failed !== undefined) throw new PhaseFailed(`${failed.id}: ${failed.detail}`);
-      return report.steps.map((step) => step.id).join(', ');
-    });
-    if (!applied) return this.report('fail', 'the plan could not be applied to the copy');
-    const starter = await starterFor(plan, data, { ...options, scratch: this.root });
-    if ('why' in starter) return this.report('unverifiable', starter.why);
-    this.server = starter.software;
-    const started: { result: StartedResult | null } = { result: null };
-    let verdict: [RehearsalReport['verdict'], string] = ['fail', `${starter.software} does not start on the result`];
-    try {
-      const isUp = await this.phase('start', async () => {
-        started.result = await starter.start();
-        return `pid ${started.result.server.pid}`;
-      });
-      if (isUp && started.result !== null)
-        verdict = (await this.verify(started.result))
-          ? ['pass', describePass(starter.software, this.checks)]
-          : ['fail', `${starter.software} started on the result, and a check failed`];
-    } finally {
-      await this.stop(started.result);
-    }
-    return this.report(...verdict);
+    const { plan, source, options } = this;
+    const directory = path.join(this.root, 'data');
+    if (!(await this.phase('copy', () => copyTree(source, directory, memberOps(plan, source), options.progress))))
+      return this.report('fail', 'the copy could not be made');
+    if (!(await this.phase('apply', () => this.apply(directory))))
+      return this.report('fail', 'the plan could not be applied to the copy');
+    const prepared = await prepareServer({ ...options, plan, directory, scratch: this.root });
+    if ('why' in prepared) return this.report('unverifiable', `${prepared.why}. Only the offline check was made`);
+    this.software = prepared.software;
+    return this.report(...(await this.startAndVerify(prepared).finally(() => this.stop())));
   }
 
-  private async verify(result: StartedResult): Promise<boolean> {
-    let isVerified = false;
-    await this.phase('verify', async () => {
-      const done = await result.verify(this.options.verifyMs ?? VERIFY_MS);
-      this.checks.push(...done.checks);
-      [this.stateHash, this.revision, this.compactRevision] = [
-        done.stateHash,
-        done.revision,
-        done.compactRevision ?? null,
-      ];
-      const failed = done.checks.filter((check) => check.ok === false);
-      isVerified = failed.length === 0;
-      if (!isVerified) throw new PhaseFailed(failed.map((line) => `${line.name}: ${line.detail}`).join('; '));
-      const made = done.checks.filter((check) => check.ok !== null).length;
-      return made === done.checks.length ? `${made} checks` : `${made} of ${done.checks.length} checks`;
-    });
-    return isVerified;
+  private async apply(dataDir: string): Promise<string> {
+    const { overrides = [], progress } = this.options;
+    const { steps } = await applyPlan(this.plan, { dataDir, caseDir: null, overrides, progress }, OFFLINE_WORLD).catch(
+      (error: unknown) => {
+        throw withSourcePaths(error, dataDir, this.source);
+      },
+    );
+    const failed = steps.find((step) => step.status === 'failed');
+    if (failed !== undefined) throw new PhaseFailed(`${failed.id}: ${failed.detail}`);
+    return steps.map((step) => step.id).join(', ');
   }
 
-  private async stop(started: StartedResult | null): Promise<void> {
-    if (started === null) return;
+  private async startAndVerify(prepared: Rehearsable): Promise<[verdict: RehearsalReport['verdict'], detail: string]> {
+    const { software } = prepared;
+    await this.phase('start', async () => {
+      this.running = await prepared.start();
+      return `pid ${this.running.server.pid}`;
+    });
+    if (this.running === null) return ['fail', `${software} does not start on the result`];
+    const { server, cluster } = this.running;
+    const isVerified = await this.phase('verify', async () => {
+      const timeoutMs = this.options.verifyMs ?? VERIFY_MS;
+      this.checked = await verifyCopy(this.plan, cluster, { timeoutMs, endpoints: server.endpoints });
+      const { checks } = this.checked;
+      const failed = checks.filter((check) => check.ok === false);
+      if (failed.length > 0) throw new PhaseFailed(failed.map((line) => `${line.name}: ${line.detail}`).join('; '));
+      const made = checks.filter((check) => check.ok !== null).length;
+      return made === checks.length ? `${made} checks` : `${made} of ${checks.length} checks`;
+    });
+    return isVerified
+      ? ['pass', describePass(software, this.checked.checks)]
+      : ['fail', `${software} started on the result, and a check failed`];
+  }
+
+  private async stop(): Promise<void> {
+    const { running } = this;
+    if (running === null) return;
     await this.phase('stop', async () => {
-      await started.stop();
+      await running.cluster.close();
+      await running.server.stop();
       return '';
     });
   }
 
-  /** Times a phase; what refuses an apply refuses the rehearsal, every other failure is what a rehearsal is for. */
+  /**
+   * Times a phase, and returns whether it succeeded. An error that would refuse the real apply is thrown. Any other
+   * failure is the result of the rehearsal.
+   */
   private async phase(name: RehearsedPhase['name'], work: () => Promise<string>): Promise<boolean> {
     this.options.onPhase?.(name);
     const startedAt = performance.now();
@@ -187,31 +174,94 @@ class Rehearsal {
       if (error instanceof DriftError || error instanceof UsageError || !(error instanceof InspectorError)) throw error;
       if (name !== 'verify' && error instanceof RefusedError) throw error;
       // Running out of time before the server starts says nothing about the plan.
-      if (this.server === null && isTimeUp())
+      if (this.software === null && isTimeUp())
         throw new UnreachableError(`the rehearsal was ${error.message}`, 'Run it again with a longer --timeout');
       return end(false, error.message);
     }
   }
 
   private report(verdict: RehearsalReport['verdict'], detail: string): RehearsalReport {
+    const { checks, stateHash, revision, compactRevision } = this.checked;
     return {
       planId: this.plan.planId,
       verdict,
-      server: this.server,
+      server: this.software,
       detail,
       phases: this.phases,
-      checks: this.checks,
-      stateHash: this.stateHash,
-      revision: this.revision,
-      ...(this.compactRevision === null ? {} : { compactRevision: this.compactRevision }),
+      checks,
+      stateHash,
+      revision,
+      ...(compactRevision === null ? {} : { compactRevision }),
       durationMs: Math.round(performance.now() - this.startedAt),
     };
   }
 }
 
-function describePass(server: string, checks: readonly CheckLine[]): string {
-  const notMade = checks.filter(({ ok }) => ok === null).map(({ name }) => name);
-  return notMade.length === 0
-    ? `${server} started on the result, and every check held`
-    : `${server} started on the result, and no check failed. Not checked: ${notMade.join(', ')}`;
+function makeScratch(parent: string): string {
+  try {
+    return fs.mkdtempSync(path.join(parent, 'raft-inspector-rehearsal-'));
+  } catch (cause) {
+    throw new UsageError(
+      `no copy can be made in ${parent} (${(cause as NodeJS.ErrnoException).code ?? String(cause)})`,
+      'Name a directory that exists and can be written with --scratch',
+      { cause },
+    );
+  }
+}
+
+/**
+ * Copies a directory, sharing blocks or keeping holes where possible, and describes what was copied.
+ * @throws {RefusedError} `no-space`, before anything is copied, or `symlink`.
+ */
+async function copyTree(from: string, to: string, ops: FileOps, progress: Progress | undefined): Promise<string> {
+  const entries = listTree(from, ops);
+  const files = entries.filter((entry) => entry.facts.kind === 'file');
+  const bytes = files.reduce((sum, file) => sum + file.facts.allocatedBytes, 0);
+  const free = ops.freeBytes(path.dirname(to));
+  // The data is counted twice, because apply writes the files that it changes beside the copy.
+  if (free !== null && free < 2 * bytes + SPARE_BYTES) {
+    throw new RefusedError(
+      'no-space',
+      `${free} bytes are free in ${path.dirname(to)}, about ${2 * bytes + SPARE_BYTES} are needed for the copy`,
+      'Name a directory with more room with --scratch',
+    );
+  }
+  ops.makeDirectory(to, 0o700);
+  let done = 0;
+  for (const { path: below, facts } of entries) {
+    const target = path.join(to, below);
+    if (facts.kind === 'directory') {
+      ops.makeDirectory(target, facts.mode);
+      continue;
+    }
+    await copyFile(path.join(from, below), target, ops);
+    done += facts.allocatedBytes;
+    progress?.(done, bytes, `copy ${below}`);
+  }
+  for (const { path: below, facts } of entries)
+    if (facts.kind === 'directory') keepFacts(path.join(to, below), facts, ops);
+  return `${files.length} files, ${showSize(bytes)}`;
+}
+
+/** Whether the operating system reported the error, as for a full disk or a missing permission. */
+function isSystemError(error: unknown): error is NodeJS.ErrnoException {
+  return error instanceof Error && typeof (error as NodeJS.ErrnoException).syscall === 'string';
+}
+
+/** The copy is gone by the time the operator reads the error, and the source has the same problem. */
+function withSourcePaths(error: unknown, copy: string, source: string): unknown {
+  if (!(error instanceof DriftError) && !(error instanceof RefusedError)) return error;
+  const rename = (text: string): string => text.replaceAll(copy, source);
+  return Object.assign(
+    error,
+    { message: rename(error.message), hint: rename(error.hint) },
+    error instanceof DriftError ? { files: error.files.map(rename) } : {},
+  );
+}
+
+function describePass(software: string, checks: readonly CheckLine[]): string {
+  const skipped = checks.filter(({ ok }) => ok === null).map(({ name }) => name);
+  return skipped.length === 0
+    ? `${software} started on the result, and every check held`
+    : `${software} started on the result, and no check failed. Not checked: ${skipped.join(', ')}`;
 }

@@ -25,6 +25,8 @@ export interface VerifyOptions {
   readonly checkTimeoutMs?: number;
   /** Where its data lies on this machine, for the free space; null: not here. */
   readonly dataDir?: string | null;
+  /** True for a server that no member can have joined, so that any member beyond the planned voters is a failure. */
+  readonly isIsolated?: boolean;
   readonly nowMs?: () => number;
   readonly pause?: (ms: number) => Promise<void>;
 }
@@ -60,7 +62,7 @@ export async function verifyRecovery(
   const state = await lookAtState(plan, cluster, list, options.rehearsed ?? null, left);
   const checks: CheckLine[] = [
     leader,
-    votersCheck(plan, list),
+    votersCheck(plan, list, options.isIsolated === true),
     entriesCheck(plan, list),
     state.check,
     ...revisionChecks(plan, state.revision),
@@ -193,7 +195,7 @@ function revisionChecks(plan: RecoveryPlan, revision: number | null): CheckLine[
   ];
 }
 
-function votersCheck({ outcome }: RecoveryPlan, { members }: MemberList): CheckLine {
+function votersCheck({ outcome }: RecoveryPlan, { members }: MemberList, isIsolated: boolean): CheckLine {
   const name = 'voters';
   const voters = members.filter((member) => member.role === 'voter');
   const named = (ids: readonly MemberId[]): string =>
@@ -206,6 +208,8 @@ function votersCheck({ outcome }: RecoveryPlan, { members }: MemberList): CheckL
       detail: `voters: ${named(voters.map((voter) => voter.id)) || 'none'}; planned: ${named(outcome.voters)}`,
     };
   const grown = members.filter((member) => !outcome.voters.includes(member.id)).map((member) => member.id);
+  if (isIsolated && grown.length > 0)
+    return { name, ok: false, detail: `voters: ${named(outcome.voters)}; not in the plan: ${named(grown)}` };
   return {
     name,
     ok: true,

@@ -70,7 +70,7 @@ describe('a started etcd server and the members that its data names', function (
     ]);
     await pause(LISTEN_MS);
     await plain.kill();
-    assert.ok(calls > 0, `the test can see calls: ${plain.lastWords().slice(-300)}`);
+    assert.ok(calls > 0, `the test can see calls: ${plain.outputTail().slice(-300)}`);
     calls = 0;
     // Two members, one of them out of reach: it serves, without a leader.
     await startEtcd({

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { parseDrill } from '../../../../src/engine/workflows/drill/drill-file.ts';
-import { limitsOn } from '../../../../src/engine/workflows/drill/limits.ts';
+import { limitsOn } from '../../../../src/engine/workflows/drill/engines.ts';
 import {
   catalogue,
   enginesOf,
@@ -14,6 +14,7 @@ describe('drill: engines', () => {
     const loss = scenarioOf('quorum-loss-3');
     assert.deepEqual(limitsOn('native', loss, 'fast'), loss.limits);
     assert.deepEqual(limitsOn('etcd', loss, 'fast'), { ...loss.limits, electionMs: 5000 });
+    assert.deepEqual(limitsOn('vault', loss, 'calm'), { ...loss.limits, electionMs: 20_000 });
     assert.deepEqual(limitsOn('consul', loss, 'fast'), { ...loss.limits, electionMs: 5000 });
     assert.deepEqual(limitsOn('consul', loss, 'calm'), { ...loss.limits, electionMs: 20_000 });
     const without = scenarioOf('follower-stop');

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { quotaFor } from '../../../../src/engine/workflows/rehearsal/start-result.ts';
+import { quotaFlags } from '../../../../src/engine/products/etcd/rehearsal.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 describe('the quota of a rehearsal', () => {
@@ -12,12 +12,12 @@ describe('the quota of a rehearsal', () => {
     try {
       fs.mkdirSync(path.dirname(db), { recursive: true });
       fs.writeFileSync(db, '');
-      assert.deepEqual(quotaFor(root, undefined), []);
+      assert.deepEqual(quotaFlags(root, undefined), []);
       fs.truncateSync(db, size); // a hole: it takes no space
-      const [flag, bytes] = quotaFor(root, undefined);
+      const [flag, bytes] = quotaFlags(root, undefined);
       assert.equal(flag, '--quota-backend-bytes');
       assert.ok(Number(bytes) > size);
-      assert.deepEqual(quotaFor(root, 77), ['--quota-backend-bytes', '77']);
+      assert.deepEqual(quotaFlags(root, 77), ['--quota-backend-bytes', '77']);
     } finally {
       fs.rmSync(root, { recursive: true, force: true });
     }

@@ -79,7 +79,7 @@ describe('rehearsal of an etcd plan, with the real server', function () {
     fs.writeFileSync(other, '#!/bin/sh\necho "etcd Version: 3.9.1"\n', { mode: 0o755 });
     for (const [binary, why] of [
       [path.join(servers.root, 'none'), /cannot be run here: name another program with --binary/],
-      [other, /the data is of etcd (3\.\d+), .* is 3\.9\.1.* Name an etcd \1 with --binary/],
+      [other, /the data is from etcd (3\.\d+), .* is 3\.9\.1.* Name an etcd \1 with --binary/],
     ] as const) {
       const report = await rehearse(plan, { scratch, program: BUILT_PROGRAM, binary });
       assert.equal(report.verdict, 'unverifiable');

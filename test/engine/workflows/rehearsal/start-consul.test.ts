@@ -2,8 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import type { RecoveryPlan } from '../../../../src/engine/model/plan.ts';
-import { starterFor } from '../../../../src/engine/workflows/rehearsal/start-result.ts';
-import { rehearse } from '../../../../src/engine/workflows/rehearsal/rehearse.ts';
+import { prepareServer, rehearse, verifyCopy } from '../../../../src/engine/workflows/rehearsal/rehearse.ts';
 import { consulBinary } from '../../../helpers/consul-server.ts';
 import { corpusCases } from '../../../helpers/corpus.ts';
 import { skipWithout } from '../../../helpers/skip-without.ts';
@@ -25,18 +24,32 @@ http.createServer((request, response) => {
   const url = new URL(request.url, 'http://x');
   const json = (value) => response.end(JSON.stringify(value));
   if (url.pathname === '/v1/status/leader') return json('10.0.0.1:8300');
-  if (url.pathname === '/v1/agent/self') return json({ Stats: { raft: { term: '9', commit_index: '120' } } });
-  if (url.pathname === '/v1/operator/raft/configuration') return json({ Servers: [{ ID: 'id-1', Leader: true, Voter: true }] });
-  if (!url.pathname.startsWith('/v1/kv/raft-inspector/verify/')) { response.statusCode = 404; return response.end('no'); }
-  if (request.method === 'GET') return response.end(keys.get(url.pathname) ?? '');
+  if (url.pathname === '/v1/agent/self') return json({ Stats: { raft: { state: 'Leader', term: '9', commit_index: '120' } } });
+  if (url.pathname === '/v1/operator/raft/configuration')
+    return json({ Servers: (process.env.STAND_IN_SERVERS ?? 'id-1').split(',').map((ID, at) => ({ ID, Address: 'host' + at + '.invalid:8300', Leader: false, Voter: at === 0 })) });
+  const key = decodeURIComponent(url.pathname.slice('/v1/kv/'.length));
+  if (keys.has(key)) return json([{ Key: key, Value: keys.get(key), ModifyIndex: 121 }]);
+  if (url.pathname !== '/v1/txn') { response.statusCode = 404; return response.end('no'); }
   let body = '';
   request.on('data', (piece) => (body += piece)).on('end', () => {
-    if (request.method === 'PUT') keys.set(url.pathname, body);
-    else keys.delete(url.pathname);
-    response.end('true');
+    const { Verb, Key, Value } = JSON.parse(body).at(-1).KV;
+    if (!Key.startsWith('raft-inspector/verify/')) response.statusCode = 500;
+    if (Verb === 'set') keys.set(Key, Value);
+    else keys.delete(Key);
+    json({ Results: [{ KV: { CreateIndex: 121, ModifyIndex: 121 } }] });
   });
 }).listen(Number(flag('-http-port')), flag('-client'));
 `;
+
+const PASSED = {
+  leader: true,
+  voters: true,
+  entries: true,
+  'state hash': null,
+  write: true,
+  fences: true,
+  alarms: true,
+};
 
 describe('a stand-in for Consul on the result of a plan', function () {
   this.timeout(30_000);
@@ -62,6 +75,9 @@ describe('a stand-in for Consul on the result of a plan', function () {
       product: 'consul',
       source: 'srv1',
       checks: [],
+      fences: [],
+      parameters: {},
+      cluster: { members: [] },
       outcome: { ...outcome, ...over },
     }) as unknown as RecoveryPlan;
 
@@ -76,77 +92,63 @@ describe('a stand-in for Consul on the result of a plan', function () {
   });
   afterEach(() => {
     delete process.env['STAND_IN_SEEN'];
+    delete process.env['STAND_IN_SERVERS'];
     fs.rmSync(root, { recursive: true, force: true });
   });
 
-  it('is on loopback alone, knows no other node, is written to, and ends', async () => {
-    const starter = await starterFor(plan(), data, { program: BUILT_PROGRAM, binary, scratch: root });
-    assert.ok('start' in starter, JSON.stringify(starter));
-    assert.equal(starter.software, 'Consul 1.15.2');
-    const started = await starter.start();
+  const prepare = (planned: RecoveryPlan, program = binary) =>
+    prepareServer({ plan: planned, directory: data, program: BUILT_PROGRAM, binary: program, scratch: root });
+
+  /** Starts the stand-in, verifies it, and stops it. Returns the result of each check by its name. */
+  async function verify(planned: RecoveryPlan): Promise<Record<string, boolean | null>> {
+    const prepared = await prepare(planned);
+    assert.ok('start' in prepared, JSON.stringify(prepared));
+    assert.equal(prepared.software, 'Consul 1.15.2');
+    const { server, cluster } = await prepared.start();
     try {
-      const { words, serf } = JSON.parse(fs.readFileSync(path.join(root, 'seen.json'), 'utf8')) as {
-        words: string[];
-        serf: boolean;
-      };
-      assert.equal(serf, false, 'the nodes it remembers are taken out of the copy first');
-      assert.deepEqual(
-        ['-bind', '-client', '-serf-wan-port', '-grpc-tls-port'].map((text) => words[words.indexOf(text) + 1]),
-        ['127.0.0.1', '127.0.0.1', '-1', '-1'],
-      );
-      const { checks } = await started.verify(5000);
-      assert.deepEqual(
-        checks.map((check) => [check.name, check.ok]),
-        [
-          ['leader', true],
-          ['voters', true],
-          ['entries', true],
-          ['write', true],
-        ],
-      );
+      const { checks } = await verifyCopy(planned, cluster, { timeoutMs: 5000, endpoints: server.endpoints });
+      return Object.fromEntries(checks.map((check) => [check.name, check.ok]));
     } finally {
-      await started.stop();
+      await server.stop();
+      assert.throws(() => process.kill(server.pid, 0));
     }
-    assert.throws(() => process.kill(started.server.pid, 0));
+  }
+
+  it('is on loopback alone, knows no other node, is written to, and ends', async () => {
+    assert.deepEqual(await verify(plan()), PASSED);
+    const { words, serf } = JSON.parse(fs.readFileSync(path.join(root, 'seen.json'), 'utf8')) as {
+      words: string[];
+      serf: boolean;
+    };
+    assert.equal(serf, false, 'the nodes it remembers are taken out of the copy first');
+    assert.deepEqual(
+      ['-bind', '-client', '-serf-wan-port', '-grpc-tls-port'].map((text) => words[words.indexOf(text) + 1]),
+      ['127.0.0.1', '127.0.0.1', '-1', '-1'],
+    );
   });
 
-  it('fails the checks that do not hold', async () => {
-    const starter = await starterFor(
-      plan({ voters: ['id-2'], termAbove: 9, lastEntry: { term: 7, index: 500 } }),
-      data,
-      { program: BUILT_PROGRAM, binary, scratch: root },
-    );
-    assert.ok('start' in starter);
-    const started = await starter.start();
-    try {
-      assert.deepEqual(
-        (await started.verify(5000)).checks.map((check) => [check.name, check.ok]),
-        [
-          ['leader', false],
-          ['voters', false],
-          ['entries', false],
-          ['write', true],
-        ],
-      );
-    } finally {
-      await started.stop();
-    }
+  it('fails the checks that do not hold, and writes nothing to a cluster that is not the planned one', async () => {
+    const checks = await verify(plan({ voters: ['id-2'], termAbove: 9, lastEntry: { term: 7, index: 500 } }));
+    assert.deepEqual(checks, { ...PASSED, leader: false, voters: false, entries: false, write: null });
+  });
+
+  it('fails when the configuration has a server that the plan does not', async () => {
+    process.env['STAND_IN_SERVERS'] = 'id-1,id-2';
+    assert.deepEqual(await verify(plan()), { ...PASSED, voters: false });
   });
 
   it('is not tried where it could not lead: a plan that keeps every voter needs a majority of them', async () => {
-    const moved = { ...plan({ voters: ['id-1', 'id-2', 'id-3'] }), target: 'raft-addresses' } as RecoveryPlan;
-    const none = await starterFor(moved, data, { program: BUILT_PROGRAM, binary, scratch: root });
+    const none = await prepare({
+      ...plan({ voters: ['id-1', 'id-2', 'id-3'] }),
+      target: 'raft-addresses',
+    } as RecoveryPlan);
     assert.ok('why' in none && /single copy cannot elect a leader, and the plan keeps all 3 voters/.test(none.why));
   });
 
   it('is not there: then only the offline check counts', async () => {
-    const none = await starterFor(plan(), data, {
-      program: BUILT_PROGRAM,
-      binary: path.join(root, 'none'),
-      scratch: root,
-    });
+    const none = await prepare(plan(), path.join(root, 'none'));
     assert.ok('why' in none && /none cannot be run here: name another program with --binary/.test(none.why));
-    const bare = await starterFor({ ...plan(), product: 'rqlite' }, data, { program: BUILT_PROGRAM, scratch: root });
+    const bare = await prepare({ ...plan(), product: 'rqlite' });
     assert.ok('why' in bare && /not supported for rqlite yet/.test(bare.why));
   });
 });
@@ -179,15 +181,7 @@ describe('rehearsal of a Consul plan, with the real server', function () {
     const report = await rehearse(plan, { program: BUILT_PROGRAM, dataDir, binary });
     assert.equal(report.verdict, 'pass', JSON.stringify(report, null, 1));
     assert.equal(report.server, 'Consul 1.8.7');
-    assert.deepEqual(
-      report.checks.map((check) => [check.name, check.ok]),
-      [
-        ['leader', true],
-        ['voters', true],
-        ['entries', true],
-        ['write', true],
-      ],
-    );
+    assert.deepEqual(Object.fromEntries(report.checks.map((check) => [check.name, check.ok])), PASSED);
     assert.deepEqual(treeFingerprint(dataDir, 'bytes'), before);
   });
 });

@@ -201,7 +201,7 @@ function isLeftOf({
 /** A bare wal directory has its snapshots beside or in it. */
 function snapshotsBeside(root: string, below: string): string {
   if (below === '.' && !isDirectory(path.join(root, 'snapshots')) && isDirectory(path.join(root, '..', 'snapshots')))
-    return '../../../workflows/snapshot';
+    return '../snapshots';
   return below === '' || below === '.' ? 'snapshots' : `${below}/snapshots`;
 }
 

@@ -1,5 +1,6 @@
 import { UsageError } from '../../../errors.ts';
-import type { Engine } from '../engines.ts';
+import type { ClusterKind } from '../../../live/cluster.ts';
+import { ENGINES, PRACTICE_ENGINE } from '../engines.ts';
 import { FieldError } from '../field-error.ts';
 import { PRESETS, presetOf } from '../presets.ts';
 import type { Scenario } from '../scenario.ts';
@@ -34,12 +35,12 @@ export function catalogue(): Scenario[] {
 }
 
 /** What `engine` may say in the drill file of a scenario. */
-export function enginesOf(scenario: Scenario): Engine[] {
-  return scenario.runAnywhere === undefined ? ['native'] : ['native', 'etcd', 'consul'];
+export function enginesOf(scenario: Scenario): ClusterKind[] {
+  return scenario.runAnywhere === undefined ? [PRACTICE_ENGINE] : [...ENGINES];
 }
 
 /** @throws {FieldError} Where a scenario does not run on an engine: with those that do. */
-export function refuseEngine(scenario: Scenario, engine: Engine): void {
+export function refuseEngine(scenario: Scenario, engine: ClusterKind): void {
   if (enginesOf(scenario).includes(engine)) return;
   const others = catalogue().flatMap((other) => (enginesOf(other).includes(engine) ? [other.name] : []));
   throw new FieldError(

@@ -2,6 +2,8 @@ import os from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { InspectorError } from '../../../errors.ts';
 import type { ClusterKind, LiveCluster } from '../../../live/cluster.ts';
+import type { Tool } from '../../../live/servers/child-server.ts';
+import type { MemberState } from '../../../live/servers/driver.ts';
 import type { LaneState } from '../../../model/drill-record.ts';
 import type { LabMemberStatus } from '../../lab/orders.ts';
 import type { DrillFile } from '../drill-file.ts';
@@ -27,10 +29,8 @@ export class TooLateError extends Error {}
 export class InterruptedError extends Error {}
 
 /** How the tool is started, for the processes of the practice cluster. */
-export interface ToolPlace {
-  readonly program: readonly [file: string, ...args: string[]];
+export interface ToolPlace extends Tool {
   readonly supervisor: string;
-  readonly version: string;
 }
 
 export interface StageOptions {
@@ -52,12 +52,6 @@ export interface StageOptions {
 
 /** What a member says of itself; its role is null where it does not run or does not answer. */
 export type Standing = Pick<LabMemberStatus, 'id' | 'role' | 'leader' | 'term' | 'commitIndex' | 'appliedIndex'>;
-
-/** What a member holds, and where in the history: only hashes of the same place are comparable. */
-export interface MemberState {
-  readonly hash: string;
-  readonly at: string;
-}
 
 export type Signal = 'SIGKILL' | 'SIGTERM';
 

@@ -2,10 +2,12 @@ import { CheckFailedError, InspectorError } from '../../../errors.ts';
 import type { ClusterKind, LiveCluster } from '../../../live/cluster.ts';
 import { STARTED_AGAIN } from '../../../model/drill-record.ts';
 import { type LiveMember, memberOf, type MemberList, nameOf } from '../../../live/member-list.ts';
+import { productNamed } from '../../../products/index.ts';
 import { type Presence, watchPresence } from '../../upgrade/watch-presence.ts';
 import { type HookedMember, hookLine, type Hooks, type StagingJournal } from '../staging/staging-journal.ts';
 import type { StagingPlan } from '../staging/staging-plan.ts';
-import { keepsKeys, probePort, StagingKeys } from '../staging/staging-keys.ts';
+import { writesKeys } from '../engines.ts';
+import { probePort, StagingKeys } from '../staging/staging-keys.ts';
 import { takeKeysBack, untilWell } from '../staging/take-back.ts';
 import type { KvPort, ProbePort } from '../traffic.ts';
 import {
@@ -59,7 +61,7 @@ export class StagingStage extends ClusterStage {
     super(options);
     const { cluster, list, routes, journal, runId, plan } = staging;
     this.kind = cluster.kind;
-    this.hasKeys = keepsKeys(cluster.kind);
+    this.hasKeys = writesKeys(cluster.kind);
     this.keys = new StagingKeys(routes, journal, {
       kind: cluster.kind,
       clusterId: list.clusterId,
@@ -72,7 +74,7 @@ export class StagingStage extends ClusterStage {
 
   get software(): string {
     const versions = [...new Set(this.staging.list.members.flatMap(({ version }) => version ?? []))];
-    return [this.kind === 'native' ? 'embedded engine' : this.kind, versions.join(', ')].join(' ').trim();
+    return [productNamed(this.kind).title.toLowerCase().replace(/^the /, ''), versions.join(', ')].join(' ').trim();
   }
 
   endpoints(): readonly string[] {

@@ -1,5 +1,5 @@
 import { InspectorError } from '../../../errors.ts';
-import type { ClusterKind, LiveCluster } from '../../../live/cluster.ts';
+import type { LiveCluster } from '../../../live/cluster.ts';
 import type { KvRead } from '../../../raft/client/kv-client.ts';
 import { type KvPort, marksOf, type ProbePort } from '../traffic.ts';
 import type { DrillKeys, StagingJournal } from './staging-journal.ts';
@@ -86,11 +86,6 @@ export class StagingKeys {
   private nameOf(mark: string): Buffer {
     return Buffer.from(`${this.of.prefix}${mark}`);
   }
-}
-
-/** Nomad and Vault have a state of their own that a drill must not write to. */
-export function keepsKeys(kind: ClusterKind): boolean {
-  return kind !== 'nomad' && kind !== 'vault';
 }
 
 /** For clusters without keys: clients ask for what only an elected leader answers, and change nothing. */

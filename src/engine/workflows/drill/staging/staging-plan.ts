@@ -6,7 +6,8 @@ import { randomOf } from '../random.ts';
 import type { Scenario } from '../scenario.ts';
 import { catalogue } from '../scenarios/index.ts';
 import { AWAY_MS } from '../scenarios/stops.ts';
-import { keepsKeys, STAGING_PREFIX } from './staging-keys.ts';
+import { writesKeys } from '../engines.ts';
+import { STAGING_PREFIX } from './staging-keys.ts';
 import { commandText } from '../../../model/command.ts';
 import { productNamed } from '../../../products/index.ts';
 
@@ -126,7 +127,7 @@ function shuffled(names: readonly string[], random: () => number): string[] {
 
 /** Whoever may not write finds out before anything is stopped. */
 export async function tryKey(cluster: LiveCluster, prefix: string): Promise<void> {
-  if (!keepsKeys(cluster.kind)) return;
+  if (!writesKeys(cluster.kind)) return;
   const [kv, key] = [cluster.kv(), `${prefix}0`];
   await kv.put(Buffer.from(key), Buffer.from('drill'), { timeoutMs: ASK_MS });
   await kv.delete(Buffer.from(key), { timeoutMs: ASK_MS }).catch((error: unknown) => {

@@ -4,7 +4,8 @@ import { productNamed } from '../../../products/index.ts';
 import { memberOf, type MemberList, nameOf } from '../../../live/member-list.ts';
 import { releaseCluster } from '../../upgrade/claim.ts';
 import { hookLine, type StagingJournal } from './staging-journal.ts';
-import { keepsKeys, removeKeys } from './staging-keys.ts';
+import { writesKeys } from '../engines.ts';
+import { removeKeys } from './staging-keys.ts';
 
 const ASK_MS = 10_000;
 const WELL_MS = 180_000;
@@ -59,13 +60,13 @@ export async function undoEarlier(
     journal.noteStarted(member);
   }
   const keys = journal.keys();
-  if (keys !== null && keepsKeys(keys.kind) && keys.clusterId !== list.clusterId)
+  if (keys !== null && writesKeys(keys.kind) && keys.clusterId !== list.clusterId)
     throw new UsageError(
       `an earlier drill was killed and left keys in cluster ${keys.clusterId}, below ${keys.prefix}`,
       'Run it once more on that cluster, which removes them, or take another --history',
     );
   const problem = await takeKeysBack(cluster, journal);
-  const removed = keepsKeys(cluster.kind) ? ', and its keys are removed' : '';
+  const removed = writesKeys(cluster.kind) ? ', and its keys are removed' : '';
   const down = list.members.filter(({ healthy }) => !healthy).map(({ id }) => nameOf(list, id));
   const outcome =
     down.length === 0 ? 'is undone: all members run' : `is not fully undone: ${down.join(', ')} did not come back`;
