@@ -1,23 +1,13 @@
 import path from 'node:path';
+import type { RecoveredEndpoint } from '../engine/disk/recovery-description.ts';
 import type { Finding } from '../engine/model/finding.ts';
 import { keptAlarmFindings } from '../engine/model/kept-alarms.ts';
 import { kubernetesFindings, kubernetesSteps } from '../engine/model/kubernetes.ts';
-import { oldMembersOf } from '../engine/model/old-members.ts';
-import {
-  canBeAsked,
-  keepsVoters,
-  liveKind,
-  ownApi,
-  ownTools,
-  type RecoveryPlan,
-  shortPlanId,
-  startHints,
-} from '../engine/model/plan.ts';
-import { isLoopback } from '../engine/raft/node/config-schema.ts';
-import { etcdClientAddresses } from '../engine/workflows/recover/apply/others.ts';
+import { oldMembersOf, ownTools } from '../engine/workflows/recover/plan-product.ts';
+import { findProduct } from '../engine/products/index.ts';
+import { keepsVoters } from '../engine/workflows/recover/targets.ts';
+import { type RecoveryPlan, shortPlanId, startHints } from '../engine/model/plan.ts';
 import { isArchive } from '../engine/workflows/recover/apply/workplace.ts';
-import { earlierBumpFindings } from '../engine/products/etcd/recover/earlier-bump.ts';
-import { separateLogFlags } from '../engine/products/etcd/recover/layout.ts';
 import { isLabMember } from './apply-consent.ts';
 import { isNamedIn } from './client-environment.ts';
 import { quote, toolCommand } from './quote.ts';
@@ -26,34 +16,34 @@ import { paragraphs } from './render/screen.ts';
 import type { Lines, Style } from './render/style.ts';
 import { listOf } from './render/words.ts';
 
-/** Where etcd serves its clients by default. */
-const ETCD_CLIENT_PORT = 2379;
-
 /**
  * The command that checks the running result; null if no adapter knows such clusters. `words` name the plan.
  * @param dataDir Where the result lies: it holds the member's own client URL.
  */
-export function verifyCommand(
+export async function verifyCommand(
   plan: RecoveryPlan,
   words: readonly string[],
   dataDir: string | null = plan.dataDir,
   env: NodeJS.ProcessEnv = process.env,
-): string | null {
-  if (!canBeAsked(plan)) return null;
-  return toolCommand('recover verify', ...words, ...(labOf(plan) ?? connectionWords(plan, dataDir, env)));
+): Promise<string | null> {
+  const product = findProduct(plan);
+  if (product === null) return null;
+  const lab = labOf(plan);
+  // If the plan names endpoints, verify reads them there.
+  if (lab !== null || hasEndpoints(plan)) return toolCommand('recover verify', ...words, ...(lab ?? []));
+  const endpoint = isNamedIn(env, product.name) ? null : await product.recovery.findEndpoint(plan, dataDir);
+  return toolCommand('recover verify', ...words, ...connectionFlags(plan, endpoint));
 }
 
 /**
  * The flags that reach the running result, where the plan or its data say so. Null where they do not: a program acts on
  * what it connects to, so nothing is guessed for it.
  */
-export function reachedWith(plan: RecoveryPlan): string[] | null {
+export async function reachedWith(plan: RecoveryPlan): Promise<string[] | null> {
   const lab = labOf(plan);
-  if (lab !== null) return lab;
-  if (plan.store === 'etcd' && etcdClientUrl(plan, plan.dataDir) === undefined) return null;
-  if (ownApi(plan) !== null) return null;
-  const words = connectionWords(plan, plan.dataDir, {});
-  return words.includes('--endpoint') ? words : null;
+  if (lab !== null || hasEndpoints(plan)) return lab;
+  const endpoint = await findProduct(plan)?.recovery.findEndpoint(plan, plan.dataDir);
+  return endpoint?.isGuess === false ? connectionFlags(plan, endpoint) : null;
 }
 
 /** The whole command that undoes a plan. `words` name the plan; without one, undo only lists plans. */
@@ -78,8 +68,11 @@ export function startWords(plan: RecoveryPlan, into: string | null = null): stri
     return [toolCommand('lab start', path.basename(plan.dataDir), '--dir', lab)];
   const [how] = startHints(plan);
   if (into === null) return how === undefined ? [] : [how];
-  const flags = separateLogFlags(plan.files, isArchive(into) ? '<that directory>' : into);
-  const usual = isArchive(into) ? 'on that directory' : `with ${dataWords(plan)} ${quote(into)}`;
+  const recovery = findProduct(plan)?.recovery;
+  const flags = recovery?.startFlags(plan, isArchive(into) ? '<that directory>' : into) ?? null;
+  const usual = isArchive(into)
+    ? 'on that directory'
+    : `with ${recovery?.dataDirSetting ?? 'its data directory'} ${quote(into)}`;
   const where = flags === null ? usual : `with ${flags.map((word) => quote(word)).join(' ')}`;
   return [
     ...(isArchive(into) ? [`unpack ${quote(into)} into a new directory`] : []),
@@ -87,9 +80,14 @@ export function startWords(plan: RecoveryPlan, into: string | null = null): stri
   ];
 }
 
+/** The warnings about the result of a plan that only its product has. */
+export function productFindings(plan: RecoveryPlan): Finding[] {
+  return findProduct(plan)?.recovery.planFindings(plan) ?? [];
+}
+
 /** What the operator must not miss about the result of a plan. */
 export function resultFindings(plan: RecoveryPlan): Finding[] {
-  return [...earlierBumpFindings(plan), ...kubernetesFindings(plan.kubernetes), ...keptAlarmFindings(plan.alarms)];
+  return [...productFindings(plan), ...kubernetesFindings(plan.kubernetes), ...keptAlarmFindings(plan.alarms)];
 }
 
 /** What is left to do by hand when a plan was applied, and on which hosts. */
@@ -112,14 +110,6 @@ export function kubernetesLines({ kubernetes }: RecoveryPlan, style: Style): str
   return paragraphs(style, [['Kubernetes', kubernetes === undefined ? null : kubernetesSteps(kubernetes)]]);
 }
 
-/** The flag or setting that names the data. */
-function dataWords({ product, store }: RecoveryPlan): string {
-  const name = product ?? store;
-  if (name === 'etcd') return '--data-dir';
-  if (name === 'consul' || name === 'nomad') return '-data-dir';
-  return name === 'native' ? 'dataDir:' : 'its data directory';
-}
-
 /** The flags for the practice cluster of this member; null if it does not belong to one. */
 function labOf({ dataDir }: RecoveryPlan): string[] | null {
   return dataDir !== null && isLabMember(dataDir) ? ['--lab', path.relative('', path.dirname(dataDir)) || '.'] : null;
@@ -131,51 +121,18 @@ export function verifyByHand(plan: RecoveryPlan): string {
   return `check with ${ownTools(plan)}: one leader, ${voters}, a write accepted`;
 }
 
-/**
- * The likely connection to the result, from what the plan knows. Empty if the plan names endpoints: verify reads them
- * there. Certificates are placeholders only if they are required and unknown.
- */
-function connectionWords(plan: RecoveryPlan, dataDir: string | null, env: NodeJS.ProcessEnv): string[] {
-  const { store, connection } = plan;
-  if ((connection?.endpoints.length ?? 0) > 0) return [];
-  const endpoint = isNamedIn(env, liveKind(plan))
-    ? null
-    : store === 'etcd'
-      ? etcdEndpoint(plan, dataDir)
-      : (ownApi(plan) ?? nativeEndpoint(plan));
-  // Outside the loopback interface the embedded engine requires TLS.
-  const needed = store === 'native' && endpoint !== null && !isLoopback(endpoint);
-  const files = (['cacert', 'cert', 'key'] as const).flatMap((name) => {
-    const file = connection?.[name] ?? (needed ? `<${CERTIFICATES[name]}>` : null);
-    return file === null ? [] : [`--${name}`, file];
-  });
-  return [...(endpoint === null ? [] : ['--endpoint', endpoint]), ...files];
-}
-
 const CERTIFICATES = { cacert: 'CA certificate file', cert: 'client certificate file', key: 'its key file' } as const;
 
-/** The client URL that the member advertises. */
-function etcdClientUrl({ outcome }: RecoveryPlan, dataDir: string | null): string | undefined {
-  const known = dataDir === null ? undefined : etcdClientAddresses(dataDir).get(outcome.memberId ?? '');
-  return known?.find((url) => /^https?:\/\/[^\s/@]+$/.test(url) && !/\/\/(?:0\.0\.0\.0|\[::\]):/.test(url));
+/** The flags that connect to the result. A certificate gets a placeholder only if it is required and unknown. */
+function connectionFlags({ connection }: RecoveryPlan, endpoint: RecoveredEndpoint | null): string[] {
+  const files = (['cacert', 'cert', 'key'] as const).flatMap((name) => {
+    const file = connection?.[name] ?? (endpoint?.needsCertificates === true ? `<${CERTIFICATES[name]}>` : null);
+    return file === null ? [] : [`--${name}`, file];
+  });
+  return [...(endpoint === null ? [] : ['--endpoint', endpoint.address]), ...files];
 }
 
-/** That, else the host of its peer URL at the default port. */
-function etcdEndpoint(plan: RecoveryPlan, dataDir: string | null): string | null {
-  const own = etcdClientUrl(plan, dataDir);
-  if (own !== undefined) return own;
-  const { cluster, outcome } = plan;
-  const peer = cluster.members.find((member) => member.id === outcome.memberId)?.addresses[0];
-  const host = /^(https?:\/\/(?:\[[0-9A-Fa-f:.%]+\]|[^\s:/@[\]]+)):\d+\/?$/.exec(peer ?? '')?.[1];
-  return host === undefined ? null : `${host}:${ETCD_CLIENT_PORT}`;
-}
-
-/** What the recovered member advertises: peers and clients dial the same address. */
-function nativeEndpoint({ parameters, cluster, outcome }: RecoveryPlan): string | null {
-  const address = parameters['address'];
-  const own =
-    typeof address === 'string'
-      ? address
-      : cluster.members.find((member) => member.id === outcome.memberId?.replace(/-g\d+$/, ''))?.addresses[0];
-  return own !== undefined && /^(?:\[[0-9A-Fa-f:.%]+\]|[^\s:/@[\]]+):\d+$/.test(own) ? own : null;
+/** Whether the plan records where the recovered cluster listens. */
+export function hasEndpoints({ connection }: RecoveryPlan): boolean {
+  return (connection?.endpoints.length ?? 0) > 0;
 }

@@ -2,7 +2,8 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { ApplyRefusal } from '../engine/model/apply-report.ts';
 import { type Finding, finding } from '../engine/model/finding.ts';
-import { keepsVoters, type RecoveryPlan } from '../engine/model/plan.ts';
+import { keepsVoters } from '../engine/workflows/recover/targets.ts';
+import type { RecoveryPlan } from '../engine/model/plan.ts';
 
 /** Why a recovery must be confirmed. It always must: the result is a cluster of one, which tolerates no failure. */
 export function severeReason(plan: RecoveryPlan): string {

@@ -3,7 +3,6 @@ import { InspectorError } from '../engine/errors.ts';
 import { askOthersWith } from '../engine/workflows/connect/ask-others.ts';
 import type { RecoveryPlan } from '../engine/model/plan.ts';
 import { withoutCredentials } from '../engine/model/secrets.ts';
-import { etcdClientAddresses } from '../engine/workflows/recover/apply/others.ts';
 import { type ApplyWorld, REAL_WORLD } from '../engine/workflows/recover/apply/world.ts';
 import { findProduct } from '../engine/products/index.ts';
 import { clientEnvironment } from './client-environment.ts';
@@ -51,7 +50,6 @@ export async function askingWorld(
   const tokenFile = given['token-file'];
   return {
     ...REAL_WORLD,
-    clientAddresses: etcdClientAddresses,
     askOthers: askOthersWith({
       tls: Object.values(tls).every((found) => found === null) ? null : tls,
       endpoints: client?.wantsTls === true ? endpoints.map(withTls) : endpoints,

@@ -1,6 +1,7 @@
 import type { ClusterKind } from '../engine/live/cluster.ts';
 import type { MembershipPlan } from '../engine/workflows/membership/plan.ts';
 import { joinCaution, type ManualStep, retireWords } from '../engine/model/old-members.ts';
+import { productNamed } from '../engine/products/index.ts';
 import { caseDirectory } from '../engine/workflows/recover/case/case-directory.ts';
 import { planFiles } from '../engine/workflows/recover/case/case-files.ts';
 import { toolCommand } from './quote.ts';
@@ -23,7 +24,7 @@ export function* hostAdviceLines(
   const [joining, leaving] = ['+', '-'].map((sign) => members.find((member) => member.sign === sign));
   if (leaving !== undefined) {
     const when = leaving.healthy ? ', once it is removed' : '';
-    const text = `${retireWords(kind, 'it')}. With its old settings, a server without data may found a new cluster.`;
+    const text = `${retireWords(productNamed(kind).recovery.hostAdvice, 'it')}. With its old settings, a server without data may found a new cluster.`;
     yield* manualLines(`On the old host of ${leaving.name}${when}:`, [{ text }], style);
   }
   if (settings.length === 0) return;
@@ -34,9 +35,9 @@ export function* hostAdviceLines(
 function startSteps(kind: ClusterKind, settings: readonly string[]): ManualStep[] {
   const changes = settings.filter((setting) => INITIAL_CLUSTER.test(setting)).map((flag) => flag.replace(' ', '='));
   return [
-    { text: `${retireWords(kind, 'any earlier member there')}.` },
+    { text: `${retireWords(productNamed(kind).recovery.hostAdvice, 'any earlier member there')}.` },
     changes.length === 0
-      ? { text: `${joinCaution(kind)}.` }
+      ? { text: `${joinCaution(productNamed(kind).recovery.hostAdvice)}.` }
       : {
           text:
             'If it has a static pod manifest or a unit, keep that and change only these two settings before you ' +

@@ -5,7 +5,8 @@ import { productNamed } from '../engine/products/index.ts';
 import { checkPeerAddress, startCommand } from '../engine/workflows/membership/join-settings.ts';
 import { type LiveMember, memberNamed, type MemberList, nameOf } from '../engine/live/member-list.ts';
 import { type MembershipRequest, planMembership } from '../engine/workflows/membership/plan.ts';
-import { canBeAsked, ownApi, type RecoveryPlan } from '../engine/model/plan.ts';
+import { canBeAsked, ownApi } from '../engine/workflows/recover/plan-product.ts';
+import type { RecoveryPlan } from '../engine/model/plan.ts';
 import { withoutCredentials } from '../engine/model/secrets.ts';
 import { refuseCredentials } from './endpoints.ts';
 import { recoveryRunbook } from '../engine/workflows/runbook/recovery-runbook.ts';
@@ -67,15 +68,15 @@ export async function runbookOfUpgrade(
 }
 
 /** @param words Name the plan. */
-export function runbookOfRecovery(
+export async function runbookOfRecovery(
   plan: RecoveryPlan,
   words: readonly string[],
   flags: LiveFlagValues,
   start: string | undefined,
-): Runbook {
+): Promise<Runbook> {
   for (const endpoint of flags.endpoint ?? []) refuseCredentials(endpoint);
   const typed = respell(liveFlags, flags);
-  const reached = typed.length > 0 ? typed : reachedBy(plan);
+  const reached = typed.length > 0 ? typed : await reachedBy(plan);
   const isLab = reached?.[0] === '--lab';
   const isKnown = typed.length > 0 || (plan.connection?.endpoints.length ?? 0) > 0;
   const blanks = isKnown ? [] : [endpointOf(plan), ...CERTIFICATES];
@@ -101,11 +102,11 @@ function startInLab(directory: string): string {
  * The flags of live commands: what the plan carries or its data tell, else a place to fill in; null where none speaks
  * to such clusters.
  */
-function reachedBy(plan: RecoveryPlan): string[] | null {
+async function reachedBy(plan: RecoveryPlan): Promise<string[] | null> {
   const { connection } = plan;
   if (!canBeAsked(plan)) return null;
   if (connection === null || connection.endpoints.length === 0)
-    return reachedWith(plan) ?? ['--endpoint', endpointOf(plan).shown];
+    return (await reachedWith(plan)) ?? ['--endpoint', endpointOf(plan).shown];
   const flag = (name: string, value: string | null): string[] => (value === null ? [] : [name, value]);
   return [
     ...connection.endpoints.flatMap((endpoint) => ['--endpoint', withoutCredentials(endpoint)]),

@@ -23,19 +23,19 @@ const starting = (...start: string[]): Pick<RecoveryPlan, 'steps'> => ({
 });
 
 describe('what to type after an apply', () => {
-  it('verify as it can be typed: the plan knows the way, or the environment, or it is the usual port', () => {
-    assert.equal(verifyCommand(samplePlan(), [], undefined, {}), 'raft-inspector recover verify');
+  it('verify as it can be typed: the plan knows the way, or the environment, or it is the usual port', async () => {
+    assert.equal(await verifyCommand(samplePlan(), [], undefined, {}), 'raft-inspector recover verify');
     const plan = samplePlan({ connection: null });
     assert.equal(
-      verifyCommand(plan, ['--case', 'a b'], undefined, {}),
+      await verifyCommand(plan, ['--case', 'a b'], undefined, {}),
       "raft-inspector recover verify --case 'a b' --endpoint http://10.0.0.11:2379",
     );
     assert.equal(
-      verifyCommand(plan, [], undefined, { ETCDCTL_ENDPOINTS: '10.0.0.11:2379' }),
+      await verifyCommand(plan, [], undefined, { ETCDCTL_ENDPOINTS: '10.0.0.11:2379' }),
       'raft-inspector recover verify',
     );
     assert.equal(
-      verifyCommand(samplePlan({ store: 'native', connection: null }), [], undefined, {}),
+      await verifyCommand(samplePlan({ store: 'native', connection: null }), [], undefined, {}),
       'raft-inspector recover verify',
     );
   });
@@ -43,43 +43,43 @@ describe('what to type after an apply', () => {
   it(
     'verify of a member of our own engine: where it advertises, and places to fill in ' +
       'for certificates that it must have',
-    () => {
+    async () => {
       const native = (address: string | null, more: Partial<RecoveryPlan> = {}): RecoveryPlan =>
         samplePlan({ store: 'native', target: 'native', connection: null, parameters: { address }, ...more });
       const places = "--cacert '<CA certificate file>' --cert '<client certificate file>' --key '<its key file>'";
       assert.equal(
-        verifyCommand(native('10.0.0.11:7001'), ['a b.json'], undefined, {}),
+        await verifyCommand(native('10.0.0.11:7001'), ['a b.json'], undefined, {}),
         `raft-inspector recover verify 'a b.json' --endpoint 10.0.0.11:7001 ${places}`,
       );
       assert.equal(
-        verifyCommand(native('127.0.0.1:7001'), [], undefined, {}),
+        await verifyCommand(native('127.0.0.1:7001'), [], undefined, {}),
         'raft-inspector recover verify --endpoint 127.0.0.1:7001',
       );
       const known = { endpoints: [], cacert: 'ca.crt', cert: 'me.crt', key: 'my key' };
       assert.equal(
-        verifyCommand(native('n1:7001', { connection: known }), [], undefined, {}),
+        await verifyCommand(native('n1:7001', { connection: known }), [], undefined, {}),
         "raft-inspector recover verify --endpoint n1:7001 --cacert ca.crt --cert me.crt --key 'my key'",
       );
       assert.equal(
-        verifyCommand(native('n1:7001', { connection: { ...known, endpoints: ['n1:7001'] } }), [], undefined, {}),
+        await verifyCommand(native('n1:7001', { connection: { ...known, endpoints: ['n1:7001'] } }), [], undefined, {}),
         'raft-inspector recover verify',
       );
       assert.equal(
-        verifyCommand(native('n1:7001'), [], undefined, { RAFT_INSPECTOR_ENDPOINTS: 'n1:7001' }),
+        await verifyCommand(native('n1:7001'), [], undefined, { RAFT_INSPECTOR_ENDPOINTS: 'n1:7001' }),
         'raft-inspector recover verify',
       );
-      assert.equal(verifyCommand(native(null), [], undefined, {}), 'raft-inspector recover verify');
+      assert.equal(await verifyCommand(native(null), [], undefined, {}), 'raft-inspector recover verify');
     },
   );
 
   it('verify of a real directory of our own engine can be typed as it is', async () => {
     const plan = await planOf([path.join(ROOT, 'fixtures/native/v1-healthy/n1')]);
     assert.equal(
-      verifyCommand(plan, ['my plan.json'], undefined, {}),
+      await verifyCommand(plan, ['my plan.json'], undefined, {}),
       "raft-inspector recover verify 'my plan.json' --endpoint 127.0.0.1:7001",
     );
     const moved = await planOf([path.join(ROOT, 'fixtures/native/v1-healthy/n1')], { selfAddress: '10.0.0.21:7001' });
-    assert.match(verifyCommand(moved, [], undefined, {}) ?? '', /--endpoint 10\.0\.0\.21:7001 --cacert /);
+    assert.match((await verifyCommand(moved, [], undefined, {})) ?? '', /--endpoint 10\.0\.0\.21:7001 --cacert /);
   });
 
   it('built elsewhere, the server is started on what was built', () => {
@@ -130,17 +130,17 @@ describe('what to type after an apply', () => {
     );
   });
 
-  it('no command where none speaks to such clusters', () => {
+  it('no command where none speaks to such clusters', async () => {
     const plan = samplePlan({ store: 'raft-boltdb', product: 'rqlite' });
-    assert.equal(verifyCommand(plan, [], undefined, {}), null);
+    assert.equal(await verifyCommand(plan, [], undefined, {}), null);
     assert.equal(verifyByHand(plan), 'check with the tools of rqlite: one leader, n1 alone, a write accepted');
   });
 
-  it('asks Consul on its own host, unless the environment says where it is', () => {
+  it('asks Consul on its own host, unless the environment says where it is', async () => {
     const plan = samplePlan({ store: 'raft-boltdb', product: 'consul', connection: null });
     const asked = 'raft-inspector recover verify --endpoint http://127.0.0.1:8500';
-    assert.equal(verifyCommand(plan, [], null, {}), asked);
-    assert.equal(verifyCommand(plan, [], null, { CONSUL_HTTP_ADDR: 'c1:8500' }), 'raft-inspector recover verify');
+    assert.equal(await verifyCommand(plan, [], null, {}), asked);
+    assert.equal(await verifyCommand(plan, [], null, { CONSUL_HTTP_ADDR: 'c1:8500' }), 'raft-inspector recover verify');
   });
 
   it('how the server is started: as the plan says first, whole', () => {
@@ -155,14 +155,14 @@ describe('what to type after an apply', () => {
     ]);
   });
 
-  it('a member of a practice cluster is started and reached through it', () => {
+  it('a member of a practice cluster is started and reached through it', async () => {
     const lab = temporaryDirectory('raft-inspector-words-');
     try {
       fs.writeFileSync(path.join(lab, 'lab.json'), '{}');
       const plan = samplePlan({ store: 'native', connection: null, dataDir: path.join(lab, 'n2') });
       const place = path.relative('', lab);
       assert.deepEqual(
-        [startWords(plan), verifyCommand(plan, [], undefined, {})],
+        [startWords(plan), await verifyCommand(plan, [], undefined, {})],
         [[`raft-inspector lab start n2 --dir ${place}`], `raft-inspector recover verify --lab ${place}`],
       );
     } finally {

@@ -19,7 +19,7 @@ const SWAPS: Record<string, Swap> = {
 };
 const WORLD: ApplyWorld = {
   ...OFFLINE_WORLD,
-  targetOf: () => fakeTarget(REAL_FILES),
+  loadTarget: () => fakeTarget(REAL_FILES),
   useOf: () => ({ users: [], hidden: 0 }),
 };
 

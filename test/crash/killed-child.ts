@@ -75,7 +75,7 @@ files['openSync'] = counted(files['openSync'] as (...args: unknown[]) => unknown
 const world: ApplyWorld = {
   ...OFFLINE_WORLD,
   useOf: () => ({ users: [], hidden: 0 }),
-  ...(job.isFake === true ? { targetOf: () => fakeTarget(REAL_FILES) } : {}),
+  ...(job.isFake === true ? { loadTarget: () => fakeTarget(REAL_FILES) } : {}),
 };
 if (job.verb === 'restore')
   await restoreSnapshot({ ...(job.restore as NonNullable<typeof job.restore>), now: new Date(job.restore?.now ?? 0) });

@@ -163,7 +163,6 @@ export async function fakePlan(
 /** Writes the new files through the same calls as everything else, and reads them back. */
 export function fakeTarget(ops: FileOps, faults: { badCheck?: boolean } = {}): RecoveryTarget {
   return {
-    kinds: ['etcd-append'],
     serves: () => true,
     draft: () => Promise.reject(new Error('not asked for')),
     async build({ into }) {
@@ -200,11 +199,11 @@ export function fakeWorld(ops: FileOps, more: Partial<ApplyWorld> = {}): ApplyWo
     checkWritable: () => undefined,
     user: null,
     lock: () => ({ release: () => undefined }),
-    targetOf: () => fakeTarget(ops),
+    loadTarget: () => fakeTarget(ops),
     identify: () => Promise.resolve(null),
     hasWritesSince: () => Promise.resolve(null),
     tell: () => undefined,
-    clientAddresses: () => new Map(),
+    readClientAddresses: () => Promise.resolve(new Map()),
     askOthers: ({ voters }) =>
       Promise.resolve(voters.map(({ id }) => ({ id, life: 'silent', address: null, detail: '' }))),
     ...more,

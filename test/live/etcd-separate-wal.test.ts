@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import { oldMembersOf } from '../../src/engine/model/old-members.ts';
+import { oldMembersOf } from '../../src/engine/workflows/recover/plan-product.ts';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
 import { ensureBuilt, runCli, runJson } from '../helpers/cli.ts';
 import { etcdBinaries, etcdBinariesMissing } from '../helpers/etcd-binaries.ts';

@@ -1,6 +1,7 @@
 import type { ApplyReport, RecoveryStatus, UndoReport } from '../../engine/model/apply-report.ts';
 import type { Finding } from '../../engine/model/finding.ts';
-import { keepsVoters, type RecoveryPlan, shortPlanId } from '../../engine/model/plan.ts';
+import { keepsVoters } from '../../engine/workflows/recover/targets.ts';
+import { type RecoveryPlan, shortPlanId } from '../../engine/model/plan.ts';
 import type { RehearsalReport, VerifyReport } from '../../engine/model/verify-report.ts';
 import type { FenceReport } from '../../engine/workflows/recover/apply/fence.ts';
 import type { Undoable } from '../../engine/workflows/recover/apply/status.ts';

@@ -1,12 +1,8 @@
 import { LONGEST_ID } from '../../engine/model/member-report.ts';
 import { RESTART_KUBERNETES } from '../../engine/model/kubernetes.ts';
-import {
-  bumpedRevision,
-  type FileChange,
-  keepsVoters,
-  type RecoveryPlan,
-  shortPlanId,
-} from '../../engine/model/plan.ts';
+import { bumpedRevision, type FileChange, type RecoveryPlan, shortPlanId } from '../../engine/model/plan.ts';
+import { keepsVoters, targetNamed } from '../../engine/workflows/recover/targets.ts';
+import { storeNamed } from '../../engine/products/index.ts';
 import { contentWords } from '../../engine/workflows/recover/pick/loss.ts';
 import type { PlanDifference } from '../../engine/workflows/recover/plan/diff.ts';
 import { marginWords } from '../../engine/workflows/recover/plan/plan-notes.ts';
@@ -104,7 +100,7 @@ function revisionWords(plan: RecoveryPlan): string | null {
   const bumped = bumpedRevision(plan);
   if (bumped !== null) return `bumped to ${bumped}, so that watchers start over`;
   const { kubernetes, outcome, store } = plan;
-  if (store !== 'etcd' && outcome.revision === null) return null;
+  if (!storeNamed(store).traits.hasRevisions && outcome.revision === null) return null;
   const advice =
     kubernetes?.revision === 'unchanged' ? ': no write is lost' : '; restart watchers, or add --bump-revision';
   return `${outcome.revision === null ? '' : `${outcome.revision}, `}kept${advice}`;
@@ -148,11 +144,11 @@ function changeLines({ kind, path, lines, bytesBefore, bytesAfter }: FileChange,
 }
 
 function checkWords({ outcome, product, target, keepTo }: RecoveryPlan, firstIndex: unknown): string {
-  const reader = product ?? (target === 'native' ? 'a member' : 'the server');
-  const end = target === 'peers-json' ? keepTo : outcome.lastEntry.index;
-  // What makes a log anew begins it elsewhere; one that is empty, or older than its snapshot, begins behind the end.
-  const isNew = target === 'etcd-rebuild' || target === 'raft-snapshot';
-  const from = !isNew && typeof firstIndex === 'number' && firstIndex <= end ? `${firstIndex}-` : 'up to ';
+  const reader = product ?? 'the server';
+  const { isFinishedByServer, startsNewLog } = targetNamed(target);
+  const end = isFinishedByServer ? keepTo : outcome.lastEntry.index;
+  // The first index of a log that is empty, or older than its snapshot, is after the end.
+  const from = !startsNewLog && typeof firstIndex === 'number' && firstIndex <= end ? `${firstIndex}-` : 'up to ';
   const voters = outcome.voters.length === 1 ? 'one voter' : `${outcome.voters.length} voters`;
   return `read it back as ${reader} would: ${voters}, ${from}${end} without a gap`;
 }
@@ -188,7 +184,7 @@ function doubtWords({ doubt, why, store }: RecoveryPlan): string | null {
   const { inDoubt, verdict } = why.loss;
   if (inDoubt === null || doubt?.from !== inDoubt.from) return null;
   const what = contentWords(doubt, (key) => key) ?? counted(inDoubt.entries, 'entry', 'entries');
-  if (store === 'raft-boltdb' || store === 'raft-wal')
+  if (!storeNamed(store).traits.alwaysSavesCommitIndex)
     return `${what}: the store does not say whether it was committed, and as a rule it was`;
   return `${what}: ${verdict === 'none' ? 'it was never acknowledged to a client' : 'it may have been acknowledged to a client'}`;
 }

@@ -81,7 +81,7 @@ the original.`;
     };
     const disks = [];
     for (const plan of here) disks.push(await look(plan));
-    const verify = verifyCommand(plan, words);
+    const verify = await verifyCommand(plan, words);
     const undo = undoCommand(plan, words);
     const changes = new DiskChanges<ApplyReport>(plan, disks, elsewhere, {
       command: 'recover apply',

@@ -101,7 +101,7 @@ After an interruption, recover apply continues with the plan that was written. r
       report: outcome.report,
       facts,
       dead: [...(facts.dead ?? [])],
-      randomHex: repeatableHex(only.directory, decided),
+      randomHex: await repeatableHex(only.directory, decided),
       progress: this.progress,
     });
     // A run that was cut off before it changed the data has written and begun this same plan.
@@ -151,7 +151,7 @@ After an interruption, recover apply continues with the plan that was written. r
       toolCommand('recover apply', planFile, ...respell(backupFlags, flags), ...kept, '--execute', ...confirmed),
     );
     const apply = await prepared.run(this.showSteps(['backup', 'build', 'check', 'swap']));
-    const verify = verifyCommand(plan, namingWords(planFile, caseDir, flags.case));
+    const verify = await verifyCommand(plan, namingWords(planFile, caseDir, flags.case));
     return {
       data: { plan, planFile, apply },
       findings: [...outcome.findings, ...resultFindings(plan)],

@@ -57,7 +57,7 @@ HTML is one file without scripts, for screen and paper.`;
     const { plan, file, caseDir, words } = await this.openPlan(args.plan, flags.case);
     const record = await readCase(caseDir, file, plan, readPlanText(file), VERIFICATION_FILE);
     const page = pageOfRecovery(record, this.config.version, undoCommand(plan, words));
-    const next = nextFor(page, record, words);
+    const next = await nextFor(page, record, words);
     const text =
       format === 'json'
         ? `${escapeJson(JSON.stringify(page, null, 2))}\n`
@@ -93,13 +93,13 @@ HTML is one file without scripts, for screen and paper.`;
 }
 
 /** What stands between this case and a good report. */
-function nextFor(page: ReportPage, record: CaseRecord, words: readonly string[]): string[] {
+async function nextFor(page: ReportPage, record: CaseRecord, words: readonly string[]): Promise<string[]> {
   const { plan, caseDir } = record;
   if (page.verdict === 'RECOVERED') return [];
   const moments = momentsOf(record);
   // The result does not run any more: what is left to do is to choose again.
   if (isTakenBack(moments)) return pickAgain(lastDirectory(plan, caseDir) ?? plan.dataDir);
-  const verify = verifyCommand(plan, words);
+  const verify = await verifyCommand(plan, words);
   if (moments.appliedMs === null) return [commandLine('raft-inspector', 'recover', 'status', ...words)];
   return [verify ?? commandLine('raft-inspector', 'recover', 'verify', ...words, '--check', '<command>')];
 }

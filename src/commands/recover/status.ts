@@ -38,7 +38,7 @@ step. Exit 8 when a step was started and not finished.`;
     ...caseFlags,
   };
 
-  protected about([opened]: [OpenedPlan], dataDir: string | undefined): Answer<RecoveryStatus> {
+  protected async about([opened]: [OpenedPlan], dataDir: string | undefined): Promise<Answer<RecoveryStatus>> {
     const { plan, caseDir, words } = opened;
     const { here, elsewhere } = disksOf(opened, 'status', dataDir !== undefined);
     // A mistyped name must not look like an untouched directory. One that was moved away leaves its journal.
@@ -66,7 +66,7 @@ step. Exit 8 when a step was started and not finished.`;
     const more = [...words, ...(dataDir === undefined ? [] : ['--data', dataDir])];
     const confirm = isLabMember(status.dataDir) ? [] : ['--confirm', shortId(plan.cluster.clusterId ?? plan.planId)];
     const undo = undoCommand(plan, more);
-    const verify = verifyCommand(plan, words, status.dataDir);
+    const verify = await verifyCommand(plan, words, status.dataDir);
     const next = {
       planned: [toolCommand('recover apply', ...more)],
       applying: [toolCommand('recover apply', ...more, '--execute', ...confirm), undo],

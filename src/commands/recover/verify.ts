@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core';
-import { kubernetesLines, undoCommand } from '../../cli/after-apply.ts';
+import { hasEndpoints, kubernetesLines, productFindings, undoCommand } from '../../cli/after-apply.ts';
 import type { Answer } from '../../cli/answer.ts';
 import { CaseCommand } from '../../cli/case-command.ts';
 import { caseFlags, planArg } from '../../cli/case-flags.ts';
@@ -15,10 +15,11 @@ import { EXIT, UsageError } from '../../engine/errors.ts';
 import { type MemberList, nameOf } from '../../engine/live/member-list.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 import { kubernetesFindings } from '../../engine/model/kubernetes.ts';
-import { canBeAsked, liveKind, ownApi, type RecoveryPlan } from '../../engine/model/plan.ts';
+import { canBeAsked, ownApi } from '../../engine/workflows/recover/plan-product.ts';
+import { findProduct } from '../../engine/products/index.ts';
+import type { RecoveryPlan } from '../../engine/model/plan.ts';
 import type { VerifyReport } from '../../engine/model/verify-report.ts';
 import { keepResult, passedRehearsal, VERIFICATION_FILE } from '../../engine/workflows/recover/case/case-results.ts';
-import { earlierBumpFindings } from '../../engine/products/etcd/recover/earlier-bump.ts';
 import { nextJoin } from '../../engine/workflows/rehearsal/next-join.ts';
 import { verifyByChecks, verifyRecovery } from '../../engine/workflows/rehearsal/verify.ts';
 
@@ -89,11 +90,7 @@ are expected to be silent.`;
       const list = await cluster.memberList({ timeoutMs: this.globals.timeout ?? TIMEOUT_MS });
       return {
         data: report,
-        findings: [
-          ...failures(report, plan, words),
-          ...earlierBumpFindings(plan),
-          ...kubernetesFindings(plan.kubernetes),
-        ],
+        findings: [...failures(report, plan, words), ...productFindings(plan), ...kubernetesFindings(plan.kubernetes)],
         exits: report.verdict === 'unverifiable' ? [EXIT.unverifiable] : [],
         next:
           report.verdict !== 'failed'
@@ -101,7 +98,7 @@ are expected to be silent.`;
             : [commandLine('raft-inspector', 'member', 'list', ...again)],
         screen: (style) => [
           ...verifyLines(report, plan, style),
-          ...warningLines(earlierBumpFindings(plan), style),
+          ...warningLines(productFindings(plan), style),
           ...kubernetesLines(plan, style),
         ],
       };
@@ -121,22 +118,20 @@ function failures({ checks }: VerifyReport, plan: RecoveryPlan, words: readonly 
  * to it.
  */
 function liveFlagsFor(plan: RecoveryPlan, flags: LiveFlagValues): LiveFlagValues {
-  if (!canBeAsked(plan))
+  const product = findProduct(plan);
+  if (product === null)
     throw new UsageError(
       `this tool cannot query ${plan.product ?? plan.store} clusters yet`,
       "Use the cluster's own tools, and record what they say with a check of your own: --check <command>",
     );
   const { lab, cacert, cert, key } = flags;
-  const kind = flags['cluster-kind'] ?? liveKind(plan) ?? undefined;
+  const kind = flags['cluster-kind'] ?? product.name;
   if (isNamed(plan, flags, false)) return lab === undefined ? { ...flags, 'cluster-kind': kind } : flags;
   const { connection } = plan;
   if (connection === null || connection.endpoints.length === 0)
     throw new UsageError(
       'the plan does not say where the recovered cluster listens',
-      [
-        `Name it: --endpoint ${plan.store === 'etcd' ? 'https://<host>:2379' : (ownApi(plan) ?? '<host:port>')}`,
-        'and certificates with --cacert, --cert, --key',
-      ].join(', '),
+      `Name it: --endpoint ${product.recovery.exampleEndpoint}, and certificates with --cacert, --cert, --key`,
     );
   return {
     ...flags,
@@ -153,8 +148,8 @@ function isNamed(plan: RecoveryPlan, { endpoint, lab }: LiveFlagValues, inPlan =
   return (
     endpoint !== undefined ||
     lab !== undefined ||
-    isNamedIn(process.env, liveKind(plan)) ||
-    (inPlan && (plan.connection?.endpoints.length ?? 0) > 0)
+    isNamedIn(process.env, findProduct(plan)?.name ?? null) ||
+    (inPlan && hasEndpoints(plan))
   );
 }
 

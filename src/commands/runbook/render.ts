@@ -115,7 +115,7 @@ the members.`;
     const opened = await this.openPlan(word, flags.case);
     const { plan } = opened;
     const words = lastingWords(opened, flags.case);
-    const runbook = runbookOfRecovery(plan, words, flags, start);
+    const runbook = await runbookOfRecovery(plan, words, flags, start);
     return { planId: plan.planId, runbook, first: toolCommand('recover rehearse', ...words) };
   }
 }

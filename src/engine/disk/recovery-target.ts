@@ -2,7 +2,7 @@ import type { LogIndex } from '../raft/core/types.ts';
 import type { CheckLine } from '../model/check-line.ts';
 import type { KubernetesFacts } from '../model/kubernetes.ts';
 import type { MemberReading, Progress } from '../model/reading.ts';
-import type { FileChange, Join, PlannedMember, PlannedOutcome, Swap, TargetKind, Fence } from '../model/plan.ts';
+import type { FileChange, Join, PlannedMember, PlannedOutcome, Swap, Fence } from '../model/plan.ts';
 
 /** What was decided before the target is asked: by the pick, the flags and the facts. */
 export interface Decision {
@@ -64,7 +64,8 @@ export interface SourceDirectory {
 
 /** What a target would do, worked out without writing anything. */
 export interface TargetDraft {
-  readonly kind: TargetKind;
+  /** The kind of the target that builds it, which may be another target of the same store. */
+  readonly kind: string;
   /** Where the target has to cut earlier than was decided, with a note that says why; absent: as decided. */
   readonly keepTo?: LogIndex;
   readonly changes: FileChange[];
@@ -97,10 +98,7 @@ export interface BuildRequest {
 
 /** One way to make a cluster of one. */
 export interface RecoveryTarget {
-  readonly kinds: readonly TargetKind[];
-  /**
-   * Whether this target serves the store at all; the first of the registry that does is asked.
-   */
+  /** Whether this target can recover the source, which is known to be of its store. */
   serves(source: SourceDirectory): boolean;
   /** @throws {RefusedError} With its rule, when no plan can be made. */
   draft(source: SourceDirectory, decision: Decision): Promise<TargetDraft>;

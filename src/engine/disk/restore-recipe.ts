@@ -1,5 +1,6 @@
 import type { CheckLine } from '../model/check-line.ts';
 import type { KubernetesFacts } from '../model/kubernetes.ts';
+import type { HostAdvice } from '../model/old-members.ts';
 import type { Progress } from '../model/reading.ts';
 import type { Keyring } from '../raft/native/keyring.ts';
 
@@ -54,8 +55,7 @@ export interface EtcdRestoreFacts {
 /** How one kind of snapshot becomes a data directory. */
 export interface Recipe {
   member: RestoredMember;
-  /** `etcd`, `consul` or `native`. */
-  readonly product: string;
+  readonly hostAdvice: HostAdvice;
   start: string;
   readonly notes?: string[];
   readonly regrowth?: Regrowth;

@@ -1,4 +1,3 @@
-import { calledIn, type RecoveryPlan, shortPlanId } from './plan.ts';
 import { shellQuote } from './shell-quote.ts';
 
 /** Something that the operator does by hand, and the shell command for it where there is one. */
@@ -7,8 +6,8 @@ export interface ManualStep {
   command?: string;
 }
 
-/** What has to be known of a product to take a former member out of service and let its host join again. */
-interface HostAdvice {
+/** How to take a former member of a product out of service, and let its host join again. */
+export interface HostAdvice {
   /** Completes "Keep it from starting: ...". */
   readonly stop: string;
   /** Where packages put the data directory. */
@@ -21,57 +20,21 @@ interface HostAdvice {
   readonly join: string;
 }
 
-const ANY_PRODUCT: HostAdvice = {
+export const GENERAL_HOST_ADVICE: HostAdvice = {
   stop: 'stop and disable its unit, or whatever else starts it',
   usualDirectory: null,
   parts: null,
   join: 'turn off its bootstrap setting. With it, a server without data founds a new, empty cluster',
 };
 
-const GOSSIP_JOIN =
-  'remove bootstrap and bootstrap_expect from its configuration, and point retry_join at the running cluster. ' +
-  'With those two settings, servers without data found a new, empty cluster';
-
-const ADVICE: Readonly<Record<string, HostAdvice>> = {
-  etcd: {
-    stop: 'move its static pod manifest out of /etc/kubernetes/manifests, or stop and disable its unit',
-    usualDirectory: '/var/lib/etcd',
-    parts: ['member'],
-    separateLog: 'If it has a separate --wal-dir, set that aside too, or etcd starts on it as the old member:',
-    join:
-      'add it with "member add", and give it the --initial-cluster and --initial-cluster-state=existing that this ' +
-      'prints. With its old settings, a member without data founds a new, empty cluster',
-  },
-  consul: { ...ANY_PRODUCT, usualDirectory: '/opt/consul', parts: ['raft', 'serf', 'node-id'], join: GOSSIP_JOIN },
-  nomad: { ...ANY_PRODUCT, usualDirectory: '/opt/nomad/data', parts: ['server'], join: GOSSIP_JOIN },
-  vault: {
-    ...ANY_PRODUCT,
-    usualDirectory: '/opt/vault/data',
-    parts: ['raft', 'vault.db'],
-    join:
-      'point retry_join at the running cluster, and make sure that nothing runs "vault operator init" there, ' +
-      'which founds a new, empty cluster',
-  },
-  native: {
-    ...ANY_PRODUCT,
-    join:
-      'give it a new id and "join: true" in place of initialMembers, and add it with "member add". ' +
-      'With initialMembers, members without data found a new, empty cluster',
-  },
-};
-
-function adviceFor(product: string | null): HostAdvice {
-  return product !== null && Object.hasOwn(ADVICE, product) ? (ADVICE[product] ?? ANY_PRODUCT) : ANY_PRODUCT;
-}
-
 /** One sentence for a plan or a finding: the supervisor comes first, and the data is kept. */
-export function retireWords(product: string | null, name: string): string {
-  return `Keep ${name} from starting (${adviceFor(product).stop}), then set its data aside`;
+export function retireWords({ stop }: HostAdvice, name: string): string {
+  return `Keep ${name} from starting (${stop}), then set its data aside`;
 }
 
 /** What has to change before a server of this product is started without data. */
-export function joinCaution(product: string | null): string {
-  return `Before it starts again, ${adviceFor(product).join}`;
+export function joinCaution({ join }: HostAdvice): string {
+  return `Before it starts again, ${join}`;
 }
 
 /**
@@ -96,8 +59,8 @@ export function setAsideCommand(directory: string, suffix: string, parts: readon
  * @param suffix Ends the name of the directory that receives the data.
  * @param directory The likely data directory there; null: the usual one of the product.
  */
-export function retireSteps(product: string | null, suffix: string, directory: string | null = null): ManualStep[] {
-  const { stop, usualDirectory, parts, separateLog } = adviceFor(product);
+export function retireSteps(advice: HostAdvice, suffix: string, directory: string | null = null): ManualStep[] {
+  const { stop, usualDirectory, parts, separateLog } = advice;
   const guess = directory ?? usualDirectory;
   const logCommand = `WAL='<its WAL directory>'; ${setAsideCommand('"$WAL"', suffix)}`;
   return [
@@ -109,20 +72,6 @@ export function retireSteps(product: string | null, suffix: string, directory: s
       command: `DIR=${shellQuote(guess ?? '<its data directory>')}; ${setAsideCommand('"$DIR"', suffix, parts)}`,
     },
     ...(separateLog === undefined ? [] : [{ text: separateLog, command: logCommand }]),
-    { text: `${joinCaution(product)}.` },
+    { text: `${joinCaution(advice)}.` },
   ];
-}
-
-/** The members that a plan leaves behind, and what to do on their hosts. */
-export function oldMembersOf(plan: RecoveryPlan): { names: string[]; steps: ManualStep[] } {
-  const { dataDir, fences, product, store, source } = plan;
-  const names = fences.map(({ member }) => calledIn(plan)(member)).sort();
-  if (names.length === 0) return { names, steps: [] };
-  const own = plan.cluster.members.find(({ id }) => id === plan.outcome.memberId)?.name ?? source;
-  const { parts } = adviceFor(product ?? store);
-  // A directory that was put together for the recovery, such as one with data/ and wal/, exists only on this host.
-  const isServersOwn = parts === null || plan.files.some(({ path }) => parts.includes(path.split('/')[0] ?? ''));
-  // A path with the source's name in it is not the path of any other member.
-  const shared = dataDir === null || dataDir.includes(own) || !isServersOwn ? null : dataDir;
-  return { names, steps: retireSteps(product ?? store, `before-${shortPlanId(plan)}`, shared) };
 }

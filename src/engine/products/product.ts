@@ -1,4 +1,5 @@
 import type { StoreReading, StoreTraits } from '../disk/store.ts';
+import type { ProductRecovery, StoreRecovery } from '../disk/recovery-description.ts';
 import type { ClientConventions } from '../live/client-conventions.ts';
 import type { ClusterKind, LiveCluster } from '../live/cluster.ts';
 import type { Connection } from '../live/connection.ts';
@@ -17,6 +18,7 @@ export interface Store {
   readonly name: StoreName;
   readonly traits: StoreTraits;
   readonly reading: StoreReading;
+  readonly recovery: StoreRecovery;
 }
 
 /** A program that runs a Raft cluster. */
@@ -33,6 +35,7 @@ export interface Product {
   /** If null, the tool cannot start this product, and a rehearsal ends after the offline check. */
   readonly server: ServerDriver | null;
   readonly drill: DrillProfile;
+  readonly recovery: ProductRecovery;
   /** Opens a running cluster without sending a request yet. */
   connect(connection: Connection): Promise<LiveCluster>;
 }

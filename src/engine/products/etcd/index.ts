@@ -4,6 +4,7 @@ import { membership } from './membership.ts';
 import { drill, server } from './server-driver.ts';
 import { upgrade } from './upgrade.ts';
 import { health } from './health.ts';
+import { productRecovery, storeRecovery } from './recovery.ts';
 import { host } from './host.ts';
 import { reading, traits } from './store.ts';
 
@@ -11,6 +12,7 @@ const store: Store = {
   name: 'etcd',
   traits,
   reading,
+  recovery: storeRecovery,
 };
 
 const product: Product = {
@@ -22,6 +24,7 @@ const product: Product = {
   health,
   server,
   drill,
+  recovery: productRecovery,
   connect: async (connection) => (await import('./live/etcd-cluster.ts')).openEtcdCluster(connection),
 };
 

@@ -4,6 +4,7 @@ import { membership } from './membership.ts';
 import { drill, server } from './server-driver.ts';
 import { upgrade } from './upgrade.ts';
 import { healthRules } from './health.ts';
+import { productRecovery, storeRecovery } from './recovery.ts';
 import { host } from './host.ts';
 import { boltdbReading, traits, walReading } from './store.ts';
 import type { HashicorpKind } from './live/products.ts';
@@ -13,6 +14,7 @@ function store(name: 'raft-boltdb' | 'raft-wal', reading: Store['reading']): Sto
     name,
     traits,
     reading,
+    recovery: storeRecovery,
   };
 }
 
@@ -26,6 +28,7 @@ function product(name: HashicorpKind, title: string): Product {
     health: healthRules(title),
     server: server[name],
     drill: drill[name],
+    recovery: productRecovery(name),
     connect: async (connection) => (await import('./live/hashicorp-cluster.ts')).openHashicorpCluster(name, connection),
   };
 }

@@ -6,10 +6,10 @@ import type { LiveCluster } from '../../live/cluster.ts';
 import type { NotRehearsable, RecoveredCopy, Rehearsable, RehearsalServerOptions } from '../../live/servers/driver.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import { showSize } from '../../model/measure-words.ts';
-import { liveKind, type RecoveryPlan, whyRehearsedOffline } from '../../model/plan.ts';
+import type { RecoveryPlan } from '../../model/plan.ts';
 import type { Progress } from '../../model/reading.ts';
 import type { RehearsalReport, RehearsedPhase } from '../../model/verify-report.ts';
-import { PRODUCTS } from '../../products/index.ts';
+import { findProduct } from '../../products/index.ts';
 import { copyFile, keepFacts } from '../../system/copy.ts';
 import type { FileOps } from '../../system/file-ops.ts';
 import { isTimeUp } from '../../system/time-limit.ts';
@@ -17,7 +17,8 @@ import { listTree } from '../../system/tree.ts';
 import { applyPlan } from '../recover/apply/apply.ts';
 import { workplaceOf } from '../recover/apply/workplace.ts';
 import { OFFLINE_WORLD } from '../recover/apply/world.ts';
-import { memberOps } from '../recover/plan/scope.ts';
+import { memberOps } from '../recover/plan/data-directory.ts';
+import { whyRehearsedOffline } from '../recover/plan-product.ts';
 import { type Verification, verifyRecovery } from './verify.ts';
 
 export interface RehearseOptions extends RehearsalServerOptions {
@@ -61,7 +62,7 @@ export async function rehearse(plan: RecoveryPlan, options: RehearseOptions): Pr
 /** Asks the product's driver whether it can start a server on the copy. */
 export async function prepareServer(copy: RecoveredCopy): Promise<Rehearsable | NotRehearsable> {
   const why = whyRehearsedOffline(copy.plan);
-  const driver = PRODUCTS.find(({ name }) => name === liveKind(copy.plan))?.server ?? null;
+  const driver = findProduct(copy.plan)?.server ?? null;
   if (why !== null || driver === null) return { why: why ?? 'this tool cannot start the server' };
   return driver.prepareRehearsal(copy);
 }

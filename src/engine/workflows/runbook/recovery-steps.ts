@@ -1,15 +1,8 @@
 import { keptAlarmFindings } from '../../model/kept-alarms.ts';
 import { kubernetesSteps } from '../../model/kubernetes.ts';
-import { oldMembersOf } from '../../model/old-members.ts';
+import { oldMembersOf, ownTools, whyRehearsedOffline } from '../recover/plan-product.ts';
 import { mdBlock, mdText } from '../../model/markdown-text.ts';
-import {
-  calledIn,
-  ownTools,
-  type RecoveryPlan,
-  shortPlanId,
-  startHints,
-  whyRehearsedOffline,
-} from '../../model/plan.ts';
+import { calledIn, type RecoveryPlan, shortPlanId, startHints } from '../../model/plan.ts';
 import type { LossVerdict } from '../../model/pick-report.ts';
 import { addressBlank, grow } from './growth-steps.ts';
 import { type Blank, blank, type RunbookStep } from './runbook.ts';

@@ -145,7 +145,7 @@ function start({ name, kind, start: lines }: Replacement, words: Words): Runbook
       lines.length === 0
         ? []
         : [
-            `On its host, with an empty data directory. ${mdText(`${joinCaution(kind)}. Paths, ports and certificate names below are guesses:`)}`,
+            `On its host, with an empty data directory. ${mdText(`${joinCaution(productNamed(kind).recovery.hostAdvice)}. Paths, ports and certificate names below are guesses:`)}`,
             mdBlock(lines, 'sh').join('\n'),
           ],
     ...startedBy(name, words),
@@ -161,7 +161,9 @@ function remove(old: LiveMember, target: string, { kind, list }: Replacement, wo
   const stop: RunbookStep = {
     id: 'stop-old',
     title: `Stop ${name}`,
-    text: [`${leave ?? 'Stop its server'}. ${mdText(`On its host: ${retireWords(kind, 'it')}.`)}`],
+    text: [
+      `${leave ?? 'Stop its server'}. ${mdText(`On its host: ${retireWords(productNamed(kind).recovery.hostAdvice, 'it')}.`)}`,
+    ],
     isDone: `Is the server of ${name} stopped permanently?`,
   };
   const flags = ['--ignore-not-found', ...(old.healthy ? [] : ['--if-down'])].join(' ');

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import { retireSteps } from '../../../../src/engine/model/old-members.ts';
+import { PRODUCTS } from '../../../../src/engine/products/index.ts';
+import { GENERAL_HOST_ADVICE, retireSteps } from '../../../../src/engine/model/old-members.ts';
 import { ROOT } from '../../../helpers/cli.ts';
 import { skipSaying } from '../../../helpers/skip-without.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
@@ -26,11 +27,17 @@ describe('the steps on the host of a former member', () => {
   });
   afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
 
-  const commandFor = (product: string): string => retireSteps(product, 'old', directory)[1]?.command ?? '';
+  const stepsFor = (product: string) =>
+    retireSteps(
+      PRODUCTS.find(({ name }) => name === product)?.recovery.hostAdvice ?? GENERAL_HOST_ADVICE,
+      'old',
+      directory,
+    );
+  const commandFor = (product: string): string => stepsFor(product)[1]?.command ?? '';
 
   for (const [product, moved, kept] of LAYOUTS)
     it(`${product}: stop the supervisor, then set the data aside and leave the directory itself`, () => {
-      const steps = retireSteps(product, 'old', directory);
+      const steps = stepsFor(product);
       const [stop, aside, join] = [steps[0], steps[1], steps.at(-1)];
       assert.match(stop?.text ?? '', /^Keep the server from starting/);
       assert.match(aside?.text ?? '', /is a guess/);

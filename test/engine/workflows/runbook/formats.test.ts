@@ -80,7 +80,7 @@ describe('the formats of a runbook', () => {
       [{ store: 'raft-boltdb', product: 'consul' }, 'http://127.0.0.1:8500'],
     ] as const) {
       const plan = samplePlan({ connection: null, dataDir: '/no/such', ...change });
-      const runbook = runbookOfRecovery(plan, ['plan.json'], {}, undefined);
+      const runbook = await runbookOfRecovery(plan, ['plan.json'], {}, undefined);
       const { values, steps } = await fileOf(runbook);
       assert.match(values['ENDPOINT'] ?? '', /^<where the recovered member takes clients/);
       for (const { run, wait = '' } of steps)

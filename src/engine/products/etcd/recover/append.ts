@@ -34,9 +34,8 @@ import { unclearChange } from './unclear-changes.ts';
  * cluster id or a higher revision is wanted, log and snapshot are made anew around the db instead.
  */
 export const etcdAppendTarget: RecoveryTarget = {
-  kinds: ['etcd-append'],
   isHousekeeping,
-  serves: ({ reading }) => reading.report.store === 'etcd',
+  serves: () => true,
   draft: draftAppend,
   build: buildAppend,
   check: async (directory, outcome, parameters) => {

@@ -1,5 +1,6 @@
 import { RefusedError } from '../../../errors.ts';
 import { retireWords } from '../../../model/old-members.ts';
+import { HOST_ADVICE } from './host-advice.ts';
 import { shellQuote } from '../../../model/shell-quote.ts';
 import type { Fence, Join, PlannedMember } from '../../../model/plan.ts';
 import { readMemberWrite } from '../disk/member-writes.ts';
@@ -11,7 +12,7 @@ export function fencesFor(others: readonly StoreMember[], hasNewId: boolean): Fe
     member: name ?? id,
     id,
     addresses: [...peerUrls],
-    action: `${retireWords('etcd', name ?? id)}: ${
+    action: `${retireWords(HOST_ADVICE, name ?? id)}: ${
       hasNewId
         ? 'the new cluster refuses it, but it could form a quorum with other old members'
         : 'the cluster id stays the same'

@@ -43,14 +43,6 @@ export function layoutOf(directory: DataDir, hasLog: boolean): EtcdLayout {
   return { walDir: wal, snapDir: snaps, db: join(snaps, 'db'), common };
 }
 
-/** The flags that start etcd on a directory with these files, if its log is not in `member/wal`; else null. */
-export function separateLogFlags(files: readonly { readonly path: string }[], directory: string): string[] | null {
-  if (!files.some((file) => /^wal\/[^/]+\.wal$/.test(file.path))) return null;
-  const data = ['data', ''].find((below) => files.some((file) => file.path.startsWith(join(below, 'member/snap/'))));
-  if (data === undefined) return null;
-  return ['--data-dir', path.join(directory, data), '--wal-dir', path.join(directory, 'wal')];
-}
-
 export function join(...parts: string[]): string {
   return parts.filter((part) => part !== '').join('/');
 }

@@ -18,9 +18,8 @@ import { planRebuild, type RebuildPlan } from './rebuild-plan.ts';
  * entries that it has not applied yet taken over as they are.
  */
 export const etcdRebuildTarget: RecoveryTarget = {
-  kinds: ['etcd-rebuild'],
   isHousekeeping,
-  serves: ({ reading }) => reading.report.store === 'etcd',
+  serves: () => true,
   draft: async (source, decision) => {
     const parts = readParts(source.dataDir, { depth: 'log' });
     return draftRebuild(

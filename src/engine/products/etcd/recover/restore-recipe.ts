@@ -6,10 +6,10 @@ import { type DbMember, readEtcdDb } from '../disk/db/index.ts';
 import { holdsKubernetesKeys } from '../disk/kubernetes.ts';
 import { FileSource } from '../../../system/file-source.ts';
 import { DEFAULT_BUMP, raisedRevision } from './bump.ts';
+import { CLIENT_PORT } from './data-directory.ts';
+import { HOST_ADVICE } from './host-advice.ts';
 import { buildEtcd, checkEtcd, etcdIds, type RestoredEtcd } from './restore.ts';
 import type { Recipe, Regrowth, RestoreRequest } from '../../../disk/restore-recipe.ts';
-
-const CLIENT_PORT = 2379;
 
 const SELF_SIGNED =
   'The snapshot does not say where its certificates are, so the start command below makes a self-signed one with ' +
@@ -51,7 +51,7 @@ export function etcdRecipe(
   return {
     // Ids are drawn anew each time: those of a preview would belong to no member.
     member: { id: act ? memberId : null, name, addresses: [...peerUrls], clusterId: act ? clusterId : null },
-    product: 'etcd',
+    hostAdvice: HOST_ADVICE,
     start: startCommand(name, peerUrls, into),
     notes: [
       'Start it WITHOUT --force-new-cluster; its client URLs and certificates as before',

@@ -5,6 +5,7 @@ import type { Fence, Join, PlannedMember } from '../../../model/plan.ts';
 import type { RaftServer } from '../disk/configuration.ts';
 import type { Program, RaftLayout } from '../disk/layout.ts';
 import type { Decision, TargetDraft } from '../../../disk/recovery-target.ts';
+import { hostAdviceFor } from './host-advice.ts';
 
 const SERF_LAN_PORT = 8301;
 const NOMAD_SERF_PORT = 4648;
@@ -26,7 +27,7 @@ function fencesFor(product: Product, own: RaftServer, members: readonly PlannedM
     member: name ?? id,
     id,
     addresses: [...addresses],
-    action: `${retireWords(product, nameOf(id, members))}: the store has no cluster id that would keep it out.`,
+    action: `${retireWords(hostAdviceFor(product), nameOf(id, members))}: the store has no cluster id that would keep it out.`,
   }));
 }
 

@@ -52,7 +52,6 @@ type PeersJsonParameters = z.output<typeof peersJsonSchema>;
  * the doubtful tail, the log is cut as well.
  */
 export const peersJsonTarget: RecoveryTarget = {
-  kinds: ['peers-json'],
   serves(source) {
     const layout = layoutOf(source);
     return layout !== null && recoversItself(source, layout);

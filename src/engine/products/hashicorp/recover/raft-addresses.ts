@@ -51,7 +51,6 @@ type Parameters = z.output<typeof schema>;
  * most: nothing is committed and nothing cut by the plan.
  */
 export const raftAddressesTarget: RecoveryTarget = {
-  kinds: ['raft-addresses'],
   serves: () => false, // the target of the store hands over to it when new addresses are given
   async draft(source, decision) {
     return draftAddresses(source, decision);

@@ -44,7 +44,6 @@ import {
  * it recovers by one, and wherever the log has to be written anew.
  */
 export const raftAppendTarget: RecoveryTarget = {
-  kinds: ['raft-append'],
   serves(source) {
     return layoutOf(source) !== null;
   },

@@ -55,7 +55,6 @@ type RaftSnapshotParameters = z.output<typeof raftSnapshotSchema>;
  * serves where no entry can be written: the log file is lost, or the application encodes its entries itself.
  */
 export const raftSnapshotTarget: RecoveryTarget = {
-  kinds: ['raft-snapshot'],
   serves(source) {
     const layout = layoutOf(source);
     if (

@@ -1,6 +1,9 @@
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
+import { isIP } from 'node:net';
 import path from 'node:path';
+import type { Recipe, RestoreRequest } from '../../../disk/restore-recipe.ts';
+import { shellQuote } from '../../../model/shell-quote.ts';
 import type { LogIndex, LogPosition, Term } from '../../../raft/core/types.ts';
 import { CheckFailedError, RefusedError, UnreadableError, UsageError } from '../../../errors.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
@@ -11,6 +14,7 @@ import type { RaftServer } from '../disk/configuration.ts';
 import { raftBoltdbReader } from '../disk/raft-boltdb/reader.ts';
 import { rewriteBoltStore } from '../write/bolt-store.ts';
 import { snapshotId, writeSnapshot, writeSynced } from '../write/snapshot-files.ts';
+import { hostAdviceFor } from './host-advice.ts';
 import { addressProblem } from './own-server.ts';
 import { isUuid } from './server-ids.ts';
 import { commandText } from '../../../model/command.ts';
@@ -24,6 +28,36 @@ export interface ConsulIdentity {
 
 /** How every state of Consul begins: a msgpack map with the index of its last write. */
 const STATE_BEGINS = Buffer.from('\x81\xa9LastIndex', 'latin1');
+
+/** Consul has to listen at the address in its data, and does not start without `-bind` on a host with several. */
+function consulStart(address: string, into: string): string {
+  const colon = address.lastIndexOf(':');
+  const [host, port] = [address.slice(0, colon), address.slice(colon + 1)];
+  const bind = isIP(host.replace(/^\[|\]$/g, '')) === 0 ? '' : ` -bind ${shellQuote(host)}`;
+  return `consul agent -server -data-dir ${shellQuote(into)}${bind}${port === '8300' ? '' : ` -server-port ${port}`}`;
+}
+
+/** Returns null if the snapshot is not Consul's. */
+export function consulRecipe(
+  snapshot: SnapshotFileReport,
+  { into, id, addresses, now }: RestoreRequest,
+  from: string,
+): Recipe | null {
+  if (snapshot.format !== 'consul-archive' && !isConsulSnapshot(from)) return null;
+  const server = consulIdentity(id, addresses[0]);
+  let restored: RestoredConsul | undefined;
+  return {
+    member: { id: server.id, name: null, addresses: [server.address], clusterId: null },
+    hostAdvice: hostAdviceFor('consul'),
+    start: consulStart(server.address, into),
+    notes: ['Start it without -bootstrap-expect above 1; its other settings as before'],
+    build(directory) {
+      restored = buildConsul(from, snapshot, server, directory, now);
+      return Promise.resolve();
+    },
+    check: (directory) => checkConsul(directory, restored as RestoredConsul),
+  };
+}
 
 /** Whether a snapshot directory of a FileSnapshotStore is Consul's; its state says so wherever it lies. */
 export function isConsulSnapshot(directory: string): boolean {

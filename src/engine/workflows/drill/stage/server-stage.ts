@@ -8,7 +8,6 @@ import type { RecoveryPlan } from '../../../model/plan.ts';
 import { productNamed } from '../../../products/index.ts';
 import { freePorts } from '../../../raft/adapters/free-ports.ts';
 import { askOthersWith } from '../../connect/ask-others.ts';
-import { etcdClientAddresses } from '../../recover/apply/others.ts';
 import { REAL_WORLD } from '../../recover/apply/world.ts';
 import { DRILL_PREFIX, type KvPort } from '../traffic.ts';
 import { DrillStage } from './drill-stage.ts';
@@ -78,7 +77,7 @@ export class ServerStage extends DrillStage {
   /** Recovers in place, as an operator with one surviving member does. */
   recovery(plan: RecoveryPlan): ReturnType<DrillStage['recovery']> {
     const askOthers = askOthersWith(NO_CREDENTIALS);
-    return { id: plan.source, into: null, world: { ...REAL_WORLD, clientAddresses: etcdClientAddresses, askOthers } };
+    return { id: plan.source, into: null, world: { ...REAL_WORLD, askOthers } };
   }
 
   override memberMeant(planName: string): string {

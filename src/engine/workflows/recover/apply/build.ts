@@ -38,19 +38,17 @@ export async function buildResult(job: Job, into: string, unchanged: 'links' | '
   }
   for (const change of plan.changes)
     if (change.kind === 'create') makeDirectories(ops, path.join(into, path.dirname(change.path)), 0o700);
-  await world
-    .targetOf(plan.target)
-    .build({ dataDir, into, parameters: plan.parameters, progress })
-    .catch((cause: unknown) => {
-      // Only a plan that a program made can be sealed with parameters that its target does not take.
-      if (!(cause instanceof Error) || !cause.name.endsWith('ZodError')) throw cause;
-      throw new RefusedError(
-        'plan-lint',
-        `the parameters of this plan do not fit its target, ${plan.target}`,
-        `Nothing was changed. Make the plan again: ${commandText('recover plan')}`,
-        { cause },
-      );
-    });
+  const target = await world.loadTarget(plan.target);
+  await target.build({ dataDir, into, parameters: plan.parameters, progress }).catch((cause: unknown) => {
+    // Only a plan that a program made can be sealed with parameters that its target does not take.
+    if (!(cause instanceof Error) || !cause.name.endsWith('ZodError')) throw cause;
+    throw new RefusedError(
+      'plan-lint',
+      `the parameters of this plan do not fit its target, ${plan.target}`,
+      `Nothing was changed. Make the plan again: ${commandText('recover plan')}`,
+      { cause },
+    );
+  });
   const result = await fingerprintTree(into, { ops, progress });
   const made = new Set(result.map((file) => file.path));
   const odd = [
@@ -103,7 +101,8 @@ export function emptiedBy(changes: readonly Pick<FileChange, 'path' | 'kind'>[],
 /** @throws {CheckFailedError} With the first lines that are not as planned. */
 export async function checkResult(job: Job, directory: string, result: readonly TreeFile[]): Promise<string> {
   const { plan, world, ops } = job;
-  const lines = await world.targetOf(plan.target).check(directory, plan.outcome, plan.parameters);
+  const target = await world.loadTarget(plan.target);
+  const lines = await target.check(directory, plan.outcome, plan.parameters);
   const wrong = lines.filter((line) => line.ok === false).map((line) => `${line.name}: ${line.detail}`);
   if (wrong.length > 0)
     throw new CheckFailedError(

@@ -9,9 +9,9 @@ import type { StoreName } from '../../../model/member-report.ts';
 import { type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
 import { encodeFence } from '../../../raft/native/fence-record.ts';
 import { FENCE_FILE } from '../../../raft/native/layout.ts';
-import { refuseFenceWithoutLog } from '../plan/data-directory.ts';
-import { memberScope } from '../plan/scope.ts';
-import { findMainFile } from '../main-file.ts';
+import { storeNamed } from '../../../products/index.ts';
+import { findMainFile, memberScope } from '../plan/data-directory.ts';
+import { storeHasTarget } from '../targets.ts';
 import { holdsData, type InnerFence, isHalfMovedOut, moveBack, moveOut } from './fence-inside.ts';
 import { Journal, type JournalEvent } from './journal.ts';
 import { notInUse } from './place-checks.ts';
@@ -150,7 +150,7 @@ function findMoved(site: Site): Moved | null {
 }
 
 /** The workplace of a directory without a plan: its files say where the data is. */
-function siteOf(dataDir: string, store: StoreName | null, world: LocalWorld): Site {
+async function siteOf(dataDir: string, store: StoreName | null, world: LocalWorld): Promise<Site> {
   const { ops } = world;
   const root = workplaceAt(dataDir, {}, world).dataDir;
   const namesIn = (below: string): string[] => ops.list(path.join(root, below)).filter((name) => !isNotData(name));
@@ -158,12 +158,12 @@ function siteOf(dataDir: string, store: StoreName | null, world: LocalWorld): Si
     namesIn(below).map((name) => ({ path: path.join(below, name) })),
   );
   const mainFile = store === null ? null : findMainFile(store, files);
-  return { ...workplaceAt(dataDir, { mainFile, scope: memberScope(root) ?? undefined }, world), ops };
+  return { ...workplaceAt(dataDir, { mainFile, scope: (await memberScope(root, store)) ?? undefined }, world), ops };
 }
 
 async function lookAt({ dataDir, plan: given, planIs, lift }: FenceRequest, world: LocalWorld) {
   const { ops } = world;
-  const first = siteOf(dataDir, null, world);
+  const first = await siteOf(dataDir, null, world);
   const facts = ops.facts(first.dataDir);
   const earlier = findMoved(first);
   if (facts === null && earlier === null)
@@ -184,25 +184,26 @@ async function lookAt({ dataDir, plan: given, planIs, lift }: FenceRequest, worl
     throw new UsageError(`${dataDir}: holds no Raft data`, hint);
   }
   const { store = null, clusterId = null, memberId = null } = identity ?? {};
-  const site = moved === null ? siteOf(dataDir, store, world) : first;
-  const isForeign = given !== null && (isOfAnother(given, clusterId) || isOtherSystem(given.store, store));
+  const site = moved === null ? await siteOf(dataDir, store, world) : first;
+  const isForeign = given !== null && (isOfAnother(given, clusterId) || isOtherSystem(given, store));
   const plan = planIs === 'found' && isForeign && !isSource(given, site) ? null : given;
-  const isNative = moved === null && store === 'native';
+  const recovery = store === null ? null : storeNamed(store).recovery;
+  const usesFile = moved === null && recovery?.honorsFenceFile === true;
   const file = path.join(site.dataDir, FENCE_FILE);
-  const isFenced = moved !== null || (isNative && ops.facts(file) !== null);
+  const isFenced = moved !== null || (usesFile && ops.facts(file) !== null);
   const isDue = lift === isFenced || (moved?.unfinished ?? null) !== null;
   const name = site.canBeRenamed ? `${site.dataDir}.fenced` : path.join(site.work, 'fenced');
   const report: FenceReport = {
     state: isDue ? 'preview' : lift ? 'not-fenced' : 'already-fenced',
     dataDir: site.dataDir,
-    how: isNative ? 'file' : 'rename',
-    fence: isNative ? file : (moved?.to ?? freeName(`${name}${plan === null ? '' : `-${shortPlanId(plan)}`}`, ops)),
+    how: usesFile ? 'file' : 'rename',
+    fence: usesFile ? file : (moved?.to ?? freeName(`${name}${plan === null ? '' : `-${shortPlanId(plan)}`}`, ops)),
     member: memberId,
     clusterId,
     planId: plan?.planId ?? null,
   };
   if (isDue) {
-    if (!lift && moved === null && memberId === null) refuseFenceWithoutLog(site.dataDir);
+    if (!lift && moved === null && memberId === null) await recovery?.checkFence(site.dataDir);
     if (plan !== null && !lift) refuseSurvivor(plan, site, report);
     for (const place of [site.dataDir, ...(moved === null ? [] : [moved.to])]) notInUse(place, world);
   }
@@ -213,9 +214,9 @@ function isOfAnother({ cluster, newClusterId }: RecoveryPlan, clusterId: string 
   return clusterId !== null && cluster.clusterId !== null && ![cluster.clusterId, newClusterId].includes(clusterId);
 }
 
-/** Members of one cluster keep their logs in one kind of store; only those of hashicorp/raft may differ. */
-function isOtherSystem(planned: string, found: string | null): boolean {
-  return found !== null && found !== planned && !(planned.startsWith('raft-') && found.startsWith('raft-'));
+/** Members of one cluster can use different stores only if those stores are recovered in the same way. */
+function isOtherSystem(plan: RecoveryPlan, found: string | null): boolean {
+  return found !== null && found !== plan.store && !storeHasTarget(found, plan.target);
 }
 
 function isSource(plan: RecoveryPlan, at: Workplace): boolean {

@@ -1,10 +1,9 @@
 import { z } from 'zod';
-import { followMembership } from '../../../products/etcd/disk/membership.ts';
-import { readParts } from '../../../products/etcd/disk/reader.ts';
-import { membershipSources } from '../../../products/etcd/disk/store-rules.ts';
-import { InspectorError, RefusedError } from '../../../errors.ts';
+import { RefusedError } from '../../../errors.ts';
 import type { OtherVoter, VoterAnswer } from '../../../model/other-voters.ts';
-import { keepsVoters, ownApi, type RecoveryPlan } from '../../../model/plan.ts';
+import { keepsVoters } from '../targets.ts';
+import { ownApi } from '../plan-product.ts';
+import type { RecoveryPlan } from '../../../model/plan.ts';
 import { listOf } from '../pick/present-quorum.ts';
 import type { Found } from './run-steps.ts';
 import type { ApplyWorld, Job } from './world.ts';
@@ -32,11 +31,11 @@ export async function othersAreDown(job: Job<ApplyWorld>, stage: 'before' | 'beg
     keepsVoters(plan) ? id !== plan.outcome.memberId : plan.fences.some((fence) => fence.id === id);
   if (voters.length === 0) return { ok: null, detail: 'not checked, because the data does not list the voters' };
   if (!voters.some(isOther)) return 'no other voter is known';
-  const known = plan.store === 'etcd' ? world.clientAddresses(dataDir) : null;
+  const known = await world.readClientAddresses(plan, dataDir);
   // The source's own address is asked too: this directory may be a copy of a member that is running.
   const onDisk = await ask(
     job,
-    voters.map((voter) => ({ ...voter, clientAddresses: known?.get(voter.id) ?? [] })),
+    voters.map((voter) => ({ ...voter, clientAddresses: known.get(voter.id) ?? [] })),
   );
   if (usesNewAddresses(plan, onDisk)) return 'the running voters already use the new addresses of this plan';
   const changed = changedVoters(onDisk);
@@ -149,22 +148,4 @@ const LOCAL = /^https?:\/\/(?:localhost|127\.|\[::1\])/i;
 function withoutLocalAddresses(voter: OtherVoter): OtherVoter {
   if (voter.addresses.some((address) => LOCAL.test(address))) return voter;
   return { ...voter, clientAddresses: voter.clientAddresses.filter((url) => !LOCAL.test(url)) };
-}
-
-/**
- * The client addresses of etcd members, by member id, as log and snapshot of a data directory have them; empty where it
- * cannot be read. Its database lists them from etcd 3.6 on.
- */
-export function etcdClientAddresses(dataDir: string): ReadonlyMap<string, readonly string[]> {
-  try {
-    const parts = readParts(dataDir, { depth: 'log' });
-    const { members } = followMembership(membershipSources(parts)).membership;
-    const listed = [...(parts.backend.db?.members ?? []), ...members.values()];
-    return new Map(
-      listed.filter(({ clientUrls }) => clientUrls.length > 0).map(({ id, clientUrls }) => [id, clientUrls]),
-    );
-  } catch (error) {
-    if (!(error instanceof InspectorError) && (error as NodeJS.ErrnoException).code === undefined) throw error;
-    return new Map();
-  }
 }

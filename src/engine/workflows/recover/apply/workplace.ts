@@ -5,7 +5,7 @@ import type { FileOps } from '../../../system/file-ops.ts';
 import { type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
 import type { Progress } from '../../../model/reading.ts';
 import { shellQuote } from '../../../model/shell-quote.ts';
-import { findMainFile } from '../main-file.ts';
+import { findMainFile } from '../plan/data-directory.ts';
 import { Journal } from './journal.ts';
 import {
   findMounts,

@@ -10,8 +10,10 @@ import type { MemberReading } from '../../../model/reading.ts';
 import { LOCK_FILE } from '../../../raft/native/layout.ts';
 import { openPlaces } from '../../../places/open.ts';
 import { CASE_JOURNAL } from '../case/case-files.ts';
-import { memberOps } from '../plan/scope.ts';
-import { targetOfKind } from '../../../products/targets.ts';
+import { memberOps } from '../plan/data-directory.ts';
+import { findProduct } from '../../../products/index.ts';
+import { targetNamed } from '../targets.ts';
+import type { RecoveryTarget } from '../../../disk/recovery-target.ts';
 import { useOf } from '../../../places/directory-use.ts';
 import { Journal } from './journal.ts';
 import { type Machine, THIS_MACHINE } from './volumes.ts';
@@ -25,8 +27,6 @@ export type LocalWorld = Readonly<typeof REAL_WORLD>;
  * the question out by mistake.
  */
 export interface ApplyWorld extends LocalWorld {
-  /** The client addresses of members, by id, as far as a data directory has them. */
-  clientAddresses(dataDir: string): ReadonlyMap<string, readonly string[]>;
   readonly askOthers: AskOthers;
 }
 
@@ -54,7 +54,11 @@ export const REAL_WORLD = {
       );
     }
   },
-  targetOf: targetOfKind,
+  loadTarget: (kind: string): RecoveryTarget | Promise<RecoveryTarget> => targetNamed(kind).load(),
+  /** The client addresses of the members by id, as far as the data directory records them. */
+  async readClientAddresses(plan: RecoveryPlan, dataDir: string): Promise<ReadonlyMap<string, readonly string[]>> {
+    return (await findProduct(plan)?.recovery.readClientAddresses(dataDir)) ?? new Map();
+  },
   /** Which member the data belongs to; null when it cannot be read. */
   async identify(
     dataDir: string,
@@ -120,7 +124,7 @@ export function jobOf<World extends LocalWorld>(plan: RecoveryPlan, options: App
 /** For an apply to a copy, which harms no cluster: no address is contacted. */
 export const OFFLINE_WORLD: ApplyWorld = {
   ...REAL_WORLD,
-  clientAddresses: () => new Map(),
+  readClientAddresses: () => Promise.resolve(new Map()),
   askOthers: ({ voters }) =>
     Promise.resolve(voters.map(({ id }) => ({ id, life: 'silent', address: null, detail: '' }))),
 };
@@ -145,18 +149,22 @@ async function readingOf(dataDir: string, need: 'report' | 'records'): Promise<M
 }
 
 /** A server that only started has written entries of its own: its term, its configuration, its attributes. */
-function hasWrites(reading: MemberReading, plan: Pick<RecoveryPlan, 'outcome' | 'target'>): boolean | null {
+async function hasWrites(
+  reading: MemberReading,
+  plan: Pick<RecoveryPlan, 'outcome' | 'target'>,
+): Promise<boolean | null> {
   const { report } = reading;
   const { index, term } = plan.outcome.lastEntry;
   // A newer snapshot may cover writes that are no longer in the log.
   if (report.snapshots.some((snapshot) => snapshot.index > index)) return null;
-  const kind = targetOfKind(plan.target);
+  const target = await targetNamed(plan.target).load();
   let isJoined =
     report.log.entries === 0 && report.snapshots.some((snapshot) => snapshot.index === index && snapshot.term === term);
   for (const record of reading.records({ from: index })) {
     if (record.type === 'damage') return null;
     if (record.index === index) isJoined = record.term === term;
-    else if (!['noop', 'confChange'].includes(record.kind) && kind.isHousekeeping?.(record.data) !== true) return true;
+    else if (!['noop', 'confChange'].includes(record.kind) && target.isHousekeeping?.(record.data) !== true)
+      return true;
   }
   return isJoined ? false : null;
 }

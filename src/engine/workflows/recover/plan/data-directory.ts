@@ -1,24 +1,24 @@
 import fs from 'node:fs';
-import path from 'node:path';
+import { MOUNT_BOTH } from '../../../disk/recovery-description.ts';
 import { RefusedError } from '../../../errors.ts';
-import type { MemberReport } from '../../../model/member-report.ts';
+import type { MemberReport, StoreName } from '../../../model/member-report.ts';
+import type { RecoveryPlan } from '../../../model/plan.ts';
 import type { PlaceFiles } from '../../../places/open.ts';
-import { findDataDir } from '../../../products/etcd/disk/data-dir.ts';
+import { STORES, storeNamed } from '../../../products/index.ts';
+import { type FileOps, REAL_FILES } from '../../../system/file-ops.ts';
 import { isDirectory } from '../../../system/file-source.ts';
-import { findLayout } from '../../../products/hashicorp/disk/layout.ts';
-import { findNativeDir } from '../../../products/embedded/disk/data-dir.ts';
-
-const MOUNT_BOTH =
-  'mkdir -p both/data both/wal && mount --bind <data directory> both/data && mount --bind <WAL directory> both/wal';
+import { withinScope } from '../../../system/scope.ts';
 
 /**
- * The directory a server is started with, absolute and free of links: all a recovery touches lies below it. A place may
- * name a part of it (`member/`, `raft/`); of a server with a WAL directory of its own it is the directory that holds
- * both.
- * @throws {RefusedError} `no-data-directory` when only a part of a member is there.
+ * Finds the directory that the server is started with, as an absolute path without links. A recovery changes nothing
+ * outside it.
+ * @throws {RefusedError} `no-data-directory` if only a part of the member's data is there.
  */
-export function dataDirectoryOf(report: Pick<MemberReport, 'store' | 'path' | 'label'>, place: PlaceFiles): string {
-  const root = rootOf(report, place.directory);
+export async function findDataDirectory(
+  report: Pick<MemberReport, 'store' | 'path'>,
+  place: PlaceFiles,
+): Promise<string> {
+  const root = await storeNamed(report.store).recovery.findDataRoot(place.directory);
   if (root === null || !isDirectory(root)) {
     throw new RefusedError(
       'no-data-directory',
@@ -31,38 +31,30 @@ export function dataDirectoryOf(report: Pick<MemberReport, 'store' | 'path' | 'l
 }
 
 /**
- * etcd decides by its WAL alone whether it is a member already, so a fence that leaves the WAL behind does not hold.
- * @throws {RefusedError} `no-data-directory` for the data of an etcd member that has no WAL directory in it.
+ * The member's part of a data directory (see `RecoveryPlan.scope`); null if all of it belongs to the member.
+ * @param store Null if it is not known yet: then every store is asked.
  */
-export function refuseFenceWithoutLog(dataDir: string): void {
-  const found = findDataDir(dataDir);
-  if (found?.snapDir == null || found.segments.length > 0) return;
-  if (isDirectory(path.join(found.snapDir, '..', 'wal'))) return;
-  throw new RefusedError(
-    'no-data-directory',
-    `${dataDir} has no write-ahead log: with a separate --wal-dir, etcd would still start as the old member`,
-    'If the log is lost, move the data away by hand. Otherwise fence one directory that has both parts:\n' + MOUNT_BOTH,
-  );
-}
-
-function rootOf({ store }: Pick<MemberReport, 'store'>, place: string): string | null {
-  if (store === 'etcd') return etcdRoot(place);
-  if (store === 'native') {
-    const found = findNativeDir(place);
-    return found === null || found.state === null ? null : found.root;
+export async function memberScope(dataDir: string, store: StoreName | null): Promise<string[] | null> {
+  for (const { recovery } of store === null ? STORES : [storeNamed(store)]) {
+    const scope = await recovery.findScope(dataDir);
+    if (scope !== null) return scope;
   }
-  const layout = findLayout(place);
-  // Snapshots beside the directory cannot be exchanged together with it.
-  if (layout === null || layout.snapshots.directory.startsWith('..')) return null;
-  // Of an unknown program, only the raft directory is surely the member's: what else lies beside it may be
-  // anybody's.
-  return layout.program === 'hashicorp/raft' && layout.log.startsWith('raft/')
-    ? path.join(layout.root, 'raft')
-    : layout.root;
+  return null;
 }
 
-function etcdRoot(place: string): string | null {
-  const found = findDataDir(place);
-  if (found === null || found.shape !== 'member' || found.segments.length === 0) return null;
-  return path.basename(path.resolve(place)) === 'member' ? path.dirname(path.resolve(place)) : found.root;
+/** File operations that see only the member's files in `dataDir`, and work as usual everywhere else. */
+export function memberOps({ scope }: Pick<RecoveryPlan, 'scope'>, dataDir: string, ops: FileOps = REAL_FILES): FileOps {
+  return scope === undefined ? ops : withinScope(ops, dataDir, scope);
+}
+
+/**
+ * The database file that the server opens first, among the files of a data directory; null if it is missing. A server
+ * creates this file if there is none, but exits if the file exists and is not a database.
+ */
+export function findMainFile(store: StoreName, files: readonly { readonly path: string }[]): string | null {
+  for (const pattern of storeNamed(store).reading.mainFiles) {
+    const found = files.find((file) => pattern.test(file.path));
+    if (found !== undefined) return found.path;
+  }
+  return null;
 }

@@ -6,11 +6,10 @@ import type { MemberReport } from '../../../model/member-report.ts';
 import type { FileFingerprint } from '../../../model/plan.ts';
 import { MAX_PLAN_FILES } from '../../../model/plan-format.ts';
 import type { SurveyedDisk } from '../pick/open-survey.ts';
-import { targetFor } from '../../../products/targets.ts';
+import { chooseTarget } from '../targets.ts';
 import type { Decision, SourceDirectory, TargetDraft } from '../../../disk/recovery-target.ts';
-import { dataDirectoryOf } from './data-directory.ts';
+import { findDataDirectory, memberOps, memberScope } from './data-directory.ts';
 import type { PlanRequest } from './request.ts';
-import { memberOps, memberScope } from './scope.ts';
 
 /** A disk with all that would be done to it. */
 export interface DraftedDisk {
@@ -27,21 +26,28 @@ export interface DraftedDisk {
 
 /**
  * Works out what changes on one disk, and marks each of its files.
+ * @param cutsAtSnapshot The log has to be given up, and only the newest snapshot is kept.
  * @throws {RefusedError} With the rule that stands in the way; `process-running` when its files change meanwhile.
  */
-export async function draftDisk(request: PlanRequest, disk: SurveyedDisk, decision: Decision): Promise<DraftedDisk> {
-  const source = sourceOf(disk, request.disks);
-  const scope = memberScope(source.dataDir);
+export async function draftDisk(
+  request: PlanRequest,
+  disk: SurveyedDisk,
+  decision: Decision,
+  cutsAtSnapshot = false,
+): Promise<DraftedDisk> {
+  const source = await findSource(disk, request.disks);
+  const scope = await memberScope(source.dataDir, disk.evidence.report.store);
   const ops = memberOps(scope === null ? {} : { scope }, source.dataDir);
   const before = listing(source.dataDir, ops);
-  const draft = await (request.targets ?? targetFor)(source).draft(source, decision);
+  const target = request.targets?.(source) ?? (await chooseTarget(source, cutsAtSnapshot));
+  const draft = await target.draft(source, decision);
   const files = await fingerprintTree(source.dataDir, { ops, progress: request.progress });
   const { report, collectedAt } = disk.evidence;
   refuseChanged(report, before, listing(source.dataDir, ops), collectedAt, decision.now);
   return { disk, source, decision, draft, files, scope, allocated: before.allocatedBytes };
 }
 
-function sourceOf(disk: SurveyedDisk, disks: readonly SurveyedDisk[]): SourceDirectory {
+async function findSource(disk: SurveyedDisk, disks: readonly SurveyedDisk[]): Promise<SourceDirectory> {
   const { report } = disk.evidence;
   if (disk.reading === null || disk.place === null) {
     const twin = disks.find(
@@ -61,7 +67,7 @@ function sourceOf(disk: SurveyedDisk, disks: readonly SurveyedDisk[]): SourceDir
       hint,
     );
   }
-  return { dataDir: dataDirectoryOf(report, disk.place), reading: disk.reading as MemberReading };
+  return { dataDir: await findDataDirectory(report, disk.place), reading: disk.reading as MemberReading };
 }
 
 interface Listing {

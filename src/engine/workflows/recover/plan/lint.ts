@@ -1,21 +1,10 @@
 import path from 'node:path';
 import { type Finding, finding } from '../../../model/finding.ts';
-import type { RecoveryPlan, TargetKind } from '../../../model/plan.ts';
-import type { StoreName } from '../../../model/member-report.ts';
+import { formerMemberId, type RecoveryPlan } from '../../../model/plan.ts';
+import { keepsVoters, storeHasTarget, targetNamed } from '../targets.ts';
 import { planForCopy } from './copies.ts';
 import { OVERRIDES } from '../../../rules/overrides.ts';
 import { commandText } from '../../../model/command.ts';
-
-/** Stores that each kind of target writes. */
-const STORES: Readonly<Record<TargetKind, readonly StoreName[]>> = {
-  native: ['native'],
-  'etcd-append': ['etcd'],
-  'etcd-rebuild': ['etcd'],
-  'peers-json': ['raft-boltdb', 'raft-wal'],
-  'raft-append': ['raft-boltdb', 'raft-wal'],
-  'raft-snapshot': ['raft-boltdb', 'raft-wal'],
-  'raft-addresses': ['raft-boltdb', 'raft-wal'],
-};
 
 /** Clocks of the machine that plans and the one that applies may differ by so much. */
 const CLOCK_SKEW_MS = 5 * 60_000;
@@ -54,19 +43,16 @@ function checkRange({ keepTo, why, source, outcome, target }: RecoveryPlan, bad:
     return;
   }
   if (ranked.disqualified !== null) bad('source-disqualified', `the source ${source} ${ranked.disqualified}`);
-  // A state machine that is durable on its own may be ahead of its log, and whole entries behind damage may join it: a
-  // log made anew has both.
-  const last =
-    target === 'etcd-rebuild' || target === 'native'
-      ? Math.max(ranked.lastEntry.index, why.loss.safeTo, why.loss.inDoubt?.to ?? 0)
-      : ranked.lastEntry.index;
+  const { canKeepBeyondLog, mayLowerLastIndex } = targetNamed(target);
+  const last = canKeepBeyondLog
+    ? Math.max(ranked.lastEntry.index, why.loss.safeTo, why.loss.inDoubt?.to ?? 0)
+    : ranked.lastEntry.index;
   const known = Math.min(last, Math.max(why.loss.floor, ranked.commitFloor));
   // A log that cannot be used is given up behind the snapshot: the loss says so, and has to be accepted.
   const floor = why.loss.verdict === 'certain' ? Math.min(known, why.loss.safeTo) : known;
   if (keepTo < floor) bad('below-floor', `keeps entries up to ${keepTo}, and ${floor} is known committed`);
   if (keepTo > last) bad('above-last', `keeps entries up to ${keepTo}, and the log ends at ${last}`);
-  // A snapshot in place of a log begins anew where it likes; all others go on from what they keep.
-  if (target !== 'raft-snapshot' && outcome.lastEntry.index < keepTo)
+  if (!mayLowerLastIndex && outcome.lastEntry.index < keepTo)
     bad('outcome-behind', `would end at ${outcome.lastEntry.index}, before the ${keepTo} it keeps`);
   if (outcome.commitIndex !== null && outcome.commitIndex > outcome.lastEntry.index)
     bad('outcome-commit', `would call ${outcome.commitIndex} committed, past its own end ${outcome.lastEntry.index}`);
@@ -93,21 +79,22 @@ function checkMembers(plan: RecoveryPlan, bad: Bad): void {
     if (own.has(fence.id ?? fence.member)) bad('source-fenced', `the source ${fence.member} would be fenced`);
   for (const join of joins)
     if (own.has(join.member)) bad('source-joins', `the source ${join.member} would join itself`);
-  if (target === 'raft-addresses') {
+  if (keepsVoters(plan)) {
     if (outcome.memberId !== null && !outcome.voters.includes(outcome.memberId))
       bad('voters', `the member ${outcome.memberId} would not be one of the voters ${outcome.voters.join(', ')}`);
   } else if (outcome.voters.length !== 1)
     bad('voters', `a recovery ends with one voter, this one with ${outcome.voters.length}`);
   else if (outcome.memberId !== null && outcome.voters[0] !== outcome.memberId)
     bad('voters', `the voter would be ${outcome.voters[0]}, the member ${outcome.memberId}`);
-  if (!STORES[target].includes(store)) bad('wrong-target', `a ${target} plan does not fit a ${store} store`);
+  if (!storeHasTarget(store, target)) bad('wrong-target', `a ${target} plan does not fit a ${store} store`);
 }
 
 /** Names and ids that mean the source; a new lineage gives it a new id beside its old one. */
-function ownNames({ outcome, cluster, target, parameters }: RecoveryPlan): Set<string> {
+function ownNames(plan: RecoveryPlan): Set<string> {
+  const { outcome, cluster } = plan;
   const own = new Set(outcome.voters);
-  const old = (parameters['from'] as { memberId?: unknown } | null | undefined)?.memberId;
-  if (target === 'native' && typeof old === 'string') own.add(old);
+  const old = formerMemberId(plan);
+  if (old !== null) own.add(old);
   for (const member of cluster.members) if (own.has(member.id) && member.name !== null) own.add(member.name);
   return own;
 }

@@ -12,7 +12,7 @@ import type { SurveyedDisk } from '../pick/open-survey.ts';
 import { examine } from '../pick/pick.ts';
 import { isWhole } from '../pick/present-quorum.ts';
 import type { Survey } from '../pick/survey.ts';
-import { targetOfKind } from '../../../products/targets.ts';
+import { storeNamed, findProduct } from '../../../products/index.ts';
 import type { Decision } from '../../../disk/recovery-target.ts';
 import { type DraftedDisk, draftDisk } from './draft-disk.ts';
 import { addressesById } from './new-addresses.ts';
@@ -68,9 +68,10 @@ export async function makePlan(request: PlanRequest): Promise<RecoveryPlan> {
     now: request.now ?? new Date(),
   };
   const first = await draftDisk(
-    resort?.salvage === null ? cutting(request) : request,
+    request,
     disk,
     decide(request, { ...known, survey, serverId }),
+    resort?.salvage === null,
   );
   refuseLostVoters(first, known.newAddresses);
   const copies: DraftedDisk[] = [];
@@ -105,10 +106,9 @@ function addressesIn(
   members: readonly PlannedMember[],
 ): Record<MemberId, string> | null {
   if (newAddresses == null) return null;
-  if (store !== 'raft-boltdb' && store !== 'raft-wal')
+  if (!storeNamed(store).traits.canChangeAddresses)
     throw new UsageError(
-      `--new-address is for services on hashicorp/raft, and this is ` +
-        `${store === 'etcd' ? 'etcd' : 'the embedded engine'}`,
+      `--new-address is for services on hashicorp/raft, and this is ${findProduct({ store, product: null })?.title ?? store}`,
       'Let the old names lead to the new machines (DNS, /etc/hosts) and start the members. If that ' +
         'is impossible, --self-address makes a cluster of one, which the others join',
     );
@@ -178,11 +178,6 @@ function decide(
     now,
     randomHex: request.randomHex ?? randomHex,
   };
-}
-
-/** Only a log that is written anew can end at a snapshot: the programs' own recoveries read all of it. */
-function cutting(request: PlanRequest): PlanRequest {
-  return { targets: () => targetOfKind('raft-append'), ...request };
 }
 
 function userOf(disk: SurveyedDisk | undefined): DirectoryUser | null {

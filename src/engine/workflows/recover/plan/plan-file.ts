@@ -1,6 +1,8 @@
 import { CorruptDataError, RefusedError } from '../../../errors.ts';
 import { canonicalDigest } from '../../../model/evidence.ts';
 import { PLAN_FORMAT, PLAN_VERSION, type RecoveryPlan } from '../../../model/plan.ts';
+import { STORES } from '../../../products/index.ts';
+import { allTargets } from '../targets.ts';
 
 /** Longest plan that is read. Most of a plan is its list of files, 150 bytes each. */
 export const MAX_PLAN_BYTES = 8 * 1024 ** 2;
@@ -52,18 +54,45 @@ export async function parsePlan(text: string, file: string): Promise<RecoveryPla
       `Use raft-inspector ${by ?? 'of the version that wrote it'} or newer, or make the plan again with this one`,
     );
   }
-  const { checkPlan } = await import('../../../model/plan-schema.ts');
-  const checked = checkPlan(raw);
-  if (typeof checked === 'string')
-    throw new CorruptDataError(file, 0, `is not a whole plan of version ${PLAN_VERSION}: ${checked}`, AGAIN);
-  if (canonicalDigest(raw as object) !== checked.digest) {
+  const { planSchema } = await import('../../../model/plan-schema.ts');
+  const { data: plan, error } = planSchema.safeParse(raw);
+  if (plan === undefined) {
+    const [issue] = error.issues;
+    const problem = [issue?.path.map(String).join('.'), issue?.message].filter(Boolean).join(': ');
+    throw new CorruptDataError(file, 0, `is not a whole plan of version ${PLAN_VERSION}: ${problem}`, AGAIN);
+  }
+  refuseUnknown(
+    file,
+    'store',
+    [plan.store],
+    STORES.map(({ name }) => name),
+  );
+  refuseUnknown(
+    file,
+    'target',
+    [plan, ...(plan.copies ?? [])].map(({ target }) => target),
+    allTargets().map(({ kind }) => kind),
+  );
+  if (canonicalDigest(raw as object) !== plan.digest) {
     throw new RefusedError(
       'plan-edited',
       `${file} does not match its digest: it was changed after it was made`,
       `Do not edit a plan: make a new one with other flags: raft-inspector recover plan --help`,
     );
   }
-  return checked;
+  return plan;
+}
+
+/** @throws {CorruptDataError} If the plan uses a name that is not in the registry. */
+function refuseUnknown(file: string, field: string, used: readonly string[], known: readonly string[]): void {
+  const unknown = used.find((name) => !known.includes(name));
+  if (unknown === undefined) return;
+  throw new CorruptDataError(
+    file,
+    0,
+    `names the ${field} ${JSON.stringify(unknown.slice(0, 64))}, which this version does not know`,
+    `Use the version that made the plan. Known ${field}s: ${[...new Set(known)].join(', ')}`,
+  );
 }
 
 function parseJson(text: string, file: string): unknown {

@@ -2,7 +2,7 @@ import crypto from 'node:crypto';
 import fs from 'node:fs';
 import os from 'node:os';
 import { listFiles } from '../../../system/tree.ts';
-import { memberOps, memberScope } from './scope.ts';
+import { memberOps, memberScope } from './data-directory.ts';
 
 /** Drawn anew at each boot: two machines made of one image have the same files, and must not draw the same ids. */
 const BOOT_ID = '/proc/sys/kernel/random/boot_id';
@@ -12,20 +12,20 @@ const BOOT_ID = '/proc/sys/kernel/random/boot_id';
  * same: what a preview draws is then what is carried out. A write to the directory, an undo or a copy of it draw other
  * ids.
  */
-export function repeatableHex(dataDir: string, decided: unknown): (chars: number) => string {
+export async function repeatableHex(dataDir: string, decided: unknown): Promise<(chars: number) => string> {
+  const scope = await memberScope(dataDir, null);
   let seed: Buffer | null = null;
   let drawn = 0;
   return (chars) => {
     // Not before something is drawn: whether this is a data directory at all has been found out by then.
-    seed ??= seedOf(dataDir, decided);
+    seed ??= seedOf(dataDir, scope, decided);
     let hex = '';
     while (hex.length < chars) hex += crypto.createHash('sha256').update(seed).update(String(drawn++)).digest('hex');
     return hex.slice(0, chars);
   };
 }
 
-function seedOf(dataDir: string, decided: unknown): Buffer {
-  const scope = memberScope(dataDir);
+function seedOf(dataDir: string, scope: string[] | null, decided: unknown): Buffer {
   const files = listFiles(dataDir, memberOps(scope === null ? {} : { scope }, dataDir)).map(
     ({ path, facts }) => `${path} ${facts.bytes} ${facts.inode} ${facts.mtimeNs}`,
   );

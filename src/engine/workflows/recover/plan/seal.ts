@@ -11,7 +11,9 @@ import {
   shortPlanId,
 } from '../../../model/plan.ts';
 import { workplaceAt } from '../apply/workplace.ts';
-import { findMainFile } from '../main-file.ts';
+import { storeNamed } from '../../../products/index.ts';
+import { targetNamed } from '../targets.ts';
+import { findMainFile } from './data-directory.ts';
 import type { PickOutcome } from '../pick/pick-outcome.ts';
 import type { DraftedDisk } from './draft-disk.ts';
 import { operatorName } from './operator.ts';
@@ -82,7 +84,7 @@ export function seal(request: PlanRequest, parts: Parts): RecoveryPlan {
     keepTo: draft.keepTo ?? decision.keepTo,
     newClusterId: draft.newClusterId,
     // Where only addresses change, every voter stays.
-    dead: (draft.kind === 'raft-addresses' ? [] : decision.members)
+    dead: (targetNamed(draft.kind).keepsVoters ? [] : decision.members)
       .filter((plannedMember) => plannedMember.id !== (decision.serverId ?? member.memberId))
       .map((member) => member.name ?? member.id)
       .sort(),
@@ -183,6 +185,6 @@ function stepsOf(draftedDisk: DraftedDisk, short: string): PlanStep[] {
 }
 
 function productOf({ software, store }: MemberReport): string | null {
-  if (store === 'native') return null;
+  if (!storeNamed(store).recovery.reportsProgram) return null;
   return software === null || software.name.includes('/') ? null : software.name;
 }

@@ -1,6 +1,8 @@
 import type { CheckLine } from '../../../model/check-line.ts';
 import { showDuration } from '../../../model/measure-words.ts';
-import { calledIn, canBeAsked, keepsVoters, ownTools, type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
+import { calledIn, type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
+import { canBeAsked, ownTools } from '../plan-product.ts';
+import { keepsVoters } from '../targets.ts';
 import type { CaseRecord } from './case-record.ts';
 import { isTakenBack, type Moments } from './moments.ts';
 

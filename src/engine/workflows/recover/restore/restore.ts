@@ -1,31 +1,17 @@
-import { isIP } from 'node:net';
-import path from 'node:path';
 import { RefusedError, UsageError } from '../../../errors.ts';
 import { type FileOps, REAL_FILES } from '../../../system/file-ops.ts';
-import type { MemberId } from '../../../raft/core/types.ts';
-import { isBuiltIn } from '../../../raft/native/machine-names.ts';
-import type { Identity } from '../../../raft/ports/storage.ts';
-import { yamlText } from '../../../model/yaml-text.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import type { Finding } from '../../../model/finding.ts';
 import { keptAlarmFindings } from '../../../model/kept-alarms.ts';
 import { kubernetesFindings } from '../../../model/kubernetes.ts';
 import { type ManualStep, retireSteps } from '../../../model/old-members.ts';
-import { shellQuote } from '../../../model/shell-quote.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import { openPlainSnapshot, type PlainSnapshot } from '../../../places/plain-snapshot.ts';
 import { scratchRoom } from '../../../places/unpack-room.ts';
 import { isDirectory } from '../../../system/file-source.ts';
 import { verifySnapshotPath } from '../../snapshot/index.ts';
-import { restoreNativeSnapshot } from '../../../products/embedded/recover/restore.ts';
+import { STORES } from '../../../products/index.ts';
 import { buildWhole, refuseTaken, removeAside } from './aside.ts';
-import {
-  buildConsul,
-  checkConsul,
-  consulIdentity,
-  isConsulSnapshot,
-} from '../../../products/hashicorp/recover/restore-consul.ts';
-import { etcdRecipe } from '../../../products/etcd/recover/restore-recipe.ts';
 import type {
   EtcdRestoreFacts,
   Recipe,
@@ -73,14 +59,14 @@ export async function restoreSnapshot(request: RestoreRequest, ops: FileOps = RE
   else removeAside(request.into, ops);
   const snapshot = await verified(request);
   using plain = await readable(request.file, snapshot);
-  const recipe = recipeFor(snapshot, request, plain.path);
+  const recipe = await findRecipe(snapshot, request, plain.path);
   const report = {
     snapshot,
     into: request.into,
     member: recipe.member,
     start: recipe.start,
     notes: recipe.notes ?? [],
-    otherHosts: retireSteps(recipe.product, 'before-restore'),
+    otherHosts: retireSteps(recipe.hostAdvice, 'before-restore'),
     regrowth: recipe.regrowth ?? { others: [], endpoint: null },
     ...recipe.facts,
   };
@@ -134,91 +120,16 @@ async function verified({ file, overrides, progress, keys }: RestoreRequest): Pr
   return report;
 }
 
-/** @param from Where it can be read: messages name the file that the operator named, which may be packed. */
-function recipeFor(snapshot: SnapshotFileReport, request: RestoreRequest, from: string): Recipe {
-  if (snapshot.format === 'file-snapshot' && isConsulSnapshot(from)) return consulRecipe(snapshot, request, from);
-  switch (snapshot.format) {
-    case 'native':
-      return nativeRecipe(request, from);
-    case 'etcd-db':
-      return etcdRecipe(snapshot, request, from);
-    case 'consul-archive':
-      return consulRecipe(snapshot, request, from);
-    default:
-      throw new RefusedError(
-        'no-restore',
-        `a snapshot of format ${snapshot.format} cannot be made a data directory`,
-        'Start an empty server of its kind and use its own restore: nomad operator snapshot ' +
-          'restore, vault operator raft snapshot restore',
-      );
+/** @throws {RefusedError} `no-restore` if no store can restore the snapshot. */
+async function findRecipe(snapshot: SnapshotFileReport, request: RestoreRequest, from: string): Promise<Recipe> {
+  for (const { recovery } of STORES) {
+    const recipe = await recovery.restoreRecipe(snapshot, request, from);
+    if (recipe !== null) return recipe;
   }
-}
-
-function nativeRecipe({ file, id, addresses, now }: RestoreRequest, from: string): Recipe {
-  const [address] = addresses;
-  const recipe: Recipe = {
-    member: { id: id ?? null, name: id ?? null, addresses: [...addresses], clusterId: null },
-    product: 'native',
-    start: `${commandText('node start')}, with a configuration that names this member and generation`,
-    async build(directory) {
-      const made = await restoreNativeSnapshot(from, directory, {
-        ...(address === undefined ? {} : { address }),
-        ...(id === undefined ? {} : { memberId: id as MemberId }),
-        why: { source: path.basename(file) },
-        now,
-      });
-      recipe.member = {
-        id: made.identity.memberId,
-        name: made.identity.name,
-        addresses: [made.address],
-        clusterId: made.identity.clusterId,
-        generation: made.identity.generation,
-      };
-      recipe.start = nativeStart(made.identity);
-    },
-    async check(directory) {
-      const { nativeReader } = await import('../../../products/embedded/disk/reader.ts');
-      const { report } = nativeReader.read(directory, { depth: 'full' });
-      return [
-        { name: 'health', ok: ['ok', 'encrypted'].includes(report.health), detail: `reads back: ${report.health}` },
-      ];
-    },
-  };
-  return recipe;
-}
-
-function nativeStart({ memberId, generation, machine }: Identity): string {
-  const starter = isBuiltIn(machine) ? commandText('node start') : 'startMember in your service';
-  return (
-    `${starter}, with a configuration that says member: {id: ${yamlText(memberId)}}, generation: ${generation}, ` +
-    'and no initialMembers, join or lineageId'
+  throw new RefusedError(
+    'no-restore',
+    `a snapshot of format ${snapshot.format} cannot be made a data directory`,
+    'Start an empty server of its kind and use its own restore: nomad operator snapshot ' +
+      'restore, vault operator raft snapshot restore',
   );
-}
-
-/** Consul has to listen at the address in its data, and does not start without `-bind` on a host with several. */
-function consulStart(address: string, into: string): string {
-  const colon = address.lastIndexOf(':');
-  const [host, port] = [address.slice(0, colon), address.slice(colon + 1)];
-  const bind = isIP(host.replace(/^\[|\]$/g, '')) === 0 ? '' : ` -bind ${shellQuote(host)}`;
-  return `consul agent -server -data-dir ${shellQuote(into)}${bind}${port === '8300' ? '' : ` -server-port ${port}`}`;
-}
-
-function consulRecipe(
-  snapshot: SnapshotFileReport,
-  { into, id, addresses, now }: RestoreRequest,
-  from: string,
-): Recipe {
-  const server = consulIdentity(id, addresses[0]);
-  let restored: ReturnType<typeof buildConsul> | undefined;
-  return {
-    member: { id: server.id, name: null, addresses: [server.address], clusterId: null },
-    product: 'consul',
-    start: consulStart(server.address, into),
-    notes: ['Start it without -bootstrap-expect above 1; its other settings as before'],
-    build(directory) {
-      restored = buildConsul(from, snapshot, server, directory, now);
-      return Promise.resolve();
-    },
-    check: (directory) => checkConsul(directory, restored as NonNullable<typeof restored>),
-  };
 }

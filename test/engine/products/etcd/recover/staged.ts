@@ -4,7 +4,7 @@ import path from 'node:path';
 import { execFileSync } from 'node:child_process';
 import type { CheckLine } from '../../../../../src/engine/model/check-line.ts';
 import { etcdReader } from '../../../../../src/engine/products/etcd/disk/reader.ts';
-import { targetFor, targetOfKind } from '../../../../../src/engine/products/targets.ts';
+import { chooseTarget, targetNamed } from '../../../../../src/engine/workflows/recover/targets.ts';
 import type { Decision, TargetDraft } from '../../../../../src/engine/disk/recovery-target.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
 import { FileSource } from '../../../../../src/engine/system/file-source.ts';
@@ -44,12 +44,12 @@ export async function stage(
 ): Promise<{ draft: TargetDraft; directory: string; checks: CheckLine[]; parent: string }> {
   const reading = etcdReader.read(source, { depth });
   const given = { dataDir: source, reading };
-  const draft = await targetFor(given).draft(given, decisionFor(source, changes));
+  const draft = await (await chooseTarget(given)).draft(given, decisionFor(source, changes));
   const parent = temporaryDirectory('raft-inspector-staged-');
   const directory = path.join(parent, path.basename(source));
   execFileSync('cp', ['-r', source, directory]);
   for (const { path: below, kind } of draft.changes) if (kind !== 'create') fs.rmSync(path.join(directory, below));
-  const target = targetOfKind(draft.kind);
+  const target = await targetNamed(draft.kind).load();
   const parameters = JSON.parse(JSON.stringify(draft.parameters)) as Record<string, unknown>;
   await target.build({ dataDir: source, into: directory, parameters });
   return { draft, directory, parent, checks: await target.check(directory, draft.outcome, parameters) };

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import path from 'node:path';
 import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
 import { lintPlan } from '../../../../../src/engine/workflows/recover/plan/lint.ts';
-import { targetOfKind } from '../../../../../src/engine/products/targets.ts';
+import { targetNamed } from '../../../../../src/engine/workflows/recover/targets.ts';
 import { baseSnapshot } from '../../../../../src/engine/products/hashicorp/recover/kept-log.ts';
 import { readResult } from '../../../../../src/engine/products/hashicorp/recover/result-checks.ts';
 import { corpusCases } from '../../../../helpers/corpus.ts';
@@ -43,7 +43,7 @@ describe('every recoverable case of the corpus: plan, apply, read back, undo', f
       const commands = commandsOf(original, baseSnapshot(original.report)?.index ?? 0, plan.keepTo);
 
       await apply(plan);
-      const target = targetOfKind(plan.target);
+      const target = await targetNamed(plan.target).load();
       assert.deepEqual(failed(await target.check(directory, plan.outcome, plan.parameters)), []);
       const { report, ...result } = readResult(directory);
       assert.deepEqual(report.startable, { ok: true });

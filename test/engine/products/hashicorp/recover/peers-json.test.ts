@@ -5,7 +5,7 @@ import type { Decision, TargetDraft } from '../../../../../src/engine/disk/recov
 import { rewriteBoltStore } from '../../../../../src/engine/products/hashicorp/write/bolt-store.ts';
 import { encodeMsgpackLog } from '../../../../../src/engine/products/hashicorp/write/msgpack-bytes.ts';
 import { peersJsonTarget } from '../../../../../src/engine/products/hashicorp/recover/peers-json.ts';
-import { targetFor } from '../../../../../src/engine/products/targets.ts';
+import { chooseTarget } from '../../../../../src/engine/workflows/recover/targets.ts';
 import { withVaultState } from '../../../../helpers/vault-disks.ts';
 import { confItems, ID1, ID2, madeMember, type MadeLog, SERVERS, UUID_SERVERS, withSnapshot } from './made-members.ts';
 import { decisionFor, failed, recover, removeAll, sourceAt } from './recover-directory.ts';
@@ -18,7 +18,7 @@ const rqlite = (): string => madeMember('raft.db', { to: 60 }, CONF(), { 'db.sql
 
 async function draftOf(directory: string, given: Partial<Decision> = {}): Promise<TargetDraft> {
   const source = sourceAt(directory);
-  assert.equal(targetFor(source), peersJsonTarget);
+  assert.equal(await chooseTarget(source), peersJsonTarget);
   return peersJsonTarget.draft(source, decisionFor(source, given));
 }
 
@@ -150,7 +150,7 @@ describe('peers.json by the rules of each program', () => {
       UUID_SERVERS,
     );
     const source = sourceAt(directory);
-    await assert.rejects(targetFor(source).draft(source, decisionFor(source)), {
+    await assert.rejects((await chooseTarget(source)).draft(source, decisionFor(source)), {
       rule: 'not-startable',
       message: /41\.\.49/,
     });
@@ -160,7 +160,7 @@ describe('peers.json by the rules of each program', () => {
     assert.ok(await draftOf(both), 'by default Nomad opens raft.db and never looks at wal/');
     fs.writeFileSync(path.join(both, 'server/raft/.migration-in-progress'), '');
     const moving = sourceAt(both);
-    await assert.rejects(targetFor(moving).draft(moving, decisionFor(moving)), { rule: 'two-stores' });
+    await assert.rejects((await chooseTarget(moving)).draft(moving, decisionFor(moving)), { rule: 'two-stores' });
   });
 });
 

@@ -6,7 +6,7 @@ import { FileSource } from '../../../../../src/engine/system/file-source.ts';
 import { appendedAtForm } from '../../../../../src/engine/products/hashicorp/write/msgpack-bytes.ts';
 import { boltCounter } from '../../../../../src/engine/products/hashicorp/write/bolt-store.ts';
 import { raftAppendTarget } from '../../../../../src/engine/products/hashicorp/recover/raft-append.ts';
-import { targetFor } from '../../../../../src/engine/products/targets.ts';
+import { chooseTarget } from '../../../../../src/engine/workflows/recover/targets.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
 import { confItems, madeMember, SERVERS, splitMember, withSnapshot } from './made-members.ts';
 import { decisionFor, failed, recover, removeAll, sourceAt } from './recover-directory.ts';
@@ -211,7 +211,7 @@ describe('one more entry: the single voter', () => {
   describe('refuses', () => {
     const draftWith = async (directory: string, given: Parameters<typeof decisionFor>[1]): Promise<unknown> => {
       const source = sourceAt(directory);
-      return targetFor(source).draft(source, decisionFor(source, given));
+      return (await chooseTarget(source)).draft(source, decisionFor(source, given));
     };
     const plain = (): string => madeMember('raft.db', { to: 30 }, confItems(4));
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { raftSnapshotTarget } from '../../../../../src/engine/products/hashicorp/recover/raft-snapshot.ts';
-import { targetFor } from '../../../../../src/engine/products/targets.ts';
+import { chooseTarget } from '../../../../../src/engine/workflows/recover/targets.ts';
 import { writeRaftWal } from '../../../../helpers/raft-wal-writer.ts';
 import { confItems, logEntries, madeMember, splitMember, withSnapshot } from './made-members.ts';
 import { decisionFor, failed, recover, removeAll, scratch, sourceAt } from './recover-directory.ts';
@@ -89,7 +89,7 @@ describe('the newest snapshot, with the single voter', () => {
     fs.writeFileSync(path.join(directory, 'raft-log.db'), Buffer.alloc(8192, 7));
     const source = sourceAt(directory);
     assert.equal(source.reading.report.health, 'unreadable');
-    assert.equal(targetFor(source), raftSnapshotTarget);
+    assert.equal(await chooseTarget(source), raftSnapshotTarget);
     const { checks, reading } = await recover(source, decisionFor(source, { serverId: 'n1' }));
     assert.deepEqual(failed(checks), []);
     assert.deepEqual([reading.report.startable, reading.report.health], [{ ok: true }, 'ok']);
@@ -104,7 +104,7 @@ describe('the newest snapshot, with the single voter', () => {
       Buffer.from(fs.readFileSync(meta).toString('latin1').replace('"Codec":1', '"Codec":7'), 'latin1'),
     );
     const source = sourceAt(withSnapshot(directory, 40));
-    assert.equal(targetFor(source), raftSnapshotTarget);
+    assert.equal(await chooseTarget(source), raftSnapshotTarget);
     const { checks, draft } = await recover(source, decisionFor(source, { serverId: 'n1' }));
     assert.deepEqual(failed(checks), []);
     assert.deepEqual(
@@ -173,7 +173,7 @@ describe('the newest snapshot, with the single voter', () => {
       draft.changes.map((change) => path.posix.dirname(change.path)),
       [`snapshots/2-30-${Date.parse(NOW)}`, `snapshots/2-30-${Date.parse(NOW)}`, '.'],
     );
-    const appended = await recover(source, decisionFor(source, { serverId: 'n1' }), targetFor(source));
+    const appended = await recover(source, decisionFor(source, { serverId: 'n1' }), await chooseTarget(source));
     assert.deepEqual([failed(appended.checks), appended.draft.changes.map((change) => change.path)], [[], ['raft.db']]);
   });
 

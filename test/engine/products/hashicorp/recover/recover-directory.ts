@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { CheckLine } from '../../../../../src/engine/model/check-line.ts';
 import type { MemberReading } from '../../../../../src/engine/model/reading.ts';
-import { targetFor, targetOfKind } from '../../../../../src/engine/products/targets.ts';
+import { chooseTarget, targetNamed } from '../../../../../src/engine/workflows/recover/targets.ts';
 import type {
   Decision,
   RecoveryTarget,
@@ -68,14 +68,14 @@ export function removeAll(): void {
 export async function recover(
   source: SourceDirectory,
   decision: Decision,
-  target: RecoveryTarget = targetFor(source),
+  target?: RecoveryTarget,
 ): Promise<Recovered> {
-  const draft = await target.draft(source, decision);
+  const draft = await (target ?? (await chooseTarget(source))).draft(source, decision);
   const parameters = JSON.parse(JSON.stringify(draft.parameters)) as Record<string, unknown>; // as a plan file gives it back
   const directory = path.join(scratch(), 'result');
   execFileSync('cp', ['-r', '--sparse=always', source.dataDir, directory]);
   for (const change of draft.changes) fs.rmSync(path.join(directory, change.path), { force: true });
-  const builder = targetOfKind(draft.kind); // as apply finds it
+  const builder = await targetNamed(draft.kind).load(); // as apply finds it
   await builder.build({ dataDir: source.dataDir, into: directory, parameters });
   const checks = await builder.check(directory, draft.outcome, parameters);
   return { directory, draft, checks, reading: readResult(directory) };

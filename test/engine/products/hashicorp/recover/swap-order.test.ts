@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { raftSnapshotTarget } from '../../../../../src/engine/products/hashicorp/recover/raft-snapshot.ts';
 import { readResult } from '../../../../../src/engine/products/hashicorp/recover/result-checks.ts';
-import { targetFor } from '../../../../../src/engine/products/targets.ts';
+import { chooseTarget } from '../../../../../src/engine/workflows/recover/targets.ts';
 import type { Decision, RecoveryTarget } from '../../../../../src/engine/disk/recovery-target.ts';
 import { writeRaftWal } from '../../../../helpers/raft-wal-writer.ts';
 import { withVaultState } from '../../../../helpers/vault-disks.ts';
@@ -95,7 +95,11 @@ describe('files take their places one by one: after each, a server may be starte
         draft,
         directory: result,
         checks,
-      } = await recover(source, decisionFor(source, { serverId: id, ...decision }), target ?? targetFor(source));
+      } = await recover(
+        source,
+        decisionFor(source, { serverId: id, ...decision }),
+        target ?? (await chooseTarget(source)),
+      );
       assert.deepEqual(failed(checks), []);
       assert.equal(draft.changes.length, files);
       const live = path.join(scratch(), 'live');

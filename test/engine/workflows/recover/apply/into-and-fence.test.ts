@@ -14,7 +14,7 @@ import { FAKE_OPTIONS, fakePlan, fakeTarget, plantFake } from '../../../../helpe
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
-const WORLD: ApplyWorld = { ...OFFLINE_WORLD, targetOf: () => fakeTarget(REAL_FILES) };
+const WORLD: ApplyWorld = { ...OFFLINE_WORLD, loadTarget: () => fakeTarget(REAL_FILES) };
 
 describe('recover apply on real files', () => {
   let root: string;

@@ -4,7 +4,7 @@ import type { AskOthers, VoterAnswer } from '../../../../../src/engine/model/oth
 import type { Fence, PlannedMember, RecoveryPlan } from '../../../../../src/engine/model/plan.ts';
 import { applyPlan } from '../../../../../src/engine/workflows/recover/apply/apply.ts';
 import { Journal } from '../../../../../src/engine/workflows/recover/apply/journal.ts';
-import { etcdClientAddresses } from '../../../../../src/engine/workflows/recover/apply/others.ts';
+import { readClientAddresses } from '../../../../../src/engine/products/etcd/recover/data-directory.ts';
 import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
 import { unpackMember } from '../../../../helpers/corpus.ts';
 import {
@@ -178,10 +178,10 @@ describe('recover apply and the other voters', () => {
 
   it('finds where etcd members take clients, before 3.6 too', () => {
     for (const name of ['etcd/quorum-loss-34', 'etcd/quorum-loss-3614']) {
-      const known = etcdClientAddresses(unpackMember(name, 'n1'));
+      const known = readClientAddresses(unpackMember(name, 'n1'));
       assert.equal(known.size, 3, name);
       for (const [url] of known.values()) assert.match(url ?? '', /^http:/);
     }
-    assert.equal(etcdClientAddresses('/no/such').size, 0);
+    assert.equal(readClientAddresses('/no/such').size, 0);
   });
 });

@@ -17,7 +17,7 @@ import { skipSaying } from '../../../../helpers/skip-without.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
-const WORLD: ApplyWorld = { ...OFFLINE_WORLD, targetOf: () => fakeTarget(REAL_FILES) };
+const WORLD: ApplyWorld = { ...OFFLINE_WORLD, loadTarget: () => fakeTarget(REAL_FILES) };
 
 describe('where recover apply writes', () => {
   let root: string;
@@ -110,7 +110,7 @@ describe('where recover apply writes', () => {
     const world = { ...WORLD, mountsIn: (place: string) => (place === into ? [into] : []) };
     const options = { ...FAKE_OPTIONS, into };
     await assert.rejects(
-      applyPlan(plan, options, { ...world, targetOf: () => ({ ...target, check }) }),
+      applyPlan(plan, options, { ...world, loadTarget: () => ({ ...target, check }) }),
       /disk exists already/,
     );
     assert.deepEqual([fs.readdirSync(into), fs.statSync(into).mode & 0o777], [['node-id'], 0o700]);
@@ -257,7 +257,7 @@ describe('where recover apply writes', () => {
     const report = await applyPlan(
       plan,
       { ...FAKE_OPTIONS, into },
-      { ...WORLD, targetOf: () => ({ ...target, check }) },
+      { ...WORLD, loadTarget: () => ({ ...target, check }) },
     );
     assert.equal(report.state, 'applied');
     assert.match(String(second), /apply-running/);

@@ -211,7 +211,7 @@ describe('recover apply refuses', () => {
     const error = await applyPlan(
       plan,
       FAKE_OPTIONS,
-      fakeWorld(ops, { targetOf: () => fakeTarget(ops, { badCheck: true }) }),
+      fakeWorld(ops, { loadTarget: () => fakeTarget(ops, { badCheck: true }) }),
     ).then(
       () => assert.fail(),
       (thrown: unknown) => thrown,

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { RefusedError } from '../../../../../src/engine/errors.ts';
-import { dataDirectoryOf } from '../../../../../src/engine/workflows/recover/plan/data-directory.ts';
+import { findDataDirectory } from '../../../../../src/engine/workflows/recover/plan/data-directory.ts';
 import { writeBolt } from '../../../../helpers/bbolt-writer.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
@@ -24,35 +24,35 @@ describe('the data directory of a place', () => {
     else fs.writeFileSync(target, '');
   }
 
-  function found(place: string, store: 'etcd' | 'raft-boltdb' | 'raft-wal'): string {
+  async function found(place: string, store: 'etcd' | 'raft-boltdb' | 'raft-wal'): Promise<string> {
     return path.relative(
       work,
-      dataDirectoryOf({ store, path: place, label: 'x' }, { directory: path.join(work, place), isOriginal: true }),
+      await findDataDirectory({ store, path: place }, { directory: path.join(work, place), isOriginal: true }),
     );
   }
 
-  it('is what the program is started with, whichever part is named', () => {
+  it('is what the program is started with, whichever part is named', async () => {
     for (const name of ['consul/raft/raft.db', 'consul/node-id', 'consul/serf/local.snapshot']) file(name);
     for (const place of ['consul', 'consul/raft', 'consul/raft/raft.db'])
-      assert.equal(found(place, 'raft-boltdb'), 'consul', place);
+      assert.equal(await found(place, 'raft-boltdb'), 'consul', place);
     for (const name of ['nomad/server/raft/raft.db', 'nomad/server/node-id', 'nomad/client/state.json']) file(name);
     for (const place of ['nomad', 'nomad/server', 'nomad/server/raft'])
-      assert.equal(found(place, 'raft-boltdb'), 'nomad', place);
+      assert.equal(await found(place, 'raft-boltdb'), 'nomad', place);
   });
 
-  it('is never more than the raft directory of a program nobody knows', () => {
+  it('is never more than the raft directory of a program nobody knows', async () => {
     file('lib/raft/raft.db');
     file('lib/other/passwords');
     for (const place of ['lib/raft', 'lib/raft/raft.db', 'lib'])
-      assert.equal(found(place, 'raft-boltdb'), 'lib/raft', place);
+      assert.equal(await found(place, 'raft-boltdb'), 'lib/raft', place);
     file('app/raft-data/raft.db');
-    assert.equal(found('app/raft-data', 'raft-boltdb'), 'app/raft-data');
+    assert.equal(await found('app/raft-data', 'raft-boltdb'), 'app/raft-data');
     file('two/raft/raft-log.db');
     file('two/raft/raft-stable.db');
-    assert.equal(found('two/raft', 'raft-boltdb'), 'two/raft');
+    assert.equal(await found('two/raft', 'raft-boltdb'), 'two/raft');
   });
 
-  it('takes both parts of an etcd with a separate WAL, and refuses one of them', () => {
+  it('takes both parts of an etcd with a separate WAL, and refuses one of them', async () => {
     for (const name of [
       'n1/member/snap/db',
       'n1/member/wal/0000000000000000-0000000000000000.wal',
@@ -63,22 +63,23 @@ describe('the data directory of a place', () => {
       fs.mkdirSync(path.dirname(path.join(work, name)), { recursive: true });
       fs.writeFileSync(path.join(work, name), '');
     }
-    assert.deepEqual(
-      ['n1', 'n1/member', 's'].map((place) => found(place, 'etcd')),
-      ['n1', 'n1', 's'],
-    );
+    assert.deepEqual(await Promise.all(['n1', 'n1/member', 's'].map((place) => found(place, 'etcd'))), [
+      'n1',
+      'n1',
+      's',
+    ]);
     for (const place of ['s/data', 's/wal', 'half', 'n1/member/snap', 'n1/member/snap/db']) {
-      assert.throws(
-        () => found(place, 'etcd'),
+      await assert.rejects(
+        found(place, 'etcd'),
         (error) => error instanceof RefusedError && error.rule === 'no-data-directory',
         place,
       );
     }
   });
 
-  it('is the real one where a link leads to it', () => {
+  it('is the real one where a link leads to it', async () => {
     file('disk/raft.db');
     fs.symlinkSync(path.join(work, 'disk'), path.join(work, 'link'));
-    assert.equal(found('link', 'raft-boltdb'), 'disk');
+    assert.equal(await found('link', 'raft-boltdb'), 'disk');
   });
 });

@@ -28,7 +28,6 @@ export function dataDirectory(): string {
 
 /** A target that takes anything: it appends one entry, and keeps what it was told to decide. */
 export class FakeTarget implements RecoveryTarget {
-  readonly kinds = ['etcd-append'] as const;
   decision: Decision | null = null;
   change: Partial<TargetDraft> = {};
 

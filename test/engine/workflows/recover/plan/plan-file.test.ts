@@ -53,6 +53,16 @@ describe('plan files', () => {
     assert.deepEqual(await parsePlan(shuffled, 'p.json'), plan);
   });
 
+  it('are refused when they name a store or a target that this version does not have', async () => {
+    const { digest: _, ...body } = plan;
+    for (const field of ['store', 'target'])
+      await assert.rejects(parsePlan(planText(sealPlan({ ...body, [field]: 'dqlite' })), 'p.json'), {
+        name: 'CorruptDataError',
+        message: new RegExp(`names the ${field} "dqlite", which this version does not know`),
+        hint: new RegExp(`Known ${field}s: etcd`),
+      });
+  });
+
   it('are refused when they are no plan, with the byte where that is known', async () => {
     const corrupt = async (text: string, offset: number, words: RegExp): Promise<void> => {
       await assert.rejects(

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { REAL_FILES } from '../../../../../src/engine/system/file-ops.ts';
 import { withinScope } from '../../../../../src/engine/system/scope.ts';
 import { listFiles } from '../../../../../src/engine/system/tree.ts';
-import { memberOps, memberScope } from '../../../../../src/engine/workflows/recover/plan/scope.ts';
+import { memberOps, memberScope } from '../../../../../src/engine/workflows/recover/plan/data-directory.ts';
 import { removeDisks, writeDisk } from '../made-disks.ts';
 
 const DISK = { runs: [[2, 1, 9]] as [number, number, number][], currentTerm: 2 };
@@ -12,19 +12,19 @@ const DISK = { runs: [[2, 1, 9]] as [number, number, number][], currentTerm: 2 }
 describe('what of a data directory is the member', () => {
   afterEach(removeDisks);
 
-  it('leaves out what the program keeps beside it, links and all', () => {
+  it('leaves out what the program keeps beside it, links and all', async () => {
     const directory = writeDisk('node-1', { ...DISK, consul: { nodeId: 'node-1' } });
     fs.mkdirSync(path.join(directory, 'services'));
     fs.symlinkSync('/etc/hostname', path.join(directory, 'services', 'link'));
     assert.throws(() => listFiles(directory), /symlink/);
-    const scope = memberScope(directory) ?? [];
+    const scope = (await memberScope(directory, 'raft-boltdb')) ?? [];
     assert.deepEqual(scope, ['raft', 'node-id']);
     const found = listFiles(directory, memberOps({ scope }, directory)).map((listFile) => listFile.path);
     assert.deepEqual(found, ['node-id', 'raft/raft.db']);
   });
 
-  it('is all of it where the directory is the member alone', () => {
-    assert.equal(memberScope(writeDisk('node-1', DISK)), null);
+  it('is all of it where the directory is the member alone', async () => {
+    assert.equal(await memberScope(writeDisk('node-1', DISK), 'raft-boltdb'), null);
   });
 
   it('leaves out what the file system keeps at its root', () => {

@@ -1,0 +1,97 @@
+import type { Finding } from '../model/finding.ts';
+import type { HostAdvice } from '../model/old-members.ts';
+import type { RecoveryPlan } from '../model/plan.ts';
+import type { SnapshotFileReport } from '../model/snapshot-file.ts';
+import type { RecoveryTarget } from './recovery-target.ts';
+import type { Recipe, RestoreRequest } from './restore-recipe.ts';
+
+/** Everything that `recover` and `snapshot restore` need to know about a store. */
+export interface StoreRecovery {
+  /** The ways to recover a member. A plan uses the first one that serves its source. */
+  readonly targets: readonly TargetDescription[];
+  /** The server refuses to start if the tool's fence file is in its data directory. If not, a fence moves the data. */
+  readonly honorsFenceFile: boolean;
+  /** A member report names the program that runs on the store, and plans record that name as their `product`. */
+  readonly reportsProgram: boolean;
+  /**
+   * Finds the directory that the server is started with. `place` is that directory or a part of it, such as `raft/`.
+   * Returns null if only a part of the member's data is there.
+   */
+  findDataRoot(place: string): Promise<string | null>;
+  /** The member's files and directories, if the program keeps other things in `dataDir` too; otherwise null. */
+  findScope(dataDir: string): Promise<string[] | null>;
+  /**
+   * Called before a fence moves data whose member id could not be read.
+   * @throws {RefusedError} If the server could still start as the old member afterwards.
+   */
+  checkFence(dataDir: string): Promise<void>;
+  /**
+   * Decides how a snapshot becomes a data directory. Returns null for a snapshot that this store cannot restore.
+   * @param from Where the snapshot can be read. Messages name `request.file`, which may be packed.
+   */
+  restoreRecipe(snapshot: SnapshotFileReport, request: RestoreRequest, from: string): Promise<Recipe | null>;
+}
+
+/** The properties of a recovery target that a plan is checked and shown by, without loading the target. */
+export interface TargetTraits {
+  /** All voters stay and only their addresses change. If not, the source becomes a cluster of one. */
+  readonly keepsVoters: boolean;
+  /** It can keep more than the readable log holds: a state that is ahead of the log, or intact entries after damage. */
+  readonly canKeepBeyondLog: boolean;
+  /** It can give up the log and keep only the newest snapshot. A program's own recovery reads all of the log. */
+  readonly canCutAtSnapshot: boolean;
+  /** It writes a new log, which does not begin at the same index as the old one. */
+  readonly startsNewLog: boolean;
+  /** The result may end at a lower index than the last entry that the plan keeps. */
+  readonly mayLowerLastIndex: boolean;
+  /** The server completes the recovery when it starts, so the built directory ends with the last entry that is kept. */
+  readonly isFinishedByServer: boolean;
+}
+
+/** One way to recover a member. */
+export interface TargetDescription extends TargetTraits {
+  /** The `target` of a plan. It is unique among all stores, and must not change once it is released. */
+  readonly kind: string;
+  load(): Promise<RecoveryTarget>;
+}
+
+/** The traits of the simplest target, which makes a cluster of one by appending to the log. */
+export const APPENDS_TO_LOG: TargetTraits = {
+  keepsVoters: false,
+  canKeepBeyondLog: false,
+  canCutAtSnapshot: false,
+  startsNewLog: false,
+  mayLowerLastIndex: false,
+  isFinishedByServer: false,
+};
+
+/** Where the recovered member serves clients. */
+export interface RecoveredEndpoint {
+  readonly address: string;
+  /** It comes from a default. It may be shown to the operator, but a runbook must not connect to it. */
+  readonly isGuess: boolean;
+  readonly needsCertificates: boolean;
+}
+
+/** The product's part of the advice that follows a recovery: how to start the result, reach it and grow it again. */
+export interface ProductRecovery {
+  readonly hostAdvice: HostAdvice;
+  /** The flag or setting that names the data directory; null if there is no short way to say it. */
+  readonly dataDirSetting: string | null;
+  /** The default address of the server's HTTP API on its own host; null if the product has no such API. */
+  readonly localApi: string | null;
+  /** An endpoint to show in a hint. */
+  readonly exampleEndpoint: string;
+  /** The flags that start a server on a result built in `directory`, if `dataDirSetting` is not enough; else null. */
+  startFlags(plan: RecoveryPlan, directory: string): string[] | null;
+  /** Warnings about the result of a plan that only this product needs. */
+  planFindings(plan: RecoveryPlan): Finding[];
+  /** @param dataDir Where the result is stored, if that is known. */
+  findEndpoint(plan: RecoveryPlan, dataDir: string | null): Promise<RecoveredEndpoint | null>;
+  /** The client addresses of the members by id, as far as a data directory records them. */
+  readClientAddresses(dataDir: string): Promise<ReadonlyMap<string, readonly string[]>>;
+}
+
+/** Shell commands that present a data directory and a separate WAL directory as one directory. */
+export const MOUNT_BOTH =
+  'mkdir -p both/data both/wal && mount --bind <data directory> both/data && mount --bind <WAL directory> both/wal';

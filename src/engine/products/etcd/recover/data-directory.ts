@@ -1,0 +1,62 @@
+import path from 'node:path';
+import { MOUNT_BOTH, type RecoveredEndpoint } from '../../../disk/recovery-description.ts';
+import { InspectorError, RefusedError } from '../../../errors.ts';
+import type { RecoveryPlan } from '../../../model/plan.ts';
+import { isDirectory } from '../../../system/file-source.ts';
+import { findDataDir } from '../disk/data-dir.ts';
+import { followMembership } from '../disk/membership.ts';
+import { readParts } from '../disk/reader.ts';
+import { membershipSources } from '../disk/store-rules.ts';
+
+/** The port on which etcd serves clients by default. */
+export const CLIENT_PORT = 2379;
+
+/** For a server with a separate WAL directory, this is the directory that holds both the WAL and the data. */
+export function findDataRoot(place: string): string | null {
+  const found = findDataDir(place);
+  if (found === null || found.shape !== 'member' || found.segments.length === 0) return null;
+  return path.basename(path.resolve(place)) === 'member' ? path.dirname(path.resolve(place)) : found.root;
+}
+
+/**
+ * etcd decides by its WAL alone whether it is a member already, so a fence that leaves the WAL behind does not hold.
+ * @throws {RefusedError} `no-data-directory` for the data of an etcd member that has no WAL directory in it.
+ */
+export function refuseFenceWithoutLog(dataDir: string): void {
+  const found = findDataDir(dataDir);
+  if (found?.snapDir == null || found.segments.length > 0) return;
+  if (isDirectory(path.join(found.snapDir, '..', 'wal'))) return;
+  throw new RefusedError(
+    'no-data-directory',
+    `${dataDir} has no write-ahead log: with a separate --wal-dir, etcd would still start as the old member`,
+    'If the log is lost, move the data away by hand. Otherwise fence one directory that has both parts:\n' + MOUNT_BOTH,
+  );
+}
+
+/**
+ * Reads the members' client addresses from the log and snapshot, and from the database, which lists them since etcd
+ * 3.6. The result is empty if the directory cannot be read.
+ */
+export function readClientAddresses(dataDir: string): ReadonlyMap<string, readonly string[]> {
+  try {
+    const parts = readParts(dataDir, { depth: 'log' });
+    const { members } = followMembership(membershipSources(parts)).membership;
+    const listed = [...(parts.backend.db?.members ?? []), ...members.values()];
+    return new Map(
+      listed.filter(({ clientUrls }) => clientUrls.length > 0).map(({ id, clientUrls }) => [id, clientUrls]),
+    );
+  } catch (error) {
+    if (!(error instanceof InspectorError) && (error as NodeJS.ErrnoException).code === undefined) throw error;
+    return new Map();
+  }
+}
+
+/** The client URL that the recovered member advertises, or else the host of its peer URL with the default port. */
+export function findEndpoint({ cluster, outcome }: RecoveryPlan, dataDir: string | null): RecoveredEndpoint | null {
+  const known = dataDir === null ? undefined : readClientAddresses(dataDir).get(outcome.memberId ?? '');
+  const own = known?.find((url) => /^https?:\/\/[^\s/@]+$/.test(url) && !/\/\/(?:0\.0\.0\.0|\[::\]):/.test(url));
+  if (own !== undefined) return { address: own, isGuess: false, needsCertificates: false };
+  const peer = cluster.members.find((member) => member.id === outcome.memberId)?.addresses[0];
+  const host = /^(https?:\/\/(?:\[[0-9A-Fa-f:.%]+\]|[^\s:/@[\]]+)):\d+\/?$/.exec(peer ?? '')?.[1];
+  return host === undefined ? null : { address: `${host}:${CLIENT_PORT}`, isGuess: true, needsCertificates: false };
+}

@@ -1,0 +1,88 @@
+import path from 'node:path';
+import {
+  APPENDS_TO_LOG,
+  type ProductRecovery,
+  type StoreRecovery,
+  type TargetDescription,
+} from '../../disk/recovery-description.ts';
+import { client } from './client.ts';
+import type { HashicorpKind } from './live/products.ts';
+import { hostAdviceFor } from './recover/host-advice.ts';
+
+const TARGETS: readonly TargetDescription[] = [
+  {
+    // Writes the recovery file that the server reads when it starts.
+    kind: 'peers-json',
+    ...APPENDS_TO_LOG,
+    isFinishedByServer: true,
+    load: async () => (await import('./recover/peers-json.ts')).peersJsonTarget,
+  },
+  {
+    // Replaces the log by a snapshot with the new configuration.
+    kind: 'raft-snapshot',
+    ...APPENDS_TO_LOG,
+    startsNewLog: true,
+    mayLowerLastIndex: true,
+    load: async () => (await import('./recover/raft-snapshot.ts')).raftSnapshotTarget,
+  },
+  {
+    // Appends a configuration entry, for programs that do not read peers.json.
+    kind: 'raft-append',
+    ...APPENDS_TO_LOG,
+    canCutAtSnapshot: true,
+    load: async () => (await import('./recover/raft-append.ts')).raftAppendTarget,
+  },
+  {
+    // Changes the addresses of all voters. The other targets hand over to it when new addresses are given.
+    kind: 'raft-addresses',
+    ...APPENDS_TO_LOG,
+    keepsVoters: true,
+    load: async () => (await import('./recover/raft-addresses.ts')).raftAddressesTarget,
+  },
+];
+
+export const storeRecovery: StoreRecovery = {
+  targets: TARGETS,
+  honorsFenceFile: false,
+  reportsProgram: true,
+  findDataRoot,
+  findScope,
+  checkFence: () => Promise.resolve(),
+  async restoreRecipe(snapshot, request, from) {
+    if (snapshot.format !== 'consul-archive' && snapshot.format !== 'file-snapshot') return null;
+    return (await import('./recover/restore-consul.ts')).consulRecipe(snapshot, request, from);
+  },
+};
+
+async function findDataRoot(place: string): Promise<string | null> {
+  const layout = (await import('./disk/layout.ts')).findLayout(place);
+  // Snapshots that are stored beside the directory cannot be swapped together with it.
+  if (layout === null || layout.snapshots.directory.startsWith('..')) return null;
+  // With an unknown program, only the raft directory is certain to belong to the member.
+  return layout.program === 'hashicorp/raft' && layout.log.startsWith('raft/')
+    ? path.join(layout.root, 'raft')
+    : layout.root;
+}
+
+/** A Nomad agent also keeps its jobs' files in the data directory, and a Consul agent its services. */
+async function findScope(dataDir: string): Promise<string[] | null> {
+  const layout = (await import('./disk/layout.ts')).findLayout(dataDir);
+  if (layout === null || (layout.program !== 'consul' && layout.program !== 'nomad')) return null;
+  const raft = path.posix.dirname(layout.log);
+  if (raft === '.') return null;
+  return [raft.replace(/\/wal$/, ''), ...(layout.nodeId === null ? [] : [layout.nodeId])];
+}
+
+export function productRecovery(product: HashicorpKind): ProductRecovery {
+  const address = client[product].localEndpoint;
+  return {
+    hostAdvice: hostAdviceFor(product),
+    dataDirSetting: product === 'vault' ? null : '-data-dir',
+    localApi: address,
+    exampleEndpoint: address ?? '<host:port>',
+    startFlags: () => null,
+    planFindings: () => [],
+    findEndpoint: () => Promise.resolve(address === null ? null : { address, isGuess: true, needsCertificates: false }),
+    readClientAddresses: () => Promise.resolve(new Map()),
+  };
+}
