@@ -1,15 +1,15 @@
-import { type DoctorCheck, standingOf, stateOf } from '../engine/workflows/doctor/check.ts';
+import { type DoctorCheck, checkStatus, overallState } from '../engine/workflows/doctor/check.ts';
 import { EXIT, type ExitCode } from '../engine/errors.ts';
 import { finding, type Finding } from '../engine/model/finding.ts';
 
 export function checkExits(checks: readonly DoctorCheck[]): ExitCode[] {
-  return stateOf(checks) === 'unverified' ? [EXIT.unverifiable] : [];
+  return overallState(checks) === 'unverified' ? [EXIT.unverifiable] : [];
 }
 
 /** What failed as errors and what deserves a look as warnings, under the ids of the checks. */
 export function checkFindings(checks: readonly DoctorCheck[]): Finding[] {
   return checks
-    .filter((check) => check.isUnread === true || ['wrong', 'warning'].includes(standingOf(check)))
+    .filter((check) => check.isUnread === true || ['wrong', 'warning'].includes(checkStatus(check)))
     .map(({ name, ok, detail, fix = '' }) =>
       finding(`doctor-${name}`, ok === false ? 'error' : 'warn', `${name}: ${detail}`, { fix }),
     );

@@ -1,6 +1,6 @@
 import path from 'node:path';
 import { isLoopback, hostOf } from '../engine/workflows/doctor/cluster/host-commands.ts';
-import { isAmong } from '../engine/workflows/doctor/cluster/standing.ts';
+import { isAmong } from '../engine/workflows/doctor/cluster/checks.ts';
 import type { ClusterKind } from '../engine/live/cluster.ts';
 import type { LiveMember, MemberList } from '../engine/live/member-list.ts';
 import { productNamed } from '../engine/products/index.ts';

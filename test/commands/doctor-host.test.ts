@@ -44,7 +44,7 @@ describe('doctor host', function () {
     assert.equal(status, 3);
     assert.match(detail('disk-space'), /^0 B of 66 KB free/);
     assert.equal(detail('fsync'), 'not known: the disk is full');
-    assert.match(detail('file-system'), /^tmpfs: it is in memory/);
+    assert.match(detail('file-system'), /^tmpfs: the data is in memory/);
   });
 
   it('flags that make no sense are wrong usage', () => {

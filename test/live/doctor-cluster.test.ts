@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import type { DoctorReport } from '../../src/engine/workflows/doctor/cluster/report.ts';
+import type { DoctorReport } from '../../src/engine/workflows/doctor/cluster/examine.ts';
 import type { JoinReport } from '../../src/engine/workflows/doctor/join/examine-join.ts';
 import { startEtcd } from '../../src/engine/products/etcd/server.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';

@@ -1,7 +1,7 @@
-import { byWeight, type DoctorCheck, standingOf } from '../../engine/workflows/doctor/check.ts';
+import { worstFirst, type DoctorCheck, checkStatus } from '../../engine/workflows/doctor/check.ts';
 import type { JoinReport } from '../../engine/workflows/doctor/join/examine-join.ts';
 import type { HostReport } from '../../engine/workflows/doctor/host/examine-host.ts';
-import type { DoctorReport } from '../../engine/workflows/doctor/cluster/report.ts';
+import type { DoctorReport } from '../../engine/workflows/doctor/cluster/examine.ts';
 import { counted } from '../../engine/report/words.ts';
 import { capitals, hang, head, steps } from './screen.ts';
 import type { Lines, Style } from './style.ts';
@@ -12,7 +12,7 @@ export function* doctorLines(report: DoctorReport, style: Style): Lines {
   yield* head(style, capitals(report.state), verdict(report.checks), `${report.kind}  cluster ${report.clusterId}`);
   // Without a leader the checks are questions in their order: the first that fails is the one to settle.
   const hasLeader = report.checks.find(({ name }) => name === 'leader')?.ok !== false;
-  yield* checkRows(hasLeader ? byWeight(report.checks) : report.checks, style);
+  yield* checkRows(hasLeader ? worstFirst(report.checks) : report.checks, style);
   if (report.steps.length > 0)
     yield* steps(
       style,
@@ -24,18 +24,18 @@ export function* doctorLines(report: DoctorReport, style: Style): Lines {
 export function* hostLines({ state, kind, dataDir, pid, checks }: HostReport, style: Style): Lines {
   const member = dataDir === null ? 'this host' : `${kind ?? 'member'}  ${dataDir}`;
   yield* head(style, capitals(state), verdict(checks), `${member}${pid === null ? '' : `  pid ${pid}`}`);
-  yield* checkRows(byWeight(checks), style);
+  yield* checkRows(worstFirst(checks), style);
 }
 
 /** The screen of `doctor join`. */
 export function* joinLines({ state, kind, clusterId, name, address, checks }: JoinReport, style: Style): Lines {
   yield* head(style, capitals(state), `${name} at ${address}`, `${kind}  cluster ${clusterId}`);
-  yield* checkRows(byWeight(checks), style);
+  yield* checkRows(worstFirst(checks), style);
 }
 
 function verdict(checks: readonly DoctorCheck[]): string {
-  const count = (standing: ReturnType<typeof standingOf>): number =>
-    checks.filter((check) => standingOf(check) === standing).length;
+  const count = (standing: ReturnType<typeof checkStatus>): number =>
+    checks.filter((check) => checkStatus(check) === standing).length;
   const wrong = count('wrong');
   const unread = checks.filter(({ isUnread }) => isUnread === true).length;
   const unknown = checks.filter(
@@ -66,7 +66,7 @@ export function* checkRows(checks: readonly DoctorCheck[], style: Style): Lines 
   const width = Math.max(0, ...checks.map(({ name }) => name.length));
   for (const check of checks) {
     const { name, detail, fix, fixCommand } = check;
-    const mark = MARKS[standingOf(check)](style);
+    const mark = MARKS[checkStatus(check)](style);
     yield* hang(style, `  ${padTo(mark, 4)}  ${padTo(name, width)}  `, detail);
     if (fix !== undefined)
       yield* hang(style, ' '.repeat(width + 10), fixCommand === undefined ? style.dim(fix) : style.command(fix));

@@ -8,9 +8,14 @@ import { liveFlags, type OpenedCluster } from '../../cli/live-flags.ts';
 import { toolCommand } from '../../cli/quote.ts';
 import { doctorLines } from '../../cli/render/doctor.ts';
 import type { Lines, Style } from '../../cli/render/style.ts';
-import { applyCures, cureWords } from '../../engine/workflows/doctor/cluster/cure.ts';
-import { examine, type Examination } from '../../engine/workflows/doctor/cluster/examine.ts';
-import { type DoctorReport, reportOf } from '../../engine/workflows/doctor/cluster/report.ts';
+import {
+  applyCures,
+  describeCure,
+  examine,
+  type Examination,
+  type DoctorReport,
+  buildReport,
+} from '../../engine/workflows/doctor/cluster/examine.ts';
 import type { ClusterKind } from '../../engine/live/cluster.ts';
 import { labNeeds, nextOnHosts } from '../../engine/workflows/doctor/cluster/next-steps.ts';
 
@@ -51,21 +56,21 @@ and the leader last, and the alarm is ended. An alarm about corrupt data is neve
       const found = await look();
       const again = toolCommand('doctor', ...words, '--execute');
       const { clusterId } = found.list;
-      const preview = (style: Style): Lines => doctorLines(reportOf(cluster.kind, found, false), style);
+      const preview = (style: Style): Lines => doctorLines(buildReport(cluster.kind, found, false), style);
       const request = { execute: flags.execute, confirm: flags.confirm, clusterId, isLab, severe: null, preview };
       if ((await consentTo(request)) === 'preview' || found.cures.length === 0)
         return answerOf(
-          reportOf(cluster.kind, found, false),
+          buildReport(cluster.kind, found, false),
           found.cures.length === 0 ? nextCommands(found, cluster.kind, flags.lab) : [again],
         );
       this.changing(again);
       await applyCures(cluster, found.cures, {
         timeoutMs: flags['step-timeout'] ?? STEP_MS,
         pause: REAL_TIME.pause,
-        begun: (cure) => this.progress(0, 0, cureWords(cure)),
+        begun: (cure) => this.progress(0, 0, describeCure(cure)),
       });
       const after = await look();
-      return answerOf(reportOf(cluster.kind, { ...after, cures: found.cures }, true), []);
+      return answerOf(buildReport(cluster.kind, { ...after, cures: found.cures }, true), []);
     };
     return withCluster(flags, work, { looks: flags.execute !== true });
   }
@@ -73,8 +78,8 @@ and the leader last, and the alarm is ended. An alarm about corrupt data is neve
 
 function nextCommands({ list }: Examination, kind: ClusterKind, lab: string | undefined): string[] {
   if (lab === undefined) return nextOnHosts(list, kind);
-  const { start, isToHeal } = labNeeds(list);
-  const heal = isToHeal ? [toolCommand('lab heal', '--dir', lab)] : [];
+  const { start, needsHealing } = labNeeds(list);
+  const heal = needsHealing ? [toolCommand('lab heal', '--dir', lab)] : [];
   return [...start.map((id) => toolCommand('lab start', id, '--dir', lab)), ...heal];
 }
 

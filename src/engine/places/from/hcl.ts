@@ -1,7 +1,7 @@
 const MAX_DEPTH = 64;
 const MAX_LABELS = 4;
 
-/** A value of HCL that is looked at here: texts, numbers and truth values as text, blocks and objects as records. */
+/** An HCL value. Strings, numbers and booleans are all strings here; blocks and objects are records. */
 export type HclValue = string | HclValue[] | HclRecord;
 export interface HclRecord {
   [key: string]: HclValue;
@@ -13,13 +13,13 @@ const TOKEN =
 type Token = { readonly kind: 'text' | 'word' | 'mark'; readonly value: string };
 
 /**
- * Configuration of Consul, Nomad and Vault: `key = value`, `block "label" { ... }`, comments in three forms,
- * here-documents. Blocks become records below their names and labels; a later value wins. Never throws: what is not
- * understood is passed over up to the next name.
+ * Parses HCL: `key = value`, `block "label" { ... }`, the three forms of comment, and here-documents. A block becomes a
+ * record below its name and labels, and a later value wins. The parser never throws. It skips whatever it does not
+ * understand, up to the next name.
  * @see https://github.com/hashicorp/hcl/tree/hcl1, README.md, Syntax
  */
 export function parseHcl(text: string): HclRecord {
-  const tokens = tokensOf(text);
+  const tokens = tokenize(text);
   let at = 0;
   const isMark = (value: string): boolean => tokens[at]?.kind === 'mark' && tokens[at]?.value === value;
 
@@ -59,11 +59,10 @@ export function parseHcl(text: string): HclRecord {
     return list;
   };
 
-  const whole = body(0);
-  return whole;
+  return body(0);
 }
 
-/** Blocks of one name are one record: `storage "raft" {}` and `storage "raft" { path = ... }`. */
+/** Merges blocks of the same name, such as `storage "raft" {}` and `storage "raft" { path = ... }`. */
 function put(record: HclRecord, names: readonly string[], value: HclValue): void {
   const [name = '', ...rest] = names;
   const before = record[name];
@@ -77,20 +76,20 @@ function put(record: HclRecord, names: readonly string[], value: HclValue): void
   put(inner, rest, value);
 }
 
-function tokensOf(text: string): Token[] {
+function tokenize(text: string): Token[] {
   const tokens: Token[] = [];
   TOKEN.lastIndex = 0;
   while (TOKEN.lastIndex < text.length) {
     const start = TOKEN.lastIndex;
     const match = TOKEN.exec(text);
     if (match === null) {
-      // A quote that nothing closes. The rest of its line is skipped, or each later quote in it would scan it again.
+      // An unclosed quote. Skip the rest of the line, or every later quote in it would scan the line again.
       const lineEnd = text.indexOf('\n', start);
       TOKEN.lastIndex = lineEnd < 0 ? text.length : lineEnd + 1;
       continue;
     }
     const [, document, quoted, mark, word] = match;
-    if (document !== undefined) tokens.push({ kind: 'text', value: documentAt(text, document) });
+    if (document !== undefined) tokens.push({ kind: 'text', value: readHereDocument(text, document) });
     else if (quoted !== undefined) tokens.push({ kind: 'text', value: unescape(quoted) });
     else if (mark !== undefined) tokens.push({ kind: 'mark', value: mark });
     else if (word !== undefined) tokens.push({ kind: 'word', value: word });
@@ -98,8 +97,8 @@ function tokensOf(text: string): Token[] {
   return tokens;
 }
 
-/** A here-document, from after its first line to the line that holds its name alone; without one it takes the rest. */
-function documentAt(text: string, name: string): string {
+/** Reads a here-document up to the line that holds only its name, or else to the end of the text. */
+function readHereDocument(text: string, name: string): string {
   const start = TOKEN.lastIndex;
   const end = new RegExp(`^[ \\t]*${name}[ \\t]*\\r?$`, 'gm');
   end.lastIndex = start;

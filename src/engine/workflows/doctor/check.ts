@@ -1,15 +1,15 @@
 import type { CheckLine } from '../../model/check-line.ts';
 
 /**
- * One check of `doctor`; `name` is its id, which scripts rely on. `ok` null with a `fix` is a warning; without one it
- * could not be known, or there is nothing to judge.
+ * One check of `doctor`. Scripts rely on its `name`. If `ok` is null, the check is a warning when it has a `fix`.
+ * Without one, the answer is unknown or there is nothing to judge.
  */
 export interface DoctorCheck extends CheckLine {
-  /** What helps: a sentence, or a command to type. */
+  /** Advice, as a sentence or as a command. */
   readonly fix?: string;
-  /** Set where `fix` is a command: one of this tool, which takes the connection flags, or any other. */
+  /** Set if `fix` is a command. A command of this tool also needs the connection flags. */
   readonly fixCommand?: FixCommand['program'];
-  /** Set where the check could not find its answer, as opposed to having nothing to judge. */
+  /** Set if the check could not find its answer, as opposed to having nothing to judge. */
   readonly isUnknown?: true;
 }
 
@@ -47,26 +47,24 @@ export function notKnown(name: string, why: string): DoctorCheck {
   return { name, ok: null, detail: `not known: ${why}`, isUnknown: true };
 }
 
-/** A check that is required and could not be made: the answer is then neither well nor ill. */
+/** A required check that could not be made, so that the overall state is `unverified`. */
 export function unread(name: string, why: string): DoctorCheck {
   return { ...notKnown(name, why), isUnread: true };
 }
 
-/** What a list of checks amounts to. */
-export function stateOf(checks: readonly DoctorCheck[]): 'well' | 'ill' | 'unverified' {
+export function overallState(checks: readonly DoctorCheck[]): 'well' | 'ill' | 'unverified' {
   if (checks.some(({ ok }) => ok === false)) return 'ill';
   return checks.some(({ isUnread }) => isUnread === true) ? 'unverified' : 'well';
 }
 
-/** How a check counts: `warning` where nothing failed and something should be done, `unknown` where `ok` is null. */
-export function standingOf({ ok, fix }: DoctorCheck): 'wrong' | 'warning' | 'unknown' | 'good' {
+export function checkStatus({ ok, fix }: DoctorCheck): 'wrong' | 'warning' | 'unknown' | 'good' {
   if (ok !== null) return ok ? 'good' : 'wrong';
   return fix === undefined ? 'unknown' : 'warning';
 }
 
 const ORDER = ['wrong', 'warning', 'unknown', 'good'] as const;
 
-/** The worst first, else in their order. */
-export function byWeight(checks: readonly DoctorCheck[]): DoctorCheck[] {
-  return ORDER.flatMap((standing) => checks.filter((check) => standingOf(check) === standing));
+/** Sorts the checks from the worst to the best, and otherwise keeps their order. */
+export function worstFirst(checks: readonly DoctorCheck[]): DoctorCheck[] {
+  return ORDER.flatMap((status) => checks.filter((check) => checkStatus(check) === status));
 }

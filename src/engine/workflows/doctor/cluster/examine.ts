@@ -1,28 +1,34 @@
-import { InspectorError, RefusedError, UnreachableError } from '../../../errors.ts';
+import { InspectorError, RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
 import type { LiveCluster, MemberSpace } from '../../../live/cluster.ts';
 import type { PemTexts } from '../../../live/connection.ts';
-import { type MemberList, nameOf } from '../../../live/member-list.ts';
+import { type MemberList, nameOf, memberOf } from '../../../live/member-list.ts';
 import { MixedClustersError } from '../../../live/mixed-clusters.ts';
-import type { DoctorCheck } from '../check.ts';
-import { conditionChecks } from './conditions.ts';
-import { hostCommands } from './host-commands.ts';
-import { leaderlessChecks } from './leaderless.ts';
-import { progressChecks } from './progress.ts';
-import { shownCertificates } from './server-certificates.ts';
-import { type Vitals, vitalsAt } from './vitals.ts';
+import { productNamed } from '../../../products/index.ts';
+import { REAL_CLOCK, waitUntil } from '../../../system/wait.ts';
+import { type DoctorCheck, overallState } from '../check.ts';
 import {
+  conditionChecks,
+  leaderlessChecks,
+  progressChecks,
   addressCheck,
   endpointCheck,
   settingsCheck,
   spaceCheck,
-  standing,
+  basicChecks,
   stateCheck,
   versionCheck,
-} from './standing.ts';
-import { clustersIn, describeClusters } from './several-clusters.ts';
-import { hearEach, type Only } from './voices.ts';
+} from './checks.ts';
+import { hostCommands } from './host-commands.ts';
+import {
+  shownCertificates,
+  readVitals,
+  groupReplies,
+  describeClusters,
+  askEachEndpoint,
+  type OpenEndpoints,
+} from './probes.ts';
 
-/** One thing that would help, in the order in which it is done. */
+/** One step of `doctor --execute`. */
 export type Cure =
   | { readonly kind: 'compact' }
   | { readonly kind: 'defragment'; readonly member: string; readonly name: string }
@@ -37,7 +43,7 @@ export interface Examination {
 /** How the operator reaches the cluster. */
 export interface ClusterAccess {
   readonly endpoints: readonly string[];
-  readonly only: Only;
+  readonly only: OpenEndpoints;
   readonly tls: PemTexts | null;
 }
 
@@ -48,16 +54,18 @@ export interface ExamineOptions {
 }
 
 const MIB = 1024 * 1024;
-/** A file that is mostly empty is worth the pause that making it anew takes. */
-const WORTH_BYTES = 64 * MIB;
-/** Between the two looks: long enough for a write, or for an election that is not won. */
+/** Above this size, a mostly empty database is worth the pause that defragmenting it causes. */
+const MIN_DEFRAGMENT_BYTES = 64 * MIB;
+/** The pause between the two samples is long enough for a write, or for a failed election. */
 const WRITE_MS = 1000;
 const ELECTION_MS = 3000;
+const PROBE_MS = 2000;
 
 /**
- * Looks twice at a running cluster: who is there, whether it makes progress, whether states agree, and whether there is
- * room.
- * @throws {UnreachableError} When no endpoint answers. @throws {RefusedError} `mixed-clusters`.
+ * Samples a running cluster twice, and checks its members, its progress, whether their states agree, and its free
+ * space.
+ * @throws {UnreachableError} When no endpoint answers.
+ * @throws {RefusedError} `mixed-clusters`.
  */
 export async function examine(
   cluster: LiveCluster,
@@ -65,73 +73,72 @@ export async function examine(
   options: ExamineOptions,
 ): Promise<Examination> {
   const { timeoutMs } = options;
-  const first = await cluster.memberList({ timeoutMs }).catch((error: unknown) => explain(error, access, timeoutMs));
-  const answering = await thoseThatAnswer(cluster, first, access);
-  return examineAgain(answering, first, access, options).finally(() => answering !== cluster && answering.close());
+  const first = await cluster
+    .memberList({ timeoutMs })
+    .catch((error: unknown) => explainFailure(error, access, timeoutMs));
+  const answering = await withoutDownMembers(cluster, first, access);
+  return takeSecondSample(answering, first, access, options).finally(() => answering !== cluster && answering.close());
 }
 
-/** A member that hangs would be waited for at each of the questions that follow. */
-async function thoseThatAnswer(cluster: LiveCluster, { members }: MemberList, access: ClusterAccess) {
+/** Leaves out the members that are down, since every later request would wait for one that hangs. */
+async function withoutDownMembers(cluster: LiveCluster, { members }: MemberList, access: ClusterAccess) {
   const urls = members.flatMap(({ healthy, clientUrls = [] }) => (healthy ? clientUrls : []));
-  const isSlow = cluster.kind === 'etcd' && urls.length > 0 && members.some(({ healthy }) => !healthy);
+  const { waitsForEveryEndpoint } = productNamed(cluster.kind).health;
+  const isSlow = waitsForEveryEndpoint && urls.length > 0 && members.some(({ healthy }) => !healthy);
   return isSlow ? access.only(urls) : cluster;
 }
 
-async function examineAgain(
+async function takeSecondSample(
   cluster: LiveCluster,
   first: MemberList,
   access: ClusterAccess,
   { timeoutMs, nowMs, pause }: ExamineOptions,
 ): Promise<Examination> {
+  const { health } = productNamed(cluster.kind);
+  const probeMs = Math.min(timeoutMs, PROBE_MS);
   const startedAt = nowMs();
-  const [hashes, space, voices, majorityAnswers, vitals, certificates] = await Promise.all([
-    first.leader === null ? null : known(cluster.stateHashes?.(null, { timeoutMs })),
-    known(cluster.maintenance?.().space({ timeoutMs })),
-    voicesOf(access, Math.min(timeoutMs, LOOK_MS)),
+  const [hashes, space, replies, majorityAnswers, vitals, certificates] = await Promise.all([
+    first.leader === null ? null : answerOrError(cluster.stateHashes?.(null, { timeoutMs })),
+    answerOrError(cluster.maintenance?.().space({ timeoutMs })),
+    access.endpoints.length < 2 ? [] : askEachEndpoint(access.endpoints, access.only, probeMs),
     first.leader === null ? null : answersReads(cluster, timeoutMs),
-    cluster.kind === 'etcd' ? vitalsOf(first, access, timeoutMs) : [],
-    shownCertificates(access.endpoints, access.tls, Math.min(timeoutMs, LOOK_MS)),
+    health.parseVitals === null ? [] : readVitals(first, health.parseVitals, access.tls, probeMs),
+    shownCertificates(access.endpoints, access.tls, probeMs),
     pause(first.leader === null ? ELECTION_MS : WRITE_MS),
   ]);
-  const groups = clustersIn(voices);
+  const groups = groupReplies(replies);
   if (groups.length > 1) throw await describeClusters(groups, access.only, timeoutMs);
   const last = await cluster.memberList({ timeoutMs });
   const betweenMs = nowMs() - startedAt;
-  const facts = { first, last, betweenMs, voices, majorityAnswers, vitals, certificates, nowMs: Date.now() };
-  const [leader, members, margin, alarms] = standing(last, voices);
-  const rest = [...endpointCheck(last, voices), addressCheck(last), ...settingsCheck(last)];
-  const room = [...stateCheck(last, hashes), ...spaceCheck(space)];
+  const facts = { first, last, betweenMs, replies, majorityAnswers, vitals, certificates, nowMs: Date.now() };
+  const [leader, members, margin, alarms] = basicChecks(last, replies);
+  const rest = [...endpointCheck(last, replies), addressCheck(last), ...settingsCheck(last)];
+  const room = [...stateCheck(last, hashes, health.privilegedUser), ...spaceCheck(space)];
   return {
     list: last,
     checks:
       last.leader === null
-        ? // As they are asked at night: each is worth asking only when those before it are answered.
+        ? // This is the order in which to fix them: each check matters only once those before it pass.
           [leader, members, ...leaderlessChecks(facts, cluster.kind), ...rest, ...conditionChecks(facts), alarms]
             .concat(room, versionCheck(last), margin)
             .flatMap((check) => check ?? [])
         : [leader, members, margin, ...progressChecks(facts), alarms, versionCheck(last)]
             .concat(rest, room, conditionChecks(facts))
             .flatMap((check) => check ?? []),
-    cures: curesFor(last, space instanceof InspectorError ? null : space),
+    cures: planCures(last, space instanceof InspectorError ? null : space),
   };
 }
 
-const LOOK_MS = 2000;
-
-async function voicesOf({ endpoints, only }: ClusterAccess, timeoutMs: number) {
-  return endpoints.length < 2 ? [] : hearEach(endpoints, only, timeoutMs);
-}
-
-/** Says of each endpoint why it does not answer, or which cluster it belongs to. */
-async function explain(error: unknown, access: ClusterAccess, timeoutMs: number): Promise<never> {
+/** Throws a more useful error, which says for each endpoint why it does not answer or which cluster it belongs to. */
+async function explainFailure(error: unknown, access: ClusterAccess, timeoutMs: number): Promise<never> {
   if (error instanceof MixedClustersError) throw await describeClusters(error.groups, access.only, timeoutMs);
   const isMixed = error instanceof RefusedError && ['mixed-clusters', 'wrong-lineage'].includes(error.rule);
   if (!(isMixed || error instanceof UnreachableError) || access.endpoints.length < 2) throw error;
-  const voices = await hearEach(access.endpoints, access.only, Math.min(timeoutMs, LOOK_MS));
-  const groups = clustersIn(voices);
+  const replies = await askEachEndpoint(access.endpoints, access.only, Math.min(timeoutMs, PROBE_MS));
+  const groups = groupReplies(replies);
   if (groups.length > 1) throw await describeClusters(groups, access.only, timeoutMs, isMixed ? error.rule : undefined);
-  const silent = voices.flatMap((voice) => (voice.list === null ? [voice] : []));
-  if (silent.length < voices.length) throw error;
+  const silent = replies.flatMap((reply) => (reply.list === null ? [reply] : []));
+  if (silent.length < replies.length) throw error;
   throw new UnreachableError(
     `no member answers: ${silent.map(({ endpoint, problem }) => `${endpoint} ${problem}`).join('; ')}`,
     silent[0]?.hint ?? error.hint,
@@ -139,7 +146,7 @@ async function explain(error: unknown, access: ClusterAccess, timeoutMs: number)
   );
 }
 
-/** Null where the request is not permitted, or the cluster has no such service. */
+/** Tries a read that needs a majority. Returns null if it is not permitted or the cluster has no such service. */
 export async function answersReads(cluster: LiveCluster, timeoutMs: number): Promise<boolean | null> {
   try {
     await cluster.probe({ timeoutMs });
@@ -150,21 +157,8 @@ export async function answersReads(cluster: LiveCluster, timeoutMs: number): Pro
   }
 }
 
-/** Each member at the first of its client addresses that answers. */
-async function vitalsOf({ members }: MemberList, { tls }: ClusterAccess, timeoutMs: number): Promise<Vitals[]> {
-  const limit = Math.min(timeoutMs, LOOK_MS);
-  const up = members.filter(({ healthy }) => healthy);
-  const found = await Promise.all(
-    up.map(async ({ clientUrls = [] }) => {
-      const answers = clientUrls.filter((url) => /^https?:/.test(url)).map((url) => vitalsAt(url, tls, limit));
-      return (await Promise.all(answers)).find((answer) => answer !== null) ?? null;
-    }),
-  );
-  return found.filter((vitals) => vitals !== null);
-}
-
-/** The answer, or why there is none. Null where the cluster has no such thing. */
-async function known<T>(asked: Promise<T> | undefined): Promise<T | InspectorError | null> {
+/** Returns the answer or the error, or null if the cluster does not support the request. */
+async function answerOrError<T>(asked: Promise<T> | undefined): Promise<T | InspectorError | null> {
   try {
     return (await asked) ?? null;
   } catch (error) {
@@ -173,18 +167,99 @@ async function known<T>(asked: Promise<T> | undefined): Promise<T | InspectorErr
   }
 }
 
-/** History goes first, then the files are made anew, the leader's last; only then does the alarm end. */
-function curesFor(list: MemberList, space: readonly MemberSpace[] | null): Cure[] {
+/**
+ * Compacts the history first, then defragments each database with the leader's last, and only then disarms the alarm.
+ */
+function planCures(list: MemberList, space: readonly MemberSpace[] | null): Cure[] {
   const isFull = list.alarmKinds?.includes('no-space') === true;
-  const isHollow = ({ fileBytes, usedBytes }: MemberSpace): boolean =>
-    fileBytes > WORTH_BYTES && usedBytes < fileBytes / 2;
-  if (space === null || list.leader === null || !(isFull || space.some(isHollow))) return [];
+  const isMostlyEmpty = ({ fileBytes, usedBytes }: MemberSpace): boolean =>
+    fileBytes > MIN_DEFRAGMENT_BYTES && usedBytes < fileBytes / 2;
+  if (space === null || list.leader === null || !(isFull || space.some(isMostlyEmpty))) return [];
   const members = space
-    .filter((member) => isFull || isHollow(member))
+    .filter((member) => isFull || isMostlyEmpty(member))
     .toSorted((a, b) => Number(a.member === list.leader) - Number(b.member === list.leader));
   return [
     ...(isFull ? [{ kind: 'compact' as const }] : []),
     ...members.map(({ member }) => ({ kind: 'defragment' as const, member, name: nameOf(list, member) })),
     ...(isFull ? [{ kind: 'end-alarm' as const }] : []),
   ];
+}
+
+/** The result of `doctor`. */
+export interface DoctorReport {
+  /** `unverified` if nothing failed but something required could not be read; `done` after a successful `--execute`. */
+  state: 'well' | 'ill' | 'unverified' | 'done';
+  kind: string;
+  clusterId: string;
+  checks: readonly DoctorCheck[];
+  /** The steps that would help or, after `--execute`, the steps that were taken. */
+  steps: { id: string; title: string; status: 'done' | 'not-started' }[];
+}
+
+export function buildReport(kind: string, { list, checks, cures }: Examination, isDone: boolean): DoctorReport {
+  const state = overallState(checks);
+  return {
+    state: state === 'well' && isDone ? 'done' : state,
+    kind,
+    clusterId: list.clusterId,
+    checks,
+    steps: cures.map((cure) => ({
+      id: cure.kind === 'defragment' ? `defragment ${cure.name}` : cure.kind,
+      title: describeCure(cure),
+      status: isDone ? 'done' : 'not-started',
+    })),
+  };
+}
+
+interface CureOptions {
+  /** The timeout of one step. Defragmenting a large database takes minutes. */
+  readonly timeoutMs: number;
+  readonly pause: (ms: number) => Promise<void>;
+  readonly begun: (cure: Cure) => void;
+}
+
+const ASK_MS = 5000;
+
+export function describeCure(cure: Cure): string {
+  switch (cure.kind) {
+    case 'compact':
+      return 'compact the history of keys; watches from older revisions must restart';
+    case 'defragment':
+      return `defragment the database of ${cure.name}; the member does not answer meanwhile`;
+    case 'end-alarm':
+      return 'disarm the alarm, so that writes are accepted again';
+  }
+}
+
+/** Runs the steps in order. A member is defragmented only while all the others are healthy. */
+export async function applyCures(cluster: LiveCluster, cures: readonly Cure[], options: CureOptions): Promise<void> {
+  const maintenance = cluster.maintenance?.();
+  if (maintenance === undefined) throw new UsageError(`${cluster.kind} has no maintenance operations`, '');
+  const { timeoutMs } = options;
+  for (const cure of cures) {
+    options.begun(cure);
+    if (cure.kind === 'compact') await maintenance.compact({ timeoutMs });
+    else if (cure.kind === 'end-alarm') await maintenance.endSpaceAlarm({ timeoutMs });
+    else {
+      await waitForOtherMembers(cluster, cure.member, options);
+      await maintenance.defragment(cure.member, { timeoutMs });
+    }
+  }
+}
+
+/** @throws {RefusedError} `member-down`, because a second member must not become unavailable. */
+async function waitForOtherMembers(cluster: LiveCluster, id: string, { timeoutMs, pause }: CureOptions): Promise<void> {
+  let blocker = id;
+  const isReady = async (): Promise<boolean> => {
+    const list = await cluster.memberList({ timeoutMs: ASK_MS });
+    const down = list.members.find((member) => member.id !== id && !member.healthy);
+    blocker = down === undefined ? id : nameOf(list, down.id);
+    return down === undefined && memberOf(list, id) !== undefined;
+  };
+  if (await waitUntil(isReady, { timeoutMs, clock: { ...REAL_CLOCK, pause } })) return;
+  throw new RefusedError(
+    'member-down',
+    `${blocker} is down, so no other member may pause`,
+    'Start it, then run the same command again',
+  );
 }

@@ -3,7 +3,7 @@ import { shellQuote } from '../../../model/shell-quote.ts';
 
 const EXAMINE = 'sudo raft-inspector doctor host';
 
-/** The commands that examine the hosts of these addresses, each once: `host:port` or URLs. */
+/** Returns one command for each distinct host among these addresses (`host:port` or URLs). */
 export function hostCommands(addresses: readonly string[]): string[] {
   const commands = addresses
     .map(hostOf)
@@ -12,13 +12,12 @@ export function hostCommands(addresses: readonly string[]): string[] {
   return [...new Set(commands)];
 }
 
-/** The host in `host:port` or a URL, without brackets; empty where there is none. */
+/** Returns the host of `host:port` or a URL without brackets, or an empty string. */
 export function hostOf(address: string): string {
   const host = /^(?:https?:\/\/)?(\[[^\]]+\]|[^/:]+)(?::\d+)?\/?$/i.exec(address)?.[1] ?? '';
   return host.replace(/^\[(.*)\]$/, '$1');
 }
 
-/** Whether a host is reached from itself only. */
 export function isLoopback(host: string): boolean {
   return host.toLowerCase() === 'localhost' || host === '::1' || (net.isIPv4(host) && host.startsWith('127.'));
 }

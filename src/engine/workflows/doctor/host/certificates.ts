@@ -5,20 +5,19 @@ import { ownerName } from '../../../system/permission.ts';
 import { shellQuote } from '../../../model/shell-quote.ts';
 import { type DoctorCheck, good, unread, warning, wrong, shellFix } from '../check.ts';
 
-/** A certificate of a member as its files hold it. */
+/** The files of one of a member's certificates. */
 export interface CertificateFiles {
-  /** The id of its check: `certificate`, `peer-certificate`. */
+  /** The name of its check: `certificate` or `peer-certificate`. */
   readonly name: string;
   readonly certificate: string;
   readonly key: string | null;
   readonly ca: string | null;
 }
 
-/** Who uses it, and for what. */
 export interface CertificateUse {
-  /** Hosts that others reach the member at. */
+  /** The hosts at which others reach the member. */
   readonly hosts: readonly string[];
-  /** The user that the server runs as; null: not known. */
+  /** The user that the server runs as, if that is known. */
   readonly uid: number | null;
   readonly nowMs: number;
 }
@@ -28,12 +27,12 @@ const SOON_DAYS = 30;
 const PEM_PART = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/g;
 const MAX_BYTES = 1024 * 1024;
 
-/** End, names, authority and key of a certificate, the worst first. */
+/** Checks the validity period, names, issuer and key of a certificate, and returns the worst result. */
 export function checkCertificate(files: CertificateFiles, use: CertificateUse): DoctorCheck {
   const { name, certificate, key, ca } = files;
   let chain: X509Certificate[];
   try {
-    chain = certificatesIn(certificate);
+    chain = readCertificates(certificate);
   } catch (error) {
     return unreadable(name, certificate, error);
   }
@@ -41,7 +40,7 @@ export function checkCertificate(files: CertificateFiles, use: CertificateUse): 
   if (leaf === undefined)
     return wrong(name, `${certificate} holds no certificate`, 'A PEM file begins with -----BEGIN CERTIFICATE-----');
   const judged = [
-    judgeEnd(name, leaf, certificate, use.nowMs),
+    judgeValidity(name, leaf, certificate, use.nowMs),
     judgeNames(name, leaf, certificate, use.hosts),
     ca === null ? null : judgeIssuer(name, leaf, chain, ca),
     key === null ? null : judgeKey(name, leaf, key, use.uid),
@@ -49,44 +48,44 @@ export function checkCertificate(files: CertificateFiles, use: CertificateUse): 
   const worst = judged.find(({ ok }) => ok === false) ?? judged.find(({ fix }) => fix !== undefined);
   if (worst !== undefined) return worst;
   const unknown = judged.find(({ ok }) => ok === null);
-  return unknown ?? good(name, `valid until ${dayOf(leaf)}, for ${namesOf(leaf).join(', ') || 'no host'}`);
+  return unknown ?? good(name, `valid until ${expiryDate(leaf)}, for ${subjectNames(leaf).join(', ') || 'no host'}`);
 }
 
-function judgeEnd(name: string, leaf: X509Certificate, file: string, nowMs: number): DoctorCheck | null {
+function judgeValidity(name: string, leaf: X509Certificate, file: string, nowMs: number): DoctorCheck | null {
   const left = (Date.parse(leaf.validTo) - nowMs) / DAY_MS;
   const renew = `Renew ${file}, then restart the member unless it reloads certificates`;
-  if (left <= 0) return wrong(name, `expired on ${dayOf(leaf)}: no member or client takes it`, renew);
+  if (left <= 0) return wrong(name, `expired on ${expiryDate(leaf)}, so members and clients reject it`, renew);
   if (Date.parse(leaf.validFrom) > nowMs)
-    return wrong(name, `not valid before ${leaf.validFrom}`, 'Check the clock of this host, and who issued it');
-  return left < SOON_DAYS ? warning(name, `expires on ${dayOf(leaf)}, in ${Math.floor(left)} days`, renew) : null;
+    return wrong(name, `not valid before ${leaf.validFrom}`, 'Check the clock of this host, and that of the issuer');
+  return left < SOON_DAYS ? warning(name, `expires on ${expiryDate(leaf)}, in ${Math.floor(left)} days`, renew) : null;
 }
 
 function judgeNames(name: string, leaf: X509Certificate, file: string, hosts: readonly string[]): DoctorCheck | null {
-  const missing = hosts.filter((host) => !isFor(leaf, host));
+  const missing = hosts.filter((host) => !isValidFor(leaf, host));
   return missing.length === 0
     ? null
     : wrong(
         name,
-        `not valid for ${missing.join(', ')}, only for ${namesOf(leaf).join(', ') || 'no host'}`,
-        `Issue ${file} anew with ${missing.join(', ')} as a subject alternative name`,
+        `not valid for ${missing.join(', ')}, only for ${subjectNames(leaf).join(', ') || 'no host'}`,
+        `Reissue ${file} with ${missing.join(', ')} as a subject alternative name`,
       );
 }
 
-/** Whether a client that dials `host` takes it. */
-export function isFor(certificate: X509Certificate, host: string): boolean {
+/** Whether a client that connects to `host` accepts the certificate. */
+function isValidFor(certificate: X509Certificate, host: string): boolean {
   return (net.isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined;
 }
 
 function judgeIssuer(name: string, leaf: X509Certificate, chain: X509Certificate[], ca: string): DoctorCheck | null {
   let authorities: X509Certificate[];
   try {
-    authorities = certificatesIn(ca);
+    authorities = readCertificates(ca);
   } catch (error) {
     return unreadable(name, ca, error);
   }
   const issued = (certificate: X509Certificate, by: X509Certificate): boolean =>
     certificate.checkIssued(by) && certificate.verify(by.publicKey);
-  // Each step of the chain is looked for in both files: where the authorities are, the way ends.
+  // Follow the chain through the intermediate certificates until one was issued by a trusted authority.
   let at = leaf;
   for (let steps = 0; steps <= chain.length; steps += 1) {
     if (authorities.some((authority) => issued(at, authority))) return null;
@@ -102,7 +101,7 @@ function judgeKey(name: string, leaf: X509Certificate, key: string, uid: number 
   let stat: fs.Stats;
   try {
     stat = fs.statSync(key);
-    text = read(key);
+    text = readPem(key);
   } catch (error) {
     return unreadable(name, key, error);
   }
@@ -132,23 +131,23 @@ function unreadable(name: string, file: string, error: unknown): DoctorCheck {
     : wrong(name, `${file} cannot be read`, 'It must be a PEM file');
 }
 
-function certificatesIn(file: string): X509Certificate[] {
-  return (read(file).match(PEM_PART) ?? []).map((part) => new X509Certificate(part));
+function readCertificates(file: string): X509Certificate[] {
+  return (readPem(file).match(PEM_PART) ?? []).map((part) => new X509Certificate(part));
 }
 
-function read(file: string): string {
+function readPem(file: string): string {
   const stats = fs.statSync(file);
   // A device or a pipe has no size, and may never end.
   if (!stats.isFile() || stats.size > MAX_BYTES) throw new Error('not a certificate file');
   return fs.readFileSync(file, 'utf8');
 }
 
-function dayOf({ validTo }: X509Certificate): string {
+function expiryDate({ validTo }: X509Certificate): string {
   return new Date(validTo).toISOString().slice(0, 10);
 }
 
-/** `DNS:n1.example.org, IP Address:10.0.0.11` without the kinds; names that members of the embedded engine carry too. */
-export function namesOf({ subjectAltName }: X509Certificate): string[] {
+/** Returns the subject alternative names, including URIs, without prefixes such as `DNS:`. */
+function subjectNames({ subjectAltName }: X509Certificate): string[] {
   return (subjectAltName ?? '')
     .split(', ')
     .map((text) => text.replace(/^(?:DNS|IP Address|URI):/, ''))

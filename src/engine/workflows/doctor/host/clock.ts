@@ -1,30 +1,27 @@
-import { execFile } from 'node:child_process';
 import fs from 'node:fs';
+import { run } from '../../../system/process.ts';
 import { type DoctorCheck, good, notKnown, wrong } from '../check.ts';
 
-/** Whether something keeps the clock of this host right, and who says so. */
+/** Whether the clock of this host is synchronised, and which service reports that. */
 export interface ClockFacts {
   readonly isSynchronised: boolean;
   readonly source: string;
 }
 
-/** systemd-timesyncd makes it when it has set the clock. */
+/** systemd-timesyncd creates this file when it has set the clock. */
 const SYNCHRONISED = '/run/systemd/timesync/synchronized';
 const ASK_MS = 1000;
 
-/** Runs a program that only looks; null where it is missing, fails or does not answer. */
+/** Runs a read-only program and returns its output, or null if it is missing, fails or times out. */
 export type Ask = (program: string, ...words: string[]) => Promise<string | null>;
 
-const askHere: Ask = (program, ...words) =>
-  new Promise((resolve) => {
-    execFile(program, words, { timeout: ASK_MS, encoding: 'utf8' }, (error, stdout) =>
-      resolve(error === null ? stdout : null),
-    );
-  });
+const askHere: Ask = async (program, ...words) => {
+  const { code, stdout } = await run(program, words, { timeoutMs: ASK_MS });
+  return code === 0 ? stdout : null;
+};
 
 /**
- * What this host itself knows: the kernel's mark, which `timedatectl` reads, or chrony's. No time server is asked. Null
- * where nothing tells.
+ * Asks `timedatectl`, chrony and systemd-timesyncd in turn, but no time server. Returns null if none of them answers.
  */
 export async function clockFacts(ask: Ask = askHere, mark = SYNCHRONISED): Promise<ClockFacts | null> {
   const said = (await ask('timedatectl', 'show', '--property', 'NTPSynchronized', '--value'))?.trim();
@@ -39,10 +36,10 @@ export function judgeClock(facts: ClockFacts | null): DoctorCheck {
   if (facts === null)
     return notKnown(name, 'neither timedatectl nor chrony answers; a container has the clock of its host');
   return facts.isSynchronised
-    ? good(name, `synchronised, says ${facts.source}`)
+    ? good(name, `synchronised according to ${facts.source}`)
     : wrong(
         name,
-        `not synchronised, says ${facts.source}: leases and certificates go by it`,
+        `not synchronised according to ${facts.source}; leases and certificates depend on the clock`,
         'Turn time synchronisation on: timedatectl set-ntp true, or start chronyd',
       );
 }

@@ -1,20 +1,22 @@
 import fs from 'node:fs';
+import path from 'node:path';
 import { showSize } from '../../../model/measure-words.ts';
 import { type DoctorCheck, good, notKnown, warning, wrong } from '../check.ts';
+import type { RaftTiming, ServerProfile, SettingRole } from '../../../model/host-rules.ts';
+import { findSetting } from '../../../places/from/launch.ts';
 
-/** What the system says of the file system that a directory lies on. */
 export interface FileSystemFacts {
-  /** `ext4`, `nfs`; null for one that is not known here. */
+  /** For example `ext4` or `nfs`; null for a type that this tool does not know. */
   readonly kind: string | null;
   readonly totalBytes: number;
-  /** What any user may still write. */
+  /** The space that is available to unprivileged users. */
   readonly freeBytes: number;
-  /** Zero where it has no fixed number of files. */
+  /** The number of inodes; zero if it is not fixed. */
   readonly files: number;
   readonly freeFiles: number;
 }
 
-/** By the numbers in `f_type`. @see man 2 statfs */
+/** File systems by the value of `f_type`. @see man 2 statfs */
 const KINDS: Readonly<Record<number, string>> = {
   0xef53: 'ext4',
   0x5846_5342: 'xfs',
@@ -44,12 +46,12 @@ const NETWORK: ReadonlySet<string> = new Set(
 );
 
 const MIB = 1024 * 1024;
-/** etcd takes the next piece of its log whole, 64 MB, and ends when that fails; the database grows beside it. */
+/** etcd preallocates each 64 MB log segment and exits if that fails. Its database needs room to grow as well. */
 const NEEDED_BYTES = 128 * MIB;
 const COMFORT_BYTES = 1024 * MIB;
 const NEEDED_FILES = 100;
 
-export function fileSystemOf(directory: string): FileSystemFacts {
+export function readFileSystem(directory: string): FileSystemFacts {
   const { type, bsize, blocks, bavail, files, ffree } = fs.statfsSync(directory);
   return {
     kind: KINDS[type >>> 0] ?? null,
@@ -60,18 +62,22 @@ export function fileSystemOf(directory: string): FileSystemFacts {
   };
 }
 
-/** Room, files and kind of the file system at `directory`. */
+/** Checks the free space, the free inodes and the type of the file system at `directory`. */
 export function judgeFileSystem(facts: FileSystemFacts, directory: string): DoctorCheck[] {
   return [judgeSpace(facts, directory), judgeFiles(facts, directory), judgeKind(facts)];
 }
 
 function judgeSpace({ freeBytes, totalBytes }: FileSystemFacts, directory: string): DoctorCheck {
   const name = 'disk-space';
-  if (totalBytes === 0) return notKnown(name, 'the file system does not tell');
+  if (totalBytes === 0) return notKnown(name, 'the file system does not report its size');
   const share = (100 * freeBytes) / totalBytes;
   const detail = `${showSize(freeBytes)} of ${showSize(totalBytes)} free (${share < 10 ? share.toFixed(1) : Math.round(share)} %)`;
   if (freeBytes < NEEDED_BYTES)
-    return wrong(name, `${detail}: the server ends when its log cannot grow`, `Free space on the disk of ${directory}`);
+    return wrong(
+      name,
+      `${detail}: the server exits when its log cannot grow`,
+      `Free space on the disk of ${directory}`,
+    );
   return freeBytes < COMFORT_BYTES || share < 5
     ? warning(name, detail, `Free space on the disk of ${directory} before it is full`)
     : good(name, detail);
@@ -88,16 +94,124 @@ function judgeFiles({ files, freeFiles }: FileSystemFacts, directory: string): D
 
 function judgeKind({ kind }: FileSystemFacts): DoctorCheck {
   const name = 'file-system';
-  if (kind === null) return notKnown(name, 'a kind that this tool has no name for');
+  if (kind === null) return notKnown(name, 'this tool does not know the type of the file system');
   if (IN_MEMORY.has(kind))
-    return warning(name, `${kind}: it is in memory, and gone after a restart of the host`, 'Move the data to a disk');
+    return warning(
+      name,
+      `${kind}: the data is in memory and is lost when the host restarts`,
+      'Move the data to a disk',
+    );
   if (NETWORK.has(kind))
     return warning(
       name,
-      `${kind}: reached over a network, or through another program; locks and fsync may not hold`,
+      `${kind}: a network or user-space file system, on which locks and fsync may be unreliable`,
       'Move the data to a local disk',
     );
   if (kind === 'overlay')
-    return warning(name, 'overlay: it is gone when the container is removed', 'Mount a directory of the host there');
+    return warning(
+      name,
+      'overlay: the data is lost when the container is removed',
+      'Mount a directory of the host there',
+    );
   return good(name, kind);
+}
+
+/** How long it took to write and sync a record. */
+export interface SyncTimes {
+  readonly writes: number;
+  readonly medianMs: number;
+  readonly p99Ms: number;
+}
+
+/** A typical size of a log record, which etcd's guide to measuring disks also uses. */
+const RECORD_BYTES = 2300;
+const MAX_WRITES = 100;
+const MAX_MS = 1000;
+/** These file systems do less work for an unlinked file, so the measured time would be too short. */
+const NEEDS_NAME: ReadonlySet<string> = new Set(['btrfs', 'f2fs']);
+const SIGNALS = ['SIGTERM', 'SIGHUP', 'SIGINT'] as const;
+
+/**
+ * Times 100 small writes, each followed by fdatasync, or as many as fit into a second. They go to a temporary file in
+ * `directory` that is unlinked before the first write, so that nothing is left behind even after a crash.
+ * @throws {NodeJS.ErrnoException} When the file cannot be created or written.
+ */
+export async function measureSyncs(directory: string, fileSystem: string | null = null): Promise<SyncTimes> {
+  const file = path.join(directory, `.raft-inspector-${process.pid}.tmp`);
+  const keepsName = fileSystem !== null && NEEDS_NAME.has(fileSystem);
+  // If the file has to keep its name, signals are delayed until it is removed.
+  const held: NodeJS.Signals[] = [];
+  const hold = (signal: NodeJS.Signals): void => void held.push(signal);
+  if (keepsName) for (const signal of SIGNALS) process.on(signal, hold);
+  const fd = fs.openSync(file, fs.constants.O_WRONLY | fs.constants.O_CREAT | fs.constants.O_EXCL, 0o600);
+  try {
+    if (!keepsName) fs.unlinkSync(file);
+    return timeWrites(fd);
+  } finally {
+    fs.closeSync(fd);
+    if (keepsName) fs.rmSync(file, { force: true });
+    await new Promise(setImmediate); // Node delivers pending signals only now.
+    for (const signal of SIGNALS) process.off(signal, hold);
+    for (const signal of held) process.kill(process.pid, signal);
+  }
+}
+
+function timeWrites(fd: number): SyncTimes {
+  const record = Buffer.alloc(RECORD_BYTES, 1);
+  const times: number[] = [];
+  const endsAt = performance.now() + MAX_MS;
+  do {
+    const startedAt = performance.now();
+    fs.writeSync(fd, record);
+    fs.fdatasyncSync(fd);
+    times.push(performance.now() - startedAt);
+  } while (times.length < MAX_WRITES && performance.now() < endsAt);
+  const sorted = times.toSorted((a, b) => a - b);
+  const at = (share: number): number => sorted[Math.ceil(share * sorted.length) - 1] ?? 0;
+  return { writes: sorted.length, medianMs: at(0.5), p99Ms: at(0.99) };
+}
+
+/** Judges the sync times against the server's timing. A string in place of the times explains why there are none. */
+export function judgeSyncs(measured: SyncTimes | string, timing: RaftTiming): DoctorCheck {
+  const name = 'fsync';
+  if (typeof measured === 'string') return notKnown(name, measured);
+  const { p99Ms, medianMs, writes } = measured;
+  const seen = `99 % of ${writes} writes within ${formatMs(p99Ms)}, half within ${formatMs(medianMs)}`;
+  const { wantedSyncMs, worstSyncMs, heartbeatMs, electionMs } = timing;
+  if (p99Ms <= wantedSyncMs) return good(name, `${seen}; at most ${wantedSyncMs} ms is advised`);
+  const faster = 'Give the write-ahead log a faster disk that no other program uses';
+  const needed = Math.ceil((p99Ms * 1.5) / 50) * 50;
+  const fix =
+    heartbeatMs === null || p99Ms <= heartbeatMs
+      ? faster
+      : `${faster}. Until then: heartbeat ${needed} ms, election timeout ${needed * 10} ms, on all members`;
+  if (p99Ms <= worstSyncMs) return warning(name, `${seen}; at most ${wantedSyncMs} ms is advised`, fix);
+  const means =
+    heartbeatMs === null
+      ? 'every write waits that long'
+      : `heartbeats, every ${heartbeatMs} ms, come late, and after ${electionMs} ms another leader is elected`;
+  return wrong(name, `${seen}: ${means}`, fix);
+}
+
+function formatMs(ms: number): string {
+  return `${ms < 20 ? ms.toFixed(1) : Math.round(ms)} ms`;
+}
+
+/** For a server of an unknown kind, these are the strictest limits that any known product has. */
+const DEFAULT_TIMING: RaftTiming = { wantedSyncMs: 10, worstSyncMs: 100, heartbeatMs: 100, electionMs: 1000 };
+
+/** Returns the limits of a kind of server, adjusted to its configured heartbeat and election timeout. */
+export function raftTiming(profile: ServerProfile | null, settings: ReadonlyMap<string, string>): RaftTiming {
+  const timing = profile?.timing ?? DEFAULT_TIMING;
+  if (timing.heartbeatMs === null) return timing;
+  const configured = (role: SettingRole): number | null => {
+    const value = Number(findSetting(settings, role) ?? 0);
+    return Number.isFinite(value) && value > 0 ? value : null;
+  };
+  return {
+    wantedSyncMs: timing.wantedSyncMs,
+    worstSyncMs: configured('heartbeatMs') ?? timing.worstSyncMs,
+    heartbeatMs: configured('heartbeatMs') ?? timing.heartbeatMs,
+    electionMs: configured('electionMs') ?? timing.electionMs,
+  };
 }

@@ -1,72 +1,69 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { first } from '../../../places/from/settings.ts';
 import { listDirectory } from '../../../system/file-source.ts';
 import { detectReader } from '../../../products/readers.ts';
 import { readPermitted } from '../../../disk/permission.ts';
 import { PermissionError } from '../../../errors.ts';
-import { type DoctorCheck, good, notKnown, stateOf, unread, warning } from '../check.ts';
+import type { SettingRole } from '../../../model/host-rules.ts';
+import { findSetting, SERVER_PROFILES } from '../../../places/from/launch.ts';
+import { type DoctorCheck, good, notKnown, overallState, unread, warning } from '../check.ts';
 import { type CertificateFiles, checkCertificate } from './certificates.ts';
 import { type Ask, clockFacts, judgeClock } from './clock.ts';
-import { type FileSystemFacts, fileSystemOf, judgeFileSystem } from './disk.ts';
-import { findServer, type HostServer, type Named, placeOf } from './find-server.ts';
-import { type Founding, foundingOf } from './founding.ts';
-import { listenersOn } from './listeners.ts';
-import { type ExpectedOwner, judgeOwnership, ownershipOf } from './ownership.ts';
-import { judgePorts, memberPorts } from './ports.ts';
-import { numberIn, textIn } from './proc.ts';
-import { fileLimitOf, judgeFileLimit, judgeResources, resourcesOf } from './resources.ts';
-import { judgeSyncs, measureSyncs, type SyncTimes } from './sync-times.ts';
-import { type ServerKind, timingOf } from './timing.ts';
+import {
+  type FileSystemFacts,
+  readFileSystem,
+  judgeFileSystem,
+  judgeSyncs,
+  measureSyncs,
+  raftTiming,
+  type SyncTimes,
+} from './disk.ts';
+import { bootstrapWarning, findServer, type HostServer, type ServerSelector, tryLocate } from './find-server.ts';
+import { type ExpectedOwner, judgeOwnership, NEEDS_ROOT, readOwnership } from './ownership.ts';
+import { judgePorts, listenersOn, memberPorts } from './ports.ts';
+import { numberAfter, readProcFile } from './proc.ts';
+import { readFileLimit, judgeFileLimit, judgeResources, readHostResources } from './resources.ts';
 
-/** What `doctor host` answers. */
+/** The result of `doctor host`. */
 export interface HostReport {
-  /** `ill`: a check failed. `unverified`: none did, but this user may not read something that is required. */
+  /** `ill` if a check failed; `unverified` if none failed but this user may not read something that is required. */
   readonly state: 'well' | 'ill' | 'unverified';
-  /** Null where no member was found: then only the host itself was examined. */
+  /** Null if no member was found, in which case only the host was examined. */
   readonly dataDir: string | null;
-  readonly kind: ServerKind | null;
-  /** The member's server, where it runs and can be seen. */
+  readonly kind: string | null;
+  /** The member's server, if it is running and visible. */
   readonly pid: number | null;
   readonly checks: readonly DoctorCheck[];
 }
 
-export interface HostOptions extends Named {
+export interface HostOptions extends ServerSelector {
   /** Whether the disk may be measured with a file in the data directory. */
   readonly measures: boolean;
-  /** A certificate that counts instead of those in its configuration. */
+  /** A certificate to check instead of those in the configuration. */
   readonly certificate?: { readonly certificate: string; readonly key: string | null; readonly ca: string | null };
   readonly proc?: string;
-  /** Where the data of a server usually lie. */
+  /** The usual locations of a server's data. */
   readonly places?: readonly string[];
   readonly ask?: Ask;
 }
 
-/** Users that packages make for their server. */
-const ACCOUNTS: Readonly<Partial<Record<ServerKind, string>>> = {
-  etcd: 'etcd',
-  consul: 'consul',
-  nomad: 'nomad',
-  vault: 'vault',
-};
-
-/** Examines a host and the member on it. Looks only, but for the file that the disk is measured with. */
+/** Examines a host and the member on it. It writes nothing except the file with which it measures the disk. */
 export async function examineHost(options: HostOptions): Promise<HostReport> {
   const { proc = '/proc' } = options;
   const server = await findServer(options, proc, options.places);
-  const { dataDir, kind, pid, told } = server;
-  const uid = pid === null ? null : numberIn(textIn(proc, String(pid), 'status'), 'Uid:');
+  const { dataDir, kind, pid, config } = server;
+  const uid = pid === null ? null : numberAfter(readProcFile(proc, String(pid), 'status'), 'Uid:');
   const checks = [
     ...(dataDir === null ? [notFound(server)] : await checkData(server, dataDir, uid, options)),
     judgeClock(await clockFacts(options.ask)),
-    judgeFileLimit(fileLimitOf(pid ?? process.ppid, proc), pid === null ? 'shell' : 'server'),
-    ...judgeResources(resourcesOf(pid, proc)),
+    judgeFileLimit(readFileLimit(pid ?? process.ppid, proc), pid === null ? 'shell' : 'server'),
+    ...judgeResources(readHostResources(pid, proc)),
     ...(dataDir === null ? [] : [checkPorts(server, proc)]),
-    ...certificatesOf(server, options.certificate).map((files) =>
-      checkCertificate(files, { hosts: secureHosts(told.settings, files.name), uid, nowMs: Date.now() }),
+    ...certificatesToCheck(server, options.certificate).map((files) =>
+      checkCertificate(files, { hosts: secureHosts(config.settings, files.name), uid, nowMs: Date.now() }),
     ),
   ];
-  return { state: stateOf(checks), dataDir, kind, pid, checks };
+  return { state: overallState(checks), dataDir, kind, pid, checks };
 }
 
 function notFound({ unseen }: HostServer): DoctorCheck {
@@ -76,67 +73,71 @@ function notFound({ unseen }: HostServer): DoctorCheck {
 }
 
 async function checkData(
-  { dataDir: _dataDir, walDir, kind, pid, told }: HostServer,
+  server: HostServer,
   dataDir: string,
   uid: number | null,
   { measures }: HostOptions,
 ): Promise<DoctorCheck[]> {
+  const { profile, pid, config } = server;
   const expected: ExpectedOwner | null =
-    uid !== null ? { uid, why: 'runs' } : told.user === undefined ? null : ownerNamed(told.user);
-  const account = (kind === null ? undefined : ACCOUNTS[kind]) ?? '';
-  const ownership = judgeOwnership(ownershipOf(dataDir, expected), {
+    uid !== null ? { uid, why: 'runs' } : config.user === undefined ? null : ownerNamed(config.user);
+  const account = profile?.account ?? '';
+  const ownership = judgeOwnership(readOwnership(dataDir, expected), {
     expected,
-    isEtcd: kind === 'etcd',
-    account: pid === null && uidOf(account) !== null ? account : null,
+    profile,
+    account: pid === null && lookUpUid(account) !== null ? account : null,
   });
-  const logDir = logDirectory(dataDir, walDir);
-  const disk = factsOf(logDir);
+  const logDir = logDirectory(server, dataDir);
+  const disk = tryFileSystem(logDir);
   return [
-    judgeContent(kind, dataDir, foundingOf(told)),
-    judgeSyncs(await syncTimes(logDir, disk, measures), timingOf(kind, told.settings)),
-    ...(disk === null ? [unread('disk-space', 'the directory cannot be looked at')] : judgeFileSystem(disk, logDir)),
+    judgeContent(server, dataDir),
+    judgeSyncs(await syncTimes(logDir, disk, measures), raftTiming(profile, config.settings)),
+    ...(disk === null ? [unread('disk-space', 'the directory is not accessible')] : judgeFileSystem(disk, logDir)),
     ...ownership,
   ];
 }
 
-function judgeContent(kind: ServerKind | null, dataDir: string, founding: Founding | null): DoctorCheck {
+function judgeContent({ kind, config }: HostServer, dataDir: string): DoctorCheck {
   const name = 'data';
   if (kind !== null) return good(name, `the data directory of a member (${kind})`);
   try {
     const names = readPermitted(() => (detectReader(dataDir), listDirectory(dataDir)));
-    if (founding !== null)
-      return warning(name, `no Raft data, and with its settings the server ${founding.what}`, founding.fix);
+    const bootstrap = bootstrapWarning(config);
+    if (bootstrap !== null)
+      return warning(name, `no Raft data, and with its settings the server ${bootstrap.what}`, bootstrap.fix);
     return names.length === 0
       ? good(name, 'empty, as for a new member')
       : warning(name, 'no Raft data', 'If a member should have its data here, check the path');
   } catch (error) {
-    if (error instanceof PermissionError) return unread(name, HIDDEN);
+    if (error instanceof PermissionError) return unread(name, NEEDS_ROOT);
     throw error;
   }
 }
 
-const HIDDEN = 'this user may not look into all of it; run it as root';
-
-/** The disk that matters is that of the log, which may be another one than that of the data. */
-function logDirectory(dataDir: string, walDir: string | null): string {
+/** Returns a directory on the disk that holds the log, which may differ from the disk of the data directory. */
+function logDirectory({ walDir, profile }: HostServer, dataDir: string): string {
   if (walDir !== null && fs.existsSync(walDir)) return walDir;
-  const own = path.join(dataDir, 'member/wal');
+  const candidates = (profile === null ? SERVER_PROFILES : [profile]).flatMap((known) => known.logDirectory ?? []);
+  return candidates.map((name) => path.join(dataDir, name)).find((own) => isOnOtherDevice(own, dataDir)) ?? dataDir;
+}
+
+function isOnOtherDevice(a: string, b: string): boolean {
   try {
-    return fs.statSync(own).dev === fs.statSync(dataDir).dev ? dataDir : own;
+    return fs.statSync(a).dev !== fs.statSync(b).dev;
   } catch {
-    return dataDir;
+    return false;
   }
 }
 
-function factsOf(directory: string): FileSystemFacts | null {
+function tryFileSystem(directory: string): FileSystemFacts | null {
   try {
-    return fileSystemOf(directory);
+    return readFileSystem(directory);
   } catch {
     return null;
   }
 }
 
-const WHY_NOT: Readonly<Record<string, string>> = {
+const WRITE_ERRORS: Readonly<Record<string, string>> = {
   EACCES: 'this user may not write there',
   EPERM: 'this user may not write there',
   EROFS: 'the file system is read-only',
@@ -144,7 +145,7 @@ const WHY_NOT: Readonly<Record<string, string>> = {
   EDQUOT: 'the quota of this user is used up',
 };
 
-/** The times, or why there are none. */
+/** Returns the times, or the reason why they could not be measured. */
 async function syncTimes(
   directory: string,
   disk: FileSystemFacts | null,
@@ -155,60 +156,48 @@ async function syncTimes(
     return await measureSyncs(directory, disk?.kind ?? null);
   } catch (error) {
     const { code = '' } = error as NodeJS.ErrnoException;
-    return WHY_NOT[code] ?? `no file can be written there (${code})`;
+    return WRITE_ERRORS[code] ?? `no file can be written there (${code})`;
   }
 }
 
-function checkPorts({ kind, pid, told, hidden }: HostServer, proc: string): DoctorCheck {
-  const ports = memberPorts(kind, told.settings);
+function checkPorts({ profile, pid, config, hidden }: HostServer, proc: string): DoctorCheck {
+  const ports = memberPorts(profile, config.settings);
   const listeners = listenersOn(new Set(ports.ports.map(({ port }) => port)), pid, proc);
-  // Its own server may be one of those that this user cannot see.
+  // The listener may be the member's own server, running as another user.
   if (pid === null && hidden > 0 && listeners?.some((listener) => listener.pid === null) === true)
     return unread('ports', `${listeners[0]?.port} is in use, and only root can see by whom`);
   return judgePorts(ports, listeners, pid);
 }
 
-function certificatesOf({ told, kind }: HostServer, given: HostOptions['certificate']): CertificateFiles[] {
+function certificatesToCheck({ config, profile }: HostServer, given: HostOptions['certificate']): CertificateFiles[] {
   if (given !== undefined) return [{ name: 'certificate', ...given }];
-  const at = (...names: string[]): string | null => {
-    const file = first(told.settings, ...names);
-    return file === null ? null : placeOf(told, file);
-  };
-  const own = at('cert-file', 'cert');
-  const peer = at('peer-cert-file');
-  // What etcd trusts on its client port are the certificates of clients: its own may come from elsewhere.
-  const ca = kind === 'etcd' ? null : at('ca-file', 'ca');
+  const file = (role: SettingRole): string | null => tryLocate(config, findSetting(config.settings, role));
+  const [own, peer] = [file('cert'), file('peerCert')];
+  const ca = profile?.caIssuesServerCertificate === false ? null : file('ca');
   return [
-    ...(own === null ? [] : [{ name: 'certificate', certificate: own, key: at('key-file', 'key'), ca }]),
+    ...(own === null ? [] : [{ name: 'certificate', certificate: own, key: file('key'), ca }]),
     ...(peer === null
       ? []
-      : [
-          {
-            name: 'peer-certificate',
-            certificate: peer,
-            key: at('peer-key-file'),
-            ca: at('peer-trusted-ca-file'),
-          },
-        ]),
+      : [{ name: 'peer-certificate', certificate: peer, key: file('peerKey'), ca: file('peerCa') }]),
   ];
 }
 
-/** Hosts of the URLs that others are told to reach it at. */
+/** Returns the hosts of the https URLs that the member advertises, which its certificate must name. */
 function secureHosts(settings: ReadonlyMap<string, string>, name: string): string[] {
-  const told = first(settings, name === 'peer-certificate' ? 'initial-advertise-peer-urls' : 'advertise-client-urls');
-  const hosts = (told ?? '').split(',').flatMap((url) => /^https:\/\/(\[[^\]]+\]|[^/:]+)/.exec(url.trim())?.[1] ?? []);
+  const urls = findSetting(settings, name === 'peer-certificate' ? 'advertisedPeerUrls' : 'advertisedClientUrls');
+  const hosts = (urls ?? '').split(',').flatMap((url) => /^https:\/\/(\[[^\]]+\]|[^/:]+)/.exec(url.trim())?.[1] ?? []);
   return [...new Set(hosts.map((host) => host.replace(/^\[(.*)\]$/, '$1')))];
 }
 
 function ownerNamed(user: string): ExpectedOwner | null {
-  const uid = uidOf(user);
+  const uid = lookUpUid(user);
   return uid === null ? null : { uid, why: 'unit' };
 }
 
-/** Of a name or number in a unit, by /etc/passwd. */
-function uidOf(user: string): number | null {
+/** Converts the name or number of a user to a uid, using /etc/passwd. */
+function lookUpUid(user: string): number | null {
   if (/^\d+$/.test(user)) return Number(user);
-  const line = textIn('/etc/passwd')
+  const line = readProcFile('/etc/passwd')
     ?.split('\n')
     .find((line) => line.startsWith(`${user}:`));
   return user === '' || line === undefined ? null : Number(line.split(':')[2]);

@@ -1,80 +1,57 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { useOf } from '../../../places/directory-use.ts';
-import { settingsFrom, settingsOfProcess, type ToldSettings } from '../../../places/from.ts';
-import { programOfProcess } from '../../../places/from/process.ts';
-import { first, type Program } from '../../../places/from/settings.ts';
-import { markedProgram, isVault } from '../../../products/hashicorp/disk/program.ts';
-import { detectReader } from '../../../products/readers.ts';
 import { InspectorError, UnreadableError, UsageError } from '../../../errors.ts';
-import { foundingOf } from './founding.ts';
-import type { ServerKind } from './timing.ts';
 import { commandText } from '../../../model/command.ts';
+import { firstSetting, type ServerProfile } from '../../../model/host-rules.ts';
+import { useOf } from '../../../places/directory-use.ts';
+import { readProcessSettings, readSettings, type ServerSettings } from '../../../places/from.ts';
+import { findSetting, HOST_RULES, processProgram, SERVER_PROFILES } from '../../../places/from/launch.ts';
+import { FAMILIES } from '../../../products/index.ts';
+import { detectReader } from '../../../products/readers.ts';
+import { listProcesses } from './proc.ts';
 
-/** A member of this host, as far as it is known from its data, its process and its configuration. */
+/** A member on this host, as far as its data, its process and its configuration describe it. */
 export interface HostServer {
-  /** Null: there is none here, or none was found. */
+  /** Null if no member was found. */
   readonly dataDir: string | null;
   readonly walDir: string | null;
-  /** Null: neither data nor process say. */
-  readonly kind: ServerKind | null;
-  /** Null: it does not run, or that cannot be seen. */
+  /** The kind of server, or the name of the store if it has no host rules. Null if neither data nor process shows it. */
+  readonly kind: string | null;
+  readonly profile: ServerProfile | null;
+  /** Null if the server is not running or not visible. */
   readonly pid: number | null;
-  /** Processes that may be it and belong to other users. */
+  /** The number of processes of other users that could be the server. */
   readonly hidden: number;
-  /** What it was told; empty where that is not known. */
-  readonly told: ToldSettings;
-  /** A server that runs here and whose data this user cannot find, such as `etcd (pid 2214)`. */
+  /** Empty if the configuration is unknown. */
+  readonly config: ServerSettings;
+  /** A running server whose data this user cannot find, such as `etcd (pid 2214)`. */
   readonly unseen?: string;
 }
 
-export interface Named {
+/** The ways in which the operator can name a member. */
+export interface ServerSelector {
   readonly dataDir?: string | undefined;
   /** A manifest, unit or configuration of the server. */
   readonly from?: string | undefined;
 }
 
-const NOTHING: ToldSettings = { settings: new Map(), locate: (name) => name };
-
-const KINDS: Readonly<Record<Program, ServerKind>> = {
-  etcd: 'etcd',
-  k3s: 'etcd',
-  rke2: 'etcd',
-  consul: 'consul',
-  nomad: 'nomad',
-  vault: 'vault',
-  rqlited: 'hashicorp',
-  'raft-inspector': 'native',
-};
-
-/** Where packages and guides put the data of a server. */
-const USUAL_PLACES = [
-  '/var/lib/etcd',
-  '/var/lib/etcd/default',
-  '/var/lib/etcd/default.etcd',
-  '/var/lib/rancher/k3s/server/db/etcd',
-  '/var/lib/rancher/rke2/server/db/etcd',
-  '/opt/consul',
-  '/var/lib/consul',
-  '/opt/nomad/data',
-  '/var/lib/nomad',
-  '/opt/vault/data',
-] as const;
+const NO_SETTINGS: ServerSettings = { settings: new Map(), locate: (name) => name };
 
 /**
- * The member that is meant: what was named; else the one that runs here, else the one whose data lie where they usually
- * do.
- * @throws {UsageError} When there are several. @throws {UnreadableError} When the directory does not exist.
+ * Finds the member that the operator named. Without a name, it takes the member that runs on this host, or else the one
+ * whose data is in a usual location.
+ * @throws {UsageError} When there are several.
+ * @throws {UnreadableError} When the named directory does not exist.
  */
 export async function findServer(
-  { dataDir, from }: Named,
+  { dataDir, from }: ServerSelector,
   proc = '/proc',
-  places: readonly string[] = USUAL_PLACES,
+  places: readonly string[] = SERVER_PROFILES.flatMap(({ usualDataDirs }) => usualDataDirs),
 ): Promise<HostServer> {
-  const configured = from === undefined ? null : await settingsFrom(from);
-  if (dataDir === '') throw new UsageError('the data directory is an empty word', 'Name it, or leave it out');
-  const named = dataDir === undefined ? directoryIn(configured) : path.resolve(dataDir);
-  if (named !== null) return serverAt(existing(named, configured), configured, proc);
+  const configured = from === undefined ? null : await readSettings(from);
+  if (dataDir === '') throw new UsageError('the data directory is an empty string', 'Name it, or leave it out');
+  const named = dataDir === undefined ? configuredDataDir(configured) : path.resolve(dataDir);
+  if (named !== null) return describeServer(requireDirectory(named, configured), configured, proc);
   if (configured !== null) throw new UsageError(`${from} names no data directory`, 'Name it: doctor host <directory>');
   const { directories: running, unseen } = await runningServers(proc);
   const found =
@@ -85,50 +62,43 @@ export async function findServer(
       `Name the data directory of the one you mean: ${commandText('doctor host', [found[0]])}`,
     );
   const [only] = found;
-  if (only !== undefined) return serverAt(only, null, proc);
-  const nothing = { dataDir: null, walDir: null, kind: null, pid: null, hidden: 0, told: NOTHING };
+  if (only !== undefined) return describeServer(only, null, proc);
+  const nothing = { dataDir: null, walDir: null, kind: null, profile: null, pid: null, hidden: 0, config: NO_SETTINGS };
   return unseen === undefined ? nothing : { ...nothing, unseen };
 }
 
-async function serverAt(dataDir: string, configured: ToldSettings | null, proc: string): Promise<HostServer> {
+async function describeServer(dataDir: string, configured: ServerSettings | null, proc: string): Promise<HostServer> {
   const { users, hidden } = useOf(dataDir, proc);
   const pids = users.flatMap(({ pid }) => pid ?? []);
-  const own = kindOf(dataDir);
-  // A member of the embedded engine may be part of any program; nothing else keeps its files open.
-  const pid =
-    pids.find((pid) => programOfProcess(pid, proc) !== null) ?? (own === 'native' ? pids[0] : undefined) ?? null;
-  const program = pid === null ? null : programOfProcess(pid, proc);
-  const running = pid === null ? null : await settingsOf(pid, proc);
-  const told = (configured?.settings.size === 0 ? running : (configured ?? running)) ?? NOTHING;
-  const walDir = first(told.settings, 'wal-dir');
-  return {
-    dataDir,
-    walDir: walDir === null ? null : placeOf(told, walDir),
-    kind: program === null ? own : KINDS[program],
-    pid,
-    hidden,
-    told,
-  };
+  const store = detectReader(dataDir)?.store ?? null;
+  const family = FAMILIES.find(({ stores }) => stores.some(({ name }) => name === store));
+  const byData = (await family?.host?.identify(dataDir)) ?? null;
+  const pid = pids.find((pid) => processProgram(pid, proc) !== null) ?? (byData?.isLibrary ? pids[0] : null) ?? null;
+  const program = pid === null ? null : processProgram(pid, proc);
+  const profile = SERVER_PROFILES.find(({ programs }) => program !== null && programs.includes(program)) ?? byData;
+  const running = pid === null ? null : await tryProcessSettings(pid, proc);
+  const config = (configured?.settings.size === 0 ? running : (configured ?? running)) ?? NO_SETTINGS;
+  const walDir = tryLocate(config, findSetting(config.settings, 'walDir'));
+  return { dataDir, walDir, kind: profile?.kind ?? store, profile, pid, hidden, config };
 }
 
-/** Data directories of the servers that run here, each once, and a server whose directory this user cannot know. */
+/** Returns the data directories of the running servers, and the first server whose directory this user cannot find. */
 async function runningServers(proc: string): Promise<{ directories: string[]; unseen: string | undefined }> {
-  const pids = fs.existsSync(proc) ? fs.readdirSync(proc).filter((name) => /^\d+$/.test(name)) : [];
   const directories = new Set<string>();
   let unseen: string | undefined;
-  for (const pid of pids.map(Number)) {
-    const program = programOfProcess(pid, proc);
+  for (const pid of listProcesses(proc).map(Number)) {
+    const program = processProgram(pid, proc);
     if (program === null) continue;
-    const directory = directoryIn(await settingsOf(pid, proc));
-    const isKnown = directory !== null && mayLookInto(directory);
-    if (!isKnown) unseen ??= `${program} (pid ${pid})`;
-    // An agent without a part in Raft has a data directory, too.
+    const directory = configuredDataDir(await tryProcessSettings(pid, proc));
+    const isKnown = directory !== null && isAccessible(directory);
+    if (!isKnown) unseen ??= `${program.name} (pid ${pid})`;
+    // An agent that takes no part in Raft has a data directory too.
     else if (detectReader(directory) !== null) directories.add(directory);
   }
   return { directories: [...directories], unseen };
 }
 
-function mayLookInto(directory: string): boolean {
+function isAccessible(directory: string): boolean {
   try {
     fs.accessSync(directory, fs.constants.R_OK | fs.constants.X_OK);
     return true;
@@ -137,52 +107,48 @@ function mayLookInto(directory: string): boolean {
   }
 }
 
-async function settingsOf(pid: number, proc: string): Promise<ToldSettings | null> {
+async function tryProcessSettings(pid: number, proc: string): Promise<ServerSettings | null> {
   try {
-    return await settingsOfProcess(pid, proc);
+    return await readProcessSettings(pid, proc);
   } catch (error) {
-    if (error instanceof InspectorError) return null; // a file that it was started with is gone, or not for this user
+    if (error instanceof InspectorError) return null; // One of its files is gone or not readable.
     throw error;
   }
 }
 
-function directoryIn(told: ToldSettings | null): string | null {
-  const directory = told === null ? null : first(told.settings, 'data-dir');
-  return told === null || directory === null ? null : placeOf(told, directory);
+function configuredDataDir(config: ServerSettings | null): string | null {
+  return config === null ? null : tryLocate(config, firstSetting(config.settings, 'data-dir'));
 }
 
-/** Null where it lies in a container, and not on this host. */
-export function placeOf(told: ToldSettings, name: string): string | null {
+/** Translates a configured path into one on this host. Returns null if it exists only inside a container. */
+export function tryLocate(config: ServerSettings, name: string | null): string | null {
   try {
-    return told.locate(name);
+    return name === null ? null : config.locate(name);
   } catch (error) {
     if (error instanceof InspectorError) return null;
     throw error;
   }
 }
 
-/** Whose data it is, from the files alone. */
-function kindOf(dataDir: string): ServerKind | null {
-  const store = detectReader(dataDir)?.store;
-  if (store === undefined || store === 'etcd' || store === 'native') return store ?? null;
-  if (isVault(dataDir)) return 'vault';
-  const server = path.join(dataDir, 'server');
-  return (
-    markedProgram(path.join(server, 'raft'), server) ??
-    markedProgram(path.join(dataDir, 'raft'), dataDir) ??
-    'hashicorp'
-  );
+/** Describes the new cluster that a server would create on an empty data directory, or returns null if it would not. */
+export function bootstrapWarning({ settings, program }: ServerSettings): { what: string; fix: string } | null {
+  const [bootstrap] = HOST_RULES.flatMap((rules) => rules.bootstrap(settings, program) ?? []);
+  if (bootstrap === undefined) return null;
+  return {
+    what: `creates a new, empty cluster ${bootstrap.isAlone ? 'of its own' : 'if enough other servers have no data either'}`,
+    fix: `If this host should join an existing cluster, keep the server from starting${bootstrap.remedy}`,
+  };
 }
 
 /** @throws {UnreadableError} When there is no such directory. */
-function existing(directory: string, configured: ToldSettings | null): string {
+function requireDirectory(directory: string, configured: ServerSettings | null): string {
   try {
     if (fs.statSync(directory).isDirectory()) return directory;
   } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code === 'EACCES') return directory; // what can be known is said of it
-    const founding = configured === null ? null : foundingOf(configured);
+    if ((cause as NodeJS.ErrnoException).code === 'EACCES') return directory; // The checks report what they can.
+    const bootstrap = configured === null ? null : bootstrapWarning(configured);
     const hint = 'Name the data directory of the member';
-    const caution = founding === null ? '' : `. If this is the one, the server ${founding.what}. ${founding.fix}`;
+    const caution = bootstrap === null ? '' : `. If this is the one, the server ${bootstrap.what}. ${bootstrap.fix}`;
     throw new UnreadableError(directory, 'no such directory', hint + caution, { cause });
   }
   throw new UnreadableError(directory, 'is not a directory', 'Name the data directory of the member');

@@ -2,34 +2,38 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { isNotData } from '../../../system/not-data.ts';
 import { ownerName } from '../../../system/permission.ts';
+import type { ServerProfile } from '../../../model/host-rules.ts';
 import { shellQuote } from '../../../model/shell-quote.ts';
 import { type DoctorCheck, good, notKnown, unread, warning, wrong, type FixCommand, shellFix } from '../check.ts';
+import { tryListing } from './proc.ts';
 
-/** Whose the files of a data directory are, and what their owner may do. */
+/** The owners and permissions of the files in a data directory. */
 export interface OwnershipFacts {
   readonly directory: string;
   readonly mode: number;
   readonly owner: number;
-  /** Files and directories below it that belong to others than `expected`: how many, and one of them. */
+  /** The files and directories that do not belong to the expected owner: their number and one example. */
   readonly foreign: { readonly count: number; readonly example: string; readonly owner: number } | null;
-  /** Those that their own owner may not read and write. */
+  /** The files and directories that their own owner may not read and write. */
   readonly locked: { readonly count: number; readonly example: string } | null;
-  /** Directories that this user may not enter. */
+  /** The number of directories that this user may not enter. */
   readonly hidden: number;
 }
 
-/** Whom the files should belong to, and why. */
+/** The user who should own the files, and how that is known. */
 export interface ExpectedOwner {
   readonly uid: number;
   readonly why: 'runs' | 'unit' | 'directory';
 }
 
-/** A directory of one member holds far fewer. */
+export const NEEDS_ROOT = 'this user cannot read the whole directory; run this command as root';
+
+/** A real data directory holds far fewer entries. */
 const MAX_ENTRIES = 20_000;
 
-/** Looks at every name below `directory`, and opens none. Null where it cannot be looked at. */
-export function ownershipOf(directory: string, expected: ExpectedOwner | null): OwnershipFacts | null {
-  const top = statOf(directory);
+/** Checks every entry below `directory` without opening a file. Returns null if the directory is not accessible. */
+export function readOwnership(directory: string, expected: ExpectedOwner | null): OwnershipFacts | null {
+  const top = tryLstat(directory);
   if (top === null) return null;
   const uid = expected?.uid ?? top.uid;
   const foreign: { file: string; owner: number }[] = top.uid === uid ? [] : [{ file: directory, owner: top.uid }];
@@ -38,11 +42,11 @@ export function ownershipOf(directory: string, expected: ExpectedOwner | null): 
   const open = [directory];
   for (let seen = 0; open.length > 0 && seen < MAX_ENTRIES;) {
     const at = open.pop() ?? '';
-    const names = namesIn(at);
+    const names = tryListing(at);
     if (names === null) hidden += 1;
     for (const name of names ?? []) {
       const file = path.join(at, name);
-      const stat = isNotData(name) ? null : statOf(file);
+      const stat = isNotData(name) ? null : tryLstat(file);
       if (stat === null || stat.isSymbolicLink()) continue;
       seen += 1;
       if (stat.uid !== uid) foreign.push({ file, owner: stat.uid });
@@ -63,16 +67,20 @@ export function ownershipOf(directory: string, expected: ExpectedOwner | null): 
 }
 
 /**
- * @param isEtcd It alone looks at the mode of its directory. @see CHANGELOG-3.4.md of etcd: 3.4.10 ends on another mode,
- * 3.4.13 and newer write a warning.
- * @param account A user of this host that servers of this kind usually run as; null where there is none.
+ * @param profile The kind of server, if it is known.
+ * @param account The user that such a server usually runs as, if that user exists on this host.
+ * @see CHANGELOG-3.4.md of etcd: 3.4.10 ends on another mode,
  */
 export function judgeOwnership(
   facts: OwnershipFacts | null,
-  { expected, isEtcd, account }: { expected: ExpectedOwner | null; isEtcd: boolean; account: string | null },
+  {
+    expected,
+    profile,
+    account,
+  }: { expected: ExpectedOwner | null; profile: ServerProfile | null; account: string | null },
 ): DoctorCheck[] {
-  if (facts === null) return [unread('owner', 'the directory cannot be looked at'), notKnown('mode', 'see owner')];
-  return [judgeOwner(facts, expected, account), judgeMode(facts, isEtcd)];
+  if (facts === null) return [unread('owner', 'the directory is not accessible'), notKnown('mode', 'see owner')];
+  return [judgeOwner(facts, expected, account), judgeMode(facts, profile?.wrongModeEffect ?? null)];
 }
 
 function judgeOwner(facts: OwnershipFacts, expected: ExpectedOwner | null, account: string | null): DoctorCheck {
@@ -90,17 +98,17 @@ function judgeOwner(facts: OwnershipFacts, expected: ExpectedOwner | null, accou
     }[expected?.why ?? 'directory'];
     return wrong(name, `${shown}${more} to ${ownerName(foreign.owner)}, ${whose}`, chown(user));
   }
-  if (hidden > 0) return unread(name, 'this user may not look into all of it; run it as root');
+  if (hidden > 0) return unread(name, NEEDS_ROOT);
   if (expected === null && owner === 0 && account !== null)
     return warning(
       name,
-      `all belongs to root, and there is a user ${account}: running as that, the server cannot open it`,
+      `all files belong to root, so the server cannot open them if it runs as the user ${account}`,
       `If it runs as ${account}: ${chown(account).line}`,
     );
-  return good(name, `all belongs to ${user}`);
+  return good(name, `all files belong to ${user}`);
 }
 
-function judgeMode({ mode, locked, directory, hidden }: OwnershipFacts, isEtcd: boolean): DoctorCheck {
+function judgeMode({ mode, locked, directory, hidden }: OwnershipFacts, wrongModeEffect: string | null): DoctorCheck {
   const name = 'mode';
   const shown = mode.toString(8).padStart(4, '0');
   const place = shellQuote(directory);
@@ -113,26 +121,14 @@ function judgeMode({ mode, locked, directory, hidden }: OwnershipFacts, isEtcd: 
     );
   if ((mode & 0o700) !== 0o700)
     return wrong(name, `${shown}: its owner may not use it`, shellFix(`chmod 700 ${place}`));
-  if (isEtcd && mode !== 0o700)
-    return warning(
-      name,
-      `${shown}, not 0700: etcd 3.4.10 to 3.4.12 does not start on it`,
-      shellFix(`chmod 700 ${place}`),
-    );
-  return hidden > 0 ? unread(name, 'this user may not look into all of it; run it as root') : good(name, shown);
+  if (wrongModeEffect !== null && mode !== 0o700)
+    return warning(name, `${shown}, not 0700: ${wrongModeEffect}`, shellFix(`chmod 700 ${place}`));
+  return hidden > 0 ? unread(name, NEEDS_ROOT) : good(name, shown);
 }
 
-function statOf(file: string): fs.Stats | null {
+function tryLstat(file: string): fs.Stats | null {
   try {
     return fs.lstatSync(file);
-  } catch {
-    return null;
-  }
-}
-
-function namesIn(directory: string): string[] | null {
-  try {
-    return fs.readdirSync(directory);
   } catch {
     return null;
   }

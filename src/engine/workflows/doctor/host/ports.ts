@@ -1,8 +1,10 @@
 import net from 'node:net';
-import { first } from '../../../places/from/settings.ts';
+import fs from 'node:fs';
+import path from 'node:path';
+import type { ServerProfile } from '../../../model/host-rules.ts';
+import { findSetting } from '../../../places/from/launch.ts';
 import { type DoctorCheck, good, notKnown, warning, wrong } from '../check.ts';
-import type { Listener } from './listeners.ts';
-import type { ServerKind } from './timing.ts';
+import { listProcesses, readProcFile, tryListing } from './proc.ts';
 
 /** Where a member listens. */
 export interface MemberPort {
@@ -11,44 +13,36 @@ export interface MemberPort {
   readonly port: number;
 }
 
-const USUAL_PORTS: Readonly<Partial<Record<ServerKind, readonly number[]>>> = {
-  etcd: [2379, 2380],
-  consul: [8300, 8301, 8500],
-  nomad: [4646, 4647, 4648],
-  vault: [8200, 8201],
-};
-
-/** What the member was told, else what its kind listens on by default; empty where neither is known. */
-export function memberPorts(
-  kind: ServerKind | null,
-  settings: ReadonlyMap<string, string>,
-): { readonly ports: readonly MemberPort[]; readonly areAssumed: boolean } {
-  const told = [
-    first(settings, 'listen-client-urls', 'advertise-client-urls'),
-    first(settings, 'listen-peer-urls', 'initial-advertise-peer-urls'),
-    first(settings, 'listen'),
-  ].flatMap((text) => (text ?? '').split(',').flatMap(portIn));
-  if (told.length > 0) return { ports: told, areAssumed: false };
-  const usual = kind === null ? [] : (USUAL_PORTS[kind] ?? []);
-  return { ports: usual.map((port) => ({ host: '*', port })), areAssumed: true };
+export interface MemberPorts {
+  readonly ports: readonly MemberPort[];
+  /** Whether these are the product's default ports, because the settings name none. */
+  readonly areAssumed: boolean;
 }
 
-/** `https://10.0.0.11:2380` or `10.0.0.11:7001`; nothing for a socket file. */
-function portIn(text: string): MemberPort[] {
+export function memberPorts(profile: ServerProfile | null, settings: ReadonlyMap<string, string>): MemberPorts {
+  const configured = [findSetting(settings, 'clientListeners'), findSetting(settings, 'peerListeners')].flatMap(
+    (text) => (text ?? '').split(',').flatMap(parsePort),
+  );
+  if (configured.length > 0) return { ports: configured, areAssumed: false };
+  return { ports: (profile?.usualPorts ?? []).map((port) => ({ host: '*', port })), areAssumed: true };
+}
+
+/** Parses `https://10.0.0.11:2380` or `10.0.0.11:7001`. A Unix socket has no port. */
+function parsePort(text: string): MemberPort[] {
   const [, host = '', port = ''] = /^(?:https?:\/\/)?(\[[^\]]*\]|[^/:]*):(\d+)\/?$/.exec(text.trim()) ?? [];
   const plain = host.replace(/^\[(.*)\]$/, '$1');
   return port === '' ? [] : [{ host: /^(?:|0\.0\.0\.0|::)$/.test(plain) ? '*' : plain, port: Number(port) }];
 }
 
-/** @param pid The member's server where it runs. */
+/** @param pid The member's server, if it is running. */
 export function judgePorts(
-  { ports, areAssumed }: ReturnType<typeof memberPorts>,
+  { ports, areAssumed }: MemberPorts,
   listeners: readonly Listener[] | null,
   pid: number | null,
 ): DoctorCheck {
   const name = 'ports';
   if (ports.length === 0) return notKnown(name, 'name its configuration with --from');
-  if (listeners === null) return notKnown(name, 'this system does not list who listens');
+  if (listeners === null) return notKnown(name, 'this system does not list its listening sockets');
   const held = ports.map((wanted) => ({
     wanted,
     by: listeners.filter((listener) => listener.port === wanted.port && overlaps(listener.address, wanted.host)),
@@ -70,10 +64,87 @@ export function judgePorts(
   if (silent.length === 0) return good(name, `the server listens on ${list}`);
   return areAssumed
     ? notKnown(name, 'name its configuration with --from')
-    : warning(name, `the server runs and does not listen on ${silent.join(', ')}`, 'See why in its log');
+    : warning(name, `the server is running but does not listen on ${silent.join(', ')}`, 'See why in its log');
 }
 
-/** Whether both cannot listen on one port; a name may stand for any address. */
+/** Whether two addresses conflict on the same port. A host name could resolve to any address. */
 export function overlaps(address: string, host: string): boolean {
   return address === '*' || host === '*' || net.isIP(host) === 0 || address === host;
+}
+
+/** A listening TCP socket on this host. */
+export interface Listener {
+  /** `127.0.0.1`; `*` for every address. */
+  readonly address: string;
+  readonly port: number;
+  /** Null if this user may not see which process owns the socket. */
+  readonly pid: number | null;
+  readonly command: string | null;
+}
+
+const LISTEN_STATE = '0A';
+
+/**
+ * Reads the listening TCP sockets from the kernel's list, without connecting to any. Returns null if the system has no
+ * such list.
+ * @param ports The ports to report, so that no more processes are searched than necessary.
+ * @param of The process whose network namespace is meant, since a container has its own.
+ * @see man 5 proc, /proc/net/tcp
+ */
+export function listenersOn(ports: ReadonlySet<number>, of: number | null = null, proc = '/proc'): Listener[] | null {
+  const [four, six] = ['tcp', 'tcp6'].map((name) => readProcFile(proc, String(of ?? 'self'), 'net', name));
+  if (four == null && six == null) return null;
+  const sockets = [four, six].flatMap((text) =>
+    (text ?? '').split('\n').flatMap((line) => {
+      const [, local = '', , state, , , , , , inode = ''] = line.trim().split(/\s+/);
+      const [address = '', port = ''] = local.split(':');
+      const number = Number.parseInt(port, 16);
+      return state === LISTEN_STATE && ports.has(number)
+        ? [{ address: decodeAddress(address), port: number, inode }]
+        : [];
+    }),
+  );
+  const holders = sockets.length === 0 ? new Map<string, number>() : findSocketOwners(sockets, proc);
+  return sockets.map(({ address, port, inode }) => {
+    const pid = holders.get(inode) ?? null;
+    const command = pid === null ? null : (readProcFile(proc, String(pid), 'comm')?.trim() ?? null);
+    return { address, port, pid, command };
+  });
+}
+
+/** Maps the inode of each socket to the process that has it open, as far as this user may see. */
+function findSocketOwners(sockets: readonly { inode: string }[], proc: string): Map<string, number> {
+  const wanted = new Map(sockets.map(({ inode }) => [`socket:[${inode}]`, inode]));
+  const found = new Map<string, number>();
+  for (const pid of listProcesses(proc)) {
+    const directory = path.join(proc, pid, 'fd');
+    for (const name of tryListing(directory) ?? []) {
+      const inode = wanted.get(readLink(path.join(directory, name)));
+      if (inode !== undefined) found.set(inode, Number(pid));
+    }
+    if (found.size === wanted.size) break;
+  }
+  return found;
+}
+
+/** Decodes groups of four bytes in the machine's byte order: `0100007F` is 127.0.0.1. */
+function decodeAddress(hex: string): string {
+  if (/^0+$/.test(hex)) return '*';
+  const bytes = (hex.match(/.{8}/g) ?? []).flatMap((group) =>
+    (group.match(/../g) ?? []).map((byte) => Number.parseInt(byte, 16)).toReversed(),
+  );
+  const isMapped = bytes.length === 16 && bytes.slice(0, 10).every((byte) => byte === 0) && bytes[10] === 0xff;
+  if (bytes.length === 4 || isMapped) return bytes.slice(-4).join('.');
+  const words = Array.from({ length: 8 }, (_, at) =>
+    ((bytes[2 * at] ?? 0) * 256 + (bytes[2 * at + 1] ?? 0)).toString(16),
+  );
+  return new URL(`http://[${words.join(':')}]`).hostname.slice(1, -1);
+}
+
+function readLink(file: string): string {
+  try {
+    return fs.readlinkSync(file);
+  } catch {
+    return '';
+  }
 }

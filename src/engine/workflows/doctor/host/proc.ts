@@ -1,8 +1,8 @@
 import fs from 'node:fs';
 import path from 'node:path';
 
-/** Text of a file that the kernel makes; null where there is none, or it is another user's. */
-export function textIn(...parts: string[]): string | null {
+/** Reads a file that the kernel provides. Returns null if it is missing or belongs to another user. */
+export function readProcFile(...parts: string[]): string | null {
   try {
     return fs.readFileSync(path.join(...parts), 'utf8');
   } catch {
@@ -10,9 +10,22 @@ export function textIn(...parts: string[]): string | null {
   }
 }
 
-/** The number behind `name` in lines such as `MemTotal:  16384 kB`. */
-export function numberIn(text: string | null, name: string): number | null {
+/** Returns the number after `name` in lines such as `MemTotal:  16384 kB`. */
+export function numberAfter(text: string | null, name: string): number | null {
   const line = text?.split('\n').find((line) => line.startsWith(name));
   const found = /\d+/.exec(line?.slice(name.length) ?? '')?.[0];
   return found === undefined ? null : Number(found);
+}
+
+/** Returns null if the directory is missing or not readable. */
+export function tryListing(directory: string): string[] | null {
+  try {
+    return fs.readdirSync(directory);
+  } catch {
+    return null;
+  }
+}
+
+export function listProcesses(proc: string): string[] {
+  return (tryListing(proc) ?? []).filter((name) => /^\d+$/.test(name));
 }

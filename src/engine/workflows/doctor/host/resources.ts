@@ -1,38 +1,36 @@
-import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { showSize } from '../../../model/measure-words.ts';
 import { type DoctorCheck, good, notKnown, warning, wrong } from '../check.ts';
-import { type GroupLimits, limitsOf } from './control-group.ts';
-import { numberIn, textIn } from './proc.ts';
+import { numberAfter, readProcFile, tryListing } from './proc.ts';
 
-/** What the host, and the group of the process, let a server have; null where it is not told. */
+/** The resources that the host and the control group give a server. Null means unknown. */
 export interface ResourceFacts extends GroupLimits {
   readonly memoryBytes: number | null;
   readonly availableBytes: number | null;
   readonly swapBytes: number | null;
-  /** Of the server, swapped out. */
+  /** How much of the server is swapped out. */
   readonly swappedBytes: number | null;
   readonly cores: number;
-  /** Processes that wanted to run in the last 5 minutes, on average. */
+  /** The load average over five minutes. */
   readonly load: number;
 }
 
 const KIB = 1024;
 
-/** @param pid The server where it runs; null: what a server started from this shell would have. */
-export function resourcesOf(pid: number | null, proc = '/proc', groups = '/sys/fs/cgroup'): ResourceFacts {
-  const memory = textIn(proc, 'meminfo');
-  const group = limitsOf(textIn(proc, pid === null ? 'self' : String(pid), 'cgroup') ?? '', groups);
+/** @param pid The running server, or null for a server that would be started from this shell. */
+export function readHostResources(pid: number | null, proc = '/proc', groups = '/sys/fs/cgroup'): ResourceFacts {
+  const memory = readProcFile(proc, 'meminfo');
+  const group = readGroupLimits(readProcFile(proc, pid === null ? 'self' : String(pid), 'cgroup') ?? '', groups);
   const bytes = (text: string | null, name: string): number | null => {
-    const kib = numberIn(text, name);
+    const kib = numberAfter(text, name);
     return kib === null ? null : kib * KIB;
   };
   return {
     memoryBytes: bytes(memory, 'MemTotal:'),
     availableBytes: bytes(memory, 'MemAvailable:'),
     swapBytes: bytes(memory, 'SwapTotal:'),
-    swappedBytes: pid === null ? null : bytes(textIn(proc, String(pid), 'status'), 'VmSwap:'),
+    swappedBytes: pid === null ? null : bytes(readProcFile(proc, String(pid), 'status'), 'VmSwap:'),
     cores: os.availableParallelism(),
     load: os.loadavg()[1] ?? 0,
     ...group,
@@ -60,7 +58,7 @@ function judgeMemory(facts: ResourceFacts): DoctorCheck {
   if ((kills ?? 0) > 0)
     return wrong(name, `${detail}; out of memory, the kernel has killed ${kills} processes there`, more);
   if (used !== null && used > TIGHT * total) return warning(name, detail, more);
-  return total < SMALL_BYTES ? warning(name, `${detail}: little for a server`, more) : good(name, detail);
+  return total < SMALL_BYTES ? warning(name, `${detail}, which is little for a server`, more) : good(name, detail);
 }
 
 function judgeSwap({ swapBytes, swappedBytes }: ResourceFacts): DoctorCheck {
@@ -71,7 +69,7 @@ function judgeSwap({ swapBytes, swappedBytes }: ResourceFacts): DoctorCheck {
   if ((swappedBytes ?? 0) > 0)
     return wrong(
       name,
-      `${showSize(swappedBytes ?? 0)} of the server are swapped out: it stops while they are read`,
+      `${showSize(swappedBytes ?? 0)} of the server are swapped out: it stalls while they are read back`,
       fix,
     );
   return warning(name, `${showSize(swapBytes)}: a server that is swapped out misses its heartbeats`, fix);
@@ -86,35 +84,27 @@ function judgeCores({ cores, allowedCores, load }: ResourceFacts): DoctorCheck {
   return load > 2 * cores ? warning(name, detail, 'See what keeps the host busy: top') : good(name, detail);
 }
 
-/** How many files a process may have open, and has. */
+/** The limit on the open files of a process, and how many it has open. */
 export interface FileLimit {
   readonly soft: number;
   readonly open: number | null;
 }
 
-/** Null where it cannot be seen. */
-export function fileLimitOf(pid: number, proc = '/proc'): FileLimit | null {
-  const soft = /^Max open files\s+(\d+|unlimited)/m.exec(textIn(proc, String(pid), 'limits') ?? '')?.[1];
+/** Returns null if the limits of the process cannot be read. */
+export function readFileLimit(pid: number, proc = '/proc'): FileLimit | null {
+  const soft = /^Max open files\s+(\d+|unlimited)/m.exec(readProcFile(proc, String(pid), 'limits') ?? '')?.[1];
   if (soft === undefined) return null;
   return {
     soft: soft === 'unlimited' ? Infinity : Number(soft),
-    open: openFilesOf(path.join(proc, String(pid), 'fd')),
+    open: tryListing(path.join(proc, String(pid), 'fd'))?.length ?? null,
   };
 }
 
-function openFilesOf(directory: string): number | null {
-  try {
-    return fs.readdirSync(directory).length;
-  } catch {
-    return null;
-  }
-}
-
-/** etcd keeps 150 for itself and takes as many connections as are left. */
+/** etcd reserves 150 descriptors for itself and uses the rest for connections. */
 const RESERVED_FILES = 150;
 const ENOUGH_FILES = 4096;
 
-/** @param whose `server`, or the shell that it would be started from. */
+/** @param whose Whether the limit is that of the running server, or of the shell that would start it. */
 export function judgeFileLimit(limit: FileLimit | null, whose: 'server' | 'shell'): DoctorCheck {
   const name = 'open-files';
   if (limit === null) return notKnown(name, 'the limits of the process cannot be read');
@@ -123,6 +113,81 @@ export function judgeFileLimit(limit: FileLimit | null, whose: 'server' | 'shell
   const detail = whose === 'server' ? `${open ?? '?'} of ${most} in use by the server` : `${most} from this shell`;
   const fix = 'Set LimitNOFILE=65536 in its unit, or ulimit -n 65536 before it is started';
   if (soft <= RESERVED_FILES || (whose === 'server' && open !== null && open > TIGHT * soft))
-    return wrong(name, `${detail}: it can take no more connections`, fix);
-  return soft < ENOUGH_FILES ? warning(name, `${detail}: each connection takes one`, fix) : good(name, detail);
+    return wrong(name, `${detail}, so it cannot accept more connections`, fix);
+  return soft < ENOUGH_FILES ? warning(name, `${detail}; each connection needs one`, fix) : good(name, detail);
+}
+
+/** The limits of a control group. Null means that there is no limit or that it is not visible. */
+export interface GroupLimits {
+  readonly limitBytes: number | null;
+  readonly usedBytes: number | null;
+  /** The number of processes in it that the OOM killer has killed. */
+  readonly kills: number | null;
+  readonly allowedCores: number | null;
+}
+
+/** cgroup v1 reports a number near 2^63 for "no limit". */
+const NO_LIMIT = 2 ** 60;
+
+/**
+ * Reads the limits of a process, given the text of its `/proc/<pid>/cgroup`. The limits of parent groups apply too.
+ * @see man 7 cgroups
+ */
+function readGroupLimits(membership: string, root = '/sys/fs/cgroup'): GroupLimits {
+  const findGroup = (controller: string): string | null =>
+    membership
+      .split('\n')
+      .map((line) => line.split(':'))
+      .find(([, names = '']) => names.split(',').includes(controller))?.[2] ?? null;
+  const unified = findGroup('');
+  const [memory, cpu] = [findGroup('memory'), findGroup('cpu')];
+  const v2Groups = unified === null ? [] : withParents(root, unified);
+  const tight =
+    memory === null
+      ? tightest(v2Groups, 'memory.max', 'memory.current')
+      : tightest(withParents(path.join(root, 'memory'), memory), 'memory.limit_in_bytes', 'memory.usage_in_bytes');
+  const own = memory === null ? v2Groups[0] : withParents(path.join(root, 'memory'), memory)[0];
+  const events = readProcFile(own ?? root, memory === null ? 'memory.events' : 'memory.oom_control');
+  return {
+    limitBytes: tight?.limit ?? null,
+    usedBytes: tight?.used ?? null,
+    kills: numberAfter(events, 'oom_kill '),
+    allowedCores: least(
+      cpu === null ? v2Groups.map(coresInV2) : withParents(path.join(root, 'cpu'), cpu).map(coresInV1),
+    ),
+  };
+}
+
+/** Returns the directories of a group and of its parents. In a container, only the root may exist. */
+function withParents(root: string, group: string): string[] {
+  const found: string[] = [];
+  for (let at = group; ; at = path.dirname(at)) {
+    found.push(path.join(root, at));
+    if (at === '/' || at === '.' || at === '') return found;
+  }
+}
+
+function tightest(groups: readonly string[], most: string, now: string): { limit: number; used: number | null } | null {
+  const limits = groups.flatMap((group) => {
+    const limit = numberAfter(readProcFile(group, most), '');
+    return limit === null || limit > NO_LIMIT ? [] : [{ limit, used: numberAfter(readProcFile(group, now), '') }];
+  });
+  return limits.toSorted((a, b) => a.limit - b.limit)[0] ?? null;
+}
+
+/** `cpu.max` holds a quota and a period in microseconds, such as `max 100000` or `150000 100000`. */
+function coresInV2(group: string): number | null {
+  const [most = '', period = ''] = (readProcFile(group, 'cpu.max') ?? '').trim().split(' ');
+  return Number(most) > 0 && Number(period) > 0 ? Number(most) / Number(period) : null;
+}
+
+function coresInV1(group: string): number | null {
+  const most = Number(readProcFile(group, 'cpu.cfs_quota_us') ?? -1);
+  const period = Number(readProcFile(group, 'cpu.cfs_period_us') ?? 0);
+  return most > 0 && period > 0 ? most / period : null;
+}
+
+function least(values: readonly (number | null)[]): number | null {
+  const known = values.filter((value) => value !== null);
+  return known.length === 0 ? null : Math.min(...known);
 }

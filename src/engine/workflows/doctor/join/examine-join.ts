@@ -1,24 +1,34 @@
 import type { ClusterKind } from '../../../live/cluster.ts';
 import { type LiveMember, type MemberList } from '../../../live/member-list.ts';
 import { UNREAD_FIX, unreadChecks } from '../../../live/unread-endpoints.ts';
-import { hear } from '../../../live/others/hear.ts';
-import { type DoctorCheck, good, notKnown, stateOf, warning } from '../check.ts';
+import { productNamed } from '../../../products/index.ts';
+import { type DoctorCheck, good, notKnown, overallState, warning } from '../check.ts';
 import { answersReads, type ClusterAccess } from '../cluster/examine.ts';
-import { isAmong } from '../cluster/standing.ts';
+import { fetchPage } from '../cluster/probes.ts';
+import { isAmong } from '../cluster/checks.ts';
 import { type CertificateFiles, checkCertificate } from '../host/certificates.ts';
-import { type Listener, listenersOn } from '../host/listeners.ts';
-import { overlaps } from '../host/ports.ts';
-import { addressFacts, type AddressFacts, dial, judgeAddress, judgePort } from './address.ts';
-import { asPeerAddress, judgeMembership, nextName } from './membership.ts';
-import { judgeOldLife, oldLifeIn } from './old-life.ts';
-import { judgeVersion, versionOfProgram } from './software.ts';
+import { type Listener, listenersOn, overlaps } from '../host/ports.ts';
+import {
+  addressFacts,
+  type AddressFacts,
+  dial,
+  judgeAddress,
+  judgePort,
+  asPeerAddress,
+  judgeMembership,
+  nextName,
+  judgeExistingData,
+  readExistingData,
+  judgeVersion,
+  readBinaryVersion,
+} from './checks.ts';
 
-/** What `doctor join` answers. */
+/** The result of `doctor join`. */
 export interface JoinReport {
   readonly state: 'ready' | 'not-ready' | 'unverified';
   readonly kind: ClusterKind;
   readonly clusterId: string;
-  /** As it would be added. */
+  /** The name and address with which the member would be added. */
   readonly name: string;
   readonly address: string;
   /** Whether the address is one of this host. */
@@ -26,33 +36,34 @@ export interface JoinReport {
   readonly checks: readonly DoctorCheck[];
 }
 
-/** The new member, as far as the operator says. */
+/** The new member, as the operator describes it. */
 export interface JoinRequest {
   readonly address: string;
   readonly name: string | null;
   readonly dataDir: string | null;
-  /** Its server program, to ask for its version. */
+  /** Its server binary, which is asked for its version. */
   readonly program: string | null;
   readonly certificate: Omit<CertificateFiles, 'name'> | null;
   readonly timeoutMs: number;
 }
 
 const STATES = { well: 'ready', ill: 'not-ready', unverified: 'unverified' } as const;
-const LOOK_MS = 2000;
-/** Times of day come in whole seconds. */
+const PROBE_MS = 2000;
+/** The Date header has a resolution of one second. */
 const APART_MS = 2000;
 
 /**
- * Examines whether a new member can join, before it is started. Connects to the endpoints that the operator named and
- * to the address of the new member, and to nothing else.
+ * Checks whether a new member can join, before it is started. It connects only to the endpoints that the operator named
+ * and to the address of the new member.
  * @throws {UnreachableError} When no endpoint answers.
  */
 export async function examineJoin(access: ClusterAccess, request: JoinRequest): Promise<JoinReport> {
   const { timeoutMs } = request;
-  const limit = Math.min(timeoutMs, LOOK_MS);
+  const limit = Math.min(timeoutMs, PROBE_MS);
   const cluster = await access.only(access.endpoints);
   try {
     const { kind } = cluster;
+    const { health } = productNamed(kind);
     const list = await cluster.memberList({ timeoutMs });
     const address = asPeerAddress(kind, request.address, list);
     const facts = await addressFacts(address, limit);
@@ -62,20 +73,19 @@ export async function examineJoin(access: ClusterAccess, request: JoinRequest): 
     const [majorityAnswers, dialled, version, aheadMs] = await Promise.all([
       list.leader === null ? null : answersReads(cluster, timeoutMs),
       canDial ? dial(facts, limit) : null,
-      isHere || request.program !== null ? versionOfProgram(kind, request.program ?? undefined) : null,
-      aheadOf(access, limit),
+      isHere || request.program !== null ? readBinaryVersion(kind, request.program ?? undefined) : null,
+      readClockOffset(access, limit),
     ]);
     const down = list.members.filter((member) => !member.healthy && wasAsked(member, access.endpoints));
-    const life = request.dataDir === null ? null : oldLifeIn(request.dataDir);
+    const contents = request.dataDir === null ? null : readExistingData(request.dataDir);
     const membership = judgeMembership(kind, list, { name, address }, { majorityAnswers, down });
     const isUp = list.members.some((member) => member.healthy && member.addresses.includes(address));
-    // Where it is a member already and runs, port and data are its own.
+    // These checks do not apply to a member that is already running, since the port and the data are then its own.
     const own = [
       ...(facts.resolved.length === 0 ? [] : [judgePort(facts, isHere ? listenersAt(facts) : dialled)]),
-      // Members of the embedded engine are this very tool.
-      ...(kind === 'native' ? [] : [judgeVersion(kind, version, list)]),
-      judgeOldLife(request.dataDir, life, list),
-      ...checkOwnCertificate(request.certificate, kind === 'native' ? [] : [host], isSecure(list, address)),
+      ...(health.versionQuery === null ? [] : [judgeVersion(kind, version, list)]),
+      judgeExistingData(request.dataDir, contents, list),
+      ...checkOwnCertificate(request.certificate, health.certificateNamesHost ? [host] : [], isSecure(list, address)),
       ...(isHere ? [judgeClock(aheadMs)] : []),
     ];
     const checks = [
@@ -84,7 +94,7 @@ export async function examineJoin(access: ClusterAccess, request: JoinRequest): 
       ...unreadChecks(list).map((check) => ({ ...check, fix: UNREAD_FIX })),
       ...(isUp ? [] : own),
     ];
-    const state = STATES[stateOf(checks)];
+    const state = STATES[overallState(checks)];
     return { state, kind, clusterId: list.clusterId, name, address, isHere, checks };
   } finally {
     await cluster.close();
@@ -96,7 +106,7 @@ function listenersAt({ resolved, port }: AddressFacts): Listener[] | null {
   return listeners?.filter(({ address }) => resolved.some((own) => overlaps(address, own))) ?? null;
 }
 
-/** The others were not asked, since their addresses were not named. */
+/** Only the members whose addresses the operator named were asked. */
 function wasAsked({ addresses, clientUrls = addresses }: LiveMember, endpoints: readonly string[]): boolean {
   return endpoints.some((endpoint) => isAmong(clientUrls, endpoint));
 }
@@ -114,33 +124,29 @@ function checkOwnCertificate(
 ): DoctorCheck[] {
   const name = 'certificate';
   if (files !== null) return [checkCertificate({ name, ...files }, { hosts, uid: null, nowMs: Date.now() })];
-  return isNeeded ? [notKnown(name, 'name that of the new member with --peer-cert and --peer-key')] : [];
+  return isNeeded ? [notKnown(name, 'name the certificate of the new member with --peer-cert and --peer-key')] : [];
 }
 
-/** How far the clock of the first endpoint that tells the time is ahead of this host's; null: none does. */
-async function aheadOf({ endpoints, tls }: ClusterAccess, timeoutMs: number): Promise<number | null> {
+/** Returns how far the cluster's clock is ahead of this host's, from the first endpoint that reports the time. */
+async function readClockOffset({ endpoints, tls }: ClusterAccess, timeoutMs: number): Promise<number | null> {
   const times = endpoints
     .filter((endpoint) => !endpoint.startsWith('unix:'))
     .map(async (endpoint) => {
       const url = endpoint.includes('://') ? endpoint : `http${tls === null ? '' : 's'}://${endpoint}`;
-      const askedAt = Date.now();
-      const heard = await hear(`${url.replace(/\/$/, '')}/version`, { tls, signal: AbortSignal.timeout(timeoutMs) });
-      const there = heard.kind === 'answer' ? Date.parse(heard.headers.date ?? '') : Number.NaN;
-      // The header has whole seconds, cut off.
-      return Number.isNaN(there) ? null : there + 500 - (askedAt + Date.now()) / 2;
+      return (await fetchPage(url, '/version', tls, timeoutMs))?.aheadMs ?? null;
     });
   return (await Promise.all(times)).find((ahead) => ahead !== null) ?? null;
 }
 
 function judgeClock(aheadMs: number | null): DoctorCheck {
   const name = 'clock';
-  if (aheadMs === null) return notKnown(name, 'the endpoints do not tell the time');
+  if (aheadMs === null) return notKnown(name, 'the endpoints do not report the time');
   const seconds = Math.round(Math.abs(aheadMs) / 1000);
   return Math.abs(aheadMs) <= APART_MS
-    ? good(name, 'less than 2 s from that of the cluster')
+    ? good(name, 'within 2 s of the cluster')
     : warning(
         name,
-        `${seconds} s ${aheadMs > 0 ? 'behind' : 'ahead of'} that of the cluster`,
+        `${seconds} s ${aheadMs > 0 ? 'behind' : 'ahead of'} the cluster`,
         'Synchronise it: timedatectl set-ntp true, or start chronyd',
       );
 }

@@ -1,21 +1,24 @@
 import assert from 'node:assert/strict';
 import { RefusedError, UnreachableError } from '../../../../../src/engine/errors.ts';
-import { standingOf, stateOf } from '../../../../../src/engine/workflows/doctor/check.ts';
-import { conditionChecks } from '../../../../../src/engine/workflows/doctor/cluster/conditions.ts';
-import type { ClusterFacts } from '../../../../../src/engine/workflows/doctor/cluster/facts.ts';
-import { hostCommands } from '../../../../../src/engine/workflows/doctor/cluster/host-commands.ts';
-import { leaderlessChecks } from '../../../../../src/engine/workflows/doctor/cluster/leaderless.ts';
-import { nextOnHosts } from '../../../../../src/engine/workflows/doctor/cluster/next-steps.ts';
-import { progressChecks } from '../../../../../src/engine/workflows/doctor/cluster/progress.ts';
+import { checkStatus, overallState } from '../../../../../src/engine/workflows/doctor/check.ts';
 import {
+  conditionChecks,
+  type ClusterFacts,
+  leaderlessChecks,
+  progressChecks,
   addressCheck,
   endpointCheck,
-  standing,
+  basicChecks,
   stateCheck,
-} from '../../../../../src/engine/workflows/doctor/cluster/standing.ts';
-import { type Vitals, vitalsIn } from '../../../../../src/engine/workflows/doctor/cluster/vitals.ts';
-import { clustersIn } from '../../../../../src/engine/workflows/doctor/cluster/several-clusters.ts';
-import type { Voice } from '../../../../../src/engine/workflows/doctor/cluster/voices.ts';
+} from '../../../../../src/engine/workflows/doctor/cluster/checks.ts';
+import { hostCommands } from '../../../../../src/engine/workflows/doctor/cluster/host-commands.ts';
+import { nextOnHosts } from '../../../../../src/engine/workflows/doctor/cluster/next-steps.ts';
+import {
+  type MemberVitals,
+  groupReplies,
+  type EndpointReply,
+} from '../../../../../src/engine/workflows/doctor/cluster/probes.ts';
+import { productNamed } from '../../../../../src/engine/products/index.ts';
 import { down, listOf, member } from '../../../../helpers/fake-live-cluster.ts';
 
 const DAY_MS = 86_400_000;
@@ -28,7 +31,7 @@ function facts(other: Partial<ClusterFacts> = {}): ClusterFacts {
     first: last,
     last,
     betweenMs: 1000,
-    voices: [],
+    replies: [],
     majorityAnswers: true,
     vitals: [],
     certificates: [],
@@ -37,12 +40,17 @@ function facts(other: Partial<ClusterFacts> = {}): ClusterFacts {
   };
 }
 
-function vitals(id: string, other: Partial<Vitals> = {}): Vitals {
+function vitals(id: string, other: Partial<MemberVitals> = {}): MemberVitals {
   const rest = { syncMs: 4, cutOff: [], openFiles: 20, maxFiles: 1000, leaderChanges: 1, aheadMs: 0 };
   return { member: id, ...rest, ...other };
 }
 
-const silent = (endpoint: string): Voice => ({ endpoint, list: null, problem: 'refuses connections', hint: 'look' });
+const silent = (endpoint: string): EndpointReply => ({
+  endpoint,
+  list: null,
+  problem: 'refuses connections',
+  hint: 'look',
+});
 
 describe('what doctor asks a cluster', () => {
   it('ends with commands: new members are started, hosts of old ones examined', () => {
@@ -61,11 +69,11 @@ describe('what doctor asks a cluster', () => {
   it('without a leader: is there a majority, and are elections tried', () => {
     const [majority, term] = leaderlessChecks(facts({ last: leaderless }), 'etcd');
     assert.equal(majority?.detail, '2 of 3 voters answer, 2 are needed');
-    assert.match(term?.detail ?? '', /^stays at 9: no member stands for election/);
+    assert.match(term?.detail ?? '', /^stays at 9: no member starts an election/);
     const first = { ...leaderless, term: 5 };
     assert.match(
       leaderlessChecks(facts({ first, last: leaderless, betweenMs: 3000 }), 'etcd')[1]?.detail ?? '',
-      /^rose from 5 to 9 in 3\.0 s: elections begin, and none is won$/,
+      /^rose from 5 to 9 in 3\.0 s: elections are held, but no member wins$/,
     );
 
     const lost = listOf([member('n1'), down('n3'), down('n2')], { leader: null });
@@ -102,31 +110,34 @@ describe('what doctor asks a cluster', () => {
     const catching = listOf([member('n1'), member('n2', { lag: 9000 }), member('n3')]);
     assert.equal(progressChecks(facts({ first: catching, last: late })).at(-1)?.ok, true);
 
-    const voices: Voice[] = [
+    const replies: EndpointReply[] = [
       { endpoint: 'a:1', list: healthy },
       { endpoint: 'b:1', list: { ...healthy, leader: 'n2', term: 6 } },
     ];
-    const [agreement] = progressChecks(facts({ voices }));
+    const [agreement] = progressChecks(facts({ replies }));
     assert.equal(agreement?.ok, false);
     assert.equal(agreement?.detail, 'b:1 sees n2, term 6; the others see n1, term 7');
-    const moved = progressChecks(facts({ voices, first: { ...healthy, leader: 'n2' } }))[0];
+    const moved = progressChecks(facts({ replies, first: { ...healthy, leader: 'n2' } }))[0];
     assert.deepEqual([moved?.ok, moved?.detail], [null, 'the leadership moved from n2 to n1']);
   });
 
   it('says why a member is down, and which endpoint is that of none', () => {
     const list = listOf([member('n1'), down('n2', { clientUrls: ['http://10.0.0.12:2379'] })], { leader: 'n1' });
-    const voices = [silent('10.0.0.12:2379'), silent('old:2379')];
-    assert.equal(standing(list, voices)[1]?.detail, 'n2: 10.0.0.12:2379 refuses connections');
-    assert.equal(endpointCheck(list, voices)[0]?.detail, 'old:2379 refuses connections');
-    assert.deepEqual(endpointCheck(list, voices.slice(0, 1)), [
+    const replies = [silent('10.0.0.12:2379'), silent('old:2379')];
+    assert.equal(basicChecks(list, replies)[1]?.detail, 'n2: 10.0.0.12:2379 refuses connections');
+    assert.equal(endpointCheck(list, replies)[0]?.detail, 'old:2379 refuses connections');
+    assert.deepEqual(endpointCheck(list, replies.slice(0, 1)), [
       { name: 'endpoints', ok: null, detail: '0 of 1 answer' },
     ]);
     const lost = { ...list, leader: 'n2' };
-    assert.match(standing(lost, [])[0]?.detail ?? '', /^n2 leads, term 7, say the others; it does not answer here$/);
+    assert.match(
+      basicChecks(lost, [])[0]?.detail ?? '',
+      /^n2 leads, term 7 according to the others, but it does not answer$/,
+    );
   });
 
   it('disks, connections and clocks, as the members measure them', () => {
-    const judged = (list: Vitals[], last = healthy) =>
+    const judged = (list: MemberVitals[], last = healthy) =>
       Object.fromEntries(conditionChecks(facts({ vitals: list, last })).map((check) => [check.name, check]));
     const well = judged([vitals('n1'), vitals('n2')]);
     assert.deepEqual(
@@ -139,8 +150,8 @@ describe('what doctor asks a cluster', () => {
     ];
     const { links, fsync, clocks, ...rest } = judged(ill);
     assert.equal(links?.detail, 'n1 does not reach n2, though they are up');
-    assert.equal(standingOf(judged(ill, leaderless)['links'] ?? well['links'] ?? assert.fail()), 'wrong');
-    assert.match(fsync?.detail ?? '', /^99 % of writes within 512 ms on n1; etcd wants 10 ms$/);
+    assert.equal(checkStatus(judged(ill, leaderless)['links'] ?? well['links'] ?? assert.fail()), 'wrong');
+    assert.match(fsync?.detail ?? '', /^99 % of writes within 512 ms on n1; at most 10 ms is advised$/);
     assert.equal(clocks?.detail, 'n2 is 47 s ahead of n1');
     assert.match(rest['open-files']?.detail ?? '', /^n2 has 990 of 1000/);
     assert.match(judged([vitals('n1', { aheadMs: -9000 })])['clocks']?.detail ?? '', /9 s behind this host/);
@@ -158,16 +169,15 @@ describe('what doctor asks a cluster', () => {
       'process_open_fds 19',
       'process_max_fds 1.048576e+06',
     ].join('\n');
-    assert.deepEqual(vitalsIn(text, null), {
+    assert.deepEqual(productNamed('etcd').health.parseVitals?.(text), {
       member: 'ddd67b312462fd7b',
       syncMs: 16,
       cutOff: ['628170c800dbcee'],
       openFiles: 19,
       maxFiles: 1_048_576,
       leaderChanges: null,
-      aheadMs: null,
     });
-    assert.equal(vitalsIn('<html>not metrics</html>', 0), null);
+    assert.equal(productNamed('etcd').health.parseVitals?.('<html>not metrics</html>'), null);
   });
 
   it('certificates that end', () => {
@@ -177,21 +187,21 @@ describe('what doctor asks a cluster', () => {
       [judged(-1), judged(10), judged(90)].map((check) => check?.ok),
       [false, null, true],
     );
-    assert.match(judged(10)?.detail ?? '', /^that of a:1 expires on 1970-01-11, in 10 days$/);
+    assert.match(judged(10)?.detail ?? '', /^the certificate of a:1 expires on 1970-01-11, in 10 days$/);
   });
 
   it('states are compared only where they are of one moment', () => {
     const hash = (id: string, value: number, index: number) => ({ member: id, hash: value, revision: null, index });
-    const judged = (...hashes: ReturnType<typeof hash>[]) => stateCheck(healthy, hashes)[0];
+    const judged = (...hashes: ReturnType<typeof hash>[]) => stateCheck(healthy, hashes, null)[0];
     assert.equal(judged(hash('n1', 1, 9), hash('n2', 1, 9), hash('n3', 4, 8))?.detail, 'equal on 2 members at entry 9');
     assert.equal(judged(hash('n1', 1, 9), hash('n2', 2, 9))?.ok, false);
     assert.match(judged(hash('n1', 1, 9), hash('n2', 2, 8))?.detail ?? '', /^not known/);
   });
 
   it('tells the endpoints of two clusters apart, and not those of one whose name could not be read', () => {
-    const voices = ['a:1', 'b:1'].map((endpoint): Voice => ({ endpoint, list: healthy }));
+    const replies = ['a:1', 'b:1'].map((endpoint): EndpointReply => ({ endpoint, list: healthy }));
     const groups = (clusterId: string) =>
-      clustersIn([...voices, { endpoint: 'c:1', list: { ...healthy, clusterId } }]).map(({ endpoints }) =>
+      groupReplies([...replies, { endpoint: 'c:1', list: { ...healthy, clusterId } }]).map(({ endpoints }) =>
         endpoints.join(),
       );
     assert.deepEqual(groups('ff').toSorted(), ['a:1,b:1', 'c:1']);
@@ -200,13 +210,14 @@ describe('what doctor asks a cluster', () => {
 
   it('is not well while an endpoint or the state of the members cannot be read', () => {
     const unread = { endpoint: 'c:1', problem: 'permission denied' };
-    const voices: Voice[] = [
+    const replies: EndpointReply[] = [
       { endpoint: 'a:1', list: healthy },
       { ...unread, list: null, hint: '' },
     ];
-    assert.equal(stateOf(endpointCheck({ ...healthy, unreadEndpoints: [unread] }, voices)), 'unverified');
-    assert.equal(stateOf(stateCheck(healthy, new UnreachableError('no answer in time', ''))), 'unverified');
-    const [denied] = stateCheck(healthy, new RefusedError('not-authorized', 'permission denied', ''));
+    assert.equal(overallState(endpointCheck({ ...healthy, unreadEndpoints: [unread] }, replies)), 'unverified');
+    assert.equal(overallState(stateCheck(healthy, new UnreachableError('no answer in time', ''), null)), 'unverified');
+    const { privilegedUser } = productNamed('etcd').health;
+    const [denied] = stateCheck(healthy, new RefusedError('not-authorized', 'permission denied', ''), privilegedUser);
     assert.match(denied?.detail ?? '', /permission denied\. .* root role in ETCDCTL_USER$/);
     assert.deepEqual([denied?.ok, denied?.isUnread], [null, undefined]);
   });
@@ -218,6 +229,6 @@ describe('what doctor asks a cluster', () => {
       'sudo raft-inspector doctor host',
     ]);
     const mixed = listOf([member('n1', { addresses: ['http://10.0.0.11:2380'] }), member('n2')]);
-    assert.match(addressCheck(mixed).detail, /^the others know n2 by an address/);
+    assert.match(addressCheck(mixed).detail, /^the others know n2 by a loopback address/);
   });
 });

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { standingOf } from '../../../../../src/engine/workflows/doctor/check.ts';
+import { checkStatus } from '../../../../../src/engine/workflows/doctor/check.ts';
 import { examineHost } from '../../../../../src/engine/workflows/doctor/host/examine-host.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
-const ALONE = /founds a new, empty cluster of its own/;
-const TOGETHER = /founds a new, empty cluster if enough other servers/;
+const ALONE = /creates a new, empty cluster of its own/;
+const TOGETHER = /creates a new, empty cluster if enough other servers/;
 
 const pod = (...flags: string[]): string =>
   JSON.stringify({
@@ -52,7 +52,7 @@ describe('doctor host on an empty data directory', () => {
       const data = (await examine(file, text)).checks.find(({ name }) => name === 'data');
       assert.ok(data !== undefined);
       if (expected === null) return assert.doesNotMatch(data.detail, /cluster/);
-      assert.equal(standingOf(data), 'warning');
+      assert.equal(checkStatus(data), 'warning');
       assert.match(data.detail, expected);
       assert.match(data.fix ?? '', /keep the server from starting/);
     });

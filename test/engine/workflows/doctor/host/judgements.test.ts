@@ -1,35 +1,34 @@
 import assert from 'node:assert/strict';
-import { type DoctorCheck, standingOf } from '../../../../../src/engine/workflows/doctor/check.ts';
+import { type DoctorCheck, checkStatus } from '../../../../../src/engine/workflows/doctor/check.ts';
 import { clockFacts, judgeClock } from '../../../../../src/engine/workflows/doctor/host/clock.ts';
-import { judgeFileSystem } from '../../../../../src/engine/workflows/doctor/host/disk.ts';
-import type { Listener } from '../../../../../src/engine/workflows/doctor/host/listeners.ts';
-import { judgePorts, memberPorts } from '../../../../../src/engine/workflows/doctor/host/ports.ts';
+import { judgeFileSystem, judgeSyncs, raftTiming } from '../../../../../src/engine/workflows/doctor/host/disk.ts';
+import { type Listener, judgePorts, memberPorts } from '../../../../../src/engine/workflows/doctor/host/ports.ts';
 import {
   judgeFileLimit,
   judgeResources,
   type ResourceFacts,
 } from '../../../../../src/engine/workflows/doctor/host/resources.ts';
-import { judgeSyncs } from '../../../../../src/engine/workflows/doctor/host/sync-times.ts';
-import { timingOf } from '../../../../../src/engine/workflows/doctor/host/timing.ts';
+import { SERVER_PROFILES } from '../../../../../src/engine/places/from/launch.ts';
 
 const GIB = 1024 ** 3;
+const profile = (kind: string) => SERVER_PROFILES.find((known) => known.kind === kind) ?? assert.fail(kind);
 const standings = (checks: readonly DoctorCheck[]): string[] =>
-  checks.map((check) => `${check.name} ${standingOf(check)}`);
+  checks.map((check) => `${check.name} ${checkStatus(check)}`);
 
 describe('what doctor makes of a host', () => {
-  const etcd = timingOf('etcd', new Map());
+  const etcd = raftTiming(profile('etcd'), new Map());
 
   it('a disk is measured by the heartbeats that wait for it', () => {
     const judged = (p99Ms: number, timing = etcd) => judgeSyncs({ writes: 100, medianMs: 1, p99Ms }, timing);
     assert.deepEqual(
-      [4, 40, 140].map((ms) => standingOf(judged(ms))),
+      [4, 40, 140].map((ms) => checkStatus(judged(ms))),
       ['good', 'warning', 'wrong'],
     );
     assert.match(judged(140).detail, /heartbeats, every 100 ms, come late, and after 1000 ms another leader/);
     assert.match(judged(140).fix ?? '', /heartbeat 250 ms, election timeout 2500 ms, on all members/);
-    const slow = timingOf('etcd', new Map([['heartbeat-interval', '300']]));
-    assert.equal(standingOf(judged(140, slow)), 'warning');
-    assert.equal(standingOf(judged(140, timingOf('consul', new Map()))), 'warning');
+    const slow = raftTiming(profile('etcd'), new Map([['heartbeat-interval', '300']]));
+    assert.equal(checkStatus(judged(140, slow)), 'warning');
+    assert.equal(checkStatus(judged(140, raftTiming(profile('consul'), new Map()))), 'warning');
     assert.deepEqual(judgeSyncs('the disk is full', etcd), {
       name: 'fsync',
       ok: null,
@@ -74,17 +73,17 @@ describe('what doctor makes of a host', () => {
   });
 
   it('open files, of the server or of the shell that would start it', () => {
-    assert.equal(standingOf(judgeFileLimit({ soft: 65_536, open: 300 }, 'server')), 'good');
-    assert.equal(standingOf(judgeFileLimit({ soft: 1024, open: 1000 }, 'server')), 'wrong');
-    assert.equal(standingOf(judgeFileLimit({ soft: 1024, open: 30 }, 'shell')), 'warning');
-    assert.equal(standingOf(judgeFileLimit({ soft: 100, open: null }, 'shell')), 'wrong');
-    assert.equal(standingOf(judgeFileLimit(null, 'server')), 'unknown');
+    assert.equal(checkStatus(judgeFileLimit({ soft: 65_536, open: 300 }, 'server')), 'good');
+    assert.equal(checkStatus(judgeFileLimit({ soft: 1024, open: 1000 }, 'server')), 'wrong');
+    assert.equal(checkStatus(judgeFileLimit({ soft: 1024, open: 30 }, 'shell')), 'warning');
+    assert.equal(checkStatus(judgeFileLimit({ soft: 100, open: null }, 'shell')), 'wrong');
+    assert.equal(checkStatus(judgeFileLimit(null, 'server')), 'unknown');
   });
 
   it('the clock: what the host itself says, and nothing where it does not', async () => {
     const saying = (program: string, text: string) => async (asked: string) => (asked === program ? text : null);
     const judged = async (program: string, text: string, mark = '/nowhere') =>
-      standingOf(judgeClock(await clockFacts(saying(program, text), mark)));
+      checkStatus(judgeClock(await clockFacts(saying(program, text), mark)));
     assert.equal(await judged('timedatectl', 'yes\n'), 'good');
     assert.equal(await judged('timedatectl', 'no\n'), 'wrong');
     assert.equal(await judged('chronyc', 'Reference ID : 0A000001\nLeap status     : Normal\n'), 'good');
@@ -98,7 +97,7 @@ describe('what doctor makes of a host', () => {
       ['listen-client-urls', 'https://10.0.0.11:2379,http://localhost:2379'],
       ['listen-peer-urls', 'https://0.0.0.0:2380'],
     ]);
-    const ports = memberPorts('etcd', settings);
+    const ports = memberPorts(profile('etcd'), settings);
     assert.deepEqual(ports.ports, [
       { host: '10.0.0.11', port: 2379 },
       { host: 'localhost', port: 2379 },
@@ -110,23 +109,23 @@ describe('what doctor makes of a host', () => {
       pid,
       command: 'nginx',
     });
-    assert.equal(standingOf(judgePorts(ports, [], null)), 'good');
+    assert.equal(checkStatus(judgePorts(ports, [], null)), 'good');
     assert.equal(judgePorts(ports, [by(2380, 77)], null).detail, '2380 is taken by nginx (pid 77)');
-    assert.equal(standingOf(judgePorts(ports, [by(2380, null)], null)), 'wrong');
-    assert.equal(standingOf(judgePorts(ports, [by(2379, 9), by(2380, 9)], 9)), 'good');
-    assert.equal(standingOf(judgePorts(ports, [by(2379, 9)], 9)), 'warning');
+    assert.equal(checkStatus(judgePorts(ports, [by(2380, null)], null)), 'wrong');
+    assert.equal(checkStatus(judgePorts(ports, [by(2379, 9), by(2380, 9)], 9)), 'good');
+    assert.equal(checkStatus(judgePorts(ports, [by(2379, 9)], 9)), 'warning');
     // Another address of the same port is free.
     assert.equal(
-      standingOf(judgePorts({ ...ports, ports: ports.ports.slice(0, 1) }, [by(2379, 77, '127.0.0.1')], null)),
+      checkStatus(judgePorts({ ...ports, ports: ports.ports.slice(0, 1) }, [by(2379, 77, '127.0.0.1')], null)),
       'good',
     );
-    const vault = memberPorts('vault', new Map());
+    const vault = memberPorts(profile('vault'), new Map());
     assert.deepEqual(
       vault.ports.map(({ port }) => port),
       [8200, 8201],
     );
     // Without its configuration the ports are only the usual ones.
-    assert.equal(standingOf(judgePorts(vault, [by(8200, 77)], null)), 'warning');
-    assert.equal(standingOf(judgePorts(memberPorts(null, new Map()), [], null)), 'unknown');
+    assert.equal(checkStatus(judgePorts(vault, [by(8200, 77)], null)), 'warning');
+    assert.equal(checkStatus(judgePorts(memberPorts(null, new Map()), [], null)), 'unknown');
   });
 });

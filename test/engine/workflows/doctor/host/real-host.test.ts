@@ -3,10 +3,10 @@ import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';
-import { type DoctorCheck, standingOf } from '../../../../../src/engine/workflows/doctor/check.ts';
+import { type DoctorCheck, checkStatus } from '../../../../../src/engine/workflows/doctor/check.ts';
 import { examineHost, type HostOptions } from '../../../../../src/engine/workflows/doctor/host/examine-host.ts';
-import { listenersOn } from '../../../../../src/engine/workflows/doctor/host/listeners.ts';
-import { measureSyncs } from '../../../../../src/engine/workflows/doctor/host/sync-times.ts';
+import { listenersOn } from '../../../../../src/engine/workflows/doctor/host/ports.ts';
+import { measureSyncs } from '../../../../../src/engine/workflows/doctor/host/disk.ts';
 import { freePorts } from '../../../../../src/engine/raft/adapters/free-ports.ts';
 import { copyMember } from '../../../../helpers/corpus.ts';
 import { programMissing, skipSaying, skipWithout } from '../../../../helpers/skip-without.ts';
@@ -59,7 +59,7 @@ describe('doctor host on real files and sockets', () => {
     const check = await examine();
     assert.match(check('owner').detail, /^member\/snap\/db belongs to nobody, the directory to root/);
     assert.equal(check('owner').fix, `chown -R root: ${dataDir}`);
-    assert.deepEqual([standingOf(check('mode')), check('mode').fix], ['warning', `chmod 700 ${dataDir}`]);
+    assert.deepEqual([checkStatus(check('mode')), check('mode').fix], ['warning', `chmod 700 ${dataDir}`]);
   });
 
   it('the user that a unit names is whom the files should belong to', async function () {

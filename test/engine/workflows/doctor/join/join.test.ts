@@ -2,21 +2,20 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';
-import { type DoctorCheck, standingOf } from '../../../../../src/engine/workflows/doctor/check.ts';
+import { type DoctorCheck, checkStatus } from '../../../../../src/engine/workflows/doctor/check.ts';
 import {
   addressFacts,
   type AddressFacts,
   dial,
   judgeAddress,
   judgePort,
-} from '../../../../../src/engine/workflows/doctor/join/address.ts';
-import {
   asPeerAddress,
   judgeMembership,
   nextName,
-} from '../../../../../src/engine/workflows/doctor/join/membership.ts';
-import { judgeOldLife, oldLifeIn } from '../../../../../src/engine/workflows/doctor/join/old-life.ts';
-import { judgeVersion } from '../../../../../src/engine/workflows/doctor/join/software.ts';
+  judgeExistingData,
+  readExistingData,
+  judgeVersion,
+} from '../../../../../src/engine/workflows/doctor/join/checks.ts';
 import { freePorts } from '../../../../../src/engine/raft/adapters/free-ports.ts';
 import { copyMember } from '../../../../helpers/corpus.ts';
 import { down, listOf, member } from '../../../../helpers/fake-live-cluster.ts';
@@ -32,17 +31,17 @@ describe('what doctor join makes of a new member', () => {
   it('an address that leads the others to themselves, nowhere, or to it', () => {
     assert.equal(judgeAddress(at('10.0.0.14'), three).ok, true);
     for (const [facts, words] of [
-      [at('127.0.0.1'), /every other member would find itself there/],
-      [at('etcd-4', ['127.0.1.1']), /^etcd-4 is 127\.0\.1\.1: every other/],
-      [at('0.0.0.0'), /leads nowhere/],
-      [at('etcd-4', []), /^etcd-4 is not known here/],
+      [at('127.0.0.1'), /the other members would connect to themselves/],
+      [at('etcd-4', ['127.0.1.1']), /^etcd-4 is 127\.0\.1\.1: the other members/],
+      [at('0.0.0.0'), /is a wildcard address/],
+      [at('etcd-4', []), /^etcd-4 does not resolve on this host/],
     ] as const) {
       const check = judgeAddress(facts, three);
       assert.equal(check.ok, false);
       assert.match(check.detail, words);
     }
     assert.equal(judgeAddress(at('127.0.0.1'), local).ok, true);
-    assert.equal(standingOf(judgeAddress(at('10.0.0.14'), local)), 'warning');
+    assert.equal(checkStatus(judgeAddress(at('10.0.0.14'), local)), 'warning');
   });
 
   it('a port that is free, taken, or cannot be reached', async () => {
@@ -57,7 +56,7 @@ describe('what doctor join makes of a new member', () => {
     } finally {
       server.close();
     }
-    const judged = (seen: Parameters<typeof judgePort>[1]) => standingOf(judgePort(at('10.0.0.14'), seen));
+    const judged = (seen: Parameters<typeof judgePort>[1]) => checkStatus(judgePort(at('10.0.0.14'), seen));
     assert.deepEqual(
       [judged('answers'), judged('refuses'), judged('silent'), judged([]), judged(null)],
       ['wrong', 'good', 'warning', 'good', 'unknown'],
@@ -106,11 +105,11 @@ describe('what doctor join makes of a new member', () => {
   });
 
   it('whether its version fits', () => {
-    const judged = (version: string | null) => standingOf(judgeVersion('etcd', version, three));
+    const judged = (version: string | null) => checkStatus(judgeVersion('etcd', version, three));
     assert.deepEqual(['3.5.30', '3.4.23', '3.7.0', null].map(judged), ['good', 'wrong', 'wrong', 'unknown']);
     const consul = listOf([member('a', { version: '1.15.2' })]);
     assert.deepEqual(
-      ['1.14.0', '1.16.0'].map((version) => standingOf(judgeVersion('consul', version, consul))),
+      ['1.14.0', '1.16.0'].map((version) => checkStatus(judgeVersion('consul', version, consul))),
       ['warning', 'warning'],
     );
   });
@@ -119,7 +118,8 @@ describe('what doctor join makes of a new member', () => {
     const old = fs.realpathSync(copyMember('etcd/healthy-34', 'n1'));
     const empty = temporaryDirectory('raft-inspector-join-');
     try {
-      const judged = (directory: string, list = three) => judgeOldLife(directory, oldLifeIn(directory), list);
+      const judged = (directory: string, list = three) =>
+        judgeExistingData(directory, readExistingData(directory), list);
       assert.equal(judged(empty).ok, true);
       assert.equal(judged(path.join(empty, 'none')).ok, true);
       assert.match(judged(old).detail, /^data of n1, of another cluster/);
@@ -127,14 +127,14 @@ describe('what doctor join makes of a new member', () => {
         judged(old).fix,
         `mkdir -m 700 ${old}.old && find ${old}/ -mindepth 1 -maxdepth 1 ! -name lost+found -exec mv -t ${old}.old {} +`,
       );
-      const life = oldLifeIn(old)?.member;
+      const life = readExistingData(old)?.member;
       const same = { ...three, clusterId: life?.clusterId ?? '' };
-      assert.match(judged(old, same).detail, /^data of an earlier life of n1, which was removed/);
+      assert.match(judged(old, same).detail, /^old data of n1, which was removed/);
       const present = { ...same, members: [{ ...remote('n1', 11), id: life?.id ?? '' }] };
-      assert.match(judged(old, present).detail, /which is a member still/);
+      assert.match(judged(old, present).detail, /which is still a member/);
       fs.writeFileSync(path.join(empty, 'notes.txt'), 'x');
       assert.equal(judged(empty).detail, 'not empty: notes.txt');
-      assert.equal(standingOf(judgeOldLife(null, null, three)), 'unknown');
+      assert.equal(checkStatus(judgeExistingData(null, null, three)), 'unknown');
     } finally {
       fs.rmSync(path.dirname(old), { recursive: true, force: true });
       fs.rmSync(empty, { recursive: true, force: true });

@@ -1,0 +1,400 @@
+import { InspectorError, RefusedError } from '../../../errors.ts';
+import { type MemberSpace, type StateHash, type ClusterKind } from '../../../live/cluster.ts';
+import { clusterChecks } from '../../../live/cluster-checks.ts';
+import { compareStates } from '../../../live/compare-states.ts';
+import {
+  type LiveMember,
+  type MemberList,
+  nameOf,
+  OTHER_MACHINE_FIX,
+  UNEQUAL_SETTINGS_FIX,
+  toleranceOf,
+} from '../../../live/member-list.ts';
+import { UNREAD_FIX, unreadChecks } from '../../../live/unread-endpoints.ts';
+import { productNamed } from '../../../products/index.ts';
+import { type DoctorCheck, good, notKnown, unread, warning, wrong } from '../check.ts';
+import { hostOf, isLoopback } from './host-commands.ts';
+import type { EndpointReply, ShownCertificate, MemberVitals } from './probes.ts';
+import { commandText, helpText } from '../../../model/command.ts';
+import { showDuration } from '../../../model/measure-words.ts';
+
+/** The observations from two samples of a running cluster. */
+export interface ClusterFacts {
+  readonly first: MemberList;
+  readonly last: MemberList;
+  readonly betweenMs: number;
+  /** The reply of each endpoint; empty if only one was given. */
+  readonly replies: readonly EndpointReply[];
+  /** Whether a read that needs a majority was answered; null if it was not tried or not permitted. */
+  readonly majorityAnswers: boolean | null;
+  /** The vitals of the members that report them. */
+  readonly vitals: readonly MemberVitals[];
+  readonly certificates: readonly ShownCertificate[];
+  readonly nowMs: number;
+}
+
+/** `n1`, `n1 and n2`, `n1, n2 and n3`. */
+export function inWords(names: readonly string[]): string {
+  return names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`;
+}
+
+/** Checks a cluster without a leader: whether a majority answers, and whether elections are being held. */
+export function leaderlessChecks(facts: ClusterFacts, kind: ClusterKind): DoctorCheck[] {
+  const majority = majorityCheck(facts, kind);
+  return [majority, termCheck(facts, majority.ok)];
+}
+
+function majorityCheck({ last, replies }: ClusterFacts, kind: ClusterKind): DoctorCheck {
+  const name = 'majority';
+  const { voters, quorum } = toleranceOf(last.members);
+  if (productNamed(kind).membership.joinsByItself) {
+    const answering = replies.filter(({ list }) => list !== null).length;
+    const seen = replies.length === 0 ? '' : `; ${answering} of ${replies.length} endpoints answer`;
+    return notKnown(
+      name,
+      `without a leader the servers do not report which of them are up; ${quorum} of ${voters} are needed${seen}`,
+    );
+  }
+  const isVoter = ({ role }: LiveMember): boolean => role === 'voter';
+  const up = last.members.filter((member) => isVoter(member) && member.healthy);
+  const silent = last.members.filter((member) => isVoter(member) && !member.healthy);
+  const detail = `${up.length} of ${voters} voters ${up.length === 1 ? 'answers' : 'answer'}, ${quorum} are needed`;
+  return up.length >= quorum ? good(name, detail) : wrong(name, detail, majorityAdvice(last, silent));
+}
+
+/** A member that was added but never ran only needs starting. One that ran before may have lost its disk. */
+function majorityAdvice(list: MemberList, silent: readonly LiveMember[]): string {
+  const names = (members: readonly LiveMember[]): string =>
+    inWords(members.map(({ id }) => nameOf(list, id)).toSorted());
+  const fresh = silent.filter(({ hasStarted }) => hasStarted === false);
+  if (fresh.length > 0)
+    return (
+      `Start the member that was added at ${inWords(fresh.flatMap(({ addresses }) => addresses))}: ` +
+      'it already counts towards the quorum'
+    );
+  return (
+    `Bring back ${names(silent)}; run doctor host there to find the cause. ` +
+    `If too many disks are lost: ${helpText('recover')}`
+  );
+}
+
+function termCheck({ first, last, betweenMs }: ClusterFacts, hasMajority: boolean | null): DoctorCheck {
+  const name = 'term';
+  const during = `in ${showDuration(betweenMs)}`;
+  const isRising = last.term > first.term;
+  const seen = isRising ? `rose from ${first.term} to ${last.term} ${during}` : `stays at ${last.term}`;
+  if (hasMajority === false) return { name, ok: null, detail: `${seen}; no election can be won without a majority` };
+  return isRising
+    ? wrong(
+        name,
+        `${seen}: elections are held, but no member wins`,
+        'Votes come too late: a slow disk, a slow network, or members that do not reach each other',
+      )
+    : wrong(
+        name,
+        `${seen}: no member starts an election, or its requests do not arrive`,
+        `Check that the members reach each other at ${inWords(last.members.flatMap(({ addresses }) => addresses))}`,
+      );
+}
+
+/** A member that lags by more entries than this is not merely one heartbeat late. */
+const FAR_BEHIND = 1000;
+
+/**
+ * Checks a cluster with a leader: whether all members see the same one, entries are committed, and followers keep up.
+ */
+export function progressChecks(facts: ClusterFacts): DoctorCheck[] {
+  return [...agreementCheck(facts), commitCheck(facts), lagCheck(facts)];
+}
+
+function agreementCheck({ first, last, replies }: ClusterFacts): DoctorCheck[] {
+  const name = 'agreement';
+  const answered = replies.flatMap((reply) => (reply.list === null ? [] : [reply]));
+  if (answered.length < 2) return [];
+  const called = (id: string | null): string => (id === null ? 'no leader' : nameOf(last, id));
+  if (first.leader !== last.leader)
+    return [{ name, ok: null, detail: `the leadership moved from ${called(first.leader)} to ${called(last.leader)}` }];
+  const apart = answered.filter(({ list }) => list.leader !== last.leader);
+  if (apart.length === 0) return [good(name, `${answered.length} endpoints see the same leader`)];
+  const shown = apart.map(({ endpoint, list }) => `${endpoint} sees ${called(list.leader)}, term ${list.term}`);
+  return [
+    wrong(
+      name,
+      `${shown.join('; ')}; the others see ${called(last.leader)}, term ${last.term}`,
+      'It is cut off from the others: check the network between their peer addresses',
+    ),
+  ];
+}
+
+function commitCheck({ first, last, betweenMs, majorityAnswers }: ClusterFacts): DoctorCheck {
+  const name = 'commit';
+  const during = showDuration(betweenMs);
+  if (last.commitIndex > first.commitIndex)
+    return good(name, `moves: ${first.commitIndex} to ${last.commitIndex} in ${during}`);
+  const stands = `stands at ${last.commitIndex} for ${during}`;
+  if (majorityAnswers === null) return notKnown(name, `it ${stands}, and a read was not permitted or not possible`);
+  return majorityAnswers
+    ? good(name, `${stands}: no writes; a majority answers reads`)
+    : wrong(
+        name,
+        `${stands}, and no request that needs a majority is answered`,
+        `Writes wait as well. Examine the hosts of the members: ${commandText('doctor host')}`,
+      );
+}
+
+function lagCheck({ first, last }: ClusterFacts): DoctorCheck {
+  const name = 'lag';
+  const lagIn = (list: typeof last, id: string): number => list.members.find((member) => member.id === id)?.lag ?? 0;
+  const behind = last.members.filter(({ id, lag }) => (lag ?? 0) > FAR_BEHIND && (lag ?? 0) >= lagIn(first, id));
+  if (behind.length > 0)
+    return warning(
+      name,
+      `${inWords(behind.map(({ id, lag }) => `${nameOf(last, id)} is ${lag} entries behind`))}, and not catching up`,
+      `Examine its host: ${commandText('doctor host')}`,
+    );
+  const known = last.members.filter(({ lag }) => lag !== null);
+  if (known.length === 0) return notKnown(name, 'the members do not report it');
+  const most = Math.max(...known.map(({ lag }) => lag ?? 0));
+  return good(name, most === 0 ? 'none' : `at most ${most} entries`);
+}
+
+const DAY_MS = 86_400_000;
+const SOON_DAYS = 30;
+/** The Date header has a resolution of one second. */
+const CLOCKS_APART_MS = 2000;
+/** 10 ms is advised, but the histogram's buckets end at 8, 16 and 32 ms. */
+const SLOW_SYNC_MS = 16;
+
+/** Checks what elections and writes depend on: connections, disks, clocks and certificates. */
+export function conditionChecks(facts: ClusterFacts): DoctorCheck[] {
+  const { vitals, last } = facts;
+  return [
+    ...(vitals.length === 0 ? [] : [linkCheck(vitals, last), syncCheck(vitals, last), ...fileCheck(vitals, last)]),
+    ...clockCheck(vitals, last),
+    ...certificateCheck(facts),
+  ];
+}
+
+/** Reports members that are up but cannot reach each other. Members that are down are reported by another check. */
+function linkCheck(vitals: readonly MemberVitals[], list: MemberList): DoctorCheck {
+  const name = 'links';
+  const isUp = (id: string): boolean => vitals.some(({ member }) => member === id);
+  const cut = vitals.flatMap(({ member, cutOff }) =>
+    cutOff.filter(isUp).map((other) => `${nameOf(list, member)} does not reach ${nameOf(list, other)}`),
+  );
+  if (cut.length === 0)
+    return good(name, vitals.length === 1 ? 'one member answers' : 'the members that answer reach each other');
+  const detail = `${cut.join(', ')}, though they are up`;
+  const fix = 'Check the network, firewalls and peer certificates between their peer addresses';
+  return list.leader === null ? wrong(name, detail, fix) : warning(name, detail, fix);
+}
+
+function syncCheck(vitals: readonly MemberVitals[], list: MemberList): DoctorCheck {
+  const name = 'fsync';
+  const known = vitals.flatMap(({ member, syncMs }) => (syncMs === null ? [] : [{ member, syncMs }]));
+  if (known.length === 0) return notKnown(name, 'too few writes since the members started');
+  const shown = (ms: number): string => (ms === Infinity ? 'more than 8 s' : `${Math.round(ms)} ms`);
+  const slow = known.filter(({ syncMs }) => syncMs > SLOW_SYNC_MS);
+  return slow.length === 0
+    ? good(name, `99 % of writes within ${shown(Math.max(...known.map(({ syncMs }) => syncMs)))} on every member`)
+    : warning(
+        name,
+        `99 % of writes within ${inWords(slow.map(({ member, syncMs }) => `${shown(syncMs)} on ${nameOf(list, member)}`))}; ` +
+          'at most 10 ms is advised',
+        `A slow disk delays heartbeats and elections. Measure it there: ${commandText('doctor host')}`,
+      );
+}
+
+function fileCheck(vitals: readonly MemberVitals[], list: MemberList): DoctorCheck[] {
+  const full = vitals.filter(({ openFiles, maxFiles }) => maxFiles !== null && (openFiles ?? 0) > 0.8 * maxFiles);
+  return full.map(({ member, openFiles, maxFiles }) =>
+    warning(
+      'open-files',
+      `${nameOf(list, member)} has ${openFiles} of ${maxFiles} files and connections open`,
+      'Raise LimitNOFILE in its unit, and look for clients that do not close their connections',
+    ),
+  );
+}
+
+function clockCheck(vitals: readonly MemberVitals[], list: MemberList): DoctorCheck[] {
+  const name = 'clocks';
+  const sorted = vitals
+    .flatMap(({ member, aheadMs }) => (aheadMs === null ? [] : [{ member, aheadMs }]))
+    .toSorted((a, b) => a.aheadMs - b.aheadMs);
+  const [slowest, fastest] = [sorted[0], sorted.at(-1)];
+  if (slowest === undefined || fastest === undefined) return [];
+  const apartMs = fastest.aheadMs - slowest.aheadMs;
+  const seconds = (ms: number): string => `${Math.round(Math.abs(ms) / 1000)} s`;
+  const fix = 'Leases and certificates depend on the clock. Synchronise it: timedatectl set-ntp true, or start chronyd';
+  if (apartMs > CLOCKS_APART_MS)
+    return [
+      warning(
+        name,
+        `${nameOf(list, fastest.member)} is ${seconds(apartMs)} ahead of ${nameOf(list, slowest.member)}`,
+        fix,
+      ),
+    ];
+  if (Math.abs(slowest.aheadMs) > CLOCKS_APART_MS && Math.abs(fastest.aheadMs) > CLOCKS_APART_MS)
+    return [
+      warning(
+        name,
+        `the members are ${seconds(slowest.aheadMs)} ${slowest.aheadMs > 0 ? 'ahead of' : 'behind'} this host`,
+        fix,
+      ),
+    ];
+  return [good(name, 'apart by less than 2 s')];
+}
+
+function certificateCheck({ certificates, nowMs }: ClusterFacts): DoctorCheck[] {
+  const name = 'certificates';
+  const [first] = certificates
+    .flatMap(({ endpoint, validToMs }) => (validToMs === null ? [] : [{ endpoint, validToMs }]))
+    .toSorted((a, b) => a.validToMs - b.validToMs);
+  if (first === undefined)
+    return certificates.length === 0 ? [] : [notKnown(name, 'no endpoint presents a certificate')];
+  const day = new Date(first.validToMs).toISOString().slice(0, 10);
+  const days = Math.floor((first.validToMs - nowMs) / DAY_MS);
+  const fix = `Renew it. If the members still show the old one, restart them one at a time: ${helpText('upgrade plan')}`;
+  if (days < 0) return [wrong(name, `the certificate of ${first.endpoint} expired on ${day}`, fix)];
+  return [
+    days < SOON_DAYS
+      ? warning(name, `the certificate of ${first.endpoint} expires on ${day}, in ${days} days`, fix)
+      : good(name, `the first expires on ${day}`),
+  ];
+}
+
+const MIB = 1024 * 1024;
+
+/**
+ * Returns the basic health checks that other commands make too, with advice and the problem of each unhealthy member.
+ */
+export function basicChecks(list: MemberList, replies: readonly EndpointReply[]): DoctorCheck[] {
+  const ill = list.members.filter(({ healthy }) => !healthy);
+  const fixes: Readonly<Record<string, string>> = {
+    members: ill.some(({ otherMachine }) => otherMachine !== undefined)
+      ? OTHER_MACHINE_FIX
+      : `Examine the host of each: ${commandText('doctor host')}`,
+    margin: ill.length > 0 ? 'Bring back the members that are down' : `Add members: ${helpText('member add')}`,
+    alarms: `Full: see the steps below. Corrupt: compare the disks with ${commandText('inspect fsck')}`,
+  };
+  const silentLeader = ill.find(({ id }) => id === list.leader);
+  return clusterChecks(list).map((check) => {
+    if (check.name === 'leader' && silentLeader !== undefined)
+      return warning(
+        'leader',
+        `${check.detail} according to the others, but it does not answer`,
+        'If the commit check fails too, a new leader will be elected shortly',
+      );
+    // Without a leader, the checks that follow give the advice.
+    const fix = check.ok === true || list.leader === null ? undefined : fixes[check.name];
+    const detail =
+      check.name === 'members' && ill.length > 0
+        ? ill
+            .map((member) => `${nameOf(list, member.id)}: ${describeProblem(member, replies)}`)
+            .toSorted()
+            .join('; ')
+        : check.detail;
+    return { ...check, detail, ...(fix === undefined ? {} : { fix }) };
+  });
+}
+
+/** Prefers the reason that the member's endpoint gave for not answering. */
+function describeProblem(
+  { addresses, clientUrls = addresses, problem }: LiveMember,
+  replies: readonly EndpointReply[],
+): string {
+  const silent = replies.find((reply) => reply.list === null && isAmong(clientUrls, reply.endpoint));
+  return silent?.list === null ? `${silent.endpoint} ${silent.problem}` : (problem ?? 'not healthy');
+}
+
+/** Reports endpoints that do not answer and belong to no known member, such as a mistyped or outdated address. */
+export function endpointCheck(list: MemberList, replies: readonly EndpointReply[]): DoctorCheck[] {
+  const name = 'endpoints';
+  const { members } = list;
+  if (replies.every((reply) => reply.list !== null) && list.unreadEndpoints !== undefined)
+    return unreadChecks(list).map((check) => ({ ...check, fix: UNREAD_FIX }));
+  if (replies.length === 0) return [];
+  const silent = replies.flatMap((reply) => (reply.list === null ? [reply] : []));
+  const unknown = silent.filter(
+    ({ endpoint }) => !members.some(({ addresses, clientUrls = addresses }) => isAmong(clientUrls, endpoint)),
+  );
+  const answering = replies.length - silent.length;
+  const [first] = unknown;
+  // An etcd learner cannot be asked alone, but it was still read together with the others.
+  const mark = list.unreadEndpoints === undefined ? {} : { isUnread: true as const };
+  const count = `${answering} of ${replies.length} answer`;
+  if (first === undefined)
+    return [silent.length === 0 ? good(name, count) : { name, ok: null, detail: count, ...mark }];
+  const detail = unknown.map(({ endpoint, problem }) => `${endpoint} ${problem}`).join('; ');
+  const fix = `${first.hint === '' ? 'Check the address' : first.hint}. If it belonged to a former member, leave it out`;
+  return [{ ...warning(name, detail, fix), ...mark }];
+}
+
+/** Ignores the scheme, so that `10.0.0.11:2379` matches `https://10.0.0.11:2379`. */
+export function isAmong(urls: readonly string[], endpoint: string): boolean {
+  const plain = (text: string): string => text.toLowerCase().replace(/^https?:\/\/|\/$/g, '');
+  return urls.some((url) => plain(url) === plain(endpoint));
+}
+
+export function versionCheck({ members }: MemberList): DoctorCheck {
+  const name = 'version';
+  const versions = [...new Set(members.flatMap(({ version }) => version ?? []))].toSorted();
+  if (versions.length > 1)
+    return wrong(name, `mixed: ${versions.join(', ')}`, `Finish the upgrade: ${commandText('upgrade status')}`);
+  return versions[0] === undefined ? notKnown(name, 'no member reports its version') : good(name, versions[0]);
+}
+
+/** For example, a member without `auth` or `mayCall` accepts requests that the others refuse. */
+export function settingsCheck({ unequalSettings }: MemberList): DoctorCheck[] {
+  return unequalSettings === undefined ? [] : [warning('settings', unequalSettings.join('. '), UNEQUAL_SETTINGS_FIX)];
+}
+
+/** A member whose address is localhost cannot be reached from other hosts. */
+export function addressCheck(list: MemberList): DoctorCheck {
+  const name = 'addresses';
+  const local = list.members.filter(({ addresses }) => addresses.some((address) => isLoopback(hostOf(address))));
+  if (local.length === 0) return good(name, 'none is a loopback address');
+  if (local.length === list.members.length) return good(name, 'all on this host');
+  const names = local.map(({ id }) => nameOf(list, id)).join(', ');
+  return wrong(
+    name,
+    `the others know ${names} by a loopback address`,
+    `Give it an address that they can reach: ${helpText('member update')}`,
+  );
+}
+
+export function stateCheck(
+  list: MemberList,
+  hashes: readonly StateHash[] | InspectorError | null,
+  privilegedUser: string | null,
+): DoctorCheck[] {
+  const name = 'state';
+  if (hashes instanceof InspectorError)
+    return list.members.length < 2 ? [] : [withoutHashes(name, hashes, privilegedUser)];
+  if (hashes === null || hashes.length < 2) return [];
+  const { verdict, detail } = compareStates(list, hashes);
+  if (verdict !== 'apart') return [verdict === 'equal' ? good(name, detail) : notKnown(name, detail)];
+  return [wrong(name, detail, `Replace the member that differs from the others: ${helpText('member replace')}`)];
+}
+
+/** A user with limited rights is not expected to compare states, so the check is not required for that user. */
+function withoutHashes(name: string, error: InspectorError, privilegedUser: string | null): DoctorCheck {
+  if (!(error instanceof RefusedError && error.rule === 'not-authorized')) return unread(name, error.message);
+  return notKnown(name, privilegedUser === null ? error.message : `${error.message}. This needs ${privilegedUser}`);
+}
+
+export function spaceCheck(space: readonly MemberSpace[] | InspectorError | null): DoctorCheck[] {
+  const name = 'database';
+  if (space instanceof InspectorError) return [unread(name, space.message)];
+  const [fullest] = (space ?? []).toSorted((a, b) => b.fileBytes - a.fileBytes);
+  if (fullest === undefined) return [];
+  const { fileBytes, usedBytes, quotaBytes } = fullest;
+  const size = (bytes: number): string => `${Math.ceil(bytes / MIB)} MiB`;
+  const quota = quotaBytes === null ? '' : `, ${size(quotaBytes)} allowed`;
+  const detail = `${size(fileBytes)}, ${size(usedBytes)} of it in use${quota}`;
+  return [
+    quotaBytes === null || fileBytes < 0.8 * quotaBytes
+      ? good(name, detail)
+      : wrong(name, detail, 'A full database refuses writes. Delete keys and compact the history, or raise the quota'),
+  ];
+}

@@ -1,0 +1,205 @@
+import net from 'node:net';
+import tls from 'node:tls';
+import { InspectorError, UnreachableError, RefusedError, type RuleId } from '../../../errors.ts';
+import type { LiveCluster } from '../../../live/cluster.ts';
+import { type MemberList, nameOf } from '../../../live/member-list.ts';
+import { unreadEndpoint } from '../../../live/unread-endpoints.ts';
+import { knock, hear } from '../../../live/others/hear.ts';
+import { commandText } from '../../../model/command.ts';
+import { type EndpointGroup, groupByCluster, MIXED_CLUSTERS, showGroup } from '../../../live/mixed-clusters.ts';
+import { PRODUCTS } from '../../../products/index.ts';
+import type { Vitals } from '../../../live/health-rules.ts';
+import { showSize } from '../../../model/measure-words.ts';
+import type { PemTexts } from '../../../live/connection.ts';
+import { stoppableLookup } from '../../../live/others/lookup.ts';
+
+/** The reply of one endpoint when it is asked alone. */
+export type EndpointReply =
+  | { readonly endpoint: string; readonly list: MemberList }
+  | { readonly endpoint: string; readonly list: null; readonly problem: string; readonly hint: string };
+
+/** Opens the same cluster through only these endpoints. */
+export type OpenEndpoints = (endpoints: readonly string[]) => Promise<LiveCluster>;
+
+/** Asks each endpoint separately. Otherwise the others would hide one that is down or belongs to another cluster. */
+export async function askEachEndpoint(
+  endpoints: readonly string[],
+  only: OpenEndpoints,
+  timeoutMs: number,
+): Promise<EndpointReply[]> {
+  return Promise.all(
+    endpoints.map(async (endpoint): Promise<EndpointReply> => {
+      const cluster = await only([endpoint]);
+      try {
+        return { endpoint, list: await cluster.memberList({ timeoutMs }) };
+      } catch (error) {
+        if (!(error instanceof InspectorError)) throw error;
+        const { problem } = unreadEndpoint(endpoint, error);
+        const isOpen = error instanceof UnreachableError && error.isSilent && (await acceptsConnections(endpoint));
+        return isOpen ? { endpoint, list: null, ...HANGS } : { endpoint, list: null, problem, hint: error.hint };
+      } finally {
+        await cluster.close();
+      }
+    }),
+  );
+}
+
+const CONNECT_MS = 1000;
+/** etcd does not serve clients until its cluster has elected its first leader. */
+const HANGS = {
+  problem: 'accepts connections but does not answer',
+  hint: `It is waiting for its first leader, or its disk hangs. See its log, and run ${commandText('doctor host')} there`,
+};
+
+function acceptsConnections(endpoint: string): Promise<boolean> {
+  return knock(endpoint.replace(/^https?:\/\/|\/$/gi, ''), AbortSignal.timeout(CONNECT_MS));
+}
+
+/** Groups the endpoints by the cluster that each reports. */
+export function groupReplies(replies: readonly EndpointReply[]): EndpointGroup[] {
+  return groupByCluster(
+    replies.flatMap(({ endpoint, list }) => {
+      if (list === null) return [];
+      const { members, leader, generation = 0 } = list;
+      const named = generation > 1 ? `${list.clusterId} (generation ${generation})` : list.clusterId;
+      // A cluster whose name could not be read has the name of its product as its id.
+      const clusterId = PRODUCTS.some(({ name }) => name === named) ? null : named;
+      const [memberIds, addresses] = [members.map(({ id }) => id), members.flatMap((member) => member.addresses)];
+      return [{ endpoint, clusterId, memberIds, addresses, leader }];
+    }),
+  );
+}
+
+/**
+ * Builds a refusal that shows what each cluster holds. It does not recommend one, because the larger cluster may be
+ * empty, and the one with more data may have been replaced by a restore.
+ */
+export async function describeClusters(
+  groups: readonly EndpointGroup[],
+  only: OpenEndpoints,
+  timeoutMs: number,
+  rule: RuleId = 'mixed-clusters',
+): Promise<RefusedError> {
+  const shown = await Promise.all(
+    groups.map(async (group) => ({ name: showGroup(group), facts: await describeContents(group, only, timeoutMs) })),
+  );
+  return new RefusedError(
+    rule,
+    `${MIXED_CLUSTERS}: ${shown.map(({ name, facts }) => `${name} (${facts})`).join('; ')}`,
+    'Decide by what each cluster holds, not by its number of members: members that start without data can form a new, ' +
+      'empty cluster.\nSave a snapshot of each cluster before you stop anything. Then name the endpoints of one cluster',
+    { lines: [`${rule}: ${MIXED_CLUSTERS}`, ...shown.flatMap(({ name, facts }) => [name, `  ${facts}`])] },
+  );
+}
+
+async function describeContents({ endpoints }: EndpointGroup, only: OpenEndpoints, timeoutMs: number): Promise<string> {
+  const cluster = await only(endpoints);
+  try {
+    const list = await cluster.memberList({ timeoutMs });
+    const contents = await cluster.contents?.({ timeoutMs });
+    const names = list.members.map(({ id }) => nameOf(list, id)).toSorted();
+    return [
+      `${names.length === 1 ? 'member' : 'members'} ${names.join(' ')}`,
+      list.leader === null ? 'no leader' : `leader ${nameOf(list, list.leader)}`,
+      ...(list.commitIndex === 0 ? [] : [`index ${list.commitIndex}`]),
+      ...(contents === undefined ? [] : [`revision ${contents.revision}`]),
+      ...(contents?.keys == null ? [] : [`${contents.keys} ${contents.keys === 1 ? 'key' : 'keys'}`]),
+      ...(contents === undefined ? [] : [showSize(contents.usedBytes)]),
+    ].join(', ');
+  } catch (error) {
+    if (!(error instanceof InspectorError)) throw error;
+    const isDenied = error instanceof RefusedError && error.rule === 'not-authorized';
+    return isDenied
+      ? 'its contents cannot be read with these credentials'
+      : `its contents cannot be read: ${error.message}`;
+  } finally {
+    await cluster.close();
+  }
+}
+
+/** The expiry of the certificate that an endpoint presents; null if it presents none. */
+export interface ShownCertificate {
+  readonly endpoint: string;
+  readonly validToMs: number | null;
+}
+
+/** Reads the certificate of each TLS endpoint. A server presents it before either side has to trust the other. */
+export async function shownCertificates(
+  endpoints: readonly string[],
+  pem: PemTexts | null,
+  timeoutMs: number,
+): Promise<ShownCertificate[]> {
+  const secure = endpoints.filter((endpoint) => (endpoint.includes('://') ? /^https:/i.test(endpoint) : pem !== null));
+  return Promise.all(
+    secure.map(async (endpoint) => ({
+      endpoint,
+      validToMs: await readExpiry(endpoint, AbortSignal.timeout(timeoutMs)),
+    })),
+  );
+}
+
+function readExpiry(endpoint: string, signal: AbortSignal): Promise<number | null> {
+  const [, host = '', port = '443'] = /^(?:https:\/\/)?\[?([^\]/]*?)\]?(?::(\d+))?\/?$/i.exec(endpoint) ?? [];
+  return new Promise((resolve) => {
+    // The server need not be trusted, because nothing is sent to it.
+    const options = {
+      host,
+      port: Number(port),
+      rejectUnauthorized: false,
+      lookup: stoppableLookup(signal),
+      ...(net.isIP(host) === 0 ? { servername: host } : {}),
+    };
+    const socket = tls.connect(options, () => end(socket.getPeerX509Certificate()?.validTo));
+    const end = (validTo?: string): void => {
+      socket.destroy();
+      const at = Date.parse(validTo ?? '');
+      resolve(Number.isNaN(at) ? null : at);
+    };
+    socket.once('error', () => end());
+    signal.addEventListener('abort', () => end(), { once: true });
+  });
+}
+
+export interface MemberVitals extends Vitals {
+  /** How far the member's clock is ahead of this host's, to about a second. */
+  readonly aheadMs: number | null;
+}
+
+/**
+ * Reads the vitals of each healthy member from the first of its client URLs that serves metrics, which it does even
+ * without a leader. Members that serve their metrics elsewhere are left out.
+ */
+export async function readVitals(
+  { members }: MemberList,
+  parse: (metrics: string) => Vitals | null,
+  pem: PemTexts | null,
+  timeoutMs: number,
+): Promise<MemberVitals[]> {
+  const readAt = async (url: string): Promise<MemberVitals | null> => {
+    const page = await fetchPage(url, '/metrics', pem, timeoutMs);
+    const vitals = page?.status === 200 ? parse(page.body) : null;
+    return page === null || vitals === null ? null : { ...vitals, aheadMs: page.aheadMs };
+  };
+  const found = members
+    .filter(({ healthy }) => healthy)
+    .map(async ({ clientUrls = [] }) => {
+      const answers = await Promise.all(clientUrls.filter((url) => /^https?:/.test(url)).map(readAt));
+      return answers.find((answer) => answer !== null) ?? [];
+    });
+  return (await Promise.all(found)).flat();
+}
+
+/** Gets a page, and works out from its Date header how far the server's clock is ahead. Null if there is no answer. */
+export async function fetchPage(
+  url: string,
+  page: string,
+  pem: PemTexts | null,
+  timeoutMs: number,
+): Promise<{ status: number; body: string; aheadMs: number | null } | null> {
+  const askedAt = Date.now();
+  const answer = await hear(`${url.replace(/\/$/, '')}${page}`, { tls: pem, signal: AbortSignal.timeout(timeoutMs) });
+  if (answer.kind !== 'answer') return null;
+  // The header is rounded down to whole seconds.
+  const aheadMs = Date.parse(answer.headers.date ?? '') + 500 - (askedAt + Date.now()) / 2;
+  return { status: answer.status, body: answer.body, aheadMs: Number.isNaN(aheadMs) ? null : aheadMs };
+}
