@@ -1,22 +1,10 @@
-export type Severity = 'info' | 'warn' | 'error';
+import type { EvidenceFile } from './evidence-schema.ts';
 
-/**
- * Something worth an operator's eye. `rule` is a stable kebab-case id; `byteOffset` is the start of the record or page.
- */
-export interface Finding {
-  rule: string;
-  severity: Severity;
-  /** Label of the member, null when it concerns several or none. */
-  member: string | null;
-  /** Path below the member's directory where that is possible, null when no one file is meant. */
-  file: string | null;
-  byteOffset: number | null;
-  message: string;
-  /** What to do about it, in one sentence; empty when nothing needs doing. */
-  fix: string;
-}
+/** Something that an operator should know about. */
+export type Finding = EvidenceFile['findings'][number];
+export type Severity = Finding['severity'];
 
-/** Builds a finding; what is not given is null. Labels are filled in by the caller that knows them. */
+/** Fields that are not given are null. The member's label is usually filled in later, by a caller that knows it. */
 export function finding(
   rule: string,
   severity: Severity,

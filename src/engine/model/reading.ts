@@ -1,5 +1,6 @@
-import type { EntryKind, LogIndex, MemberId, Term } from '../raft/core/types.ts';
+import type { EntryKind, LogIndex, Term } from '../raft/core/types.ts';
 import type { Keyring } from '../raft/native/keyring.ts';
+import type { EvidenceFile } from './evidence-schema.ts';
 import type { Finding } from './finding.ts';
 import type { MemberReport } from './member-report.ts';
 
@@ -35,17 +36,8 @@ export interface LogDamage {
 
 export type LogRecord = LogEntry | LogDamage;
 
-/** A configuration the log or a snapshot names. `effective` is false for a change the store would reject at apply. */
-export interface ConfigurationChange {
-  index: LogIndex;
-  term: Term;
-  source: 'log' | 'snapshot';
-  /** What changed, in the product's words: `add voter n3`, `remove n1`, `configuration of 3`. */
-  change: string;
-  voters: MemberId[];
-  learners: MemberId[];
-  effective: boolean;
-}
+/** A configuration that appears in the log or in a snapshot. */
+export type ConfigurationChange = EvidenceFile['configurations'][number];
 
 /** Which entries to visit; both ends are included. */
 export interface EntryRange {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { CorruptDataError } from '../../../../src/engine/errors.ts';
 import { canonicalJson, evidenceText, looksLikeEvidence } from '../../../../src/engine/model/evidence.ts';
-import { parseEvidence } from '../../../../src/engine/model/parse-evidence.ts';
+import { parseEvidence } from '../../../../src/engine/places/evidence-file.ts';
 import { disk } from './build.ts';
 
 describe('evidence files', () => {
@@ -19,6 +19,7 @@ describe('evidence files', () => {
       (text) => text.replace('"commitFloor":40', '"commitFloor":40,"more":1'),
       /not an evidence file of version 1: report/,
     ],
+    ['an unknown store', (text) => text.replace(/"store":"[^"]*"/, '"store":"dqlite"'), /the store "dqlite"/],
     ['a cut file', (text) => text.slice(0, 300), /not whole JSON/],
     ['a newer version', (text) => text.replace('"version": 1', '"version": 2'), /newer than this tool reads/],
     [

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import type { Evidence } from '../../../../src/engine/model/evidence.ts';
 import { finding } from '../../../../src/engine/model/finding.ts';
-import { parseEvidence } from '../../../../src/engine/model/parse-evidence.ts';
+import { parseEvidence } from '../../../../src/engine/places/evidence-file.ts';
 import type { OperatorFacts } from '../../../../src/engine/workflows/recover/pick/facts.ts';
 import { examine } from '../../../../src/engine/workflows/recover/pick/pick.ts';
 import type { PickOutcome } from '../../../../src/engine/workflows/recover/pick/pick-outcome.ts';

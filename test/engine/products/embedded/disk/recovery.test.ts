@@ -5,7 +5,7 @@ import { memorySource } from '../../../../../src/engine/raft/native/pages/byte-s
 import { openLmdb } from '../../../../../src/engine/raft/native/pages/lmdb-file.ts';
 import type { Evidence } from '../../../../../src/engine/model/evidence.ts';
 import { evidenceText } from '../../../../../src/engine/model/evidence.ts';
-import { parseEvidence } from '../../../../../src/engine/model/parse-evidence.ts';
+import { parseEvidence } from '../../../../../src/engine/places/evidence-file.ts';
 import { decodeNativeEntry } from '../../../../../src/engine/products/embedded/disk/kv-commands.ts';
 import { nativeReader } from '../../../../../src/engine/products/embedded/disk/reader.ts';
 import { collectEvidence } from '../../../../../src/engine/workflows/recover/pick/collect.ts';
