@@ -1,11 +1,11 @@
 import zlib from 'node:zlib';
 
 /** A zip archive of deflated files, as `zip` writes it. */
-export function zipOf(files: readonly { name: string; body: Buffer }[]): Buffer {
+export function zipOf(files: readonly { name: string; body: Buffer; mode?: number }[]): Buffer {
   const parts: Buffer[] = [];
   const directory: Buffer[] = [];
   let offset = 0;
-  for (const { name, body } of files) {
+  for (const { name, body, mode } of files) {
     const packed = zlib.deflateRawSync(body);
     const shared = Buffer.alloc(26);
     shared.writeUInt16LE(20, 0);
@@ -16,7 +16,9 @@ export function zipOf(files: readonly { name: string; body: Buffer }[]): Buffer 
     shared.writeUInt16LE(Buffer.byteLength(name), 22);
     const entry = Buffer.alloc(16);
     entry.writeUInt32LE(offset, 12);
-    directory.push(Buffer.from('PK\x01\x02\x14\x00', 'latin1'), shared, entry.subarray(2), Buffer.from(name));
+    entry.writeUInt16LE(mode ?? 0, 10);
+    const madeOn = mode === undefined ? '\x00' : '\x03'; // MS-DOS or Unix
+    directory.push(Buffer.from(`PK\x01\x02\x14${madeOn}`, 'latin1'), shared, entry.subarray(2), Buffer.from(name));
     parts.push(Buffer.from('PK\x03\x04', 'latin1'), shared, Buffer.from(name), packed);
     offset += 30 + Buffer.byteLength(name) + packed.length;
   }

@@ -1,4 +1,5 @@
 import fs from 'node:fs';
+import path from 'node:path';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { givenFlags, placeArg, walDirFlag } from '../../cli/flags.ts';
@@ -7,6 +8,7 @@ import { listScreen } from '../../cli/render/snapshots.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 import { UnknownStoreError } from '../../engine/errors.ts';
 import { openPlaces, type OpenedMember } from '../../engine/places/open.ts';
+import { isFile } from '../../engine/system/file-source.ts';
 import { parsePlace } from '../../engine/places/place.ts';
 import { scratchRoom } from '../../engine/places/unpack-room.ts';
 import { isBackupFile, judgeRows, listBackups } from '../../engine/workflows/snapshot/backups.ts';
@@ -53,7 +55,8 @@ A data directory can be read over ssh ([user@]host:path). Backups must be on thi
       const isStranger = member.kind === 'unreadable' && member.error instanceof UnknownStoreError;
       // A member is read over ssh, but backups are verified only where they are stored.
       if (isStranger && parseHostPath(member.path) !== null) throw notLocal('<place>', member.path);
-      if (isStranger && (await this.addBackups(member.path, nowMs, rows, findings))) continue;
+      if ((isStranger || isPackedBackup(member)) && (await this.addBackups(member.path, nowMs, rows, findings)))
+        continue;
       count++;
       await collect(member, nowMs, rows, findings, this.keys);
     }
@@ -69,7 +72,9 @@ A data directory can be read over ssh ([user@]host:path). Backups must be on thi
       data: { snapshots: rows },
       findings,
       next:
-        suspect === undefined ? [] : [command('snapshot verify', [suspect.path], givenFlags(encryptionFlags, flags))],
+        suspect === undefined
+          ? []
+          : [command('snapshot verify', [pathToVerify(suspect)], givenFlags(encryptionFlags, flags))],
       screen: (style) => listScreen(rows, count, warnings, style),
     };
   }
@@ -114,6 +119,19 @@ async function collect(
     ...own.findings,
     ...cadenceFindings(report, own.rows),
   );
+}
+
+/** Returns true for a local archive in which the only Raft data is a database without a log, which is a backup. */
+function isPackedBackup(member: OpenedMember): boolean {
+  if (member.kind !== 'reading' || member.isOriginal || !isFile(member.path)) return false;
+  const { log, snapshots, state } = member.reading.report;
+  return isFile(member.directory) && state !== null && log.entries === 0 && snapshots.length === 0;
+}
+
+/** The row of a member's snapshot inside an archive has the path of the archive. `snapshot verify` can look inside. */
+function pathToVerify({ member, path: place, file }: SnapshotRow): string {
+  const isInside = member !== null && !place.endsWith(file) && isFile(place);
+  return isInside ? path.join(place, file) : place;
 }
 
 /** The path of a word of the command line; a host's is no file here. */

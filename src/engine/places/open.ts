@@ -7,9 +7,8 @@ import { isFile } from '../system/file-source.ts';
 import { readerFor } from '../products/readers.ts';
 import { permissionError } from '../system/permission.ts';
 import { readPermitted } from '../disk/permission.ts';
-import { unpackArchive } from './archive.ts';
+import { findMember, isArchive, unpackArchive } from './archive.ts';
 import { looksLikeEvidence, openEvidence } from './evidence-file.ts';
-import { findMember } from './find-member.ts';
 import { refuseHalfSwapped } from './half-swapped.ts';
 import { labelsOf } from './label.ts';
 import { localPlace, type Place, parsePlace } from './place.ts';
@@ -109,17 +108,16 @@ async function open(place: Place, walDir: string | undefined, options: OpenOptio
     return openArchive(fetched.file, place.path, read);
   }
   checkExists(place.path, place.label === null ? null : `${place.label}=${place.path}`);
-  if (place.kind === 'archive' && isFile(place.path)) return openArchive(place.path, place.path, read);
+  // The name counts too, so that an archive with a damaged beginning is reported as such.
+  if (isArchive(place.path) || (place.kind === 'archive' && isFile(place.path)))
+    return openArchive(place.path, place.path, read);
   if (isFile(place.path) && looksLikeEvidence(place.path)) return openEvidence(place.path, place.path);
   return readMember(place.path, place.path, read);
 }
 
 async function openArchive(file: string, shown: string, read: ReadOptions): Promise<Content> {
-  const target = scratchDirectory();
-  await unpackArchive(file, target).catch((error: unknown) => {
-    throw renamed(error, file, shown);
-  });
-  return readMember(findMember(target, shown, read), shown, read);
+  const { directory } = await unpackArchive(file, shown);
+  return readMember(findMember(directory, shown, read), shown, read);
 }
 
 function readMember(directory: string, shown: string, read: ReadOptions): Content {
@@ -130,12 +128,6 @@ function readMember(directory: string, shown: string, read: ReadOptions): Conten
     if (reading?.report.health !== 'ok') refuseHalfSwapped(directory, shown);
   }
   return { kind: 'reading', reading, own: reading.report.name, directory, isOriginal: directory === shown };
-}
-
-/** Messages name what the operator named, never our temporary copy of it. */
-function renamed(error: unknown, file: string, shown: string): unknown {
-  if (!(error instanceof UnreadableError) || file === shown || error.file !== file) return error;
-  return new UnreadableError(shown, error.problem, error.hint, { cause: error });
 }
 
 /** @throws {UnreadableError} For what is neither file nor directory; nothing is opened, so a FIFO cannot block. */

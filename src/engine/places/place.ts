@@ -8,7 +8,7 @@ export type Place =
 
 const LABEL = /^([A-Za-z0-9][A-Za-z0-9._-]{0,63})=(.+)$/s;
 const REMOTE = /^(?:([A-Za-z0-9_][A-Za-z0-9_.-]*)@)?([A-Za-z0-9][A-Za-z0-9_.-]*|\[[0-9A-Fa-f:.%]+\]):(.+)$/s;
-const ARCHIVE = /\.(?:tar|tgz|tar\.gz)$/i;
+const ARCHIVE = /\.(?:tar|tgz|tar\.gz|zip)$/i;
 
 /**
  * Parses `[label=]path`, where path may be `[user@]host:dir`. As in scp, a colon before the first slash makes it a

@@ -4,10 +4,10 @@ import { Transform } from 'node:stream';
 import { PermissionError, UnreachableError, UnreadableError } from '../errors.ts';
 import { LOST_AND_FOUND, WORK_DIRECTORY } from '../system/not-data.ts';
 import { shellQuote as quoteLocal } from '../model/shell-quote.ts';
-import { ARCHIVE_LIMITS } from './archive.ts';
-import { runChild } from './child.ts';
+import { run, type RunResult } from '../system/process.ts';
 import { looksLikeEvidence } from './evidence-file.ts';
 import type { Place } from './place.ts';
+import { MAX_UNPACKED_BYTES } from './unpack-room.ts';
 
 type Remote = Extract<Place, { kind: 'remote' }>;
 
@@ -45,9 +45,9 @@ export async function fetchRemote(
     fs.rmSync(file, { force: true });
   }
   const file = path.join(scratch, 'remote.tgz');
-  const end = await ssh(place, tarCommand(place.directory), file, idleMs, ARCHIVE_LIMITS.streamBytes);
+  const end = await ssh(place, tarCommand(place.directory), file, idleMs, MAX_UNPACKED_BYTES);
   // Some tars go on without the files, and what arrived would look like a damaged member.
-  const denied = end.said.split('\n').find((line) => /permission denied/i.test(line));
+  const denied = end.stderr.split('\n').find((line) => /permission denied/i.test(line));
   if (denied !== undefined)
     throw new PermissionError(
       place.path,
@@ -59,7 +59,7 @@ export async function fetchRemote(
   if (end.code === 0 || (end.code === 1 && fs.statSync(file).size > 0)) return { kind: 'archive', file };
   // GNU tar's last line only says that there were errors before it.
   const words =
-    end.said
+    end.stderr
       .trim()
       .split('\n')
       .filter((line) => !line.includes('Exiting with failure status'))
@@ -84,13 +84,7 @@ function tarCommand(directory: string): string {
   );
 }
 
-async function ssh(
-  place: Remote,
-  command: string,
-  file: string,
-  idleMs: number,
-  maxBytes: number,
-): Promise<{ code: number | null; said: string }> {
+async function ssh(place: Remote, command: string, file: string, idleMs: number, maxBytes: number): Promise<RunResult> {
   const program = process.env['RAFT_INSPECTOR_SSH'] || 'ssh';
   const target = place.user === null ? place.host : `${place.user}@${place.host}`;
   const args = [
@@ -123,26 +117,26 @@ async function ssh(
   const out = fs.createWriteStream(file, { mode: 0o600, flags: 'wx' });
   bound.pipe(out);
   const written = new Promise<void>((resolve, reject) => out.once('close', resolve).once('error', reject));
-  const end = await runChild(program, args, { output: bound, idleMs }).finally(() => bound.end());
+  const end = await run(program, args, { output: bound, idleMs }).finally(() => bound.end());
   await written;
-  if (end.missing)
+  if (end.startError !== null)
     throw new UnreachableError(
       `${place.path}: the program ${program} is not installed`,
       'Install ssh, or copy the directory here',
     );
-  if (end.timedOut)
+  if (end.exceeded === 'time')
     throw new UnreachableError(
       `${place.path}: ${place.host} sent nothing for ${Math.round(idleMs / 1000)} s`,
       'Check the network, or copy the directory here',
     );
   if (end.code === 255 || end.code === null) {
-    const words = end.said.trim().split('\n').at(-1) ?? '';
+    const words = end.stderr.trim().split('\n').at(-1) ?? '';
     throw new UnreachableError(
       `${place.path}: cannot reach ${place.host}${words === '' ? '' : `: ${words}`}`,
       `Try: ssh -o BatchMode=yes ${target} true (it must work with a key, without a password)`,
     );
   }
-  return { code: end.code, said: end.said };
+  return end;
 }
 
 function bracketed(host: string): string {

@@ -1,75 +1,88 @@
 import { Readable, pipeline } from 'node:stream';
+import { setImmediate } from 'node:timers/promises';
 import zlib from 'node:zlib';
 import { CorruptDataError, UnreadableError } from '../../errors.ts';
 import type { FileSource } from '../../system/file-source.ts';
+import { TruncatedArchiveError } from './entry.ts';
 
 const CHUNK_BYTES = 64 * 1024;
-/** Below this a high ratio is only a repetitive state; above it, no real snapshot shrinks 200 to 1. */
+/** Up to this size, a high ratio only means that the state is repetitive. No larger snapshot shrinks 200 to 1. */
 const BOMB_FREE_BYTES = 256 << 20;
 const BOMB_RATIO = 200;
-/** More plain bytes than any of these systems can hold in memory. */
+/** More than any of the supported systems can hold in memory. */
 const MAX_PLAIN_BYTES = 2 ** 40;
 
-export interface GzipReading {
-  /** Plain bytes, in pieces. @throws {CorruptDataError} When the stream is broken, cut short, or a bomb. */
+export interface PlainStream {
+  /** The uncompressed bytes. @throws {CorruptDataError} If the stream is damaged, truncated, or a bomb. */
   chunks: AsyncGenerator<Buffer>;
-  /** Compressed bytes used so far. */
+  /** Returns how many bytes of the file have been read. */
   position: () => number;
 }
 
 /**
- * Unpacks a gzip file as a stream: memory stays flat, whatever the file claims (RFC 1952; members may follow each
- * other).
+ * Decompresses a gzip file (RFC 1952, including concatenated members) as a stream, with flat memory.
+ * @param checkSize Replaces the checks that suit a snapshot, namely the limit on the compression ratio and that nothing
+ * follows the stream. A data directory has large files of zeros, and some versions of tar pad their output.
  */
-export function readGzip(source: FileSource): GzipReading {
-  return readDeflated(source, zlib.createGunzip({ chunkSize: CHUNK_BYTES }), 0, source.size);
+export function readGzip(source: FileSource, checkSize?: (plainBytes: number) => void): PlainStream {
+  const gunzip = zlib.createGunzip({ chunkSize: CHUNK_BYTES });
+  return { chunks: decompress(source, gunzip, 0, source.size, checkSize), position: () => gunzip.bytesWritten };
 }
 
-/** The same for a member of a zip archive, whose packed bytes are `[from, to)` and carry no header of their own. */
-export function readInflated(source: FileSource, from: number, to: number): AsyncGenerator<Buffer> {
-  return readDeflated(source, zlib.createInflateRaw({ chunkSize: CHUNK_BYTES }), from, to).chunks;
+/** Like `readGzip`, for an entry of a zip archive, which is stored in `[from, to)` without a header. */
+export function readDeflated(
+  source: FileSource,
+  from: number,
+  to: number,
+  checkSize?: (plainBytes: number) => void,
+): AsyncGenerator<Buffer> {
+  return decompress(source, zlib.createInflateRaw({ chunkSize: CHUNK_BYTES }), from, to, checkSize);
 }
 
-/** A tar that was never compressed, in the shape of a gzip reading. */
-export function readAsItIs(source: FileSource): GzipReading {
-  let position = 0;
+/** Reads bytes that are not compressed through the same interface. */
+export function readAsItIs(source: FileSource, from = 0, to = source.size): PlainStream {
+  let position = from;
   async function* chunks(): AsyncGenerator<Buffer> {
-    for (const chunk of source.chunks()) {
+    for (const chunk of source.chunks(from, to)) {
       position += chunk.length;
       yield chunk;
+      await setImmediate(); // Lets timers and signal handlers run.
     }
   }
   return { chunks: chunks(), position: () => position };
 }
 
-function readDeflated(source: FileSource, gunzip: zlib.Gunzip, from: number, to: number): GzipReading {
-  return { chunks: plainChunks(source, gunzip, from, to), position: () => from + gunzip.bytesWritten };
-}
-
-async function* plainChunks(source: FileSource, gunzip: zlib.Gunzip, from: number, to: number): AsyncGenerator<Buffer> {
+async function* decompress(
+  source: FileSource,
+  stream: zlib.Gunzip,
+  from: number,
+  to: number,
+  checkSize?: (plainBytes: number) => void,
+): AsyncGenerator<Buffer> {
   let plainBytes = 0;
   try {
-    pipeline(Readable.from(ownedChunks(source, from, to)), gunzip, () => {});
-    for await (const chunk of gunzip) {
-      plainBytes += (chunk as Buffer).length;
-      refuseBomb(source, plainBytes, gunzip.bytesWritten);
-      yield chunk as Buffer;
+    pipeline(Readable.from(copiedChunks(source, from, to)), stream, () => {});
+    for await (const chunk of stream as AsyncIterable<Buffer>) {
+      plainBytes += chunk.length;
+      if (checkSize === undefined) refuseBomb(source, plainBytes, stream.bytesWritten);
+      else checkSize(plainBytes);
+      yield chunk;
     }
   } catch (cause) {
     if (cause instanceof CorruptDataError || cause instanceof UnreadableError) throw cause;
-    const at = from + gunzip.bytesWritten;
-    throw new CorruptDataError(source.name, at, gzipProblem(cause, source.size), undefined, { cause });
+    throw zlibError(source, from + stream.bytesWritten, cause);
   }
-  const end = from + gunzip.bytesWritten;
-  if (end < to) throw new CorruptDataError(source.name, end, `${to - end} bytes follow the end of the gzip stream`);
+  const end = from + stream.bytesWritten;
+  if (end < to && checkSize === undefined)
+    throw new CorruptDataError(source.name, end, `${to - end} bytes follow the end of the gzip stream`);
 }
 
-/** The stream holds on to what it is given, so each piece is its own. */
-function* ownedChunks(source: FileSource, from: number, to: number): Generator<Buffer> {
+/** `FileSource` reuses its buffer, but a stream keeps the chunks that it is given. */
+function* copiedChunks(source: FileSource, from: number, to: number): Generator<Buffer> {
   for (const chunk of source.chunks(from, to, CHUNK_BYTES)) yield Buffer.from(chunk);
 }
 
-/** @throws {CorruptDataError} When so few packed bytes give so many plain ones as no state does. */
+/** @throws {CorruptDataError} If the compression ratio is higher than that of any real snapshot. */
 export function refuseBomb(source: FileSource, plainBytes: number, packedBytes: number): void {
   const isBomb = plainBytes > BOMB_FREE_BYTES && plainBytes > packedBytes * BOMB_RATIO;
   if (!isBomb && plainBytes <= MAX_PLAIN_BYTES) return;
@@ -80,9 +93,12 @@ export function refuseBomb(source: FileSource, plainBytes: number, packedBytes: 
   );
 }
 
-function gzipProblem(cause: unknown, size: number): string {
+function zlibError({ name, size }: FileSource, at: number, cause: unknown): CorruptDataError {
   const { code, message } = cause as NodeJS.ErrnoException;
-  if (code === 'Z_BUF_ERROR') return `the gzip stream is cut short: the file ends after ${size} bytes`;
-  if (code === 'Z_DATA_ERROR') return `the gzip stream is broken (${message})`;
-  return `cannot be unpacked (${message})`;
+  if (code === 'Z_BUF_ERROR') {
+    const problem = `the gzip stream is cut short: the file ends after ${size} bytes`;
+    return new TruncatedArchiveError(name, at, problem, undefined, { cause });
+  }
+  const problem = code === 'Z_DATA_ERROR' ? 'the gzip stream is broken' : 'cannot be unpacked';
+  return new CorruptDataError(name, at, `${problem} (${message})`, undefined, { cause });
 }

@@ -16,8 +16,9 @@ export function detectFormat(source: FileSource): Signature {
   if (head[0] === 0x1f && head[1] === 0x8b) return 'gzip';
   if (isZip(head)) return 'zip';
   if (isNative(source, head)) return 'native';
-  if (isBolt(source)) return 'bolt';
+  // Before bolt, because a database inside a tar may begin where a second meta page would be.
   if (isTar(source.read(0, TAR_BYTES))) return 'tar';
+  if (isBolt(source)) return 'bolt';
   return isEtcdSnap(head) ? 'etcd-snap' : 'unknown';
 }
 

@@ -11,6 +11,7 @@ import { verifySnapshotPath, type Verification } from './index.ts';
 import type { VerifyOptions } from '../../disk/snapshots/options.ts';
 import { packingOf } from '../../formats/archives/packing.ts';
 import { detectFormat } from '../../formats/archives/signature.ts';
+import { readZipDirectory } from '../../formats/archives/zip.ts';
 
 /**
  * Whether a file is a backup by itself. A member's own `db` or log is not, and neither is an archive, which may hold a
@@ -22,11 +23,22 @@ export function isBackupFile(file: string): boolean {
     using source = FileSource.open(file);
     const format = detectFormat(source);
     const packing = packingOf(source, format)?.packing;
+    if (packing === 'zip') return !holdsSeveralFiles(source);
     if (packing !== undefined) return packing !== 'tar' && packing !== 'tar.gz';
     if (format === 'bolt') return path.basename(file) !== 'db' && boltOwner(source) === 'etcd';
     return format === 'native' || format === 'etcd-snap';
   } catch (error) {
     if (error instanceof InspectorError) return false; // whoever opens it as a member says why it cannot be read
+    throw error;
+  }
+}
+
+/** k3s zips a single snapshot. A zip whose directory cannot be read is also listed as a backup, a bad one. */
+function holdsSeveralFiles(zip: FileSource): boolean {
+  try {
+    return readZipDirectory(zip).filter(({ kind }) => kind === 'file').length > 1;
+  } catch (error) {
+    if (error instanceof InspectorError) return false;
     throw error;
   }
 }

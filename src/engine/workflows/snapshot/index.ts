@@ -4,6 +4,7 @@ import { InspectorError, UnknownStoreError, UnreadableError } from '../../errors
 import type { Finding } from '../../model/finding.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { FileSource, isDirectory, isFile } from '../../system/file-source.ts';
+import { openInsideArchive } from '../../places/archive.ts';
 import { permissionError } from '../../system/permission.ts';
 import { readPermitted } from '../../disk/permission.ts';
 import type { VerifyOptions } from '../../disk/snapshots/options.ts';
@@ -40,6 +41,8 @@ export interface Verification {
  * @throws {UnknownStoreError} When a directory holds no snapshot.
  */
 export async function verifySnapshotPath(target: string, options: VerifyOptions = {}): Promise<Verification> {
+  using unpacked = options.makeRoom === undefined ? null : await openInsideArchive(target);
+  if (unpacked !== null) return withPaths(await verifySnapshotPath(unpacked.path, options), unpacked.path, target);
   const findings: Finding[] = [];
   checkReadable(target);
   const places = isDirectory(target)
@@ -62,6 +65,20 @@ export async function verifySnapshotPath(target: string, options: VerifyOptions 
     }
   }
   return { reports, findings, origins };
+}
+
+/** Replaces the path of a temporary copy with the path that the operator gave. */
+function withPaths(
+  { reports, findings, origins = new Map() }: Verification,
+  copy: string,
+  given: string,
+): Verification {
+  const shown = (file: string): string => path.join(given, path.relative(copy, file));
+  return {
+    reports: reports.map((report) => ({ ...report, path: shown(report.path) })),
+    findings,
+    origins: new Map([...origins].map(([file, origin]) => [shown(file), origin])),
+  };
 }
 
 function withFileTime(report: SnapshotFileReport, place: Place): SnapshotFileReport {
