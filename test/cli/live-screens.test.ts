@@ -51,7 +51,7 @@ describe('the screen of member list', () => {
       [],
     );
     assert.ok(lines.some((line) => /n3 .*DOWN$/.test(line)));
-    assert.equal(lines.at(-1), '  n3  its leader has not heard of it for 4.0 s');
+    assert.equal(lines.at(-1), '  n3  its leader has not heard from it for 4.0 s');
   });
 
   it('has one word for each state, and the exit codes that go with it', () => {

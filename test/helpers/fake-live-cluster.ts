@@ -32,7 +32,7 @@ export function down(id: string, rest: Partial<LiveMember> = {}): LiveMember {
     lag: null,
     matchIndex: 90,
     lastContactMs: 4000,
-    problem: 'its leader has not heard of it for 4.0 s',
+    problem: 'its leader has not heard from it for 4.0 s',
     ...rest,
   });
 }

@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { PemTexts } from '../../src/engine/live/connection.ts';
 import { HttpClient, type HttpRequest } from '../../src/engine/system/http.ts';
-import { alike, HEALTH, PRODUCTS } from '../../src/engine/products/hashicorp/live/products.ts';
+import { normalizeKeys, HEALTH, APIS } from '../../src/engine/products/hashicorp/live/api.ts';
 import { ChildServer } from '../../src/engine/live/servers/child-server.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import { ROOT } from './cli.ts';
@@ -300,7 +300,7 @@ export class HashicorpServers {
   /** The leader's view of the others lags by seconds, and commands refuse a cluster that is not well by that view. */
   private async healthy(): Promise<number> {
     try {
-      const { servers } = HEALTH.parse(alike(await this.call(0, PRODUCTS[this.product].health)));
+      const { servers } = HEALTH.parse(normalizeKeys(await this.call(0, APIS[this.product].health)));
       return servers?.filter(({ healthy, isAlive }) => healthy && isAlive).length ?? 0;
     } catch {
       return 0;

@@ -1,7 +1,7 @@
 import type { CheckLine } from '../model/check-line.ts';
 import { type MemberList, nameOf, toleranceOf } from './member-list.ts';
 
-/** How a cluster stands, as every command that is about to change it wants to know first. Null: worth knowing, not wrong. */
+/** The health checks that every command makes before it changes a cluster. `ok: null` is a warning. */
 export function clusterChecks(list: MemberList): CheckLine[] {
   const leader = list.leader === null ? null : nameOf(list, list.leader);
   const down = list.members.filter(({ healthy }) => !healthy).map(({ id }) => nameOf(list, id));

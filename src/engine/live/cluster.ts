@@ -8,46 +8,40 @@ import type { LeaderView, LiveMember, MemberList } from './member-list.ts';
 /** The name of a product in the registry, as `--cluster-kind` takes it. */
 export type ClusterKind = string;
 
-/** Kinds where a member's id is given by the cluster when it is added; operators name members by name or id there. */
-export const ASSIGNS_IDS: ReadonlySet<ClusterKind> = new Set(['etcd', 'consul', 'nomad', 'vault']);
-
-/** Kinds whose servers join and get their votes by themselves: the operator starts them, and the tool waits. */
 export const JOINS_BY_ITSELF: ReadonlySet<ClusterKind> = new Set(['consul', 'nomad', 'vault']);
 
-/** A call ends by its deadline, whatever happens. */
+/** Every call ends within its timeout, whatever the cluster does. */
 export interface CallOptions {
-  /** Milliseconds from the call on. */
   readonly timeoutMs: number;
 }
 
 export interface ChangeOptions extends CallOptions {
-  /** The caller's id of this change: a retry with the same one gets the first outcome, and nothing is done twice. */
+  /** A retry with the same id gets the outcome of the first attempt, so nothing is done twice. */
   readonly changeId: string;
-  /** Index of the configuration the caller looked at: refused when another one is in force. Null: does not matter. */
+  /** The change is refused unless the configuration at this index is still in force. Null skips that check. */
   readonly expectedIndex: LogIndex | null;
 }
 
-/** What became of a change. */
 export interface ChangeOutcome {
-  /** The entry that holds it; null where the cluster does not say. */
+  /** The index of the change in the log, or null if the cluster does not report it. */
   readonly index: LogIndex | null;
   readonly term: Term;
-  /** The member it was about, where the cluster chose its id. */
+  /** The id of the member, if the cluster chose it. */
   readonly id?: MemberId;
-  /** What it leaves behind that the operator should know. */
+  /** A side effect that the operator should know about. */
   readonly warning?: Finding;
 }
 
-/** What one member's state looks like at a revision, as its own software computes it; equal on every member. */
+/** A hash of one member's state, computed by the member itself. It should be equal on all members. */
 export interface StateHash {
   readonly member: MemberId;
   readonly hash: number | string;
-  /** The revision it is of; null where the kind has no revisions: then `index` says how far the state went. */
+  /** Null if the product has no revisions. Then `index` is the last entry that the hash covers. */
   readonly revision: number | null;
   readonly index: LogIndex | null;
   /**
-   * Up to where history was removed when it was computed: only hashes with the same are comparable. Left out where that
-   * does not matter.
+   * The revision up to which history was compacted, if that affects the hash. Only hashes that agree on it can be
+   * compared.
    */
   readonly compactRevision?: number;
 }
@@ -56,125 +50,124 @@ export interface StateHash {
 export interface SnapshotOffer {
   readonly id: string;
   readonly member: MemberId;
-  /** What operators call the member; absent: by its id. */
+  /** The name of the member, if it is not its id. */
   readonly memberName?: string;
-  /** The last entry it covers; null where only the file says so. */
+  /** The last entry that it covers, or null if only the file records that. */
   readonly index: LogIndex | null;
   readonly term: Term | null;
   chunks(): AsyncIterable<Uint8Array>;
 }
 
-/** What a member works as, which after an upgrade may still be the version from before. */
+/** The versions that a member operates at. After an upgrade they may be older than its software. */
 export interface FeatureLevel {
   readonly member: MemberId;
-  /** Of the protocol between members, and of the data on disk where that has one of its own. */
+  /** The version of the peer protocol, followed by that of the storage format if it has its own. */
   readonly versions: readonly string[];
 }
 
-/** New abilities that are switched on once every member knows them, and never off again. */
+/** Features that are enabled once every member supports them, and cannot be disabled again. */
 export interface FeatureRaising {
-  /** What is on, and the highest level that every member's software knows. */
+  /** Returns the enabled level, and the highest level that all members support. */
   level(options: CallOptions): Promise<{ readonly current: number; readonly supported: number }>;
-  /** Settles when it is committed. @throws {RefusedError} `old-member`, while one does not know it. */
+  /** Resolves once the change is committed. @throws {RefusedError} `old-member`, if a member lacks support. */
   raise(level: number, options: Omit<ChangeOptions, 'expectedIndex'>): Promise<void>;
 }
 
-/** Room in the database of one member. */
+/** The space that the database of one member uses. */
 export interface MemberSpace {
   readonly member: MemberId;
   readonly fileBytes: number;
   readonly usedBytes: number;
-  /** At which size it takes no more writes; null where it does not tell. */
+  /** The size at which it rejects writes, or null if it does not report one. */
   readonly quotaBytes: number | null;
 }
 
-/** How much a cluster holds. */
+/** The amount of data in a cluster. */
 export interface Contents {
   readonly revision: number;
-  /** Null where this user may not count them. */
+  /** Null if this user may not count them. */
   readonly keys: number | null;
   readonly usedBytes: number;
 }
 
-/** What keeps room in the databases of a running cluster. */
+/** Operations that free space in the databases of a running cluster. */
 export interface Maintenance {
   space(options: CallOptions): Promise<MemberSpace[]>;
-  /** Removes the history of all keys. Gives the revision up to which it is gone. */
+  /** Removes the history of all keys, and returns the revision up to which it was removed. */
   compact(options: CallOptions): Promise<number>;
-  /** Makes the database of one member anew, without its gaps. It answers nothing meanwhile. */
+  /** Rewrites the database of one member without its free pages. The member answers no requests meanwhile. */
   defragment(id: MemberId, options: CallOptions): Promise<void>;
-  /** Ends the alarm about space, and no other. */
+  /** Clears the alarm about space, and no other alarm. */
   endSpaceAlarm(options: CallOptions): Promise<void>;
 }
 
-/** A write that was taken. */
+/** The result of a successful write. */
 export interface KvPut {
   readonly revision: number;
-  /** Whether the key was there before; null when this user may not know. */
+  /** Whether the key existed before, or null if this user may not read it. */
   readonly existed: boolean | null;
 }
 
 /** Keys and values of a running cluster. */
 export interface KvAccess extends Pick<KvClient, 'get' | 'delete' | 'cas'> {
   put(key: Uint8Array, value: Uint8Array, options: CallOptions): Promise<KvPut>;
-  /** Changes by revision, each once, whichever member leads or answers. */
+  /** Yields each change once, in order of revision, even if the leader or the connected member changes. */
   watch(options: KvWatchOptions): AsyncIterable<Exclude<KvEvent, { kind: 'lost' }>>;
 }
 
 /**
- * A running cluster of any kind, as the live commands use it. Every call rejects with an `InspectorError` that says
- * what is certain: `RefusedError` (a rule; nothing happened), `UnreachableError` (nothing happened),
- * `OutcomeUnknownError` (it may have happened).
+ * A running cluster of any product. A failed call rejects with an `InspectorError` whose class tells whether it had an
+ * effect: none after `RefusedError` and `UnreachableError`, and possibly after `OutcomeUnknownError`.
  */
 export interface LiveCluster {
   readonly kind: ClusterKind;
-  /** False: the operator can ask the leader to step down, and not who leads next. Left out: true. */
+  /** False if the leader can be asked to step down, but its successor cannot be chosen. The default is true. */
   readonly choosesLeader?: boolean;
   /**
-   * The members as a majority sees them; those that do not answer are in it.
-   * @throws {UnreachableError} When none answers.
+   * Lists the members as the majority sees them, including those that do not answer.
+   * @throws {UnreachableError} When no member answers.
    */
   memberList(options: CallOptions): Promise<MemberList>;
   leader(options: CallOptions): Promise<LeaderView>;
-  /** Settles when the change is committed. */
+  /** Resolves once the change is committed. */
   changeMembership(change: MembershipChange, options: ChangeOptions): Promise<ChangeOutcome>;
-  /** Settles when another member leads. `to` null: the voter that is furthest. */
+  /** Resolves once another member leads. If `to` is null, the most up-to-date voter is chosen. */
   transferLeadership(
     to: MemberId | null,
     options: CallOptions,
   ): Promise<{ readonly leader: MemberId; readonly term: Term }>;
-  /** A linearizable request without effect: it is answered only while a leader can reach its majority. */
+  /** Sends a linearizable read, which is answered only while a leader can reach a majority. */
   probe(options: CallOptions): Promise<void>;
-  /** Changes nothing. Absent where it cannot be asked. @throws {RefusedError} When the caller may not move the leader. */
+  /**
+   * Checks the caller's rights, where the product allows that, and changes nothing.
+   * @throws {RefusedError} When the caller may not transfer the leadership.
+   */
   checkMayOperate?(options: CallOptions): Promise<void>;
   /** Has a member take a snapshot now. */
   takeSnapshot(options: CallOptions): Promise<SnapshotOffer>;
   /**
-   * The state of every member that answers, at `revision` where the kind keeps them (null: the newest that all of them
-   * have).
+   * Hashes the state of every member that answers. A product with revisions does so at `revision`, or if that is null
+   * at the newest one that all members have.
    * @throws {RefusedError} `compacted`.
    */
   stateHashes?(revision: number | null, options: CallOptions): Promise<StateHash[]>;
-  /**
-   * Whether a caller under this id, which no present member has, is turned away by the leader; null where that
-   * cannot be tried from here.
-   */
+  /** Whether the leader rejects a peer with this id, which no current member has. Null if that cannot be tested. */
   refusesMember?(id: MemberId, options: CallOptions): Promise<boolean | null>;
-  /** How long the process of a member has been running; null if it does not say. Left out where no member does. */
+  /** The uptime of a member's process, or null if the member does not report it. */
   uptimeMs?(member: LiveMember, options: CallOptions): Promise<number | null>;
-  /** Left out where members do not tell, or switch on features one by one. */
+  /** Absent if members do not report their versions, or enable features one by one. */
   features?(options: CallOptions): Promise<FeatureLevel[]>;
-  /** Left out where members switch on by themselves what a new version brings. */
+  /** Absent if members enable the features of a new version by themselves. */
   raising?(): FeatureRaising;
-  /** What the members raise an alarm about, one sentence each. */
+  /** The active alarms, one sentence each. */
   alarms?(options: CallOptions): Promise<string[]>;
-  /** Left out where the cluster tells only its index. */
+  /** Absent if the cluster reports only its index. */
   contents?(options: CallOptions): Promise<Contents>;
-  /** Left out where the members look after their room themselves. */
+  /** Absent if the members reclaim space by themselves. */
   maintenance?(): Maintenance;
-  /** Whether it knows its clients as users: asked as nobody. Left out where there are none. */
+  /** Sends an anonymous request to find out whether authentication is on. Absent if the product has no users. */
   hasUsers?(options: CallOptions): Promise<boolean>;
-  /** The key-value service it runs. @throws {UsageError} When it runs another one. */
+  /** @throws {UsageError} When the cluster does not run a key-value store. */
   kv(): KvAccess;
   close(): Promise<void>;
 }

@@ -1,14 +1,11 @@
-/**
- * Certificates as PEM text. Members of the embedded engine need all three; etcd takes an authority alone, or the
- * system's.
- */
+/** Certificates as PEM text. The embedded engine needs all three. etcd also accepts a CA alone, or the system's. */
 export interface PemTexts {
   readonly ca: string | null;
   readonly certificate: string | null;
   readonly key: string | null;
 }
 
-/** What chooses the target behind an endpoint: the region of Nomad; the namespace and partition of Consul's keys. */
+/** Selects the target behind an endpoint: a Nomad region, or the namespace and partition of Consul keys. */
 export interface Scope {
   readonly region?: string | null;
   readonly namespace?: string | null;
@@ -17,31 +14,31 @@ export interface Scope {
 
 /** Where a cluster is and who the caller is. */
 export interface Connection {
-  /** `host:port`, for etcd also with a scheme; at least one. */
+  /** At least one `host:port` or URL. */
   readonly endpoints: readonly string[];
-  /** Null: whatever cluster answers. */
+  /** Null accepts any cluster. */
   readonly clusterId: string | null;
-  /** Null: plain connections, which members of the embedded engine take on loopback only. */
+  /** Null means plain connections, which the embedded engine accepts on loopback only. */
   readonly tls: PemTexts | null;
-  /** True: all named endpoints use TLS, so no password is sent to a plain address that a member announces. */
+  /** Set if all named endpoints use TLS. No password is then sent to a plain address that a member advertises. */
   readonly requiresTls?: boolean;
-  /** True: the operator named the endpoints, so the member list reports those that could not be read. */
+  /** Set if the operator named the endpoints. The member list then reports those that could not be read. */
   readonly isNamed?: boolean;
   readonly scope?: Scope;
-  /** True: the addresses that members tell of each other are not asked, as for one that was started on a copy. */
+  /** Do not contact the addresses that members advertise, for example because the server runs on a copy. */
   readonly onlyEndpoints?: boolean;
-  /** Where the leader takes its peers, when not at the address that its configuration names. */
+  /** The leader's peer URL, if it differs from the one in its configuration. */
   readonly peerUrl?: string;
-  /** Where a member of the embedded engine is really dialled, when not at the address its configuration names. */
+  /** Maps the configured address of a member of the embedded engine to the address that is dialled. */
   readonly dial?: (id: string | null, address: string) => string;
-  /** For kinds that know their clients by name and password. */
+  /** For products that authenticate clients by name and password. */
   readonly user?: { readonly name: string; readonly password: string } | null;
-  /** For kinds that know their clients by a token. */
+  /** For products that authenticate clients by a token. */
   readonly token?: string | null;
-  /** The same for the embedded engine, whose tokens may be renewed while a command runs. */
+  /** Replaces `token` for products whose tokens may be renewed while a command runs. */
   readonly currentToken?: () => string | undefined;
   /** W3C trace context for writes to the embedded engine. */
   readonly traceparent?: string | undefined;
-  /** Name that the certificates carry, where that is not the host of the endpoint. */
+  /** The name in the servers' certificates, if it is not the host of the endpoint. */
   readonly serverName?: string | null;
 }

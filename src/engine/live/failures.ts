@@ -2,18 +2,26 @@ import { EXIT, InspectorError, RefusedError, UnreachableError, UsageError, type 
 import { CallError } from '../raft/ports/node-api.ts';
 import { commandText, placeholder } from '../model/command.ts';
 
-/** The call was sent and its outcome never came: it may take effect, now or later, or never. */
+/** The request was sent and no answer came. It may have taken effect, may still do so, or may never. */
 export class OutcomeUnknownError extends InspectorError {
   readonly code = 'OUTCOME_UNKNOWN';
   readonly exitCode = EXIT.unreachable;
 }
 
-/** Whether the same call may go well in a moment: no majority answered, or the answer was lost. */
+/** Whether the same call may succeed in a moment, because no majority answered or the answer was lost. */
 export function mayPass(error: unknown): boolean {
   return error instanceof UnreachableError || error instanceof OutcomeUnknownError;
 }
 
-/** What stands behind each refusal, and what to do about it. */
+/** Resolves to null if the cluster is unreachable, and passes on every other error. */
+export function unlessUnreachable<T>(call: Promise<T>): Promise<T | null> {
+  return call.catch((error: unknown) => {
+    if (error instanceof UnreachableError) return null;
+    throw error;
+  });
+}
+
+/** The advice for each rule under which a cluster refuses a request. */
 const HINTS: Readonly<Partial<Record<RuleId, string>>> = {
   'change-pending': 'One change at a time: wait until member list shows no pending change, then run it again',
   'configuration-moved': 'The membership has changed since: check member list, then decide again',
@@ -49,9 +57,11 @@ const HINTS: Readonly<Partial<Record<RuleId, string>>> = {
   compacted: 'History that old is compacted: read the current values, then watch without --from-revision',
 };
 
+export const SEE_MEMBERS = `See which members answer: ${commandText('member list')}`;
+export const SAFE_TO_REPEAT = `Check with ${commandText('member list')}. You can run the same command again: nothing is done twice`;
+
 const LIMITS = 'Keys have 1 to 4096 bytes, values at most 1 MiB';
 
-/** What to do about a refusal, by its rule. */
 export function hintOf(rule: RuleId): string {
   return HINTS[rule] ?? '';
 }
@@ -61,10 +71,9 @@ function isRefusal(rule: string): rule is RuleId {
 }
 
 /**
- * A failed call as the error that commands end with. Nothing that may have happened is called a failure: `unknown`
- * stays unknown.
- * @param what The call in the operator's words: `put a`.
- * @param howToFindOut What to type when the outcome is unknown; null for a call that only reads.
+ * Converts a failed call to the error that a command exits with. An unknown outcome is never reported as a failure.
+ * @param what The call in the operator's words, such as `put a`.
+ * @param howToFindOut The advice for an unknown outcome, or null for a call that only reads.
  */
 export function toFailure(error: CallError, what: string, howToFindOut: string | null): InspectorError {
   const options = { cause: error };
@@ -89,7 +98,7 @@ export function toFailure(error: CallError, what: string, howToFindOut: string |
 
 const READ_IT_BACK = `See what is stored now: ${commandText('kv get', [placeholder('key')], { consistency: 'linearizable' })}`;
 
-/** Whatever a call was rejected with, as the error that commands end with. */
+/** Like `toFailure`, for any error that a call of the embedded engine's client rejects with. */
 export function failureOf(error: unknown, what: string, howToFindOut: string | null = READ_IT_BACK): Error {
   if (error instanceof CallError) return toFailure(error, what, howToFindOut);
   if (error instanceof InspectorError) return error;
@@ -100,8 +109,13 @@ export function failureOf(error: unknown, what: string, howToFindOut: string | n
 /** A call that failed with an error that no client has classified. */
 export function toUnreachable(cause: unknown, what: string): UnreachableError {
   const problem = cause instanceof Error ? cause.message : String(cause);
-  return new UnreachableError(`${what}: ${problem}`, `See which members answer: ${commandText('member list')}`, {
-    cause,
-    problem,
-  });
+  return new UnreachableError(`${what}: ${problem}`, SEE_MEMBERS, { cause, problem });
+}
+
+export function unusableCertificates(cause: unknown): UsageError {
+  return new UsageError(
+    `the certificates cannot be used: ${cause instanceof Error ? cause.message : String(cause)}`,
+    'Use PEM files that belong together: --cacert, --cert, --key',
+    { cause },
+  );
 }

@@ -1,36 +1,32 @@
 import type { MemberId, Term } from '../raft/core/types.ts';
 import { RefusedError, UnreachableError } from '../errors.ts';
 import type { LiveCluster } from './cluster.ts';
-import { OutcomeUnknownError } from './failures.ts';
-import { memberOf, nameOf, type MemberList, type LeaderView } from './member-list.ts';
+import { OutcomeUnknownError, SEE_MEMBERS, unlessUnreachable } from './failures.ts';
+import { memberOf, nameOf, type MemberList, type LeaderView, unknownMember } from './member-list.ts';
 import { commandText } from '../model/command.ts';
+import { type Clock, type WaitOptions, waitUntil } from '../system/wait.ts';
 
 export interface StepdownReport {
   readonly before: { readonly leader: MemberId; readonly term: Term };
   readonly after: { readonly leader: MemberId; readonly term: Term };
   /** Longest time without an answered probe around the change of leaders, in milliseconds. */
   readonly gapMs: number;
-  /** Probes that were answered; below two the gap is that of the whole measurement. */
+  /** The number of answered probes. With fewer than two, the gap covers the whole measurement. */
   readonly probes: number;
 }
 
-interface StepdownOptions {
+interface StepdownOptions extends Clock {
   readonly timeoutMs: number;
-  readonly nowMs: () => number;
-  readonly pause: (ms: number) => Promise<void>;
 }
 
 const PROBE_EVERY_MS = 5;
-/**
- * Probing begins this long before the hand-over, so that the last answer before it is seen, and goes on as long after
- * it.
- */
+/** Probing starts this long before the handover and ends this long after it, to see an answer on both sides. */
 const AROUND_MS = 60;
-/** A hand-over that did not happen is asked for again after this. */
+/** The pause before a failed handover is requested again. */
 const ASK_AGAIN_MS = 300;
 
 /**
- * The voter to hand over to: the one asked for, or the furthest that is healthy.
+ * Chooses the next leader: the requested voter, or else the most up-to-date healthy one.
  * @throws {RefusedError} `no-leader`, `unknown-member`, `transfer-target`, or `target-lagging` when it is further
  * behind than `maxLag` allows.
  */
@@ -40,23 +36,13 @@ export function chooseTarget(
   maxLag: number,
   overrides: ReadonlySet<string>,
 ): { target: MemberId; lag: number | null } {
-  if (list.leader === null)
-    throw new RefusedError(
-      'no-leader',
-      'there is no leader to step down',
-      `See which members answer: ${commandText('member list')}`,
-    );
+  if (list.leader === null) throw new RefusedError('no-leader', 'there is no leader to step down', SEE_MEMBERS);
   const candidates = list.members
     .filter((member) => member.role === 'voter' && !member.isLeader && member.healthy)
     .sort((a, b) => (a.lag ?? Number.MAX_SAFE_INTEGER) - (b.lag ?? Number.MAX_SAFE_INTEGER) || (a.id < b.id ? -1 : 1));
   if (asked !== null) {
     const member = memberOf(list, asked);
-    if (member === undefined)
-      throw new RefusedError(
-        'unknown-member',
-        `${asked} is not a member of this cluster`,
-        `The members are ${list.members.map((member) => nameOf(list, member.id)).join(', ')}`,
-      );
+    if (member === undefined) throw unknownMember(list, asked);
     if (member.role !== 'voter')
       throw new RefusedError(
         'transfer-target',
@@ -88,9 +74,9 @@ export function chooseTarget(
 }
 
 /**
- * Hands the leadership over and measures for how long no member answered: linearizable reads without effect run all the
- * time, each sent 5 ms after the last one; the gap is the longest time between two answers around the change. A write
- * would wait as long: both need the new leader's first commit.
+ * Transfers the leadership and measures how long the cluster was unavailable. Linearizable reads are sent 5 ms apart,
+ * and the gap is the longest time between two answers around the change. A write would wait just as long, because both
+ * need the first commit of the new leader.
  */
 export async function stepDown(
   cluster: LiveCluster,
@@ -99,37 +85,25 @@ export async function stepDown(
   options: StepdownOptions,
 ): Promise<StepdownReport> {
   await cluster.checkMayOperate?.(options);
-  const answers: number[] = [];
-  let isOver = false;
-  const probing = (async (): Promise<void> => {
-    while (!isOver) {
-      try {
-        await cluster.probe({ timeoutMs: options.timeoutMs });
-        answers.push(options.nowMs());
-      } catch {
-        // Not answered: that is what is being measured.
-      }
-      await options.pause(PROBE_EVERY_MS);
-    }
-  })();
+  const { answers, stop } = startProbing(cluster, options, PROBE_EVERY_MS);
+  const wait = { timeoutMs: options.timeoutMs, intervalMs: PROBE_EVERY_MS, clock: options };
   const startedAt = options.nowMs();
   try {
-    await until(() => answers.length > 0 && options.nowMs() - startedAt >= AROUND_MS, options, options.timeoutMs);
+    await waitUntil(() => answers.length > 0 && options.nowMs() - startedAt >= AROUND_MS, wait);
     const asked = options.nowMs();
     await handOver(cluster, from.leader, to, options);
     const moved = options.nowMs();
-    await until(() => (answers.at(-1) ?? 0) > moved + AROUND_MS, options, options.timeoutMs);
-    const after = await settled(cluster, from, options);
+    await waitUntil(() => (answers.at(-1) ?? 0) > moved + AROUND_MS, wait);
+    const after = await waitForNewLeader(cluster, from.term, wait);
     return { before: from, after, gapMs: Math.round(longestGap(answers, asked, moved)), probes: answers.length };
   } finally {
-    isOver = true;
-    await probing;
+    await stop();
   }
 }
 
 /**
- * Asks for the hand-over until it has happened: a voter on a busy machine may not take over in time, and then the old
- * leader goes on as if nothing was asked.
+ * Repeats the request until the leader has changed. A voter on a busy machine may not take over in time, and the old
+ * leader then simply continues.
  */
 export async function handOver(
   cluster: LiveCluster,
@@ -147,25 +121,37 @@ export async function handOver(
         error instanceof OutcomeUnknownError || (error instanceof RefusedError && error.rule === 'transfer-timeout');
       if (!isOpen || options.nowMs() + ASK_AGAIN_MS >= endsAt) throw error;
       await options.pause(ASK_AGAIN_MS);
-      const leader = await leaderNow(cluster, Math.max(1, endsAt - options.nowMs()));
-      if (leader !== null && leader !== from) return;
+      const view = await unlessUnreachable(cluster.leader({ timeoutMs: Math.max(1, endsAt - options.nowMs()) }));
+      if (view?.leader != null && view.leader !== from) return;
     }
   }
 }
 
-async function leaderNow(cluster: LiveCluster, timeoutMs: number): Promise<MemberId | null> {
-  try {
-    return (await cluster.leader({ timeoutMs })).leader;
-  } catch (error) {
-    if (error instanceof UnreachableError) return null;
-    throw error;
-  }
+/** Probes the cluster again and again until `stop` is called. `answers` collects the times of the answers. */
+export function startProbing(
+  cluster: LiveCluster,
+  { timeoutMs, nowMs, pause }: StepdownOptions,
+  intervalMs: number,
+): { answers: readonly number[]; stop: () => Promise<void> } {
+  const answers: number[] = [];
+  let isOver = false;
+  const probing = (async (): Promise<void> => {
+    while (!isOver) {
+      await cluster.probe({ timeoutMs }).then(
+        () => answers.push(nowMs()),
+        () => undefined, // Missing answers are what is being measured.
+      );
+      await pause(intervalMs);
+    }
+  })();
+  const stop = (): Promise<void> => {
+    isOver = true;
+    return probing;
+  };
+  return { answers, stop };
 }
 
-/**
- * The longest time between two neighbouring answers of which the later came after `from`; the first one after `to`
- * still counts.
- */
+/** The longest time between two consecutive answers, among the intervals that overlap `from` to `to`. */
 export function longestGap(answers: readonly number[], from: number, to: number): number {
   let longest = 0;
   for (let at = 1; at < answers.length; at += 1) {
@@ -176,30 +162,21 @@ export function longestGap(answers: readonly number[], from: number, to: number)
   return longest;
 }
 
-/** The leader as the members name it afterwards: what is reported was seen, not only promised. */
-async function settled(
+/** Asks the members who leads, so that the report holds an observed result. */
+async function waitForNewLeader(
   cluster: LiveCluster,
-  before: { term: Term },
-  options: StepdownOptions,
-): Promise<{ leader: MemberId; term: Term }> {
+  oldTerm: Term,
+  wait: WaitOptions,
+): Promise<StepdownReport['after']> {
   let view: LeaderView = { leader: null, term: 0, since: null };
-  await until(
-    async () => {
-      view = await cluster.leader({ timeoutMs: options.timeoutMs });
-      return view.leader !== null && view.term > before.term;
-    },
-    options,
-    options.timeoutMs,
-  );
+  await waitUntil(async () => {
+    view = await cluster.leader({ timeoutMs: wait.timeoutMs });
+    return view.leader !== null && view.term > oldTerm;
+  }, wait);
   if (view.leader === null)
     throw new UnreachableError(
       'leadership was handed over, but no new leader appeared in time',
       `It may have moved anyway: ${commandText('leader show')}`,
     );
   return { leader: view.leader, term: view.term };
-}
-
-async function until(holds: () => boolean | Promise<boolean>, options: StepdownOptions, forMs: number): Promise<void> {
-  const endsAt = options.nowMs() + forMs;
-  while (!(await holds()) && options.nowMs() < endsAt) await options.pause(PROBE_EVERY_MS);
 }

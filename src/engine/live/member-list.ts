@@ -1,3 +1,4 @@
+import { RefusedError } from '../errors.ts';
 import { quorumOf, type LogIndex, type MemberId, type Term } from '../raft/core/types.ts';
 import type { UnreadEndpoint } from './unread-endpoints.ts';
 import { helpText } from '../model/command.ts';
@@ -9,41 +10,41 @@ export interface LiveMember {
   readonly addresses: readonly string[];
   readonly role: 'voter' | 'learner';
   readonly isLeader: boolean;
-  /** Highest entry that the leader knows to be on its disk; null where no leader could be asked. */
+  /** The highest entry that the leader knows the member has stored, or null if no leader could be asked. */
   readonly matchIndex: LogIndex | null;
-  /** Entries behind the commit index; null where unknown. */
+  /** The number of entries that it is behind the commit index, or null if that is unknown. */
   readonly lag: number | null;
   readonly version: string | null;
-  /** Answers its leader, or this tool where there is none, and is fit to be counted. */
+  /** True if it answers its leader (or this tool, if there is no leader) and can count towards the quorum. */
   readonly healthy: boolean;
-  /** When the leader heard of it last, in milliseconds; null where unknown, 0 for the leader itself. */
+  /** The time since the leader last heard from it. It is 0 for the leader itself, and null if unknown. */
   readonly lastContactMs: number | null;
-  /** Why it is not healthy, in words; null when it is. */
+  /** Why it is not healthy, or null if it is. */
   readonly problem: string | null;
-  /** Embedded engine: the state machine that it runs, only where that is not the cluster's. */
+  /** Embedded engine only: its state machine, if that differs from the cluster's. */
   readonly otherMachine?: string;
-  /** Where it takes clients; left out where the cluster does not tell. */
+  /** Absent if the cluster does not report them. */
   readonly clientUrls?: readonly string[];
-  /** False: it was added and has never run. Left out where that cannot be known. */
+  /** False if it was added and has never run. Absent if that is unknown. */
   readonly hasStarted?: boolean;
-  /** When its certificate expires, ISO 8601. Left out where the member does not say. */
+  /** When its certificate expires, in ISO 8601. Absent if the member does not report it. */
   readonly certificateEnds?: string;
 }
 
-/** What a running cluster says of itself (`member list`). */
+/** The state of a running cluster, as `member list` shows it. */
 export interface MemberList {
   readonly clusterId: string;
   readonly leader: MemberId | null;
   readonly term: Term;
   readonly commitIndex: LogIndex;
   readonly members: readonly LiveMember[];
-  /** A membership change that is appended and not committed yet: where its entry is. */
+  /** The position of a membership change that is appended but not committed yet. */
   readonly pendingChange: { readonly index: LogIndex } | null;
   /** Index of the entry that holds the configuration in force. */
   readonly configurationIndex: LogIndex;
-  /** Ids that were removed: never to be used again. Empty where the cluster does not tell. */
+  /** The ids of removed members, which must never be used again. Empty if the cluster does not report them. */
   readonly removedIds: readonly MemberId[];
-  /** How often the cluster was made anew by a recovery, for members of the embedded engine. */
+  /** Embedded engine only: the number of times that a recovery has recreated the cluster. */
   readonly generation?: number;
   /** Embedded engine: the recovery or restore that it descends from, where that has an id. */
   readonly lineageId?: string;
@@ -53,27 +54,27 @@ export interface MemberList {
   readonly machine?: string;
   /** Embedded engine: set where a member encrypts its data at rest. */
   readonly encrypted?: true;
-  /** What the members raise an alarm about, for which they may take no writes. Left out: nothing. */
+  /** The active alarms, which may block writes. Absent if there are none. */
   readonly alarms?: readonly string[];
   /** The kind of each of the `alarms`, in the same order. */
   readonly alarmKinds?: readonly AlarmKind[];
-  /** Endpoints that the operator named and that could not be read. Left out: there are none. */
+  /** Endpoints that the operator named and that could not be read. Absent if there are none. */
   readonly unreadEndpoints?: readonly UnreadEndpoint[];
   readonly quorum: number;
-  /** Voters that may still fail, those that are down already counted. */
+  /** How many more voters may fail, besides those that are already down. */
   readonly failuresTolerated: number;
 }
 
 export interface LeaderView {
   readonly leader: MemberId | null;
-  /** What operators call it; left out where that is its id. */
+  /** The name of the leader, if it is not its id. */
   readonly name?: string;
   readonly term: Term;
-  /** Since when it leads, ISO 8601 by the wall clock of the member that was asked; null where that is unknown. */
+  /** When it became leader, in ISO 8601 by the clock of the member that was asked. Null if that is unknown. */
   readonly since: string | null;
 }
 
-/** What helps a member with `otherMachine`. */
+/** The advice for a member with `otherMachine`. */
 export const OTHER_MACHINE_FIX = `Stop it, and replace it by a new member with the right machine: ${helpText('member replace')}`;
 export const UNEQUAL_SETTINGS_FIX = 'Give all members the same setting, and restart them one at a time';
 
@@ -87,7 +88,7 @@ export function certificateWarning({ certificateEnds }: LiveMember, nowMs = Date
   return `its certificate ${leftMs < 0 ? 'expired' : 'expires'} on ${certificateEnds.slice(0, 16).replace('T', ' at ')} UTC`;
 }
 
-/** Voters of a set of members, a quorum of them, and how many may still fail. */
+/** Counts the voters, their quorum, and how many more of them may fail. */
 export function toleranceOf(members: readonly Pick<LiveMember, 'role' | 'healthy'>[]): {
   voters: number;
   quorum: number;
@@ -102,15 +103,13 @@ export function toleranceOf(members: readonly Pick<LiveMember, 'role' | 'healthy
   };
 }
 
-/**
- * The member that a word names where ids are given by the cluster: its id, or its name or address when only one has it.
- */
+/** Finds a member by its id, or by a name or address that only one member has. */
 export function memberNamed(list: Pick<MemberList, 'members'>, word: string): LiveMember | undefined {
   const named = list.members.filter(({ name, addresses }) => name === word || addresses.includes(word));
   return memberOf(list, word) ?? (named.length === 1 ? named[0] : undefined);
 }
 
-/** What operators call a member: its name, where no other has the same, else its id. */
+/** The name of a member if it is unique, and otherwise its id. */
 export function nameOf(
   { members }: { readonly members: readonly Pick<LiveMember, 'id' | 'name'>[] },
   id: MemberId,
@@ -123,10 +122,19 @@ export function memberOf(list: Pick<MemberList, 'members'>, id: MemberId): LiveM
   return list.members.find((member) => member.id === id);
 }
 
-/** A leader with what operators call it, where that is not its id. */
+/** Adds the leader's name, if it is not its id. */
 export function withName(view: LeaderView, members: readonly Pick<LiveMember, 'id' | 'name'>[]): LeaderView {
   const name = view.leader === null ? null : nameOf({ members }, view.leader);
   return name === null || name === view.leader ? view : { ...view, name };
+}
+
+/** The hint for a member that was not found. */
+export function listMembers(list: Pick<MemberList, 'members'>): string {
+  return `The members are ${list.members.map(({ id }) => nameOf(list, id)).join(', ')}`;
+}
+
+export function unknownMember(list: Pick<MemberList, 'members'>, id: MemberId): RefusedError {
+  return new RefusedError('unknown-member', `${id} is not a member of this cluster`, listMembers(list));
 }
 
 export type AlarmKind = 'no-space' | 'corrupt' | 'other';

@@ -3,12 +3,12 @@ import { commandText } from '../model/command.ts';
 
 export const MIXED_CLUSTERS = 'the endpoints belong to different clusters';
 
-/** What one endpoint says about its cluster. Whatever it does not say is null or empty. */
+/** What one endpoint reports about its cluster. Facts that it does not report are null or empty. */
 export interface ClusterView {
   readonly endpoint: string;
   readonly clusterId: string | null;
   readonly memberIds: readonly string[];
-  /** Where the members reach each other. */
+  /** The peer addresses of the members. */
   readonly addresses: readonly string[];
   readonly leader: string | null;
 }
@@ -40,12 +40,12 @@ export function showGroup({ name, endpoints }: EndpointGroup): string {
 export function groupByCluster(views: readonly ClusterView[]): EndpointGroup[] {
   const detail = ({ clusterId, memberIds, leader }: ClusterView): number =>
     Number(leader !== null) * 4 + Number(memberIds.length > 0) * 2 + Number(clusterId !== null);
-  const telling = views
+  const informative = views
     .filter(({ clusterId, addresses }) => clusterId !== null || addresses.length > 0)
     .toSorted((a, b) => detail(b) - detail(a) || a.endpoint.localeCompare(b.endpoint));
   const groups: [ClusterView, ...ClusterView[]][] = [];
-  for (const view of telling) {
-    const own = groups.find((group) => !group.some((other) => areApart(view, other)));
+  for (const view of informative) {
+    const own = groups.find((group) => !group.some((other) => areDifferentClusters(view, other)));
     if (own === undefined) groups.push([view]);
     else own.push(view);
   }
@@ -65,12 +65,13 @@ export function refuseMixed(views: readonly ClusterView[]): void {
   if (groups.length > 1) throw new MixedClustersError(groups);
 }
 
-function areApart(a: ClusterView, b: ClusterView): boolean {
+function areDifferentClusters(a: ClusterView, b: ClusterView): boolean {
   if (a.clusterId !== null && b.clusterId !== null && a.clusterId !== b.clusterId) return true;
   const haveIds = a.memberIds.length > 0 && b.memberIds.length > 0;
   const [own, other] = haveIds ? [a.memberIds, b.memberIds] : [a.addresses, b.addresses];
   if (own.length > 0 && other.length > 0 && !own.some((member) => other.includes(member))) return true;
-  // A recovered member keeps its ids. It and the rest of its old cluster each have a leader, and one disowns the other.
+  // A recovered member keeps its ids. It and the rest of its old cluster each have a leader, and one of the two does
+  // not list the other as a member.
   if (!haveIds || a.leader === null || b.leader === null || a.leader === b.leader) return false;
   return !a.memberIds.includes(b.leader) || !b.memberIds.includes(a.leader);
 }

@@ -3,7 +3,7 @@ import { finding, type Finding } from '../model/finding.ts';
 import { UnreachableError } from '../errors.ts';
 import { CallError } from '../raft/ports/node-api.ts';
 
-/** An endpoint that the operator named and that said nothing about the cluster. Another cluster may be behind it. */
+/** An endpoint that the operator named and that gave no information. It may belong to another cluster. */
 export interface UnreadEndpoint {
   readonly endpoint: string;
   readonly problem: string;
@@ -15,7 +15,7 @@ interface WithUnread {
 
 export const UNREAD_FIX = 'If it belonged to a former member, leave it out. Otherwise find out why it cannot be read';
 
-/** The reason without what was asked for, and without the endpoint, which is shown beside it. */
+/** Keeps only the reason of the error, without the name of the call and the endpoint. */
 export function unreadEndpoint(endpoint: string, error: unknown): UnreadEndpoint {
   if (error instanceof UnreachableError || error instanceof CallError) return { endpoint, problem: error.problem };
   return { endpoint, problem: error instanceof Error ? error.message : String(error) };
@@ -29,7 +29,7 @@ export function unreadFindings({ unreadEndpoints = [] }: WithUnread): Finding[] 
   return unreadEndpoints.map((unread) => finding('endpoint-unread', 'warn', showUnread(unread), { fix: UNREAD_FIX }));
 }
 
-/** One check for all of them; none where every endpoint was read. */
+/** Returns one check for all unread endpoints, or none if every endpoint was read. */
 export function unreadChecks({ unreadEndpoints = [] }: WithUnread): CheckLine[] {
   const detail = unreadEndpoints.map(showUnread).join('; ');
   return unreadEndpoints.length === 0 ? [] : [{ name: 'endpoints', ok: null, detail, isUnread: true }];

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { UnreachableError } from '../../../src/engine/errors.ts';
 import { toFailure } from '../../../src/engine/live/failures.ts';
-import { silenceOf } from '../../../src/engine/products/hashicorp/live/failures.ts';
+import { toNoAnswerFailure } from '../../../src/engine/products/hashicorp/live/failures.ts';
 import { NoAnswerError } from '../../../src/engine/system/http.ts';
 import { unreadEndpoint } from '../../../src/engine/live/unread-endpoints.ts';
 import { CallError } from '../../../src/engine/raft/ports/node-api.ts';
@@ -9,7 +9,7 @@ import { CallError } from '../../../src/engine/raft/ports/node-api.ts';
 describe('an endpoint that could not be read', () => {
   it('shows the problem without the call and the endpoint, whatever the call is named', () => {
     const noAnswer = new NoAnswerError('nothing listens there', false, new Error('ECONNREFUSED'));
-    const error = silenceOf(noAnswer, 'any call', 'http://127.0.0.1:8500', 'none');
+    const error = toNoAnswerFailure(noAnswer, 'any call', 'http://127.0.0.1:8500', 'none');
     assert.equal(error.message, 'any call: http://127.0.0.1:8500: nothing listens there');
     assert.equal(unreadEndpoint('127.0.0.1:8500', error).problem, 'nothing listens there');
     assert.ok(error instanceof UnreachableError && !error.isSilent);
@@ -17,7 +17,7 @@ describe('an endpoint that could not be read', () => {
 
   it('counts as silent when an HTTP request times out', () => {
     const noAnswer = new NoAnswerError('any words', true, new DOMException('too late', 'TimeoutError'));
-    const error = silenceOf(noAnswer, 'member list', 'http://127.0.0.1:8500', 'none');
+    const error = toNoAnswerFailure(noAnswer, 'member list', 'http://127.0.0.1:8500', 'none');
     assert.ok(error instanceof UnreachableError && error.isSilent);
   });
 

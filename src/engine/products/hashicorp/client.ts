@@ -1,5 +1,5 @@
 import type { ClientConventions, ClientVariables } from '../../live/client-conventions.ts';
-import type { HashicorpKind } from './live/products.ts';
+import type { HashicorpKind } from './live/api.ts';
 
 function conventions(kind: HashicorpKind, localEndpoint: string, variables: ClientVariables): ClientConventions {
   return {
@@ -10,7 +10,7 @@ function conventions(kind: HashicorpKind, localEndpoint: string, variables: Clie
     usesPeerAddress: false,
     needsMutualTls: false,
     token: 'fixed',
-    detect: async (connection) => (await import('./live/detect.ts')).detectOverHttp(kind, connection),
+    detect: async (connection) => (await import('./live/api.ts')).detectOverHttp(kind, connection),
     loadAskVoters: async () => (await import('./live/others.ts')).askHashicorpVoters.bind(null, kind),
   };
 }

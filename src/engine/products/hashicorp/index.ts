@@ -7,7 +7,7 @@ import { healthRules } from './health.ts';
 import { productRecovery, storeRecovery } from './recovery.ts';
 import { host } from './host.ts';
 import { boltdbReading, traits, walReading } from './store.ts';
-import type { HashicorpKind } from './live/products.ts';
+import type { HashicorpKind } from './live/api.ts';
 
 function store(name: 'raft-boltdb' | 'raft-wal', reading: Store['reading']): Store {
   return {

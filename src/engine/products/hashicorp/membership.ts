@@ -1,7 +1,7 @@
 import type { MemberList } from '../../live/member-list.ts';
 import { continueLines, type MembershipRules, type Reached } from '../../live/membership-rules.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
-import type { HashicorpKind } from './live/products.ts';
+import type { HashicorpKind } from './live/api.ts';
 
 const AUTOPILOT = {
   assignsIds: true,

@@ -6,7 +6,7 @@ import {
   type TargetDescription,
 } from '../../disk/recovery-description.ts';
 import { client } from './client.ts';
-import type { HashicorpKind } from './live/products.ts';
+import type { HashicorpKind } from './live/api.ts';
 import { hostAdviceFor } from './recover/host-advice.ts';
 
 const TARGETS: readonly TargetDescription[] = [

@@ -9,7 +9,7 @@ import {
   type WithdrawnReleases,
 } from '../../live/upgrade-rules.ts';
 import { isVersionBetween } from '../../model/version.ts';
-import type { HashicorpKind } from './live/products.ts';
+import type { HashicorpKind } from './live/api.ts';
 
 /** Longer steps that have their own page in Consul's upgrade guide: the first and last source version, and the target. */
 const CONSUL_LONG_STEPS = [

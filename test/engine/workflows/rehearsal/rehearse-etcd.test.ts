@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { waitForMember } from '../../../../src/engine/workflows/membership/wait-for-member.ts';
 import { openEtcdCluster } from '../../../../src/engine/products/etcd/live/etcd-cluster.ts';
-import { isTurnedAway } from '../../../../src/engine/products/etcd/live/knock.ts';
+import { isTurnedAway } from '../../../../src/engine/products/etcd/live/http-api.ts';
 import { joinSettings } from '../../../../src/engine/workflows/membership/join-settings.ts';
 import { type MembershipRequest, planMembership } from '../../../../src/engine/workflows/membership/plan.ts';
 import { runMembership } from '../../../../src/engine/workflows/membership/run.ts';

@@ -3,10 +3,10 @@ import { RefusedError } from '../../../errors.ts';
 import type { MemberProgress, NodeStatus } from '../../../raft/ports/node-api.ts';
 import { type LiveMember, type MemberList, toleranceOf, withName, type LeaderView } from '../../../live/member-list.ts';
 
-/** A member that its leader has not heard of for longer is down: three heartbeats of the slower of the two timings. */
+/** A member is down if its leader has not heard from it for three heartbeats of the slower timing profile. */
 const DOWN_AFTER_MS = 1500;
 
-/** The leader by what was answered, and its own words where it was among those who did. */
+/** The leader, and its own status if it answered. */
 interface Leadership {
   readonly id: MemberId | null;
   readonly term: number;
@@ -14,21 +14,21 @@ interface Leadership {
 }
 
 /**
- * Who leads, by the highest term that any member reported: a leader of an older term is one that does not know yet. A
- * follower's word is believed where the leader itself could not be asked; it forgets a leader that it no longer hears.
+ * Finds the leader of the highest term that any member reported. A leader of an older term has been deposed without
+ * knowing it. If the leader did not answer, its followers are believed, because they forget a leader that stays silent.
  */
-export function leadershipOf(statuses: readonly NodeStatus[]): Leadership {
+export function findLeadership(statuses: readonly NodeStatus[]): Leadership {
   const present = statuses.filter((status) => !status.isRemoved);
   const term = Math.max(0, ...present.map((status) => status.term));
   const status = present.find((status) => status.role === 'leader' && status.term === term) ?? null;
   const named = present.find((status) => status.term === term && status.leader !== null)?.leader ?? null;
-  // A leader that answered, and says it is none, is none, whatever its followers still believe.
+  // A member that answered and does not lead is not the leader, whatever its followers still believe.
   const denies = named !== null && status === null && present.some((status) => status.memberId === named);
   return { id: status?.memberId ?? (denies ? null : named), term, status };
 }
 
 export function leaderView(statuses: readonly NodeStatus[]): LeaderView {
-  const { id, term, status } = leadershipOf(statuses);
+  const { id, term, status } = findLeadership(statuses);
   const sinceMs =
     status?.leaderSinceMs ??
     statuses.find((status) => status.leader === id && status.term === term)?.leaderSinceMs ??
@@ -37,7 +37,7 @@ export function leaderView(statuses: readonly NodeStatus[]): LeaderView {
   return withName({ leader: id, term, since }, newestConfiguration(statuses)?.members ?? []);
 }
 
-/** What the members say of themselves and of each other, as one list. @throws {RefusedError} `mixed-clusters`. */
+/** Combines the statuses of the members into one list. @throws {RefusedError} `mixed-clusters`. */
 export function mergeStatuses(statuses: readonly NodeStatus[]): MemberList {
   const clusters = [...new Set(statuses.map((status) => status.clusterId))];
   if (clusters.length > 1)
@@ -46,12 +46,12 @@ export function mergeStatuses(statuses: readonly NodeStatus[]): MemberList {
       `the endpoints belong to different clusters: ${clusters.join(', ')}`,
       'Name endpoints of one cluster',
     );
-  const { id: leader, term, status } = leadershipOf(statuses);
+  const { id: leader, term, status } = findLeadership(statuses);
   const source = status ?? newestConfiguration(statuses);
   const commitIndex = status?.commitIndex ?? Math.max(0, ...statuses.map((status) => status.commitIndex));
-  const machine = machineOf(statuses, source);
+  const machine = majorityMachine(statuses, source);
   const lineageId = statuses.find((status) => status.lineageId !== undefined)?.lineageId;
-  const unequalSettings = unequalSettingsOf(statuses);
+  const unequalSettings = findUnequalSettings(statuses);
   const members = (source?.members ?? []).map((member) =>
     toLiveMember(member, {
       leader,
@@ -82,7 +82,7 @@ export function mergeStatuses(statuses: readonly NodeStatus[]): MemberList {
 }
 
 /**
- * Without a leader's word the newest configuration that any member holds: it is in force where it is, committed or not.
+ * Used when no leader answered. A configuration is in force on a member as soon as it is appended, committed or not.
  */
 function newestConfiguration(statuses: readonly NodeStatus[]): NodeStatus | null {
   return (
@@ -95,7 +95,7 @@ function newestConfiguration(statuses: readonly NodeStatus[]): NodeStatus | null
 }
 
 /** The machine that most voters run. Among members of older versions, even the leader may run another one. */
-function machineOf(statuses: readonly NodeStatus[], source: NodeStatus | null): string {
+function majorityMachine(statuses: readonly NodeStatus[], source: NodeStatus | null): string {
   const voters = statuses.filter(({ memberId }) =>
     source?.members.some(({ id, role }) => id === memberId && role === 'voter'),
   );
@@ -103,7 +103,7 @@ function machineOf(statuses: readonly NodeStatus[], source: NodeStatus | null): 
   return voters.reduce((best, { machine }) => (votes(machine) > votes(best) ? machine : best), source?.machine ?? 'kv');
 }
 
-function unequalSettingsOf(statuses: readonly NodeStatus[]): string[] {
+function findUnequalSettings(statuses: readonly NodeStatus[]): string[] {
   const settings = new Map<string, Map<string, Set<MemberId>>>();
   for (const { memberId, sharedSettings = {} } of statuses.filter(({ isRemoved }) => !isRemoved))
     for (const [name, value] of Object.entries(sharedSettings)) {
@@ -116,21 +116,21 @@ function unequalSettingsOf(statuses: readonly NodeStatus[]): string[] {
   });
 }
 
-interface Known {
-  /** The cluster's. */
+interface MemberContext {
+  /** The state machine of the cluster. */
   readonly machine: string;
   readonly leader: MemberId | null;
   readonly commitIndex: number;
   readonly hasLeaderStatus: boolean;
-  /** What the member says of itself; null: it did not answer. */
+  /** The member's own status, or null if it did not answer. */
   readonly own: NodeStatus | null;
 }
 
-function toLiveMember(member: MemberProgress, known: Known): LiveMember {
+function toLiveMember(member: MemberProgress, known: MemberContext): LiveMember {
   const isLeader = member.id === known.leader;
-  // Of a member it has not heard yet a new leader knows nothing: its 0 is no place.
+  // A new leader reports 0 for a member that it has not heard from yet, which is not a real index.
   const matchIndex = known.hasLeaderStatus && (isLeader || member.lastContactMs !== null) ? member.matchIndex : null;
-  const problem = problemOf(member, known);
+  const problem = describeProblem(member, known);
   const endsMs = known.own?.certificateEndsMs;
   return {
     id: member.id,
@@ -149,15 +149,18 @@ function toLiveMember(member: MemberProgress, known: Known): LiveMember {
   };
 }
 
-function problemOf(member: MemberProgress, { leader, machine, hasLeaderStatus, own }: Known): string | null {
+function describeProblem(
+  member: MemberProgress,
+  { leader, machine, hasLeaderStatus, own }: MemberContext,
+): string | null {
   if (own !== null && own.machine !== machine)
     return `it runs the state machine ${own.machine}, and the cluster runs ${machine}`;
   if (member.hasAmnesia) return 'its log ends below what it had acknowledged (amnesia): replace it under a new id';
   if (member.id === leader) return null;
   if (!hasLeaderStatus) return own === null ? 'it does not answer' : null;
   if (member.lastContactMs === null)
-    return own !== null && own.leader === leader ? null : 'its leader has never heard of it';
+    return own !== null && own.leader === leader ? null : 'its leader has never heard from it';
   if (member.lastContactMs <= DOWN_AFTER_MS) return null;
-  const silence = `its leader has not heard of it for ${(member.lastContactMs / 1000).toFixed(1)} s`;
+  const silence = `its leader has not heard from it for ${(member.lastContactMs / 1000).toFixed(1)} s`;
   return own === null ? silence : `${silence}, though it answers here`;
 }

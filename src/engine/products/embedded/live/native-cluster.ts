@@ -15,22 +15,18 @@ import type {
   SnapshotOffer,
   StateHash,
 } from '../../../live/cluster.ts';
-import { failureOf } from '../../../live/failures.ts';
+import { failureOf, SAFE_TO_REPEAT, unusableCertificates } from '../../../live/failures.ts';
 import type { LiveMember, MemberList, LeaderView } from '../../../live/member-list.ts';
 import type { Connection, PemTexts } from '../../../live/connection.ts';
 import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoints.ts';
-import { leadershipOf, leaderView, mergeStatuses } from './merge-statuses.ts';
-import { nativeKv } from './native-kv.ts';
+import { findLeadership, leaderView, mergeStatuses } from './merge-statuses.ts';
 import { commandText } from '../../../model/command.ts';
+import { KvClient } from '../../../raft/client/kv-client.ts';
 
-/**
- * How long a member may take to say how it stands, while others have answered; a leader that others name is asked
- * twice.
- */
+/** The timeout of a status request, as long as some members answer. A leader that misses it is asked again. */
 const STATUS_MS = 2000;
-/** A key that is read where only the answering matters, not the value. */
+/** The key that a probe reads. Its value does not matter. */
 const PROBE_KEY: Uint8Array = Buffer.from('raft-inspector/probe');
-const LOOK_AGAIN = `Check with ${commandText('member list')}. You can run the same command again: nothing is done twice`;
 
 interface Survey {
   readonly statuses: NodeStatus[];
@@ -43,13 +39,15 @@ class NativeCluster implements LiveCluster {
 
   constructor(
     private readonly client: RaftClient,
-    private readonly traceparent: string | undefined,
-    private readonly isNamed: boolean,
+    private readonly connection: Connection,
   ) {}
 
   async memberList(options: CallOptions): Promise<MemberList> {
-    const { statuses, unread } = await this.look(options);
-    return { ...mergeStatuses(statuses), ...(this.isNamed && unread.length > 0 && { unreadEndpoints: unread }) };
+    const { statuses, unread } = await this.surveyPatiently(options);
+    return {
+      ...mergeStatuses(statuses),
+      ...(this.connection.isNamed === true && unread.length > 0 && { unreadEndpoints: unread }),
+    };
   }
 
   async leader(options: CallOptions): Promise<LeaderView> {
@@ -58,7 +56,7 @@ class NativeCluster implements LiveCluster {
 
   async changeMembership(change: MembershipChange, options: ChangeOptions): Promise<ChangeOutcome> {
     return this.client.changeMembership(change, options).catch((error: unknown) => {
-      throw failureOf(error, `${change.kind} ${change.id}`, LOOK_AGAIN);
+      throw failureOf(error, `${change.kind} ${change.id}`, SAFE_TO_REPEAT);
     });
   }
 
@@ -68,7 +66,7 @@ class NativeCluster implements LiveCluster {
     });
   }
 
-  /** Asks for a hand-over to an id that no member can have. Rights are checked before the target is. */
+  /** Requests a transfer to an id that no member can have. The server checks the caller's rights before the target. */
   async checkMayOperate({ timeoutMs }: CallOptions): Promise<void> {
     await this.client.transfer('(nobody)', { timeoutMs }).catch((error: unknown) => {
       if (error instanceof CallError && error.rule === 'not-authorized') throw failureOf(error, 'move the leader');
@@ -140,7 +138,7 @@ class NativeCluster implements LiveCluster {
   }
 
   kv(): KvAccess {
-    return nativeKv(this.client, this.traceparent);
+    return nativeKv(this.client, this.connection.traceparent);
   }
 
   close(): Promise<void> {
@@ -149,10 +147,10 @@ class NativeCluster implements LiveCluster {
   }
 
   private async statuses(options: CallOptions): Promise<NodeStatus[]> {
-    return (await this.look(options)).statuses;
+    return (await this.surveyPatiently(options)).statuses;
   }
 
-  private async look({ timeoutMs }: CallOptions): Promise<Survey> {
+  private async surveyPatiently({ timeoutMs }: CallOptions): Promise<Survey> {
     const endsAt = performance.now() + timeoutMs;
     let answered = await this.survey(Math.min(timeoutMs, STATUS_MS)).catch((error: unknown) => {
       // When no member was fast enough, they get the rest of the time that the caller allows.
@@ -161,9 +159,9 @@ class NativeCluster implements LiveCluster {
       if (!wasSlow || leftMs < 100) throw error;
       return this.survey(leftMs);
     });
-    const { id, status } = leadershipOf(answered.statuses);
+    const { id, status } = findLeadership(answered.statuses);
     const leftMs = endsAt - performance.now();
-    // Only the leader knows how far the others are: where it is named and was too slow, it gets the rest of the time.
+    // Only the leader knows the progress of the others. If it was too slow, it gets the rest of the time.
     if (id !== null && status === null && leftMs > 100) answered = await this.survey(leftMs);
     return answered;
   }
@@ -182,10 +180,10 @@ class NativeCluster implements LiveCluster {
       isGiven && error !== null ? [unreadEndpoint(address, error)] : [],
     );
     if (statuses.length > 0) return { statuses, unread };
-    const telling = answered.find(
+    const informative = answered.find(
       (answer) => answer.error !== null && answer.error.rule !== 'unreachable' && answer.error.rule !== 'timeout',
     );
-    if (telling?.error) throw failureOf(telling.error, 'status');
+    if (informative?.error) throw failureOf(informative.error, 'status');
     const failures = answered.map((answer) => answer.error?.message ?? answer.address).join('; ');
     const only = answered.length === 1 ? answered[0]?.error : null;
     throw new UnreachableError(
@@ -197,10 +195,10 @@ class NativeCluster implements LiveCluster {
   }
 }
 
-/** @throws {UsageError} When certificates are missing or are none, or an endpoint has a scheme. */
+/** @throws {UsageError} When certificates are missing or invalid, or an endpoint has a scheme. */
 export async function openNativeCluster(connection: Connection): Promise<LiveCluster> {
   const { endpoints, clusterId, dial } = connection;
-  const tls = wholeSet(connection.tls);
+  const tls = requireAllCertificates(connection.tls);
   for (const endpoint of endpoints)
     if (endpoint.includes('://'))
       throw new UsageError(
@@ -208,39 +206,78 @@ export async function openNativeCluster(connection: Connection): Promise<LiveClu
         'Write host:port, without a scheme: 10.0.0.11:7001',
       );
   try {
-    return new NativeCluster(
-      new RaftClient({
-        endpoints,
-        ...(tls === null ? { insecureLoopback: true } : { tls }),
-        ...(clusterId === null ? {} : { clusterId }),
-        dial,
-        token: connection.currentToken,
-      }),
-      connection.traceparent,
-      connection.isNamed === true,
-    );
+    const client = new RaftClient({
+      endpoints,
+      ...(tls === null ? { insecureLoopback: true } : { tls }),
+      ...(clusterId === null ? {} : { clusterId }),
+      dial,
+      token: connection.currentToken,
+    });
+    return new NativeCluster(client, connection);
   } catch (cause) {
-    throw new UsageError(
-      `the certificates cannot be used: ${cause instanceof Error ? cause.message : String(cause)}`,
-      'Use PEM files that belong together: --cacert, --cert, --key',
-      { cause },
-    );
+    throw unusableCertificates(cause);
   }
 }
 
-/** Members and clients show each other certificates, or neither does. */
-function wholeSet(tls: PemTexts | null): TlsMaterial | null {
+/** TLS is always mutual, so a client needs all three files or none. */
+function requireAllCertificates(tls: PemTexts | null): TlsMaterial | null {
   if (tls === null) return null;
   const { ca, certificate, key } = tls;
   if (ca !== null && certificate !== null && key !== null) return { ca, certificate, key };
-  const missing = [
-    ca === null ? '--cacert' : '',
-    certificate === null ? '--cert' : '',
-    key === null ? '--key' : '',
-  ].filter((flag) => flag !== '');
+  const files = Object.entries({ '--cacert': ca, '--cert': certificate, '--key': key });
+  const missing = files.flatMap(([flag, text]) => (text === null ? [flag] : []));
   const are = missing.length > 1 ? 'are' : 'is';
   throw new UsageError(
     `${missing.join(' and ')} ${are} missing: members and clients identify each other by certificate`,
     'Give all three: --cacert, --cert, --key',
   );
+}
+
+/** The key-value service of the embedded engine, with its errors converted for commands. */
+function nativeKv(client: RaftClient, traceparent?: string): KvAccess {
+  const kv = new KvClient(client);
+  let isKv = false;
+  /** Checks the state machine first, because a custom one could mistake these commands for its own. */
+  const callKv = async <T>(
+    what: string,
+    timeoutMs: number,
+    call: () => Promise<T>,
+    howToFindOut?: null,
+  ): Promise<T> => {
+    try {
+      const { machine } = isKv ? { machine: 'kv' } : await client.status({ timeoutMs });
+      if (machine !== 'kv')
+        throw new UsageError(
+          `this cluster runs ${machine}, not a key-value store`,
+          'kv commands need the state machine kv',
+        );
+      isKv = true;
+      return await call();
+    } catch (error) {
+      throw error instanceof UsageError ? error : failureOf(error, what, howToFindOut);
+    }
+  };
+  return {
+    put: (key, value, { timeoutMs }) => callKv('put', timeoutMs, () => kv.put(key, value, { timeoutMs, traceparent })),
+    get: (...call) => callKv(`get (${call[1].level.kind})`, call[1].timeoutMs, () => kv.get(...call), null),
+    delete: (key, { timeoutMs }) => callKv('delete', timeoutMs, () => kv.delete(key, { timeoutMs, traceparent })),
+    cas: (key, expected, value, { timeoutMs }) =>
+      callKv('cas', timeoutMs, () => kv.cas(key, expected, value, { timeoutMs, traceparent })),
+    async *watch(options) {
+      let { fromRevision } = options;
+      while (!options.signal.aborted) {
+        try {
+          for await (const event of kv.watch({ ...options, fromRevision })) {
+            // Another member may still have the events that this one skipped. If none has, the watch fails as
+            // compacted.
+            fromRevision = event.kind === 'lost' ? (fromRevision ?? event.revision + 1) : event.revision + 1;
+            if (event.kind !== 'lost') yield event;
+          }
+        } catch (error) {
+          if (!options.signal.aborted) throw failureOf(error, 'watch', null);
+        }
+        if (!options.signal.aborted) options.onResume?.('the member installed a snapshot from the leader');
+      }
+    },
+  };
 }

@@ -56,9 +56,7 @@ async function askVoter(
   }
 }
 
-/**
- * Members and clients show each other certificates, or neither does; without them only a loopback address is spoken to.
- */
+/** TLS is always mutual. Without certificates, only loopback addresses are contacted. */
 function securityWith(tls: PemTexts | null): Security {
   return tls !== null && tls.ca !== null && tls.certificate !== null && tls.key !== null
     ? { kind: 'mtls', material: { ca: tls.ca, certificate: tls.certificate, key: tls.key } }

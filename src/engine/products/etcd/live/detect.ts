@@ -1,8 +1,7 @@
 import { DETECT_MS } from '../../../live/client-conventions.ts';
 import type { ClusterKind } from '../../../live/cluster.ts';
 import type { Connection } from '../../../live/connection.ts';
-import { hasScheme } from './endpoint.ts';
-import { EtcdCallError, EtcdClient } from './etcd-client.ts';
+import { hasScheme, EtcdCallError, EtcdClient } from './etcd-client.ts';
 import { METHODS } from './methods.ts';
 
 /** Tries etcd's status call. The embedded engine speaks gRPC too, and answers that it does not know the call. */

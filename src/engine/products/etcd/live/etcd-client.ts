@@ -11,49 +11,79 @@ import {
 } from '@grpc/grpc-js';
 import { toBuffer, toPlain } from '../../../raft/adapters/grpc/bytes.ts';
 import { type ConnectionTrouble, connectionTrouble } from '../../../raft/adapters/grpc/connection-trouble.ts';
-import { UsageError } from '../../../errors.ts';
+import { unusableCertificates } from '../../../live/failures.ts';
 import type { PemTexts } from '../../../live/connection.ts';
 import { knock } from '../../../live/others/hear.ts';
-import { type EtcdEndpoint, parseEtcdEndpoint } from './endpoint.ts';
 import { type EtcdMethod, METHODS } from './methods.ts';
 import { commandText, placeholder } from '../../../model/command.ts';
+import { UsageError } from '../../../errors.ts';
 
-/** A call that failed: what gRPC says, and whether the request can have reached the server. */
+/** A client endpoint of an etcd member. */
+export interface EtcdEndpoint {
+  /** The original text, for messages. */
+  readonly text: string;
+  /** `host:port`. */
+  readonly authority: string;
+  /** Taken from the scheme. If null, TLS is used when certificates were given, as in etcd's own tools. */
+  readonly isSecure: boolean | null;
+}
+
+const SCHEME = /^(https?):\/\/(.*?)\/?$/i;
+const HOST_PORT = /^(?:\[[0-9A-Fa-f:.%]+\]|[^\s:/@[\]]+):(\d{1,5})$/;
+
+const SOCKET = /^unix:\/\/(\/[^\s]+)$/;
+
+/** Parses `host:port`, `http(s)://host:port` or `unix:///path`. @throws {UsageError} For anything else. */
+export function parseEtcdEndpoint(text: string): EtcdEndpoint {
+  const socket = SOCKET.exec(text)?.[1];
+  if (socket !== undefined) return { text, authority: `unix:${socket}`, isSecure: false };
+  const [, scheme = null, rest = text] = SCHEME.exec(text) ?? [];
+  const port = Number(HOST_PORT.exec(rest)?.[1] ?? 0);
+  if (port < 1 || port > 65_535)
+    throw new UsageError(`"${text}" is not an endpoint`, 'Write host:port, or with a scheme: https://10.0.0.11:2379');
+  return { text, authority: rest, isSecure: scheme === null ? null : scheme.toLowerCase() === 'https' };
+}
+
+export function hasScheme(text: string): boolean {
+  return SCHEME.test(text);
+}
+
+/** A failed call, with its gRPC status and whether the request may have reached the server. */
 export class EtcdCallError extends Error {
   constructor(
     readonly code: status,
     message: string,
     readonly endpoint: string,
-    /** False: no connection was made, so nothing can have happened. */
+    /** False if no connection was made, so that the call had no effect. */
     readonly wasSent: boolean,
-    /** What kept it from a connection. */
+    /** Why no connection was made. */
     readonly trouble: ConnectionTrouble | null = null,
   ) {
     super(message);
     this.name = 'EtcdCallError';
   }
 
-  /** Something else than etcd answered, or an etcd that is older than the call. */
+  /** The server is not etcd, or is too old to know the call. */
   get isUnknownCall(): boolean {
     return this.code === status.UNIMPLEMENTED;
   }
 }
 
 interface EtcdClientOptions {
-  /** Null: plain connections where the endpoint has no scheme of its own. */
+  /** If null, endpoints without a scheme use plain connections. */
   readonly tls: PemTexts | null;
   readonly user: { readonly name: string; readonly password: string } | null;
-  /** True: calls over plain connections are made without the user. */
+  /** If set, the user is not sent over plain connections. */
   readonly requiresTls?: boolean;
-  /** Only to find out what runs there: takes a certificate for any host name, and so makes its calls without the user. */
+  /** For detection only. Accepts a certificate for any host name, and therefore never sends the user. */
   readonly anyHostName?: boolean;
 }
 
-/** Bounds of what is taken from the network: a member list, a range of one key, a piece of a snapshot. */
+/** The largest response that is accepted: a member list, one key, or one chunk of a snapshot. */
 const MAX_MESSAGE_BYTES = 16 * 1024 * 1024;
 
-// No keepalive pings: etcd takes more than one in 5 s for an attack and closes the connection. Every call has a
-// deadline.
+// There are no keepalive pings, because etcd closes a connection that sends more than one in 5 s. Every call has a
+// deadline instead.
 const CHANNEL_OPTIONS = {
   'grpc.use_local_subchannel_pool': 1,
   'grpc.enable_http_proxy': 0,
@@ -66,15 +96,15 @@ const CHANNEL_OPTIONS = {
 } as const;
 
 /**
- * Said in the handshake instead of an address, which may not be said there; the certificate is compared with the
- * address anyway.
+ * Sent as the TLS server name in place of an IP address, which is not allowed there. The certificate is still checked
+ * against the address.
  */
-const NO_NAME = 'etcd.internal';
+const PLACEHOLDER_NAME = 'etcd.internal';
 
-/** What a token that is no longer good is refused with: a new one is asked for once. */
+/** The errors for an expired token. After one of them, a new token is requested once. */
 const STALE_TOKEN = /invalid auth token|revision of auth store is old/;
 
-const MUTE: ConnectionTrouble = {
+const NOT_ANSWERING: ConnectionTrouble = {
   says: 'accepts connections but does not answer in time',
   isSilent: true,
   check:
@@ -82,14 +112,13 @@ const MUTE: ConnectionTrouble = {
     `If they are lost, stop this one and run on its host: ${commandText('recover pick', [placeholder('data directory')])}`,
 };
 
-/** Calls to etcd members, each to the endpoint that is named. */
+/** A gRPC client for etcd. Each call goes to the endpoint that the caller names. */
 export class EtcdClient {
   private readonly channels = new Map<string, Client>();
   private readonly tokens = new Map<string, string>();
 
   constructor(private readonly options: EtcdClientOptions) {}
 
-  /** The same without a name and password. */
   withoutUser(): EtcdClient {
     return new EtcdClient({ ...this.options, user: null });
   }
@@ -105,8 +134,8 @@ export class EtcdClient {
     try {
       return await this.unary(endpoint, method, request, timeoutMs, await this.token(endpoint, timeoutMs));
     } catch (error) {
-      // Names are checked by a majority. Without one, older releases say this much to anybody.
-      if (String(error).endsWith('no leader') && this.options.user !== null && isAnsweredAlone(method.path))
+      // Authentication needs a majority. Without one, older releases still answer these calls anonymously.
+      if (String(error).endsWith('no leader') && this.options.user !== null && worksWithoutLeader(method.path))
         return this.unary(endpoint, method, request, Math.max(1, endsAt - performance.now()), null).catch(() => {
           throw error;
         });
@@ -118,7 +147,7 @@ export class EtcdClient {
     }
   }
 
-  /** A snapshot of the member's database, as it comes: the pages, then their sha256. */
+  /** Streams a snapshot of the member's database: its pages, followed by their SHA-256. */
   async *snapshot(endpoint: string, timeoutMs: number): AsyncGenerator<Uint8Array> {
     const { request, response, path } = METHODS.snapshot;
     const metadata = this.metadata(await this.token(endpoint, timeoutMs), false);
@@ -151,8 +180,8 @@ export class EtcdClient {
     timeoutMs: number,
     token: string | null,
   ): Promise<Response> {
-    // What needs a leader ends at once where the endpoint sees none.
-    const metadata = this.metadata(token, !isAnsweredAlone(method.path));
+    // With this metadata, a call that needs a leader fails at once if the member has none.
+    const metadata = this.metadata(token, !worksWithoutLeader(method.path));
     const channel = this.channel(endpoint);
     return new Promise((resolve, reject) => {
       const port = watchPort(endpoint, channel, timeoutMs);
@@ -169,13 +198,13 @@ export class EtcdClient {
           if (error !== null && error.code === status.UNAVAILABLE) this.forget(endpoint, channel);
           const failure = toCallError(error ?? { code: status.INTERNAL, details: 'no answer' }, endpoint);
           const isMute = failure.code === status.DEADLINE_EXCEEDED && !failure.wasSent && port.isOpen();
-          reject(isMute ? new EtcdCallError(failure.code, failure.message, endpoint, false, MUTE) : failure);
+          reject(isMute ? new EtcdCallError(failure.code, failure.message, endpoint, false, NOT_ANSWERING) : failure);
         },
       );
     });
   }
 
-  /** The next call makes a new connection and does not wait out the pause between two attempts of this one. */
+  /** Drops the channel, so that the next call connects at once and does not wait for the reconnect backoff. */
   private forget(endpoint: string, channel: Client): void {
     if (this.channels.get(endpoint) !== channel) return;
     this.channels.delete(endpoint);
@@ -193,9 +222,9 @@ export class EtcdClient {
       this.tokens.set(endpoint, token);
       return token;
     } catch (error) {
-      // A user was given, and the cluster asks for none: as good as a token.
+      // A user was given, but the cluster has authentication off, so no token is needed.
       if (error instanceof EtcdCallError && /authentication is not enabled/.test(error.message)) return null;
-      // A learner gives no tokens, and takes those of the voters.
+      // A learner issues no tokens, but accepts those of the voters.
       if (error instanceof EtcdCallError && /not supported for learner/.test(error.message))
         return [...this.tokens.values()].at(-1) ?? null;
       throw error;
@@ -213,9 +242,9 @@ export class EtcdClient {
     const open = this.channels.get(endpoint);
     if (open !== undefined) return open;
     const parsed = parseEtcdEndpoint(endpoint);
-    const made = new Client(parsed.authority, this.credentialsOf(parsed), {
+    const made = new Client(parsed.authority, this.createCredentials(parsed), {
       ...CHANNEL_OPTIONS,
-      ...(net.isIP(hostOf(parsed)) === 0 ? {} : { 'grpc.ssl_target_name_override': NO_NAME }),
+      ...(net.isIP(bareHost(parsed)) === 0 ? {} : { 'grpc.ssl_target_name_override': PLACEHOLDER_NAME }),
     });
     this.channels.set(endpoint, made);
     return made;
@@ -225,10 +254,10 @@ export class EtcdClient {
     return endpoint.isSecure ?? this.options.tls !== null;
   }
 
-  private credentialsOf(endpoint: EtcdEndpoint): ChannelCredentials {
+  private createCredentials(endpoint: EtcdEndpoint): ChannelCredentials {
     const { tls, anyHostName } = this.options;
     if (!this.isSecure(endpoint)) return credentials.createInsecure();
-    const host = hostOf(endpoint);
+    const host = bareHost(endpoint);
     const checkServerIdentity: typeof checkIdentity =
       anyHostName === true ? () => undefined : (_name, certificate) => checkIdentity(host, certificate);
     const pem = (text: string | null | undefined): Buffer | null =>
@@ -236,11 +265,7 @@ export class EtcdClient {
     try {
       return credentials.createSsl(pem(tls?.ca), pem(tls?.key), pem(tls?.certificate), { checkServerIdentity });
     } catch (cause) {
-      throw new UsageError(
-        `the certificates cannot be used: ${cause instanceof Error ? cause.message : String(cause)}`,
-        'Use PEM files that belong together: --cacert, --cert, --key',
-        { cause },
-      );
+      throw unusableCertificates(cause);
     }
   }
 }
@@ -262,13 +287,13 @@ function watchPort(endpoint: string, channel: Client, timeoutMs: number): { isOp
   };
 }
 
-/** What a member says without a leader: it is how one is looked for. */
-function isAnsweredAlone(path: string): boolean {
+/** These calls are used to find the leader, so they must not require one. */
+function worksWithoutLeader(path: string): boolean {
   return path === METHODS.status.path || path === METHODS.memberList.path;
 }
 
-/** `[::1]:2379` is `::1`. */
-function hostOf({ authority }: EtcdEndpoint): string {
+/** Returns `::1` for `[::1]:2379`. */
+function bareHost({ authority }: EtcdEndpoint): string {
   return authority.slice(0, authority.lastIndexOf(':')).replace(/^\[(.*)\]$/, '$1');
 }
 

@@ -1,6 +1,6 @@
 import type { MembershipChange } from '../../../raft/core/configuration.ts';
 import type { MemberId } from '../../../raft/core/types.ts';
-import { RefusedError, UnreachableError } from '../../../errors.ts';
+import { RefusedError, UnreachableError, InspectorError } from '../../../errors.ts';
 import type {
   CallOptions,
   ChangeOptions,
@@ -11,36 +11,40 @@ import type {
   SnapshotOffer,
   StateHash,
 } from '../../../live/cluster.ts';
-import { hintOf } from '../../../live/failures.ts';
+import { hintOf, SAFE_TO_REPEAT, SEE_MEMBERS } from '../../../live/failures.ts';
 import { type LiveMember, type MemberList, nameOf, withName, type LeaderView } from '../../../live/member-list.ts';
 import { MixedClustersError, refuseMixed } from '../../../live/mixed-clusters.ts';
-import type { UnreadEndpoint } from '../../../live/unread-endpoints.ts';
+import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoints.ts';
 import type { Connection } from '../../../live/connection.ts';
-import { callAny } from './any-endpoint.ts';
-import { parseEtcdEndpoint } from './endpoint.ts';
-import { EtcdClient } from './etcd-client.ts';
-import { toEtcdFailure } from './etcd-failures.ts';
+import { parseEtcdEndpoint, EtcdClient, EtcdCallError } from './etcd-client.ts';
+import { isTransient, mayTryAnotherEndpoint, toEtcdFailure } from './etcd-failures.ts';
 import { EtcdKv } from './etcd-kv.ts';
-import { featuresOf } from './features.ts';
-import { isTurnedAway } from './knock.ts';
-import { type EtcdMember, type EtcdStatus, leaderOf, mergeMembers, toEtcdMember } from './merge-members.ts';
+import { readFeatureLevels, isTurnedAway, readUptimeMs } from './http-api.ts';
+import {
+  type EtcdMember,
+  type EtcdStatus,
+  findLeader,
+  mergeMembers,
+  toEtcdMember,
+  toEtcdStatus,
+} from './merge-members.ts';
 import { EtcdMaintenance } from './maintenance.ts';
-import { doneAlready, refuseBesideDead, refuseOldVersions } from './membership.ts';
-import { staleLearnerFlag } from './learner-flag.ts';
+import { findCompletedChange, refuseWhileVoterDown, refuseOldVersions, staleLearnerFlag } from './membership.ts';
 import { type EtcdMethod, METHODS, toDecimalId, toHexId } from './methods.ts';
-import { LOOK_AGAIN, readStatuses } from './statuses.ts';
-import { readUptimeMs } from './uptime.ts';
-import { commandText } from '../../../model/command.ts';
+import { commandText, placeholder, helpText } from '../../../model/command.ts';
+import { sleep } from '../../../system/wait.ts';
 
-/** How long a member may take to say how it stands. */
+/** The timeout of one status request. */
 const STATUS_MS = 2000;
-/** Key of linearizable reads where only the answering matters. */
-const PROBE_KEY: Uint8Array = Buffer.from('raft-inspector/probe');
+/** An election takes one to two seconds. */
+const ELECTION_MS = 3000;
+const ELECTION_POLL_MS = 50;
+const READ_IT_BACK = `See what is stored now: ${commandText('kv get', [placeholder('key')])}`;
 const ALARMS = ['an alarm', 'no space left', 'corrupt data'];
 
-/** A linearizable read without an answer worth having. */
+/** A linearizable read whose result does not matter. */
 const PROBE = {
-  key: PROBE_KEY,
+  key: Buffer.from('raft-inspector/probe') as Uint8Array,
   rangeEnd: new Uint8Array(),
   limit: 1,
   revision: 0,
@@ -49,8 +53,8 @@ const PROBE = {
   countOnly: false,
 };
 
-/** What was seen in one look. */
-interface Look {
+/** The member list, and the status of each member that answered. */
+interface ClusterState {
   readonly members: readonly EtcdMember[];
   readonly statuses: readonly EtcdStatus[];
   readonly unread: readonly UnreadEndpoint[];
@@ -59,78 +63,64 @@ interface Look {
 /** A running etcd cluster, over its v3 API. */
 class EtcdCluster implements LiveCluster {
   readonly kind = 'etcd';
+  private readonly client: EtcdClient;
 
-  constructor(
-    private readonly client: EtcdClient,
-    private readonly endpoints: readonly string[],
-    private readonly onlyEndpoints: boolean,
-    private readonly peerUrl: string | null,
-    private readonly tls: Connection['tls'],
-    private readonly isNamed: boolean,
-  ) {}
+  constructor(private readonly connection: Connection) {
+    const { tls, user = null, requiresTls = false } = connection;
+    this.client = new EtcdClient({ tls, user, requiresTls });
+  }
 
   async memberList(options: CallOptions): Promise<MemberList> {
-    const { members, statuses, unread } = await this.look(options);
+    const { members, statuses, unread } = await this.readState(options);
     return {
       ...mergeMembers(members, statuses),
-      ...(this.isNamed && unread.length > 0 && { unreadEndpoints: unread }),
+      ...(this.connection.isNamed === true && unread.length > 0 && { unreadEndpoints: unread }),
     };
   }
 
   async leader(options: CallOptions): Promise<LeaderView> {
-    const { members, statuses } = await this.look(options);
-    return withName(leaderOf(statuses), members);
+    const { members, statuses } = await this.readState(options);
+    return withName(findLeader(statuses), members);
   }
 
-  /**
-   * One attempt. What the cluster shows as done is not asked for again: its calls are not repeatable by themselves.
-   */
+  /** Makes one attempt. etcd's membership calls are not idempotent, so a change that is already visible is skipped. */
   async changeMembership(change: MembershipChange, options: ChangeOptions): Promise<ChangeOutcome> {
     const endsAt = performance.now() + options.timeoutMs;
-    const look = await this.look(options);
-    const { leader, term } = leaderOf(look.statuses);
-    const at = look.statuses.find((status) => status.memberId === leader);
-    const done = doneAlready(change, look.members);
+    const state = await this.readState(options);
+    const { leader, term } = findLeader(state.statuses);
+    const at = state.statuses.find((status) => status.memberId === leader);
+    const done = findCompletedChange(change, state.members);
     if (done !== null) return { index: null, term, id: done };
+    const what = `${change.kind} ${nameOf(state, change.id)}`;
     if (leader === null)
       throw new UnreachableError(
-        `${change.kind} ${nameOf(look, change.id)}: the cluster has no leader; it did not take effect`,
+        `${what}: the cluster has no leader; it did not take effect`,
         `A majority of the voters has to answer. See which do: ${commandText('member list')}`,
       );
-    if (change.kind === 'add-learner') refuseOldVersions(look.statuses);
-    const endpoint = at?.endpoint ?? (look.statuses[0] as EtcdStatus).endpoint;
+    if (change.kind === 'add-learner') refuseOldVersions(state.statuses);
+    const endpoint = at?.endpoint ?? (state.statuses[0] as EtcdStatus).endpoint;
     const timeoutMs = Math.max(1, endsAt - performance.now());
-    const what = `${change.kind} ${nameOf(look, change.id)}`;
     const call = <Request, Response>(method: EtcdMethod<Request, Response>, request: Request): Promise<Response> =>
       this.client.call(endpoint, method, request, timeoutMs).catch((error: unknown) => {
-        refuseBesideDead(error, change, look);
-        throw toEtcdFailure(error, what, method.effect, LOOK_AGAIN);
+        refuseWhileVoterDown(error, change, state);
+        throw toEtcdFailure(error, what, method.effect, SAFE_TO_REPEAT);
       });
-    switch (change.kind) {
-      case 'add-learner': {
-        const { header, member } = await call(METHODS.memberAdd, { peerUrls: [change.address], isLearner: true });
-        return { index: null, term: header?.raftTerm ?? term, id: toHexId(member?.id ?? '0') };
-      }
-      case 'promote': {
-        const { header } = await call(METHODS.memberPromote, { id: idOf(change.id) });
-        const warning = staleLearnerFlag(look.statuses, nameOf(look, change.id));
-        return { index: null, term: header?.raftTerm ?? term, id: change.id, ...(warning === null ? {} : { warning }) };
-      }
-      case 'remove': {
-        const { header } = await call(METHODS.memberRemove, { id: idOf(change.id) });
-        return { index: null, term: header?.raftTerm ?? term, id: change.id };
-      }
-      case 'change-address': {
-        const { header } = await call(METHODS.memberUpdate, { id: idOf(change.id), peerUrls: [change.address] });
-        return { index: null, term: header?.raftTerm ?? term, id: change.id };
-      }
+    if (change.kind === 'add-learner') {
+      const { header, member } = await call(METHODS.memberAdd, { peerUrls: [change.address], isLearner: true });
+      return { index: null, term: header?.raftTerm ?? term, id: toHexId(member?.id ?? '0') };
     }
+    const id = toWireId(change.id);
+    const { header } = await (change.kind === 'change-address'
+      ? call(METHODS.memberUpdate, { id, peerUrls: [change.address] })
+      : call({ promote: METHODS.memberPromote, remove: METHODS.memberRemove }[change.kind], { id }));
+    const warning = change.kind === 'promote' ? staleLearnerFlag(state.statuses, nameOf(state, change.id)) : null;
+    return { index: null, term: header?.raftTerm ?? term, id: change.id, ...(warning !== null && { warning }) };
   }
 
   async transferLeadership(to: MemberId | null, options: CallOptions): Promise<{ leader: MemberId; term: number }> {
     const endsAt = performance.now() + options.timeoutMs;
-    const { members, statuses } = await this.look(options);
-    const { leader } = leaderOf(statuses);
+    const { members, statuses } = await this.readState(options);
+    const { leader } = findLeader(statuses);
     const at = statuses.find((status) => status.memberId === leader);
     if (at === undefined)
       throw new UnreachableError(
@@ -147,7 +137,7 @@ class EtcdCluster implements LiveCluster {
     if (target === undefined)
       throw new RefusedError('transfer-target', 'no other voter is up', hintOf('transfer-target'));
     await this.client
-      .call(at.endpoint, METHODS.moveLeader, { targetId: idOf(target) }, Math.max(1, endsAt - performance.now()))
+      .call(at.endpoint, METHODS.moveLeader, { targetId: toWireId(target) }, Math.max(1, endsAt - performance.now()))
       .catch((error: unknown) => {
         throw toEtcdFailure(error, 'leader stepdown', 'possible', `See who leads now: ${commandText('leader show')}`);
       });
@@ -156,13 +146,13 @@ class EtcdCluster implements LiveCluster {
   }
 
   async probe(options: CallOptions): Promise<void> {
-    await this.any('probe', METHODS.range, PROBE, options);
+    await this.callAny('probe', METHODS.range, PROBE, options);
   }
 
   async takeSnapshot({ timeoutMs }: CallOptions): Promise<SnapshotOffer> {
     const { client } = this;
-    const { members, statuses } = await this.look({ timeoutMs });
-    const { leader } = leaderOf(statuses);
+    const { members, statuses } = await this.readState({ timeoutMs });
+    const { leader } = findLeader(statuses);
     // A follower that keeps up is as good as the leader, and has less to do.
     const best = statuses
       .filter((status) => !status.isLearner)
@@ -171,11 +161,7 @@ class EtcdCluster implements LiveCluster {
           (b.appliedIndex ?? 0) - (a.appliedIndex ?? 0) ||
           Number(a.memberId === leader) - Number(b.memberId === leader),
       )[0];
-    if (best === undefined)
-      throw new UnreachableError(
-        'take a snapshot: no voter answers',
-        `See which members answer: ${commandText('member list')}`,
-      );
+    if (best === undefined) throw new UnreachableError('take a snapshot: no voter answers', SEE_MEMBERS);
     const { endpoint, memberId } = best;
     const name = nameOf({ members }, memberId);
     return {
@@ -196,16 +182,16 @@ class EtcdCluster implements LiveCluster {
 
   /** @throws {RefusedError} `compacted`, `future-revision`. */
   async stateHashes(revision: number | null, options: CallOptions): Promise<StateHash[]> {
-    const look = await this.look(options);
-    const voters = look.statuses.filter((status) => !status.isLearner);
-    // While clients write, each member's newest revision is another one.
+    const state = await this.readState(options);
+    const voters = state.statuses.filter((status) => !status.isLearner);
+    // While clients write, each member has a different newest revision.
     const at = revision ?? Math.min(...voters.map((voter) => voter.revision));
     return Promise.all(
       voters.map(async ({ endpoint, memberId }) => {
         const { hash, compactRevision } = await this.client
           .call(endpoint, METHODS.hashKv, { revision: at }, options.timeoutMs)
           .catch((error: unknown) => {
-            throw toEtcdFailure(error, `hash of ${nameOf(look, memberId)}`, 'none', '');
+            throw toEtcdFailure(error, `hash of ${nameOf(state, memberId)}`, 'none', '');
           });
         return { member: memberId, hash, revision: at, index: null, compactRevision };
       }),
@@ -213,36 +199,42 @@ class EtcdCluster implements LiveCluster {
   }
 
   async refusesMember(id: MemberId, options: CallOptions): Promise<boolean | null> {
-    const { members, statuses } = await this.look(options);
-    const { leader } = leaderOf(statuses);
+    const { members, statuses } = await this.readState(options);
+    const { leader } = findLeader(statuses);
     const clusterId = statuses[0]?.clusterId;
-    // A present member must not be played: its own stream would be cut.
+    // Posing as a current member would cut off that member's own stream.
     if (leader === null || clusterId === undefined || members.some((member) => member.id === id)) return null;
     const url =
-      this.peerUrl ??
-      (this.onlyEndpoints ? null : (members.find((member) => member.id === leader)?.peerUrls[0] ?? null));
+      this.connection.peerUrl ??
+      (this.connection.onlyEndpoints === true
+        ? null
+        : (members.find((member) => member.id === leader)?.peerUrls[0] ?? null));
     return url === null ? null : isTurnedAway(url, id, leader, clusterId, Math.min(options.timeoutMs, STATUS_MS));
   }
 
   uptimeMs(member: LiveMember, { timeoutMs }: CallOptions): Promise<number | null> {
-    return readUptimeMs(member, this.endpoints, this.tls, Math.min(timeoutMs, STATUS_MS));
+    return readUptimeMs(member, this.connection, Math.min(timeoutMs, STATUS_MS));
   }
 
   async features(options: CallOptions): Promise<FeatureLevel[]> {
-    return featuresOf((await this.look(options)).statuses, this.tls, Math.min(options.timeoutMs, STATUS_MS));
+    return readFeatureLevels(
+      (await this.readState(options)).statuses,
+      this.connection.tls,
+      Math.min(options.timeoutMs, STATUS_MS),
+    );
   }
 
   async alarms(options: CallOptions): Promise<string[]> {
-    const { alarms } = await this.any('alarms', METHODS.alarm, { action: 0, memberId: '0', alarm: 0 }, options);
-    const { members } = alarms.length === 0 ? { members: [] } : await this.look(options);
+    const { alarms } = await this.callAny('alarms', METHODS.alarm, { action: 0, memberId: '0', alarm: 0 }, options);
+    const { members } = alarms.length === 0 ? { members: [] } : await this.readState(options);
     const by = (id: string): string => (id === '0' ? '' : `, raised by ${nameOf({ members }, toHexId(id))}`);
     return alarms.map(({ alarm, memberId }) => `${ALARMS[alarm] ?? `alarm ${alarm}`}${by(memberId)}`);
   }
 
   async contents(options: CallOptions): Promise<Contents> {
-    const { statuses } = await this.look(options);
+    const { statuses } = await this.readState(options);
     const all = { ...PROBE, key: Buffer.of(0), rangeEnd: Buffer.of(0), serializable: true, countOnly: true };
-    const counted = await this.any('count the keys', METHODS.range, all, options).catch(() => null);
+    const counted = await this.callAny('count the keys', METHODS.range, all, options).catch(() => null);
     return {
       revision: Math.max(0, ...statuses.map(({ revision }) => revision)),
       keys: counted?.count ?? null,
@@ -251,25 +243,25 @@ class EtcdCluster implements LiveCluster {
   }
 
   maintenance(): EtcdMaintenance {
-    return new EtcdMaintenance(this.client, async (options) => (await this.look(options)).statuses);
+    return new EtcdMaintenance(this.client, async (options) => (await this.readState(options)).statuses);
   }
 
   async hasUsers({ timeoutMs }: CallOptions): Promise<boolean> {
-    const { statuses } = await this.look({ timeoutMs });
-    const nobody = this.client.withoutUser();
+    const { statuses } = await this.readState({ timeoutMs });
+    const anonymous = this.client.withoutUser();
     try {
-      await nobody.call(statuses[0]?.endpoint ?? '', METHODS.range, PROBE, timeoutMs);
+      await anonymous.call(statuses[0]?.endpoint ?? '', METHODS.range, PROBE, timeoutMs);
       return false;
     } catch (error) {
       if (/user name is empty|invalid auth token|permission denied/.test(String(error))) return true;
-      throw toEtcdFailure(error, 'authentication', 'none', LOOK_AGAIN);
+      throw toEtcdFailure(error, 'authentication', 'none', SAFE_TO_REPEAT);
     } finally {
-      nobody.close();
+      anonymous.close();
     }
   }
 
   kv(): EtcdKv {
-    return new EtcdKv((what, method, request, options) => this.any(what, method, request, options));
+    return new EtcdKv((what, method, request, options) => this.callAny(what, method, request, options));
   }
 
   close(): Promise<void> {
@@ -277,32 +269,58 @@ class EtcdCluster implements LiveCluster {
     return Promise.resolve();
   }
 
-  private any<Request, Response>(
+  /**
+   * Tries the endpoints in turn until one answers, and starts again during an election. A call that may have taken effect
+   * is never sent twice.
+   */
+  private async callAny<Request, Response>(
     what: string,
     method: EtcdMethod<Request, Response>,
     request: Request,
-    options: CallOptions,
+    { timeoutMs }: CallOptions,
   ): Promise<Response> {
-    return callAny(this.client, this.endpoints, what, method, request, options);
+    const { endpoints } = this.connection;
+    const startedAt = performance.now();
+    const endsAt = startedAt + timeoutMs;
+    const electedBy = Math.min(endsAt, startedAt + ELECTION_MS);
+    let failure: unknown = null;
+    do {
+      if (failure !== null) await sleep(ELECTION_POLL_MS);
+      for (const [at, endpoint] of endpoints.entries()) {
+        const leftMs = endsAt - performance.now();
+        if (leftMs <= 0) break;
+        // A silent member must not use up the time of the others. A write is sent only once, so it gets all the time.
+        const share = method.effect === 'none' ? leftMs / (endpoints.length - at) : leftMs;
+        try {
+          return await this.client.call(endpoint, method, request, Math.max(1, share));
+        } catch (error) {
+          failure = error;
+          const isCertain = method.effect === 'none' || !(error as { wasSent?: boolean }).wasSent || isTransient(error);
+          if (!mayTryAnotherEndpoint(error) || !isCertain) break;
+        }
+      }
+    } while (isTransient(failure) && performance.now() < electedBy);
+    throw toEtcdFailure(failure, what, method.effect, READ_IT_BACK);
   }
 
   /**
-   * Who is a member, and what each says of itself.
+   * Reads the member list and the status of each member.
    * @throws {UnreachableError} When no member answers.
    * @throws {RefusedError} `mixed-clusters`.
    */
-  private async look({ timeoutMs }: CallOptions): Promise<Look> {
+  private async readState({ timeoutMs }: CallOptions): Promise<ClusterState> {
     const endsAt = performance.now() + timeoutMs;
+    const { endpoints } = this.connection;
     const { statuses: first, unread } = await readStatuses(
       this.client,
-      this.endpoints,
+      endpoints,
       Math.min(timeoutMs, STATUS_MS),
       true,
     );
     refuseMixed(first.map((status) => ({ ...status, memberIds: [], addresses: [] })));
     const clusterId = first[0]?.clusterId ?? '';
-    const { leader } = leaderOf(first);
-    // A member that others have outvoted may not know who else is one: whoever knows the leader is asked first.
+    const { leader } = findLeader(first);
+    // A member that is cut off from the majority may have an old member list, so the leader is asked first.
     const asked = [...first].sort(
       (a, b) =>
         Number(b.memberId === leader) - Number(a.memberId === leader) ||
@@ -312,9 +330,11 @@ class EtcdCluster implements LiveCluster {
     const members = await this.members(asked, leader !== null, endsAt);
     const silent = members.filter(
       (member) =>
-        !this.onlyEndpoints && member.clientUrls.length > 0 && !first.some((status) => status.memberId === member.id),
+        this.connection.onlyEndpoints !== true &&
+        member.clientUrls.length > 0 &&
+        !first.some((status) => status.memberId === member.id),
     );
-    // One of them may be an address that is not reached from here.
+    // All URLs are tried, because some may not be reachable from this host.
     const urls = silent.flatMap((member) => member.clientUrls);
     const leftMs = Math.max(1, Math.min(endsAt - performance.now(), STATUS_MS));
     const { statuses: more } = await readStatuses(this.client, urls, leftMs, false);
@@ -327,7 +347,7 @@ class EtcdCluster implements LiveCluster {
       name: clusterId,
       endpoints: own.map(({ endpoint }) => endpoint),
     }));
-    if (leader !== null && isListed(leader) && groups.every(({ endpoints }) => endpoints.length > 0))
+    if (leader !== null && isListed(leader) && groups.every((group) => group.endpoints.length > 0))
       throw new MixedClustersError(groups);
     for (const { endpoint, memberId } of strangers)
       unread.push({ endpoint, problem: `it answers as ${memberId}, which is not a member` });
@@ -336,7 +356,7 @@ class EtcdCluster implements LiveCluster {
 
   private async members(asked: readonly EtcdStatus[], hasLeader: boolean, endsAt: number): Promise<EtcdMember[]> {
     let failure: unknown = null;
-    // Without a leader a linearizable list would never come; from 3.5 on the flag is honoured, before it is not known.
+    // Without a leader, a linearizable request would never be answered. Versions before 3.5 ignore the flag.
     for (const linearizable of hasLeader ? [true, false] : [false]) {
       for (const { endpoint } of asked) {
         const leftMs = endsAt - performance.now();
@@ -354,32 +374,17 @@ class EtcdCluster implements LiveCluster {
         }
       }
     }
-    throw toEtcdFailure(failure, 'member list', 'none', LOOK_AGAIN);
+    throw toEtcdFailure(failure, 'member list', 'none', SAFE_TO_REPEAT);
   }
 }
 
-/** @throws {UsageError} When an endpoint is none. */
-export async function openEtcdCluster({
-  endpoints,
-  tls,
-  user,
-  requiresTls = false,
-  onlyEndpoints,
-  peerUrl,
-  isNamed = false,
-}: Connection): Promise<LiveCluster> {
-  for (const endpoint of endpoints) parseEtcdEndpoint(endpoint);
-  return new EtcdCluster(
-    new EtcdClient({ tls, user: user ?? null, requiresTls }),
-    endpoints,
-    onlyEndpoints === true,
-    peerUrl ?? null,
-    tls,
-    isNamed,
-  );
+/** @throws {UsageError} When an endpoint is not valid. */
+export async function openEtcdCluster(connection: Connection): Promise<LiveCluster> {
+  for (const endpoint of connection.endpoints) parseEtcdEndpoint(endpoint);
+  return new EtcdCluster(connection);
 }
 
-function idOf(hex: string): string {
+function toWireId(hex: string): string {
   try {
     return toDecimalId(hex);
   } catch (cause) {
@@ -391,4 +396,45 @@ function idOf(hex: string): string {
 
 function uniqueBy<T>(items: readonly T[], key: (item: T) => string): T[] {
   return [...new Map([...items].reverse().map((item) => [key(item), item])).values()].reverse();
+}
+
+/**
+ * Reads the status at each endpoint, and records why the others gave none.
+ * @throws {InspectorError} The most informative failure, when `needsOne` is set and no endpoint answers.
+ */
+async function readStatuses(
+  client: EtcdClient,
+  endpoints: readonly string[],
+  timeoutMs: number,
+  needsOne: boolean,
+): Promise<{ statuses: EtcdStatus[]; unread: UnreadEndpoint[] }> {
+  const answers = await Promise.allSettled(
+    endpoints.map(async (endpoint) =>
+      toEtcdStatus(await client.call(endpoint, METHODS.status, {}, timeoutMs), endpoint),
+    ),
+  );
+  const statuses = answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []));
+  const failed = answers.flatMap((answer, at) =>
+    answer.status === 'rejected' ? [{ endpoint: endpoints[at] ?? '', reason: answer.reason as unknown }] : [],
+  );
+  const failures = failed.map(({ reason }) => toEtcdFailure(reason, 'status', 'none', SAFE_TO_REPEAT));
+  if (statuses.length > 0 || !needsOne)
+    return { statuses, unread: failed.map(({ endpoint }, at) => unreadEndpoint(endpoint, failures[at])) };
+  // An error from a running member is more useful than a failed connection.
+  const leaderless = failed.find(({ reason }) => reason instanceof EtcdCallError && isTransient(reason))?.reason;
+  const mostUseful =
+    failures.find((failure) => failure instanceof RefusedError) ??
+    failures.find((failure) => failure instanceof InspectorError && !(failure instanceof UnreachableError)) ??
+    (leaderless instanceof EtcdCallError ? leaderlessError(leaderless) : failures[0]);
+  throw mostUseful ?? new UnreachableError('no member answered', 'Name endpoints with --endpoint');
+}
+
+/** With authentication on, a member needs a leader to check the user, and reports no status without one. */
+function leaderlessError({ endpoint }: EtcdCallError): UnreachableError {
+  const problem = 'runs and has no leader; without one it cannot tell who you are';
+  return new UnreachableError(
+    `${endpoint} ${problem}`,
+    `Start the other members. When too many are lost for a majority: ${helpText('recover')}`,
+    { problem },
+  );
 }

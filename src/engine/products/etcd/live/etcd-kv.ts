@@ -20,7 +20,7 @@ const ONE = { rangeEnd: NONE, limit: 1, revision: 0, serializable: false, keysOn
 const EQUAL = 0;
 const TARGET = { modRevision: 2, value: 3 };
 
-/** Keys and values of an etcd cluster: single keys, read linearizably or as the asked member has them. */
+/** Reads and writes single keys of an etcd cluster. Reads are linearizable, or served from the member's own state. */
 export class EtcdKv implements KvAccess {
   constructor(private readonly call: AnyCall) {}
 
@@ -66,7 +66,7 @@ export class EtcdKv implements KvAccess {
       key,
       result: EQUAL,
       target: expected.kind === 'value' ? TARGET.value : TARGET.modRevision,
-      // 0 is that of a key that is not there.
+      // A key that does not exist has revision 0.
       modRevision: expected.kind === 'revision' ? expected.revision : 0,
       value: expected.kind === 'value' ? expected.value : NONE,
     };

@@ -8,10 +8,10 @@ import { type EtcdMethod, METHODS } from './methods.ts';
 import { commandText } from '../../../model/command.ts';
 
 const NO_SPACE = 1;
-const END = 2;
-const LOOK = `See how it stands: ${commandText('doctor')}`;
+const DEACTIVATE = 2;
+const SEE_DOCTOR = `Check the state of the cluster: ${commandText('doctor')}`;
 
-/** The room in etcd's databases: history takes it, and only a defragmented file gives it back. */
+/** Frees space in etcd's databases. Compaction removes history, and only defragmentation then shrinks the file. */
 export class EtcdMaintenance implements Maintenance {
   constructor(
     private readonly client: EtcdClient,
@@ -32,7 +32,7 @@ export class EtcdMaintenance implements Maintenance {
     const revision = Math.max(0, ...statuses.map((status) => status.revision));
     const request = { revision, physical: true };
     await this.call(statuses[0], METHODS.compact, request, 'compact', options).catch((error: unknown) => {
-      if (!/has been compacted/.test(String(error))) throw error; // somebody was faster
+      if (!/has been compacted/.test(String(error))) throw error; // Another client compacted first.
     });
     return revision;
   }
@@ -44,15 +44,10 @@ export class EtcdMaintenance implements Maintenance {
 
   async endSpaceAlarm(options: CallOptions): Promise<void> {
     const [at] = await this.statuses(options);
-    const { alarms } = await this.call(
-      at,
-      METHODS.alarm,
-      { action: 0, memberId: '0', alarm: NO_SPACE },
-      'alarms',
-      options,
-    );
+    const request = { action: 0, memberId: '0', alarm: NO_SPACE };
+    const { alarms } = await this.call(at, METHODS.alarm, request, 'alarms', options);
     for (const { memberId } of alarms)
-      await this.call(at, METHODS.disarm, { action: END, memberId, alarm: NO_SPACE }, 'end the alarm', options);
+      await this.call(at, METHODS.disarm, { action: DEACTIVATE, memberId, alarm: NO_SPACE }, 'end the alarm', options);
   }
 
   private async call<Request, Response>(
@@ -62,9 +57,9 @@ export class EtcdMaintenance implements Maintenance {
     what: string,
     { timeoutMs }: CallOptions,
   ): Promise<Response> {
-    if (at === undefined) throw new UnreachableError(`${what}: the member does not answer`, LOOK);
+    if (at === undefined) throw new UnreachableError(`${what}: the member does not answer`, SEE_DOCTOR);
     return this.client.call(at.endpoint, method, request, timeoutMs).catch((error: unknown) => {
-      throw toEtcdFailure(error, what, method.effect, LOOK);
+      throw toEtcdFailure(error, what, method.effect, SEE_DOCTOR);
     });
   }
 }

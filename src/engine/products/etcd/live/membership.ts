@@ -4,9 +4,28 @@ import { RefusedError } from '../../../errors.ts';
 import { nameOf } from '../../../live/member-list.ts';
 import type { EtcdMember, EtcdStatus } from './merge-members.ts';
 import { commandText } from '../../../model/command.ts';
+import { compareVersions } from '../../../model/version.ts';
+import { finding, type Finding } from '../../../model/finding.ts';
 
-/** The member a change is about, when the cluster shows it as done; null when it is to be asked for. */
-export function doneAlready(change: MembershipChange, members: readonly EtcdMember[]): MemberId | null {
+/** Releases that do not store a promotion in their database (etcd CHANGELOG-3.5, 3.5.20). */
+const FORGETS_PROMOTION = /^3\.5\.1?\d$/;
+
+/** Warns if a member runs a release that keeps the learner flag in its database after a promotion. */
+export function staleLearnerFlag(statuses: readonly EtcdStatus[], name: string): Finding | null {
+  const version = statuses.find((member) => FORGETS_PROMOTION.test(member.version))?.version;
+  if (version === undefined) return null;
+  return finding(
+    'stale-learner-flag',
+    'warn',
+    `${name} is a voter now, but etcd ${version} still stores it as a learner, and etcd 3.6 would read that`,
+    {
+      fix: 'Nothing to do now. Before an upgrade to 3.6, run every member with etcd 3.5.26 or later: it corrects this',
+    },
+  );
+}
+
+/** Returns the id of the member if the member list already shows the change, and otherwise null. */
+export function findCompletedChange(change: MembershipChange, members: readonly EtcdMember[]): MemberId | null {
   switch (change.kind) {
     case 'add-learner':
       return members.find((member) => member.peerUrls.includes(change.address))?.id ?? null;
@@ -23,13 +42,11 @@ export function doneAlready(change: MembershipChange, members: readonly EtcdMemb
   }
 }
 
-/** Before 3.4 the flag is not known and the newcomer would be a voter at once: the majority would hang on it. */
+/**
+ * Versions before 3.4 ignore the learner flag. The new member would be a voter at once, and the quorum would need it.
+ */
 export function refuseOldVersions(statuses: readonly EtcdStatus[]): void {
-  const old = statuses.find(
-    (status) =>
-      Number(status.version.split('.')[0]) < 3 ||
-      (status.version.startsWith('3.') && Number(status.version.split('.')[1]) < 4),
-  );
+  const old = statuses.find(({ version }) => compareVersions(version, '3.4') < 0);
   if (old !== undefined)
     throw new RefusedError(
       'learner-unsupported',
@@ -39,10 +56,10 @@ export function refuseOldVersions(statuses: readonly EtcdStatus[]): void {
 }
 
 /**
- * Most releases take no new member while a voter is down: asking again helps only when it comes back.
+ * Most releases reject a new member while a voter is down, so a retry is pointless until that voter is back.
  * @throws {RefusedError} `member-down`.
  */
-export function refuseBesideDead(
+export function refuseWhileVoterDown(
   error: unknown,
   change: MembershipChange,
   { members, statuses }: { members: readonly EtcdMember[]; statuses: readonly EtcdStatus[] },

@@ -9,16 +9,15 @@ import {
 } from '../../../live/member-list.ts';
 import { toHexId } from './methods.ts';
 
-/** What one member said of itself. */
+/** The status that one member reported. */
 export interface EtcdStatus {
   readonly memberId: string;
   readonly clusterId: string;
-  /** Where it answered. */
   readonly endpoint: string;
   readonly leader: string | null;
   readonly term: number;
   readonly commitIndex: number;
-  /** Null before 3.4, which does not tell. */
+  /** Null before 3.4, which does not report it. */
   readonly appliedIndex: number | null;
   readonly version: string;
   readonly revision: number;
@@ -48,30 +47,30 @@ export function toEtcdMember(member: Member): EtcdMember {
   };
 }
 
-export function toEtcdStatus(said: StatusResponse, endpoint: string): EtcdStatus {
+export function toEtcdStatus(response: StatusResponse, endpoint: string): EtcdStatus {
   return {
-    memberId: toHexId(said.header?.memberId ?? '0'),
-    clusterId: toHexId(said.header?.clusterId ?? '0'),
+    memberId: toHexId(response.header?.memberId ?? '0'),
+    clusterId: toHexId(response.header?.clusterId ?? '0'),
     endpoint,
-    leader: said.leader === '0' ? null : toHexId(said.leader),
-    term: Math.max(said.raftTerm, said.header?.raftTerm ?? 0),
-    commitIndex: said.raftIndex,
-    appliedIndex: said.raftAppliedIndex === 0 ? null : said.raftAppliedIndex,
-    version: said.version,
-    revision: said.header?.revision ?? 0,
-    isLearner: said.isLearner,
-    errors: said.errors,
-    quotaBytes: said.dbSizeQuota === 0 ? null : said.dbSizeQuota,
-    dbBytes: said.dbSize,
-    usedBytes: said.dbSizeInUse,
+    leader: response.leader === '0' ? null : toHexId(response.leader),
+    term: Math.max(response.raftTerm, response.header?.raftTerm ?? 0),
+    commitIndex: response.raftIndex,
+    appliedIndex: response.raftAppliedIndex === 0 ? null : response.raftAppliedIndex,
+    version: response.version,
+    revision: response.header?.revision ?? 0,
+    isLearner: response.isLearner,
+    errors: response.errors,
+    quotaBytes: response.dbSizeQuota === 0 ? null : response.dbSizeQuota,
+    dbBytes: response.dbSize,
+    usedBytes: response.dbSizeInUse,
   };
 }
 
 /**
- * Who leads, by the highest term that any member reported. A member that names itself is believed; one that denies it
- * is none.
+ * Finds the leader of the highest term that any member reported. A member's own word on whether it leads outweighs that
+ * of the others.
  */
-export function leaderOf(statuses: readonly EtcdStatus[]): LeaderView {
+export function findLeader(statuses: readonly EtcdStatus[]): LeaderView {
   const term = Math.max(0, ...statuses.map((status) => status.term));
   const present = statuses.filter((status) => status.term === term);
   const named =
@@ -83,21 +82,21 @@ export function leaderOf(statuses: readonly EtcdStatus[]): LeaderView {
 }
 
 /**
- * The members as the cluster lists them and as each says of itself, as one list. etcd does not tell how far a leader
- * knows its followers to be: what a member has applied stands for it.
+ * Combines the member list with the status of each member. etcd does not report match indexes, so the applied index of
+ * each member is used instead.
  */
 export function mergeMembers(members: readonly EtcdMember[], statuses: readonly EtcdStatus[]): MemberList {
-  const { leader, term } = leaderOf(statuses);
+  const { leader, term } = findLeader(statuses);
   const commitIndex =
     statuses.find((status) => status.memberId === leader)?.commitIndex ??
     Math.max(0, ...statuses.map((status) => status.commitIndex));
-  const live = members.map((member) =>
-    toLiveMember(member, statuses.find((other) => other.memberId === member.id) ?? null, leader, commitIndex, (id) =>
-      nameOf({ members }, id),
-    ),
-  );
+  const displayName = (id: string): string => nameOf({ members }, id);
+  const live = members.map((member) => {
+    const own = statuses.find((status) => status.memberId === member.id) ?? null;
+    return toLiveMember(member, own, leader, commitIndex, displayName);
+  });
   const { quorum, failuresTolerated } = toleranceOf(live);
-  const alarms = alarmsIn(statuses, (id) => nameOf({ members }, id));
+  const alarms = parseAlarms(statuses, displayName);
   return {
     ...(alarms.size === 0 ? {} : { alarms: [...alarms.keys()], alarmKinds: [...alarms.values()] }),
     clusterId: statuses[0]?.clusterId ?? '',
@@ -119,15 +118,15 @@ const ALARMS: Readonly<Record<string, { kind: AlarmKind; words: string }>> = {
 };
 
 /**
- * etcd writes them into the answer of every member: `memberID:10276657743932975437 alarm:NOSPACE `. Without a member
- * it was the comparison of all that found different data: `alarm:CORRUPT `.
+ * Every member's status lists the alarms, as in `memberID:10276657743932975437 alarm:NOSPACE `. An alarm without a
+ * member, such as `alarm:CORRUPT `, comes from the comparison of all members' data.
  */
-function alarmsIn(statuses: readonly EtcdStatus[], calledBy: (id: string) => string): Map<string, AlarmKind> {
+function parseAlarms(statuses: readonly EtcdStatus[], displayName: (id: string) => string): Map<string, AlarmKind> {
   const raised = statuses.flatMap(({ errors }) => errors.flatMap((text) => [...text.matchAll(ALARM)]));
   return new Map(
     raised.map(([, id, alarm = '']) => {
       const { kind, words } = ALARMS[alarm] ?? { kind: 'other', words: alarm };
-      return [id === undefined ? words : `${words}, raised by ${calledBy(toHexId(id))}`, kind];
+      return [id === undefined ? words : `${words}, raised by ${displayName(toHexId(id))}`, kind];
     }),
   );
 }
@@ -139,12 +138,14 @@ function toLiveMember(
   own: EtcdStatus | null,
   leader: string | null,
   commitIndex: number,
-  calledBy: (id: string) => string,
+  displayName: (id: string) => string,
 ): LiveMember {
   const isLeader = member.id === leader;
   const matchIndex = own === null ? null : isLeader ? commitIndex : (own.appliedIndex ?? own.commitIndex);
   const isNew = own === null && member.name === '' && member.clientUrls.length === 0;
-  const problem = isNew ? 'it was added and has not been started yet' : problemOf(member, own, leader, calledBy);
+  const problem = isNew
+    ? 'it was added and has not been started yet'
+    : describeProblem(member, own, leader, displayName);
   return {
     id: member.id,
     name: member.name === '' ? member.id : member.name,
@@ -162,14 +163,14 @@ function toLiveMember(
   };
 }
 
-function problemOf(
+function describeProblem(
   member: EtcdMember,
   own: EtcdStatus | null,
   leader: string | null,
-  calledBy: (id: string) => string,
+  displayName: (id: string) => string,
 ): string | null {
   if (own === null) return `it does not answer at ${member.clientUrls.join(', ')}`;
   if (leader === null || own.leader === leader) return null;
   if (own.leader === null) return 'it sees no leader, though others do';
-  return `it follows ${calledBy(own.leader)}, not ${calledBy(leader)}`;
+  return `it follows ${displayName(own.leader)}, not ${displayName(leader)}`;
 }

@@ -44,15 +44,12 @@ export const METHODS = {
   authenticate: method('Auth/Authenticate', wire.AuthenticateRequest, wire.AuthenticateResponse),
 } as const;
 
-/**
- * An identity of 64 bits, from its decimal digits to the spelling of etcd's own tools: lower-case hex without leading
- * zeros.
- */
+/** Converts a 64-bit id from decimal to the form that etcd's own tools print: lower-case hex without leading zeros. */
 export function toHexId(decimal: string): string {
   return BigInt(decimal).toString(16);
 }
 
-/** And back. @throws {RangeError} When the text is no such identity. */
+/** The reverse of `toHexId`. @throws {RangeError} When the text is not such an id. */
 export function toDecimalId(hex: string): string {
   if (!/^[0-9a-f]{1,16}$/i.test(hex)) throw new RangeError(`${hex} is not an etcd member id`);
   return BigInt(`0x${hex}`).toString();

@@ -75,12 +75,12 @@ async function askClientPort(
       const detail = `and is member ${member} of cluster ${cluster}`;
       if (cluster !== clusterId) return { ...base, life: clusterId === null ? 'unidentified' : 'foreign', detail };
       const list = await client.call(url, METHODS.memberList, { linearizable: false }, leftMs()).catch(() => null);
-      const voters = votersAmong(list?.members.map(toEtcdMember) ?? []);
+      const voters = listVoters(list?.members.map(toEtcdMember) ?? []);
       return member === voter.id
         ? { ...base, life: 'lives', detail: '', voters }
         : { ...base, life: 'unidentified', detail, voters };
     } catch {
-      // It may want a user, which the next attempt has.
+      // The server may require a user, which the next attempt sends.
     } finally {
       client.close();
     }
@@ -98,15 +98,15 @@ function judgePeerPort(voter: OtherVoter, url: string, clusterId: string | null,
   if (BigInt(`0x${named}`) !== BigInt(`0x${clusterId}`))
     return { ...base, life: 'foreign', detail: `and belongs to another cluster, ${named}` };
   const members = parseMembers(heard.body);
-  const voters = votersAmong(members);
+  const voters = listVoters(members);
   // The server at an address is the member that the cluster itself lists there.
-  const there = members.find((member) => member.peerUrls.some((peer) => isSame(peer, url)));
+  const there = members.find((member) => member.peerUrls.some((peer) => isSameUrl(peer, url)));
   if (there?.id === voter.id) return { ...base, life: 'lives', detail: '', voters };
   const who = there === undefined ? 'is not listed at that address' : `is member ${there.id}`;
   return { ...base, life: 'unidentified', detail: `and belongs to this cluster, but ${who}`, voters };
 }
 
-/** Ids are numbers of 64 bits there, which a double would round, so they are read as text. */
+/** The ids are 64-bit numbers, which a double would round, so they are quoted before parsing. */
 function parseMembers(body: string): EtcdMember[] {
   try {
     return MEMBERS.parse(JSON.parse(body.replaceAll(/"id":\s*(\d{1,20})/g, '"id":"$1"')));
@@ -115,7 +115,7 @@ function parseMembers(body: string): EtcdMember[] {
   }
 }
 
-function votersAmong(members: readonly EtcdMember[]): OtherVoter[] {
+function listVoters(members: readonly EtcdMember[]): OtherVoter[] {
   return members
     .filter((member) => !member.isLearner)
     .map(({ id, name, peerUrls, clientUrls }) => ({
@@ -130,7 +130,7 @@ function silent({ id }: OtherVoter): VoterAnswer {
   return { id, life: 'silent', address: null, detail: '' };
 }
 
-function isSame(a: string, b: string): boolean {
+function isSameUrl(a: string, b: string): boolean {
   const plain = (url: string): string => url.toLowerCase().replace(/\/$/, '');
   return plain(a) === plain(b);
 }

@@ -2,7 +2,7 @@ import { RefusedError, UsageError } from '../../../errors.ts';
 import { isRecord } from '../../../model/is-record.ts';
 import type { KvRead, KvSwapped, KvWritten } from '../../../raft/client/kv-client.ts';
 import type { KvExpectation, KvFound } from '../../../raft/native/kv-command.ts';
-import type { KvAccess } from '../../../live/cluster.ts';
+import type { CallOptions, KvAccess } from '../../../live/cluster.ts';
 import type { HttpAnswer, HttpRequest } from '../../../system/http.ts';
 
 type Ask = (
@@ -15,36 +15,31 @@ type Ask = (
 
 type Operation = Readonly<Record<string, string | number>>;
 
-/** Keys and values of Consul. A change is a transaction: it answers with the revision that it made. */
+/** Consul's key-value store. Changes are sent as transactions, because those return the new revision. */
 export class ConsulKv implements KvAccess {
   constructor(private readonly ask: Ask) {}
 
-  async put(key: Uint8Array, value: Uint8Array, time: { timeoutMs: number }): Promise<KvWritten> {
-    const name = nameOf(key);
+  async put(key: Uint8Array, value: Uint8Array, time: CallOptions): Promise<KvWritten> {
+    const name = keyAsText(key);
     const rows = await this.transaction(`put ${name}`, [{ Verb: 'set', Key: name, Value: base64(value) }], time);
     const { CreateIndex: created, ModifyIndex: modified } = rows?.[0] ?? {};
     return { revision: Number(modified ?? 0), existed: created !== modified };
   }
 
-  async delete(key: Uint8Array, time: { timeoutMs: number }): Promise<KvWritten> {
-    const name = nameOf(key);
-    // The first of the two fails where there is no such key, and then nothing is done.
+  async delete(key: Uint8Array, time: CallOptions): Promise<KvWritten> {
+    const name = keyAsText(key);
+    // If the key does not exist, `get` fails and the transaction has no effect.
     const verbs = ['get', 'delete'].map((verb) => ({ Verb: verb, Key: name }));
     const rows = await this.transaction(`delete ${name}`, verbs, time);
     return { revision: Number(rows?.[0]?.['ModifyIndex'] ?? 0), existed: rows !== null };
   }
 
-  async cas(
-    key: Uint8Array,
-    expected: KvExpectation,
-    value: Uint8Array,
-    time: { timeoutMs: number },
-  ): Promise<KvSwapped> {
-    const name = nameOf(key);
+  async cas(key: Uint8Array, expected: KvExpectation, value: Uint8Array, time: CallOptions): Promise<KvSwapped> {
+    const name = keyAsText(key);
     const found = expected.kind === 'value' ? await this.found(key, time) : null;
     const isThere = expected.kind === 'value' && found !== null && Buffer.from(found.value).equals(expected.value);
     if (expected.kind === 'value' && !isThere) return { swapped: false, found };
-    // Index 0: only where there is none.
+    // Index 0 means that the key must not exist.
     const index = expected.kind === 'revision' ? expected.revision : (found?.revision ?? 0);
     const swap = { Verb: 'cas', Key: name, Value: base64(value), Index: index };
     const rows = await this.transaction(`cas ${name}`, [swap], time);
@@ -56,7 +51,7 @@ export class ConsulKv implements KvAccess {
     key: Uint8Array,
     { level, timeoutMs }: { level: { readonly kind: string }; timeoutMs: number },
   ): Promise<KvRead> {
-    const name = nameOf(key);
+    const name = keyAsText(key);
     const mode = level.kind === 'linearizable' ? 'consistent' : 'stale';
     const path = `/v1/kv/${name.split('/').map(encodeURIComponent).join('/')}?${mode}`;
     const { status, headers, body } = await this.ask(`get ${name}`, path, { timeoutMs }, 'none', [404]);
@@ -71,20 +66,20 @@ export class ConsulKv implements KvAccess {
 
   watch(): never {
     throw new UsageError(
-      'kv watch: Consul tells only the newest value of a key, not every change',
+      'kv watch: Consul reports only the newest value of a key, not every change',
       'Watch with its own tool: consul watch -type=keyprefix -prefix=<prefix>',
     );
   }
 
-  private async found(key: Uint8Array, { timeoutMs }: { timeoutMs: number }): Promise<KvFound | null> {
+  private async found(key: Uint8Array, { timeoutMs }: CallOptions): Promise<KvFound | null> {
     return (await this.get(key, { level: { kind: 'linearizable' }, timeoutMs })).found;
   }
 
-  /** Rows of the answer; null when a condition did not hold, and nothing was done. */
+  /** Returns the results, or null if a condition failed and nothing was changed. */
   private async transaction(
     what: string,
     operations: readonly Operation[],
-    { timeoutMs }: { timeoutMs: number },
+    { timeoutMs }: CallOptions,
   ): Promise<Record<string, unknown>[] | null> {
     const body = JSON.stringify(operations.map((operation) => ({ KV: operation })));
     const answer = await this.ask(what, '/v1/txn', { method: 'PUT', body, timeoutMs }, 'possible', [409]);
@@ -104,11 +99,11 @@ export class ConsulKv implements KvAccess {
   }
 }
 
-/** @throws {UsageError} For a key that is no text: Consul has no others. */
-function nameOf(key: Uint8Array): string {
+/** @throws {UsageError} For a key that is not text, which Consul does not support. */
+function keyAsText(key: Uint8Array): string {
   const name = Buffer.from(key).toString('utf8');
   if (!Buffer.from(name, 'utf8').equals(key))
-    throw new UsageError('keys of Consul are text in UTF-8', 'Name another key');
+    throw new UsageError('Consul keys must be UTF-8 text', 'Name another key');
   return name;
 }
 

@@ -1,45 +1,45 @@
 import { type InspectorError, RefusedError, UnreachableError } from '../../../errors.ts';
 import { OutcomeUnknownError } from '../../../live/failures.ts';
 import { type HttpAnswer, NoAnswerError } from '../../../system/http.ts';
-import type { Product } from './products.ts';
+import type { HashicorpApi } from './api.ts';
 import { commandText } from '../../../model/command.ts';
 
 const SHOWN_CHARACTERS = 200;
-const WHO_ANSWERS = `See which members are up: ${commandText('member list')}`;
+const SEE_WHO_IS_UP = `See which members are up: ${commandText('member list')}`;
 
-/** Whether the servers that were asked have no leader, in the words of each product. */
+/** Recognises the error with which each product reports that it has no leader. */
 export function isLeaderless({ status, body }: HttpAnswer): boolean {
   return status >= 500 && /no cluster leader|no active vault|active cluster node not found/i.test(body);
 }
 
 /** Answers of a server that never wrote the request to its log. */
-const NOT_BEGUN = /not the leader|leadership transfer in progress|rate limit|rpc error getting client/i;
+const NOT_APPENDED = /not the leader|leadership transfer in progress|rate limit|rpc error getting client/i;
 
 /**
- * What a server answered instead of doing as asked, as the error that commands end with.
+ * Converts an error response to the error that a command exits with.
  * @param what The call in the operator's words.
- * @param effect Whether the call may have changed something: a leader that loses its office says so in an error, and
- * its entry may be committed by the next one.
+ * @param effect Whether the call may have changed something. A leader that is deposed returns an error, but the next
+ * leader may still commit its entry.
  */
-export function refusalOf(
+export function toHttpFailure(
   answer: HttpAnswer,
   what: string,
-  product: Product,
+  product: HashicorpApi,
   effect: 'none' | 'possible' = 'none',
 ): InspectorError {
-  const said = wordsIn(answer.body);
+  const said = errorText(answer.body);
   const { status } = answer;
   const unreachable = (problem: string, hint: string): UnreachableError =>
     new UnreachableError(`${what}: ${problem}`, hint, { problem });
-  if (isLeaderless(answer)) return unreachable('the cluster has no leader', WHO_ANSWERS);
+  if (isLeaderless(answer)) return unreachable('the cluster has no leader', SEE_WHO_IS_UP);
   if (status === 401 || status === 403)
     return new RefusedError(
       'not-authorized',
       `${what}: ${said || 'permission denied'}`,
-      `It needs a token with ${product.right}: --token-file <file>, or ${variableOf(product)}`,
+      `It needs a token with ${product.right}: --token-file <file>, or ${product.tokenVariable}`,
     );
   if (/sealed/i.test(said)) return unreachable(said, 'Unseal it: vault operator unseal. Or name another member');
-  if (status === 429) return unreachable(`the server turns away requests (${said})`, 'Run it again');
+  if (status === 429) return unreachable(`the server is rejecting requests (${said})`, 'Run it again');
   if (/not found in the raft configuration/i.test(said))
     return new RefusedError('unknown-member', `${what}: ${said}`, `List the members: ${commandText('member list')}`);
   if (status === 404)
@@ -49,22 +49,22 @@ export function refusalOf(
       `Check that it is the HTTP address of ${product.title}, and its version`,
     );
   const words = `HTTP ${status}${said === '' ? '' : `, ${said}`}`;
-  if (effect === 'possible' && status >= 500 && !NOT_BEGUN.test(said))
-    return new OutcomeUnknownError(`${what}: it may or may not have taken effect (${words})`, WHO_ANSWERS);
-  return unreachable(words, WHO_ANSWERS);
+  if (effect === 'possible' && status >= 500 && !NOT_APPENDED.test(said))
+    return new OutcomeUnknownError(`${what}: it may or may not have taken effect (${words})`, SEE_WHO_IS_UP);
+  return unreachable(words, SEE_WHO_IS_UP);
 }
 
-/** A call that got no answer; `effect`: whether it may have changed something. */
-export function silenceOf(error: unknown, what: string, endpoint: string, effect: 'none' | 'possible'): InspectorError {
+/** The same for a call that got no answer. */
+export function toNoAnswerFailure(
+  error: unknown,
+  what: string,
+  endpoint: string,
+  effect: 'none' | 'possible',
+): InspectorError {
   const reason = error instanceof Error ? error.message : String(error);
+  const unknown = `${what}: it may or may not have taken effect (${endpoint}: ${reason})`;
   if (effect === 'possible' && error instanceof NoAnswerError && error.wasSent)
-    return new OutcomeUnknownError(
-      `${what}: it may or may not have taken effect (${endpoint}: ${reason})`,
-      WHO_ANSWERS,
-      {
-        cause: error,
-      },
-    );
+    return new OutcomeUnknownError(unknown, SEE_WHO_IS_UP, { cause: error });
   return new UnreachableError(`${what}: ${endpoint}: ${reason}`, 'Check the address, and that the server is up', {
     cause: error,
     problem: reason,
@@ -72,12 +72,8 @@ export function silenceOf(error: unknown, what: string, endpoint: string, effect
   });
 }
 
-function variableOf({ title }: Product): string {
-  return title === 'Consul' ? 'CONSUL_HTTP_TOKEN' : `${title.toUpperCase()}_TOKEN`;
-}
-
-/** The first line of plain text, or what Vault lists under `errors`. */
-function wordsIn(body: string): string {
+/** The beginning of a plain-text body, or of the list that Vault returns under `errors`. */
+function errorText(body: string): string {
   let text = body;
   try {
     const parsed: unknown = JSON.parse(body);

@@ -1,4 +1,4 @@
-import type { z } from 'zod';
+import { z } from 'zod';
 import { RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
 import type { MembershipChange } from '../../../raft/core/configuration.ts';
 import type { MemberId } from '../../../raft/core/types.ts';
@@ -20,40 +20,66 @@ import {
   toleranceOf,
 } from '../../../live/member-list.ts';
 import { hintOf } from '../../../live/failures.ts';
-import { refuseMixed } from '../../../live/mixed-clusters.ts';
+import { refuseMixed, type ClusterView } from '../../../live/mixed-clusters.ts';
 import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoints.ts';
 import { ConsulKv } from './consul-kv.ts';
 import { Contacts, isRunning } from './contacts.ts';
-import { viewOf } from './endpoint-views.ts';
-import { isLeaderless, refusalOf, silenceOf } from './failures.ts';
+import { isLeaderless, toHttpFailure, toNoAnswerFailure } from './failures.ts';
 import type { HttpAnswer, HttpClient, HttpRequest } from '../../../system/http.ts';
-import { openApi } from './open-api.ts';
 import {
-  alike,
+  openApi,
+  parseAnswer,
   CONFIGURATION,
   type HashicorpKind,
   HEALTH,
-  type Product,
-  PRODUCTS,
+  type HashicorpApi,
+  APIS,
   type ServerHealth,
-} from './products.ts';
-import { withScope } from './scope.ts';
+  withScope,
+} from './api.ts';
 import { downloadSnapshot } from './snapshot-download.ts';
 import { commandText } from '../../../model/command.ts';
+import { sleep } from '../../../system/wait.ts';
+import { membership } from '../membership.ts';
 
-/** How long one endpoint may take for a look, so that the next one gets its turn. */
-const LOOK_MS = 2000;
-/** Right after an election Consul has no health of its servers yet. */
+const PEERS = z.array(z.string());
+
+/**
+ * Collects the facts that show which cluster an endpoint belongs to. A token is valid in one cluster only, so anonymous
+ * answers count too: Vault reveals its cluster id, and Consul and Nomad the addresses of their servers.
+ * @param configuration Null if the endpoint did not return it.
+ * @param open The answer to the call that needs no token.
+ */
+function toClusterView(
+  endpoint: string,
+  configuration: z.output<typeof CONFIGURATION> | null,
+  open: HttpAnswer | null,
+  { identity, anonymous }: HashicorpApi,
+): ClusterView {
+  const answer = parseAnswer(open?.body ?? '');
+  const servers = configuration?.servers ?? [];
+  return {
+    endpoint,
+    clusterId: anonymous.tells === 'id' ? identity.read(answer) : null,
+    memberIds: servers.map(({ id }) => id),
+    addresses: configuration === null ? (PEERS.safeParse(answer).data ?? []) : servers.map(({ address }) => address),
+    leader: servers.find(({ leader }) => leader)?.id ?? null,
+  };
+}
+
+/** The timeout for one endpoint, which leaves time for the next. */
+const ENDPOINT_MS = 2000;
+/** Right after an election, Consul has no health report yet. */
 const HEALTH_POLL_MS = 250;
 
 type Configuration = z.output<typeof CONFIGURATION>;
 
 /**
- * A running Consul, Nomad or Vault cluster, over the HTTP API of any of its agents, which pass requests on to the
- * leader. Servers find each other and become voters by themselves there; see `membership-plan.ts`.
+ * A running Consul, Nomad or Vault cluster, reached through the HTTP API of any agent, which forwards requests to the
+ * leader. The servers find each other and become voters by themselves.
  */
 export class HashicorpCluster implements LiveCluster {
-  private readonly product: Product;
+  private readonly product: HashicorpApi;
   private readonly contacts = new Contacts();
   readonly choosesLeader: boolean;
 
@@ -63,14 +89,13 @@ export class HashicorpCluster implements LiveCluster {
     private readonly endpoints: readonly string[],
     private readonly named: Pick<Connection, 'scope' | 'isNamed'> = {},
   ) {
-    this.product = PRODUCTS[kind];
+    this.product = APIS[kind];
     this.choosesLeader = this.product.choosesLeader;
   }
 
   async memberList(options: CallOptions): Promise<MemberList> {
-    const endsAt = performance.now() + options.timeoutMs;
+    const left = startTimeout(options.timeoutMs);
     const { servers, index, unread } = await this.configuration(options);
-    const left = (): CallOptions => ({ timeoutMs: Math.max(1, endsAt - performance.now()) });
     const leader = servers?.find((server) => server.leader)?.id ?? null;
     const [healths, clusterId] = await Promise.all([
       leader === null ? new Map<string, ServerHealth>() : this.healths(left()),
@@ -79,7 +104,7 @@ export class HashicorpCluster implements LiveCluster {
     const last = leader === null ? undefined : healths.get(leader);
     const members = (servers ?? []).map((server): LiveMember => {
       const health = healths.get(server.id);
-      const silentMs = health === undefined ? null : this.contacts.silenceOf(health);
+      const silentMs = health === undefined ? null : this.contacts.silentMs(health);
       const matchIndex = health?.lastIndex ?? null;
       const lag = last?.lastIndex == null || matchIndex === null ? null : Math.max(0, last.lastIndex - matchIndex);
       return {
@@ -93,7 +118,7 @@ export class HashicorpCluster implements LiveCluster {
         version: health?.version ?? null,
         healthy: health?.healthy === true && silentMs === null,
         lastContactMs: silentMs ?? health?.lastContactMs ?? null,
-        problem: problemOf(health, lag, leader !== null, silentMs),
+        problem: describeProblem(health, lag, leader !== null, silentMs),
       };
     });
     const { quorum, failuresTolerated } = toleranceOf(members);
@@ -101,7 +126,7 @@ export class HashicorpCluster implements LiveCluster {
       clusterId,
       leader,
       term: Math.max(0, ...[...healths.values()].map((health) => health.term)),
-      // Autopilot tells the last entry of each log; what the leader's holds is committed within a heartbeat.
+      // Autopilot reports only the last index of each log. The leader's last entry is committed within a heartbeat.
       commitIndex: last?.lastIndex ?? 0,
       members,
       pendingChange: null,
@@ -121,8 +146,7 @@ export class HashicorpCluster implements LiveCluster {
 
   async changeMembership(change: MembershipChange, { timeoutMs }: ChangeOptions): Promise<ChangeOutcome> {
     const { product } = this;
-    const endsAt = performance.now() + timeoutMs;
-    const left = (): CallOptions => ({ timeoutMs: Math.max(1, endsAt - performance.now()) });
+    const left = startTimeout(timeoutMs);
     const list = await this.memberList({ timeoutMs });
     const member = memberOf(list, change.id);
     const done: ChangeOutcome = { index: null, term: list.term, id: change.id };
@@ -137,17 +161,19 @@ export class HashicorpCluster implements LiveCluster {
           : 'Start the server at its address with the same data',
       );
     const what = `remove ${nameOf(list, change.id)}`;
-    const look = async (): Promise<ServerHealth | undefined> => (await this.healths(left())).get(change.id);
-    if (product.leave !== null && (member?.healthy === true || (await isRunning(look))))
-      throw new RefusedError('still-running', `${what}: it is running, and would rejoin`, product.leave);
+    const readHealth = async (): Promise<ServerHealth | undefined> => (await this.healths(left())).get(change.id);
+    const { beforeRemoval } = membership[this.kind];
+    if (beforeRemoval !== null && (member?.healthy === true || (await isRunning(readHealth))))
+      throw new RefusedError('still-running', `${what}: it is running, and would rejoin`, beforeRemoval);
     const { path, ...call } = product.remove(change.id);
-    await this.any(what, path, { ...call, ...left() }, 'possible');
+    await this.askAny(what, path, { ...call, ...left() }, 'possible');
     return done;
   }
 
   async transferLeadership(to: MemberId | null, options: CallOptions): Promise<{ leader: MemberId; term: number }> {
     const { product } = this;
     const endsAt = performance.now() + options.timeoutMs;
+    const left = startTimeout(options.timeoutMs);
     const list = await this.memberList(options);
     const target =
       to ?? list.members.find(({ role, isLeader, healthy }) => role === 'voter' && !isLeader && healthy)?.id;
@@ -158,9 +184,8 @@ export class HashicorpCluster implements LiveCluster {
         `Start another one: ${commandText('member list')}`,
       );
     const { path, ...call } = product.handOver(target);
-    const left = (): CallOptions => ({ timeoutMs: Math.max(1, endsAt - performance.now()) });
     try {
-      await this.any('leader stepdown', path, { ...call, ...left() }, 'possible');
+      await this.askAny('leader stepdown', path, { ...call, ...left() }, 'possible');
     } catch (error) {
       if (!(error instanceof RefusedError) || error.rule !== 'not-supported') throw error;
       const version = memberOf(list, list.leader)?.version ?? '';
@@ -171,7 +196,7 @@ export class HashicorpCluster implements LiveCluster {
         { cause: error },
       );
     }
-    // Between two leaders nobody answers.
+    // No server answers during the election.
     for (;;) {
       const after = await this.leader(left()).catch((error: unknown) => {
         if (!(error instanceof UnreachableError) || performance.now() >= endsAt) throw error;
@@ -181,12 +206,12 @@ export class HashicorpCluster implements LiveCluster {
         return { leader: after.leader, term: after.term };
       if (performance.now() >= endsAt)
         throw new RefusedError('transfer-timeout', 'no other server took over in time', hintOf('transfer-timeout'));
-      await new Promise((resolve) => setTimeout(resolve, HEALTH_POLL_MS));
+      await sleep(HEALTH_POLL_MS);
     }
   }
 
   async probe(options: CallOptions): Promise<void> {
-    await this.any('probe', this.product.probe, options, 'none', [404]);
+    await this.askAny('probe', this.product.probe, options, 'none', [404]);
   }
 
   async takeSnapshot({ timeoutMs }: CallOptions): Promise<SnapshotOffer> {
@@ -207,9 +232,9 @@ export class HashicorpCluster implements LiveCluster {
 
   kv(): KvAccess {
     if (this.kind === 'consul')
-      return new ConsulKv((what, path, request, effect, also) => this.any(what, path, request, effect, also));
+      return new ConsulKv((what, path, request, effect, also) => this.askAny(what, path, request, effect, also));
     throw new UsageError(
-      `${this.product.title} keeps no keys and values that this tool can write`,
+      `${this.product.title} has no key-value store that this tool can write to`,
       'kv commands work on etcd, Consul and the embedded engine',
     );
   }
@@ -219,16 +244,16 @@ export class HashicorpCluster implements LiveCluster {
   }
 
   /**
-   * Who is a member, from the leader; without one, as the servers that answer know it.
+   * Reads the Raft configuration from the leader or, if there is none, from the servers that answer.
    * @throws {RefusedError} `mixed-clusters`.
    */
   private async configuration({ timeoutMs }: CallOptions): Promise<Configuration & { unread: UnreadEndpoint[] }> {
     const what = 'member list';
     const { configuration, anonymous } = this.product;
-    const limit = { timeoutMs: Math.min(timeoutMs, LOOK_MS) };
-    const look = async (endpoint: string): Promise<Configuration> => {
+    const limit = { timeoutMs: Math.min(timeoutMs, ENDPOINT_MS) };
+    const readAt = async (endpoint: string): Promise<Configuration> => {
       const knowsStale = this.kind !== 'vault';
-      // Without a leader a server holds the question back for 7 s; what it knows itself it says at once.
+      // Without a leader, a server holds the request for 7 s. It answers a stale read at once.
       const agreed = await this.ask(endpoint, what, configuration, limit, 'none').catch((error: unknown) => {
         if (!knowsStale) throw error;
         return null;
@@ -237,32 +262,37 @@ export class HashicorpCluster implements LiveCluster {
         agreed === null || (knowsStale && isLeaderless(agreed))
           ? await this.ask(endpoint, what, `${configuration}?stale`, limit, 'none')
           : agreed;
-      if (answer.status === 404) throw this.foreign(endpoint);
-      if (answer.status !== 200) throw refusalOf(answer, what, this.product);
+      if (answer.status === 404) throw this.wrongProduct(endpoint);
+      if (answer.status !== 200) throw toHttpFailure(answer, what, this.product);
       return this.read(CONFIGURATION, answer, endpoint);
     };
     const { endpoints } = this;
-    const askOpenly = (endpoint: string): Promise<HttpAnswer | null> =>
+    const askAnonymously = (endpoint: string): Promise<HttpAnswer | null> =>
       this.ask(endpoint, what, anonymous.path, limit, 'none').catch(() => null);
-    const [looks, open] = await Promise.all([
-      Promise.allSettled(endpoints.map(look)),
-      Promise.all(endpoints.length > 1 ? endpoints.map(askOpenly) : []),
+    const [results, open] = await Promise.all([
+      Promise.allSettled(endpoints.map(readAt)),
+      Promise.all(endpoints.length > 1 ? endpoints.map(askAnonymously) : []),
     ]);
-    const seen = looks.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
+    const seen = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
     const [first] = seen;
-    const telling = mostTelling(looks);
-    // Of another product: it would get its turn when the others are busy.
-    const isForeign = telling instanceof RefusedError && telling.rule === 'not-supported';
-    if (isForeign) throw telling;
+    const failure = mostUsefulFailure(results);
+    // An endpoint of another product is refused, because it would get requests whenever the others fail.
+    const isForeign = failure instanceof RefusedError && failure.rule === 'not-supported';
+    if (isForeign) throw failure;
     const unread: UnreadEndpoint[] = [];
-    const views = looks.map((result, at) => {
+    const views = results.map((result, at) => {
       const endpoint = endpoints[at] ?? '';
       if (result.status === 'rejected') unread.push(unreadEndpoint(endpoint, result.reason));
       else if (!result.value.servers?.length) unread.push({ endpoint, problem: 'it knows no servers' });
-      return viewOf(endpoint, result.status === 'fulfilled' ? result.value : null, open[at] ?? null, this.product);
+      return toClusterView(
+        endpoint,
+        result.status === 'fulfilled' ? result.value : null,
+        open[at] ?? null,
+        this.product,
+      );
     });
     refuseMixed(views);
-    if (first === undefined) throw telling;
+    if (first === undefined) throw failure;
     return { ...(seen.find(({ servers }) => servers?.some((server) => server.leader)) ?? first), unread };
   }
 
@@ -270,8 +300,8 @@ export class HashicorpCluster implements LiveCluster {
     const endsAt = performance.now() + timeoutMs;
     for (;;) {
       const left = { timeoutMs: Math.max(1, endsAt - performance.now()) };
-      // 429 with an answer: it is not well, and says how.
-      const answer = await this.any('health of the servers', this.product.health, left, 'none', [429]);
+      // An unhealthy cluster returns its report with status 429.
+      const answer = await this.askAny('health of the servers', this.product.health, left, 'none', [429]);
       const { servers } = this.read(HEALTH, answer, this.endpoints[0] ?? '');
       if (servers !== null) return new Map(servers.map((server) => [server.id, server]));
       if (performance.now() + HEALTH_POLL_MS >= endsAt)
@@ -279,37 +309,31 @@ export class HashicorpCluster implements LiveCluster {
           'health of the servers: the leader is new and does not know yet',
           'Run it again in a few seconds',
         );
-      await new Promise((resolve) => setTimeout(resolve, HEALTH_POLL_MS));
+      await sleep(HEALTH_POLL_MS);
     }
   }
 
-  /** What the operator types to confirm: the datacenter, the region, or the cluster's id. */
+  /** The name that `--confirm` takes: the datacenter, the region, or the cluster id. */
   private async clusterId(options: CallOptions): Promise<string> {
     const { path, read } = this.product.identity;
     // An agent names its own region, also when it passes requests on to another one.
     if (this.named.scope?.region != null) return this.named.scope.region;
     try {
-      // Vault answers with the state of the node that was asked.
-      const answer = await this.any('identity', path, options, 'none', [429, 472, 473]);
-      return read(alike(JSON.parse(answer.body))) ?? this.kind;
+      // Vault's status code reflects the state of the node that was asked.
+      const answer = await this.askAny('identity', path, options, 'none', [429, 472, 473]);
+      return read(parseAnswer(answer.body)) ?? this.kind;
     } catch {
       return this.kind; // a token may list the members and not read the agent
     }
   }
 
   private read<T>(schema: z.ZodType<T>, { body }: HttpAnswer, endpoint: string): T {
-    let value: unknown = null;
-    try {
-      value = JSON.parse(body);
-    } catch {
-      // Not JSON: refused below.
-    }
-    const parsed = schema.safeParse(alike(value));
+    const parsed = schema.safeParse(parseAnswer(body));
     if (parsed.success) return parsed.data;
-    throw this.foreign(endpoint);
+    throw this.wrongProduct(endpoint);
   }
 
-  private foreign(endpoint: string): RefusedError {
+  private wrongProduct(endpoint: string): RefusedError {
     return new RefusedError(
       'not-supported',
       `${endpoint} does not answer like ${this.product.title}`,
@@ -317,8 +341,8 @@ export class HashicorpCluster implements LiveCluster {
     );
   }
 
-  /** Asks the endpoints in turn until one answers. A call that may have taken effect is sent once only. */
-  private async any(
+  /** Tries the endpoints in turn until one answers. A call that may have taken effect is never sent twice. */
+  private async askAny(
     what: string,
     path: string,
     request: HttpRequest,
@@ -333,7 +357,7 @@ export class HashicorpCluster implements LiveCluster {
       try {
         const answer = await this.ask(endpoint, what, path, { ...request, timeoutMs }, effect);
         if ((answer.status >= 200 && answer.status < 300) || also.includes(answer.status)) return answer;
-        failure = refusalOf(answer, what, this.product, effect);
+        failure = toHttpFailure(answer, what, this.product, effect);
       } catch (error) {
         failure = error;
       }
@@ -350,31 +374,36 @@ export class HashicorpCluster implements LiveCluster {
     effect: 'none' | 'possible',
   ): Promise<HttpAnswer> {
     return this.client.ask(`${endpoint}${withScope(path, this.named.scope ?? {})}`, request).catch((error: unknown) => {
-      throw silenceOf(error, what, endpoint, effect);
+      throw toNoAnswerFailure(error, what, endpoint, effect);
     });
   }
 }
 
-function problemOf(
+/** Returns a function that gives the rest of the timeout. */
+function startTimeout(timeoutMs: number): () => CallOptions {
+  const endsAt = performance.now() + timeoutMs;
+  return () => ({ timeoutMs: Math.max(1, endsAt - performance.now()) });
+}
+
+function describeProblem(
   health: ServerHealth | undefined,
   lag: number | null,
   hasLeader: boolean,
   silentMs: number | null,
 ): string | null {
-  if (silentMs !== null) return `its leader has not heard of it for ${Math.round(silentMs / 1000)} s`;
+  if (silentMs !== null) return `its leader has not heard from it for ${Math.round(silentMs / 1000)} s`;
   if (health?.healthy === true) return null;
   if (health === undefined) return hasLeader ? 'the leader does not know it' : 'not known without a leader';
   if (!health.isAlive) return 'it does not answer the other servers';
   return lag !== null && lag > 0 ? `it is ${lag} entries behind` : 'its leader calls it unhealthy';
 }
 
-/** A refusal says more than silence. */
-function mostTelling(looks: readonly PromiseSettledResult<unknown>[]): unknown {
-  const failures = looks.flatMap((look) => (look.status === 'rejected' ? [look.reason as unknown] : []));
+/** A refusal is more useful than a missing answer. */
+function mostUsefulFailure(results: readonly PromiseSettledResult<unknown>[]): unknown {
+  const failures = results.flatMap((result) => (result.status === 'rejected' ? [result.reason as unknown] : []));
   return failures.find((failure) => !(failure instanceof UnreachableError)) ?? failures[0];
 }
 
-/** @throws {UsageError} When an endpoint is none. */
 export function openHashicorpCluster(kind: HashicorpKind, connection: Connection): HashicorpCluster {
   const { client, urls } = openApi(kind, connection);
   return new HashicorpCluster(kind, client, urls, connection);

@@ -1,7 +1,6 @@
 import { z } from 'zod';
 import type { OthersQuestion, OtherVoter, VoterAnswer } from '../../../model/other-voters.ts';
-import { openApi } from './open-api.ts';
-import { alike, type HashicorpKind, PRODUCTS } from './products.ts';
+import { openApi, parseAnswer, type HashicorpKind, APIS } from './api.ts';
 import { type OthersAccess, probeRaftPort } from '../../../live/others/access.ts';
 import { stoppableLookup } from '../../../live/others/lookup.ts';
 
@@ -77,15 +76,13 @@ async function readViews(
 ): Promise<View[]> {
   const { client, urls } = openApi(kind, access, stoppableLookup(signal));
   const read = async <T>(url: string, schema: z.ZodType<T>): Promise<T | null> => {
-    try {
-      return schema.parse(alike(JSON.parse((await client.ask(url, { timeoutMs })).body)));
-    } catch {
-      return null; // The voters then stay unidentified.
-    }
+    // Without a valid answer, the voters stay unidentified.
+    const answer = await client.ask(url, { timeoutMs }).catch(() => null);
+    return schema.safeParse(parseAnswer(answer?.body ?? '')).data ?? null;
   };
   const views = urls.map(async (url): Promise<View> => {
     const [health, self] = await Promise.all([
-      read(`${url}${PRODUCTS[kind].health}`, HEALTH),
+      read(`${url}${APIS[kind].health}`, HEALTH),
       kind === 'consul' ? read(`${url}/v1/agent/self`, SELF) : null,
     ]);
     const own = self === null ? [] : [SERVER.parse({ id: self.config.nodeid, address: '', healthy: true })];

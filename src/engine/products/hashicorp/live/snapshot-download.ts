@@ -1,27 +1,29 @@
-import { setTimeout } from 'node:timers/promises';
 import { RefusedError, UnreachableError } from '../../../errors.ts';
-import { refusalOf, silenceOf } from './failures.ts';
+import { toHttpFailure, toNoAnswerFailure } from './failures.ts';
 import { readAnswer, type HttpClient } from '../../../system/http.ts';
-import type { Product } from './products.ts';
+import type { HashicorpApi } from './api.ts';
+import { sleep } from '../../../system/wait.ts';
 
 const WHAT = 'download a snapshot';
-/** hashicorp/raft takes none between a change of members and the next entry. An idle Nomad writes one each minute. */
+/**
+ * hashicorp/raft takes no snapshot between a membership change and the next entry. An idle Nomad writes one a minute.
+ */
 const NOT_YET = /cannot take snapshot now/i;
 const RETRY_MS = 1000;
 
 interface Servers {
   readonly client: HttpClient;
-  readonly product: Product;
+  readonly product: HashicorpApi;
   readonly endpoints: readonly string[];
 }
 
-/** A snapshot of the leader, through the first endpoint that gives one. */
+/** Streams a snapshot of the leader through the first endpoint that provides one. */
 export async function* downloadSnapshot(servers: Servers, timeoutMs: number): AsyncGenerator<Buffer> {
   const { endpoint, body } = await begin(servers, performance.now() + timeoutMs);
   try {
     yield* body;
   } catch (error) {
-    throw silenceOf(error, WHAT, endpoint, 'none');
+    throw toNoAnswerFailure(error, WHAT, endpoint, 'none');
   }
 }
 
@@ -41,12 +43,12 @@ async function begin(servers: Servers, endsAt: number): Promise<{ endpoint: stri
 
 async function open(servers: Servers, url: string, endsAt: number): Promise<AsyncIterable<Buffer>> {
   const silent = (error: unknown): never => {
-    throw silenceOf(error, WHAT, url, 'none');
+    throw toNoAnswerFailure(error, WHAT, url, 'none');
   };
   const response = await servers.client.open(url, { timeoutMs: endsAt - performance.now() }).catch(silent);
   if (response.statusCode === 200) return response;
   const answer = await readAnswer(response).catch(silent);
-  // A standby of Vault names the active node: the token goes there only when the operator named it as well.
+  // A Vault standby redirects to the active node. The token is sent there only if the operator named that node too.
   const { location } = answer.headers;
   const named = servers.endpoints.find((endpoint) => location?.startsWith(`${endpoint}/`) === true);
   if (answer.status === 307 && location !== undefined && named !== undefined && !url.startsWith(named))
@@ -57,12 +59,12 @@ async function open(servers: Servers, url: string, endsAt: number): Promise<Asyn
       `${WHAT}: this member is a standby`,
       `Name the active one: --endpoint ${new URL(location).origin}`,
     );
-  if (!NOT_YET.test(answer.body)) throw refusalOf(answer, WHAT, servers.product);
+  if (!NOT_YET.test(answer.body)) throw toHttpFailure(answer, WHAT, servers.product);
   if (performance.now() + RETRY_MS >= endsAt)
     throw new UnreachableError(
       `${WHAT}: the members have just changed, and the server takes no snapshot before its next write`,
       'Run it again in a minute, or with a longer --timeout',
     );
-  await setTimeout(RETRY_MS);
+  await sleep(RETRY_MS);
   return await open(servers, url, endsAt);
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { RefusedError } from '../../../../../src/engine/errors.ts';
 import {
   leaderView,
-  leadershipOf,
+  findLeadership,
   mergeStatuses,
 } from '../../../../../src/engine/products/embedded/live/merge-statuses.ts';
 import type { MemberProgress, NodeStatus } from '../../../../../src/engine/raft/ports/node-api.ts';
@@ -82,19 +82,19 @@ describe('what members say, as one list', () => {
 
   it('believes the highest term, not a leader that does not know yet', () => {
     assert.deepEqual(
-      leadershipOf([
+      findLeadership([
         asLeader(),
         status('n2', { term: 6, role: 'leader', leader: 'n2' }),
         status('n3', { term: 6, leader: 'n2' }),
       ]).id,
       'n2',
     );
-    assert.equal(leadershipOf([asLeader(), status('n2', { term: 6, role: 'candidate', leader: null })]).id, null);
+    assert.equal(findLeadership([asLeader(), status('n2', { term: 6, role: 'candidate', leader: null })]).id, null);
   });
 
   it('believes a follower where the leader cannot be asked, but not against the word of the leader itself', () => {
-    assert.equal(leadershipOf([status('n2'), status('n3')]).id, 'n1');
-    assert.equal(leadershipOf([status('n2'), status('n1', { role: 'follower', leader: null })]).id, null);
+    assert.equal(findLeadership([status('n2'), status('n3')]).id, 'n1');
+    assert.equal(findLeadership([status('n2'), status('n1', { role: 'follower', leader: null })]).id, null);
     const list = mergeStatuses([status('n2')]);
     assert.deepEqual(
       list.members.map((member) => [member.id, member.healthy, member.matchIndex]),

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { parseEtcdEndpoint } from '../../../../../src/engine/products/etcd/live/endpoint.ts';
+import { parseEtcdEndpoint } from '../../../../../src/engine/products/etcd/live/etcd-client.ts';
 import { UsageError } from '../../../../../src/engine/errors.ts';
 
 describe('endpoints of etcd', () => {

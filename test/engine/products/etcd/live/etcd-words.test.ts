@@ -5,8 +5,11 @@ import path from 'node:path';
 import { status } from '@grpc/grpc-js';
 import * as wire from '../../../../../src/engine/raft/adapters/generated/raft_inspector/etcd/v3/etcd.ts';
 import { RefusedError, UnreachableError, UsageError } from '../../../../../src/engine/errors.ts';
-import { hasScheme, parseEtcdEndpoint } from '../../../../../src/engine/products/etcd/live/endpoint.ts';
-import { EtcdCallError } from '../../../../../src/engine/products/etcd/live/etcd-client.ts';
+import {
+  hasScheme,
+  parseEtcdEndpoint,
+  EtcdCallError,
+} from '../../../../../src/engine/products/etcd/live/etcd-client.ts';
 import { toEtcdFailure } from '../../../../../src/engine/products/etcd/live/etcd-failures.ts';
 import {
   type EtcdMember,
@@ -14,7 +17,7 @@ import {
   mergeMembers,
   toEtcdStatus,
 } from '../../../../../src/engine/products/etcd/live/merge-members.ts';
-import { staleLearnerFlag } from '../../../../../src/engine/products/etcd/live/learner-flag.ts';
+import { staleLearnerFlag } from '../../../../../src/engine/products/etcd/live/membership.ts';
 import { readNodeConfig } from '../../../../../src/engine/raft/node/config.ts';
 import { toDecimalId, toHexId } from '../../../../../src/engine/products/etcd/live/methods.ts';
 import { OutcomeUnknownError } from '../../../../../src/engine/live/failures.ts';

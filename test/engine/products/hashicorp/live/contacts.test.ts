@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { Contacts, isRunning } from '../../../../../src/engine/products/hashicorp/live/contacts.ts';
-import type { ServerHealth } from '../../../../../src/engine/products/hashicorp/live/products.ts';
+import type { ServerHealth } from '../../../../../src/engine/products/hashicorp/live/api.ts';
 
 describe('contacts of Consul, Nomad and Vault', () => {
   it('a server whose figures stand still is silent, whatever autopilot calls it', () => {
@@ -8,7 +8,7 @@ describe('contacts of Consul, Nomad and Vault', () => {
     const contacts = new Contacts(() => now);
     const look = (at: number, ...figures: (string | null)[]): (number | null)[] => {
       now = at;
-      return figures.map((contact, id) => contacts.silenceOf({ id: `s${id}`, contact }));
+      return figures.map((contact, id) => contacts.silentMs({ id: `s${id}`, contact }));
     };
     assert.deepEqual(look(0, '0s', '7.613528ms', '18.4ms', null), [null, null, null, null]);
     assert.deepEqual(look(4000, '0s', '7.613528ms', '11.9ms', null), [null, null, null, null]);
@@ -24,7 +24,7 @@ describe('contacts of Consul, Nomad and Vault', () => {
         const rest = { id: 's1', healthy: false, version: null, term: 3, lastIndex: 9, lastContactMs: 7 };
         return health && { isInGossip: true, isAlive: true, contact: '7.6ms', ...rest, ...health };
       };
-      return isRunning(look, { nowMs: () => now, pause: async (ms) => (now += ms) });
+      return isRunning(look, { nowMs: () => now, pause: async (ms) => void (now += ms) });
     };
     const unasked = { isAlive: false, contact: '0s' };
     assert.equal(await told(unasked, unasked, { healthy: true }), true);

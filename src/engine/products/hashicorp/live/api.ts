@@ -1,24 +1,28 @@
+import type { LookupFunction } from 'node:net';
 import { z } from 'zod';
 import type { MemberId } from '../../../raft/core/types.ts';
-import type { HttpRequest } from '../../../system/http.ts';
+import { type HttpRequest, HttpClient } from '../../../system/http.ts';
+import type { Scope, Connection } from '../../../live/connection.ts';
+import { DETECT_MS } from '../../../live/client-conventions.ts';
 
 export type HashicorpKind = 'consul' | 'nomad' | 'vault';
 
 type Call = Pick<HttpRequest, 'method' | 'body'> & { readonly path: string };
 
-/** How one product spells what all of them can do: their Raft and its autopilot are the same library. */
-export interface Product {
+/** The HTTP API of one product. All three use the same Raft and autopilot libraries, under different paths. */
+export interface HashicorpApi {
   readonly title: string;
   readonly tokenHeader: string;
-  /** The right that looking needs. */
+  readonly tokenVariable: string;
+  /** The permission that a token needs for reading. */
   readonly right: string;
   readonly configuration: string;
-  /** What the members hold, how they do, and which version they are. */
+  /** Reports the last index, health and version of each server. */
   readonly health: string;
   readonly snapshot: string;
   /** A request without effect that only an elected leader answers. */
   readonly probe: string;
-  /** Where the cluster says what it is called, and how that is read. */
+  /** The call that returns the name of the cluster, and how to extract it. */
   readonly identity: { readonly path: string; readonly read: (answer: unknown) => string | null };
   /** A call that needs no token and tells clusters apart, by their id or by the addresses of their servers. */
   readonly anonymous: { readonly path: string; readonly tells: 'id' | 'peers' };
@@ -26,57 +30,56 @@ export interface Product {
   readonly handOver: (to: MemberId) => Call;
   /** The first version that can hand over the leadership; older ones answer 404. */
   readonly handsOverSince: string;
-  /** Whether the operator can say who leads next. */
+  /** Whether the operator can choose the next leader. */
   readonly choosesLeader: boolean;
-  /** How a server that still runs is taken out: gossip would bring it back. Null: removing it is enough. */
-  readonly leave: string | null;
 }
 
 const operator = '/v1/operator';
 const byId = (path: string, id: MemberId): string => `${path}?id=${encodeURIComponent(id)}`;
 
-export const PRODUCTS: Readonly<Record<HashicorpKind, Product>> = {
+export const APIS: Readonly<Record<HashicorpKind, HashicorpApi>> = {
   consul: {
     title: 'Consul',
     tokenHeader: 'X-Consul-Token',
+    tokenVariable: 'CONSUL_HTTP_TOKEN',
     right: 'operator:read',
     configuration: `${operator}/raft/configuration`,
     health: `${operator}/autopilot/health`,
     snapshot: '/v1/snapshot',
     probe: '/v1/kv/raft-inspector/probe?consistent',
-    identity: { path: '/v1/agent/self', read: (self) => textIn(self, 'config', 'datacenter') },
+    identity: { path: '/v1/agent/self', read: (self) => stringAt(self, 'config', 'datacenter') },
     anonymous: { path: '/v1/status/peers?stale', tells: 'peers' },
     remove: (id) => ({ method: 'DELETE', path: byId(`${operator}/raft/peer`, id) }),
     handOver: (to) => ({ method: 'POST', path: byId(`${operator}/raft/transfer-leader`, to) }),
     handsOverSince: '1.15',
     choosesLeader: true,
-    leave: 'Run consul leave on it; that removes it as well',
   },
   nomad: {
     title: 'Nomad',
     tokenHeader: 'X-Nomad-Token',
+    tokenVariable: 'NOMAD_TOKEN',
     right: 'operator:read',
     configuration: `${operator}/raft/configuration`,
     health: `${operator}/autopilot/health`,
     snapshot: `${operator}/snapshot`,
     probe: `${operator}/raft/configuration`,
-    identity: { path: '/v1/agent/members', read: (members) => textIn(members, 'serverregion') },
+    identity: { path: '/v1/agent/members', read: (members) => stringAt(members, 'serverregion') },
     anonymous: { path: '/v1/status/peers?stale', tells: 'peers' },
     remove: (id) => ({ method: 'DELETE', path: byId(`${operator}/raft/peer`, id) }),
     handOver: (to) => ({ method: 'PUT', path: byId(`${operator}/raft/transfer-leadership`, to) }),
     handsOverSince: '1.7',
     choosesLeader: true,
-    leave: 'Stop its agent first',
   },
   vault: {
     title: 'Vault',
     tokenHeader: 'X-Vault-Token',
+    tokenVariable: 'VAULT_TOKEN',
     right: 'read on sys/storage/raft',
     configuration: '/v1/sys/storage/raft/configuration',
     health: '/v1/sys/storage/raft/autopilot/state',
     snapshot: '/v1/sys/storage/raft/snapshot',
     probe: '/v1/sys/storage/raft/configuration',
-    identity: { path: '/v1/sys/health', read: (health) => textIn(health, 'clusterid') },
+    identity: { path: '/v1/sys/health', read: (health) => stringAt(health, 'clusterid') },
     anonymous: { path: '/v1/sys/health', tells: 'id' },
     remove: (id) => ({
       method: 'POST',
@@ -86,20 +89,28 @@ export const PRODUCTS: Readonly<Record<HashicorpKind, Product>> = {
     handOver: () => ({ method: 'POST', path: '/v1/sys/step-down' }),
     handsOverSince: '0.5',
     choosesLeader: false,
-    leave: null,
   },
 };
 
 /**
- * Keys in one spelling: products and their versions write `LastIndex`, `last_index` or `lastIndex`, and Vault wraps its
- * answers in `data`.
+ * Converts keys to lower case without underscores, because products and versions write `LastIndex`, `last_index` or
+ * `lastIndex`.
  */
-export function alike(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(alike);
+export function normalizeKeys(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(normalizeKeys);
   if (value === null || typeof value !== 'object') return value;
   return Object.fromEntries(
-    Object.entries(value).map(([key, inner]) => [key.replaceAll('_', '').toLowerCase(), alike(inner)]),
+    Object.entries(value).map(([key, inner]) => [key.replaceAll('_', '').toLowerCase(), normalizeKeys(inner)]),
   );
+}
+
+/** Parses an answer and normalizes its keys. Returns null if it is not JSON. */
+export function parseAnswer(body: string): unknown {
+  try {
+    return normalizeKeys(JSON.parse(body));
+  } catch {
+    return null;
+  }
 }
 
 const server = z
@@ -113,13 +124,13 @@ const server = z
   })
   .transform(({ id, nodeid, node, ...rest }) => {
     const given = id ?? nodeid ?? rest.address;
-    // Of a server that gossip does not know, Consul says "(unknown)".
+    // Consul reports the name "(unknown)" for a server that gossip does not know.
     return { ...rest, id: given, name: node === undefined || node === '(unknown)' ? given : node };
   });
 
 const configuration = z.object({ servers: z.array(server).nullable(), index: z.number().default(0) });
 
-/** Answers of all products to the question who is a member. */
+/** The Raft configuration, as any of the products returns it. Vault wraps its answers in `data`. */
 export const CONFIGURATION = z.union([
   configuration,
   z.object({ data: z.object({ config: configuration }) }).transform(({ data }) => data.config),
@@ -137,7 +148,7 @@ const health = z
     lastindex: z.number(),
   })
   .transform(({ id, healthy, version, lastindex, lastterm, ...seen }) => {
-    // A server that did not answer the leader is at term 0, however gossip still calls it.
+    // A server that did not answer the leader is reported with term 0, even if gossip still calls it alive.
     const isInGossip = (seen.serfstatus ?? seen.nodestatus ?? 'alive') === 'alive';
     const isAlive = lastterm > 0 && isInGossip;
     return {
@@ -148,7 +159,7 @@ const health = z
       version: version === undefined || version === '' ? null : version,
       term: lastterm,
       lastIndex: isAlive ? lastindex : null,
-      /** As the leader wrote it, to the nanosecond. */
+      /** The leader's original text, which is exact to the nanosecond. */
       contact: seen.lastcontact ?? null,
       lastContactMs: isAlive && seen.lastcontact !== undefined ? goDurationMs(seen.lastcontact) : null,
     };
@@ -157,7 +168,7 @@ const health = z
 export type ServerHealth = z.output<typeof health>;
 
 const healths = z.object({
-  // Vault gives a map by id, and Consul null right after an election.
+  // Vault returns a map by id. Consul returns null right after an election.
   servers: z
     .union([z.array(health), z.record(z.string(), health).transform((servers) => Object.values(servers))])
     .nullable(),
@@ -175,17 +186,65 @@ const UNITS_MS: Readonly<Record<string, number>> = {
   h: 3_600_000,
 };
 
-/** `25.5ms`, `1m2.5s`, as Go writes durations; null for anything else. */
-export function goDurationMs(text: string): number | null {
+/** Parses a Go duration such as `25.5ms` or `1m2.5s`. Returns null for anything else. */
+function goDurationMs(text: string): number | null {
   const parts = [...text.matchAll(/([\d.]+)(ns|us|µs|ms|s|m|h)/g)];
   if (parts.length === 0 || parts.map(([part]) => part).join('') !== text.replace(/^-/, '')) return null;
   return Math.round(parts.reduce((sum, [, count, unit]) => sum + Number(count) * (UNITS_MS[unit ?? ''] ?? 0), 0));
 }
 
-function textIn(value: unknown, ...keys: string[]): string | null {
+function stringAt(value: unknown, ...keys: string[]): string | null {
   const found = keys.reduce<unknown>(
     (inner, key) => (inner !== null && typeof inner === 'object' ? (inner as Record<string, unknown>)[key] : null),
     value,
   );
   return typeof found === 'string' && found !== '' ? found : null;
+}
+
+/** Creates the HTTP client for a product, and the URLs of the endpoints. This is the only place that adds a token. */
+export function openApi(
+  kind: HashicorpKind,
+  { endpoints, tls, token, serverName }: Omit<Connection, 'clusterId'>,
+  lookup?: LookupFunction,
+): { client: HttpClient; urls: string[] } {
+  const hasScheme = (endpoint: string): boolean => /^https?:\/\//i.test(endpoint);
+  const toUrl = (endpoint: string): string =>
+    (hasScheme(endpoint) ? endpoint : `${tls === null ? 'http' : 'https'}://${endpoint}`).replace(/\/+$/, '');
+  const client = new HttpClient({
+    tls,
+    serverName: serverName ?? null,
+    headers: token == null ? {} : { [APIS[kind].tokenHeader]: token },
+    guessed: token == null || tls !== null ? [] : endpoints.filter((endpoint) => !hasScheme(endpoint)).map(toUrl),
+    ...(lookup === undefined ? {} : { lookup }),
+  });
+  return { client, urls: endpoints.map(toUrl) };
+}
+
+/** Namespaces and partitions divide the keys of a Consul cluster; its servers and snapshots are the same for all. */
+const KEY_PATHS = /^\/v1\/(?:kv|txn)\b/;
+
+/** Adds the region, namespace and partition to the path of a call. */
+export function withScope(path: string, { region, namespace, partition }: Scope): string {
+  const parameters = Object.entries({ region, ...(KEY_PATHS.test(path) && { ns: namespace, partition }) });
+  const query = parameters.flatMap(([name, value]) => (value == null ? [] : [`${name}=${encodeURIComponent(value)}`]));
+  return query.length === 0 ? path : `${path}${path.includes('?') ? '&' : '?'}${query.join('&')}`;
+}
+
+/** Calls that each product answers without a token, and that no other product answers in the same way. */
+const SIGNATURES: Readonly<Record<HashicorpKind, readonly [path: string, answer: RegExp]>> = {
+  consul: ['/v1/agent/health/service/name/raft-inspector', /^(?:\[|Permission denied|ACL not found)/],
+  nomad: ['/v1/agent/health', /"(?:server|client)":/],
+  vault: ['/v1/sys/health', /"sealed":/],
+};
+
+/** Returns `kind` if one of the endpoints runs that product. */
+export function detectOverHttp(kind: HashicorpKind, connection: Connection): Promise<HashicorpKind | null> {
+  const { client, urls } = openApi(kind, { ...connection, token: null });
+  const [path, answer] = SIGNATURES[kind];
+  const probes = urls.map(async (url) => {
+    const { body } = await client.ask(`${url}${path}`, { timeoutMs: DETECT_MS });
+    if (!answer.test(body)) throw new Error(`not ${kind}`);
+    return kind;
+  });
+  return Promise.any(probes).catch(() => null);
 }

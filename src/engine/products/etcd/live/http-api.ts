@@ -1,0 +1,95 @@
+import { z } from 'zod';
+import type { FeatureLevel } from '../../../live/cluster.ts';
+import type { PemTexts, Connection } from '../../../live/connection.ts';
+import { HttpClient } from '../../../system/http.ts';
+import { parseEtcdEndpoint } from './etcd-client.ts';
+import type { EtcdStatus } from './merge-members.ts';
+import type { LiveMember } from '../../../live/member-list.ts';
+import { hear } from '../../../live/others/hear.ts';
+import { toDecimalId } from './methods.ts';
+
+/** `GET /version`: the members agree on `etcdcluster`; from 3.6 on `storage` is the layout of the database. */
+const VERSIONS = z.object({ etcdcluster: z.string(), storage: z.string().optional() });
+
+/**
+ * Reads the versions that each member operates at. Members that do not answer, such as those on a socket, are omitted.
+ */
+export async function readFeatureLevels(
+  statuses: readonly EtcdStatus[],
+  tls: PemTexts | null,
+  timeoutMs: number,
+): Promise<FeatureLevel[]> {
+  const client = new HttpClient({ tls, serverName: null, headers: {} });
+  const levels = await Promise.all(
+    statuses.map(async ({ endpoint, memberId }): Promise<FeatureLevel[]> => {
+      const { authority, isSecure } = parseEtcdEndpoint(endpoint);
+      const scheme = (isSecure ?? tls !== null) ? 'https' : 'http';
+      try {
+        const { body } = await client.ask(`${scheme}://${authority}/version`, { timeoutMs });
+        const { etcdcluster, storage } = VERSIONS.parse(JSON.parse(body));
+        return [{ member: memberId, versions: [etcdcluster, ...(storage === undefined ? [] : [storage])] }];
+      } catch {
+        return [];
+      }
+    }),
+  );
+  return levels.flat();
+}
+
+/**
+ * Reads a member's uptime from its metrics, by its own clock and to about a second. An address may belong to a load
+ * balancer, so only an answer with the member's id counts. Returns null if there was none.
+ */
+export async function readUptimeMs(
+  { id, clientUrls = [] }: LiveMember,
+  { endpoints, tls }: Connection,
+  timeoutMs: number,
+): Promise<number | null> {
+  const scheme = tls === null ? 'http' : 'https';
+  const named = endpoints.map((endpoint) => (endpoint.includes('://') ? endpoint : `${scheme}://${endpoint}`));
+  for (const urls of [clientUrls, named.filter((url) => !clientUrls.includes(url))]) {
+    const found = await Promise.all(urls.map((url) => uptimeAt(url, id, tls, timeoutMs)));
+    const uptimeMs = found.find((value) => value !== null);
+    if (uptimeMs !== undefined) return uptimeMs;
+  }
+  return null;
+}
+
+async function uptimeAt(url: string, id: string, tls: PemTexts | null, timeoutMs: number): Promise<number | null> {
+  const heard = await hear(`${url.replace(/\/$/, '')}/metrics`, { tls, signal: AbortSignal.timeout(timeoutMs) });
+  if (heard.kind !== 'answer' || !heard.body.includes(`\netcd_server_id{server_id="${id}"}`)) return null;
+  const startedMs = Number(/^process_start_time_seconds (\S+)$/m.exec(heard.body)?.[1]) * 1000;
+  const uptimeMs = Date.parse(heard.headers.date ?? '') - startedMs;
+  return Number.isFinite(uptimeMs) ? Math.max(0, uptimeMs) : null;
+}
+
+/**
+ * Asks a member's peer port for the stream that a peer with the id `from` would open. The server checks the id first,
+ * and answers 410 for a removed member, 404 for an unknown one, and 412 for one of another cluster.
+ * @returns Whether the request was rejected, or null if there was no answer or the port needs TLS.
+ * @throws {RangeError} When `from` is not a member id.
+ */
+export async function isTurnedAway(
+  peerUrl: string,
+  from: string,
+  to: string,
+  clusterId: string,
+  timeoutMs: number,
+): Promise<boolean | null> {
+  toDecimalId(from);
+  if (!peerUrl.startsWith('http://')) return null;
+  const headers = {
+    'X-Server-From': from,
+    'X-Raft-To': to,
+    'X-Etcd-Cluster-Id': clusterId,
+    'X-Server-Version': '3.4.0',
+    'X-Min-Cluster-Version': '3.0.0',
+  };
+  try {
+    const response = await new HttpClient({ headers }).open(`${peerUrl}/raft/stream/msgapp/${from}`, { timeoutMs });
+    response.destroy(); // A stream that was granted never ends by itself.
+    return [404, 410, 412].includes(response.statusCode ?? 0);
+  } catch {
+    return null;
+  }
+}
