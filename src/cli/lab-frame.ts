@@ -7,7 +7,7 @@ import { writeError } from './output.ts';
 import { renderLab } from './render/lab.ts';
 import type { Command } from '../engine/model/command.ts';
 
-/** Where the practice cluster lies: on every `lab` command. */
+/** The directory of the practice cluster, which every `lab` command takes. */
 export const labDirFlag = Flags.string({
   char: 'd',
   aliases: ['lab'],
@@ -16,15 +16,15 @@ export const labDirFlag = Flags.string({
   summary: 'Directory of the practice cluster',
 });
 
-/** When a practice cluster ends by itself, unless told otherwise. */
+/** The default time after which a practice cluster stops by itself. */
 export const LAB_LIFETIME_MS = 12 * 3_600_000;
 
-/** How this tool is started, for the processes of a lab. */
+/** The command that runs this tool, for the processes that it starts. */
 export function programOf(root: string): [file: string, script: string] {
   return [process.execPath, path.join(root, 'bin', 'run.js')];
 }
 
-/** The script of the process behind a lab. */
+/** The script that a lab's supervisor runs. */
 export function supervisorOf(root: string): string {
   return path.join(root, 'dist', 'cli', 'lab-supervisor.js');
 }
@@ -53,4 +53,12 @@ export function labAnswer<T extends LabStatus>(data: T, next: Command[], headlin
       yield* renderLab(data, style);
     },
   };
+}
+
+/** Whether `lab heal` has anything to end. */
+export function hasFaults({ links, members }: LabStatus): boolean {
+  return (
+    links.some(({ fault }) => fault !== null) ||
+    members.some(({ faults, state }) => faults.length > 0 || state === 'paused')
+  );
 }

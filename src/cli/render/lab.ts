@@ -2,7 +2,7 @@ import type { LabLinkStatus, LabStatus } from '../../engine/workflows/lab/orders
 import { head, paragraphs, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 
-/** The practice cluster at a glance: who leads, what runs, what is broken on purpose. */
+/** Shows the leader, the state of each member, and the injected faults of a practice cluster. */
 export function* renderLab(status: LabStatus, style: Style): Lines {
   const { members, leader, links, isRunning, supervisor } = status;
   const running = members.filter((member) => member.state === 'running').length;
@@ -30,7 +30,7 @@ export function* renderLab(status: LabStatus, style: Style): Lines {
   ]);
 }
 
-/** `n1 x n2 cut` where both ways are alike, else `n1 > n2 stall`. */
+/** Writes `n1 x n2 cut` if both directions have the same fault, and otherwise `n1 > n2 stall`. */
 function linkWords(broken: readonly LabLinkStatus[]): string {
   const words = broken.map(({ from, to, fault }) => {
     const isBoth = broken.some((link) => link.from === to && link.to === from && link.fault === fault);

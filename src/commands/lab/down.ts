@@ -8,10 +8,10 @@ import { command } from '../../engine/model/command.ts';
 export interface LabDownReport {
   dir: string;
   clusterId: string;
-  /** False: it was down already. */
+  /** False if the lab was already down. */
   changed: boolean;
   purged: boolean;
-  /** Data directories that stay. */
+  /** The data directories that were kept. */
   data: string[];
 }
 

@@ -1,7 +1,7 @@
 import path from 'node:path';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { labAnswer, labDirFlag, labFlags } from '../../cli/lab-frame.ts';
+import { hasFaults, labAnswer, labDirFlag, labFlags } from '../../cli/lab-frame.ts';
 import type { LabStatus } from '../../engine/workflows/lab/orders.ts';
 import { command } from '../../engine/model/command.ts';
 
@@ -19,10 +19,7 @@ export default class LabHeal extends BaseCommand<LabHealReport> {
     const { flags } = await this.parse(LabHeal);
     const dir = path.resolve(flags.dir);
     const { giveOrder } = await import('../../engine/workflows/lab/control.ts');
-    const before = await giveOrder(dir, { kind: 'status' });
-    const changed =
-      before.links.some((link) => link.fault !== null) ||
-      before.members.some((member) => member.faults.length > 0 || member.state === 'paused');
+    const changed = hasFaults(await giveOrder(dir, { kind: 'status' }));
     const status = await giveOrder(dir, { kind: 'heal' }, this.globals.timeout ?? 10_000);
     return labAnswer(
       { ...status, dir: flags.dir, changed },

@@ -48,25 +48,25 @@ Clients reach members directly, and are not affected.`;
   protected async execute(): Promise<Answer<LabPartitionReport>> {
     const { flags } = await this.parse(LabPartition);
     const dir = path.resolve(flags.dir);
-    const [{ giveOrder }, { linksOf, parseGroups, parseOneWay }, { showFault }] = await Promise.all([
+    const [{ giveOrder }, { affectedLinks, parseGroups, parseOneWay }, { showFault }] = await Promise.all([
       import('../../engine/workflows/lab/control.ts'),
       import('../../engine/workflows/lab/partition.ts'),
-      import('../../engine/workflows/lab/link-fault.ts'),
+      import('../../engine/workflows/lab/faults.ts'),
     ]);
     const isSlow = flags.delay !== undefined || flags.jitter !== undefined || flags.throttle !== undefined;
     const choice = {
-      ...(flags.isolate === undefined ? {} : { isolate: flags.isolate }),
-      ...(flags.groups === undefined ? {} : { groups: parseGroups(flags.groups) }),
-      ...(flags.bridge === undefined ? {} : { bridge: flags.bridge }),
-      ...(flags['one-way'] === undefined ? {} : { oneWay: flags['one-way'].map(parseOneWay) }),
+      isolate: flags.isolate,
+      groups: flags.groups === undefined ? undefined : parseGroups(flags.groups),
+      bridge: flags.bridge,
+      oneWay: flags['one-way']?.map(parseOneWay),
     };
-    if (Object.keys(choice).length === 0 && !isSlow)
+    if (Object.values(choice).every((value) => value === undefined) && !isSlow)
       throw new UsageError(
         'no links given',
         'Add --isolate, --groups, --bridge or --one-way; --delay alone slows every link',
       );
     const members = (await giveOrder(dir, { kind: 'status' })).members.map((member) => member.id);
-    const links = linksOf(choice, members);
+    const links = affectedLinks(choice, members);
     const fault = {
       mode: flags.mode ?? (isSlow ? null : 'cut'),
       stalls: 'both' as const,

@@ -8,9 +8,9 @@ import { command } from '../../engine/model/command.ts';
 
 export interface LabStartReport extends LabStatus {
   started: string;
-  /** It was made now, and is not part of the cluster until `member add`. */
+  /** The member was just created, and is not part of the cluster until `member add`. */
   isNew: boolean;
-  /** It is what a recovery made, taken into the lab now; `started` is then its new id. */
+  /** A recovered member was just adopted by the lab. `started` is then its new id. */
   isRecovered: boolean;
   changed: boolean;
 }

@@ -1,7 +1,7 @@
 import path from 'node:path';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { labAnswer, labDirFlag, labFlags } from '../../cli/lab-frame.ts';
+import { hasFaults, labAnswer, labDirFlag, labFlags } from '../../cli/lab-frame.ts';
 import { EXIT } from '../../engine/errors.ts';
 import { finding } from '../../engine/model/finding.ts';
 import type { LabStatus } from '../../engine/workflows/lab/orders.ts';
@@ -17,9 +17,8 @@ export default class LabStatusCommand extends BaseCommand<LabStatus> {
   protected async execute(): Promise<Answer<LabStatus>> {
     const { flags } = await this.parse(LabStatusCommand);
     const dir = path.resolve(flags.dir);
-    const [{ giveOrder }, { stoppedStatus }, { isLabRunning }] = await Promise.all([
+    const [{ giveOrder }, { isLabRunning, stoppedStatus }] = await Promise.all([
       import('../../engine/workflows/lab/control.ts'),
-      import('../../engine/workflows/lab/down.ts'),
       import('../../engine/workflows/lab/lab-file.ts'),
     ]);
     const status = isLabRunning(dir)
@@ -27,7 +26,7 @@ export default class LabStatusCommand extends BaseCommand<LabStatus> {
       : stoppedStatus(dir);
     const failed = status.members.filter((member) => member.state === 'failed');
     return {
-      ...labAnswer({ ...status, dir: flags.dir }, nextOf(flags.dir, status)),
+      ...labAnswer({ ...status, dir: flags.dir }, suggestNext(flags.dir, status)),
       findings: failed.map((member) =>
         finding(
           'member-failed',
@@ -41,17 +40,14 @@ export default class LabStatusCommand extends BaseCommand<LabStatus> {
   }
 }
 
-function nextOf(dir: string, status: LabStatus): Command[] {
+function suggestNext(dir: string, status: LabStatus): Command[] {
   const lab = labFlags(dir);
   if (!status.isRunning) return [command('lab up', [], lab)];
   const gone = status.members.find(
     (member) => member.state === 'killed' || member.state === 'failed' || member.state === 'stopped',
   );
-  const isFaulty =
-    status.links.some((link) => link.fault !== null) ||
-    status.members.some((member) => member.faults.length > 0 || member.state === 'paused');
   return [
     ...(gone === undefined ? [] : [command('lab start', [gone.id], lab)]),
-    ...(isFaulty ? [command('lab heal', [], lab)] : []),
+    ...(hasFaults(status) ? [command('lab heal', [], lab)] : []),
   ];
 }

@@ -20,7 +20,7 @@ import { command, shellCommand } from '../../engine/model/command.ts';
 export interface LabUpReport extends LabStatus {
   /** `already-up`: nothing was done. */
   outcome: 'created' | 'started' | 'already-up';
-  /** Until a leader was elected and a write accepted. */
+  /** The time until a leader was elected and a write was accepted. */
   readyMs: number;
 }
 
@@ -64,10 +64,10 @@ stops by itself after --lifetime.`;
       lifetimeMs: flags.lifetime ?? LAB_LIFETIME_MS,
       timeoutMs: this.globals.timeout ?? TIMEOUT_MS,
       onProgress: phaseLines(this.globals.quiet),
-      ...(flags.members === undefined ? {} : { nodes: Number(flags.members) }),
-      ...(flags.machine === undefined ? {} : { machine: flags.machine }),
-      ...(flags.timing === undefined ? {} : { timing: flags.timing }),
-      ...(flags['snapshot-entries'] === undefined ? {} : { snapshotEntries: flags['snapshot-entries'] }),
+      nodes: flags.members && Number(flags.members),
+      machine: flags.machine,
+      timing: flags.timing,
+      snapshotEntries: flags['snapshot-entries'],
     });
     const http = status.members[0]?.http;
     const next = [

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { LinkFault } from '../lab/link-fault.ts';
+import type { LinkFault } from '../lab/faults.ts';
 import type { Link, Order } from '../lab/orders.ts';
 import { type Fault, showFault } from './fault.ts';
 import type { Begun } from './leadership.ts';

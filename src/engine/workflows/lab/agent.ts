@@ -4,12 +4,12 @@ import { LabDecorators } from './decorators.ts';
 import type { FromMember, MemberError, MemberSelfReport, ToMember } from './orders.ts';
 import { commandText, placeholder } from '../../model/command.ts';
 
-const WORLD_TIMEOUT_MS = 5000;
+const SETTINGS_TIMEOUT_MS = 5000;
 
 /**
- * The supervisor's hand inside a member of a practice cluster: it brings links and faults, asks how things stand, and
- * ends the member when the supervisor is gone. It speaks over the channel of the child process, which no other process
- * has.
+ * Runs inside a member of a practice cluster. It applies the links and faults that the supervisor sends, answers status
+ * requests, and stops the member when the supervisor exits. It uses the IPC channel of the child process, which no
+ * other process can reach.
  */
 export class LabAgent {
   readonly decorators = new LabDecorators();
@@ -19,8 +19,8 @@ export class LabAgent {
   private constructor() {}
 
   /**
-   * Waits for the first word of the supervisor.
-   * @throws {RefusedError} `lab-only` when the member was not started by one.
+   * Waits for the supervisor's first message.
+   * @throws {RefusedError} `lab-only` when the member was not started by a supervisor.
    */
   static async attach(orphaned: () => void): Promise<LabAgent> {
     if (process.send === undefined)
@@ -41,10 +41,10 @@ export class LabAgent {
               `Start the member through its lab: ${commandText('lab start', [placeholder('id')])}`,
             ),
           ),
-        WORLD_TIMEOUT_MS,
+        SETTINGS_TIMEOUT_MS,
       );
       process.on('message', (message) => {
-        agent.hear(message as ToMember);
+        agent.receive(message as ToMember);
         clearTimeout(timer);
         resolve();
       });
@@ -52,49 +52,49 @@ export class LabAgent {
     return agent;
   }
 
-  /** Where a peer is really dialled: the near end of the link to it. */
+  /** Returns the address to dial for a peer, which is that of the link's proxy. */
   dial(id: string, address: string): string {
     return this.links[id] ?? address;
   }
 
-  /** The member serves. */
+  /** Reports that the member is serving. */
   ready(status: () => NodeStatus): void {
     this.status = status;
-    tell({ kind: 'ready' });
+    send({ kind: 'ready' });
   }
 
-  /** The member ends by itself, and this is why. */
+  /** Reports the error with which the member is about to exit. */
   ended(error: Error): void {
-    tell({ kind: 'ended', error: memberError(error) });
+    send({ kind: 'ended', error: toMemberError(error) });
   }
 
-  /** Lets the process end: an open channel would keep it. */
+  /** Closes the channel, which would otherwise keep the process alive. */
   detach(): void {
     process.removeAllListeners('disconnect');
     if (process.connected) process.disconnect();
   }
 
-  private hear(message: ToMember): void {
+  private receive(message: ToMember): void {
     switch (message.kind) {
       case 'world':
         this.links = message.links;
         this.decorators.set(message.faults);
         break;
       case 'status':
-        if (this.status !== null) tell({ kind: 'status', id: message.id, status: reportOf(this.status()) });
+        if (this.status !== null) send({ kind: 'status', id: message.id, status: toSelfReport(this.status()) });
         break;
     }
   }
 }
 
-function tell(message: FromMember): void {
-  // It fails when the supervisor has just gone: the disconnect follows.
+function send(message: FromMember): void {
+  // Sending fails if the supervisor has just exited. The disconnect event follows.
   if (process.connected) process.send?.(message, undefined, {}, () => undefined);
 }
 
-function reportOf(status: NodeStatus): MemberSelfReport {
+function toSelfReport(status: NodeStatus): MemberSelfReport {
   return {
-    role: roleIn(status),
+    role: displayRole(status),
     term: status.term,
     leader: status.leader,
     commitIndex: status.commitIndex,
@@ -106,7 +106,7 @@ function reportOf(status: NodeStatus): MemberSelfReport {
   };
 }
 
-function memberError(error: Error): MemberError {
+function toMemberError(error: Error): MemberError {
   const rule = (error as { rule?: unknown }).rule;
   if (error instanceof InspectorError)
     return {
@@ -119,8 +119,8 @@ function memberError(error: Error): MemberError {
   return { code: 'BUG', rule: null, message: error.message, hint: '', exit: EXIT.bug };
 }
 
-/** What an operator calls it: neither a removed member nor a learner is a follower that could lead. */
-function roleIn({ memberId, role, isRemoved, members }: NodeStatus): string {
+/** Removed members and learners are not shown as followers, because they cannot become leader. */
+function displayRole({ memberId, role, isRemoved, members }: NodeStatus): string {
   if (isRemoved) return 'removed';
   return members.find((member) => member.id === memberId)?.role === 'learner' ? 'learner' : role;
 }

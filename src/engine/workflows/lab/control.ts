@@ -1,15 +1,12 @@
 import fs from 'node:fs';
 import net from 'node:net';
 import { EXIT, type ExitCode, InspectorError, RefusedError, UnreachableError, UsageError } from '../../errors.ts';
-import { readLabFile, supervisorOf } from './lab-file.ts';
+import { readLabFile, requireSupervisor } from './lab-file.ts';
 import { type CheckedOrder, type LabStatus, type Order, orderSchema, type Reply } from './orders.ts';
 
 const MAX_LINE_BYTES = 4 * 1024 * 1024;
 
-/**
- * An order was understood and could not be carried out; the code is that of what went wrong, such as a member's own
- * exit.
- */
+/** The supervisor accepted an order but could not carry it out. The code and exit code are those of the cause. */
 export class LabOrderError extends InspectorError {
   constructor(
     readonly code: string,
@@ -22,12 +19,12 @@ export class LabOrderError extends InspectorError {
 }
 
 /**
- * Tells the supervisor of the lab in `dir` to do something and waits until it is done.
- * @throws {RefusedError} `lab-down` when none runs; what the supervisor refuses or fails at.
+ * Sends an order to the lab's supervisor, and waits until it has been carried out.
+ * @throws {RefusedError} `lab-down` when no supervisor is running. The supervisor's own errors are passed on.
  */
 export async function giveOrder(dir: string, order: Order, timeoutMs = 60_000): Promise<LabStatus> {
-  const supervisor = supervisorOf(dir, readLabFile(dir));
-  const reply = await ask(supervisor.socket, order, timeoutMs);
+  const supervisor = requireSupervisor(dir, readLabFile(dir));
+  const reply = await request(supervisor.socket, order, timeoutMs);
   if (reply.ok) return reply.status;
   const { kind, rule, message, hint, exit } = reply.error;
   if (kind === 'usage') throw new UsageError(message, hint);
@@ -35,7 +32,7 @@ export async function giveOrder(dir: string, order: Order, timeoutMs = 60_000): 
   throw new LabOrderError(rule, message, hint, exit);
 }
 
-function ask(socketPath: string, order: Order, timeoutMs: number): Promise<Reply> {
+function request(socketPath: string, order: Order, timeoutMs: number): Promise<Reply> {
   return new Promise((resolve, reject) => {
     const socket = net.connect(socketPath);
     let text = '';
@@ -66,7 +63,7 @@ function ask(socketPath: string, order: Order, timeoutMs: number): Promise<Reply
   });
 }
 
-/** The supervisor's side: one connection, one order, one answer. The socket's mode keeps other users out. */
+/** The supervisor's end of the socket. Each connection carries one order. The file mode keeps other users out. */
 export class ControlServer {
   private readonly server = net.createServer({ allowHalfOpen: true }, (socket) => this.serve(socket));
 
@@ -89,7 +86,7 @@ export class ControlServer {
     let text = '';
     let isTaken = false;
     socket.setEncoding('utf8');
-    socket.on('error', () => undefined); // the asking side went away
+    socket.on('error', () => undefined); // the client has disconnected
     socket.on('end', () => {
       if (!isTaken) socket.end(); // it was not an order
     });

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { RefusedError, UnreadableError, UsageError } from '../../errors.ts';
 import { thisHost } from '../../raft/adapters/host-facts.ts';
 import { commandText, placeholder } from '../../model/command.ts';
+import type { LabStatus } from './orders.ts';
 
 const LAB_FILE = 'lab.json';
 const MAX_FILE_BYTES = 1024 * 1024;
@@ -12,19 +13,19 @@ const port = z.int().min(1).max(65_535);
 const labMemberSchema = z.strictObject({
   id: z.string().min(1),
   name: z.string().min(1),
-  /** Port of its own listener on 127.0.0.1; peers reach it through their links, clients directly. */
+  /** The member's own port on 127.0.0.1. Clients connect to it directly, and peers through their links. */
   port,
-  /** Where it serves plain HTTP; absent for machines without a gateway. */
+  /** The port of the plain HTTP gateway, if the state machine has one. */
   httpPort: port.optional(),
-  /** Port of the proxy on the way from each other member to this one, by the id of that other one. */
+  /** The port of the proxy through which each other member reaches this one, by that member's id. */
   links: z.record(z.string(), port),
-  /** Null: not running. Only as good as the supervisor that wrote it. */
+  /** Null if the member is not running. The value is stale if the supervisor was killed. */
   pid: z.int().positive().nullable(),
-  /** Born with the lab, added later and then in need of `member add`, or made of a member's data by a recovery. */
+  /** Whether it was created with the lab, added later (and needs `member add`), or produced by a recovery. */
   origin: z.enum(['initial', 'joined', 'recovered']),
-  /** Name of its data directory in the lab's, where that is not its id: it was recovered in place. */
+  /** The name of its data directory, if that differs from its id because it was recovered in place. */
   directory: z.string().min(1).optional(),
-  /** Generation of the cluster that it was made for; 1 when absent. */
+  /** The generation of the cluster that it belongs to. Defaults to 1. */
   generation: z.int().min(1).optional(),
 });
 
@@ -34,10 +35,12 @@ const labFileSchema = z.strictObject({
   machine: z.string().min(1),
   timing: z.enum(['fast', 'calm']),
   createdAt: z.string(),
-  /** Generation of the cluster: grows when a recovered member is taken in; 1 when absent. */
+  /** The generation of the cluster, which increases when a recovered member is adopted. Defaults to 1. */
   generation: z.int().min(1).optional(),
-  /** Null while nothing runs. `socket` is where it takes orders; it ends everything at `endsAt`. */
-  /** `startTicks` tells it from a later process with its number. */
+  /**
+   * Null while the lab is down. The supervisor takes orders on `socket`, and stops everything at `endsAt`. `startTicks`
+   * distinguishes it from a later process with the same pid.
+   */
   supervisor: z
     .strictObject({
       pid: z.int().positive(),
@@ -52,18 +55,14 @@ const labFileSchema = z.strictObject({
 
 /** One member of a practice cluster. */
 export type LabMember = z.output<typeof labMemberSchema>;
-/** What `lab.json` holds: everything there is to know of a practice cluster that its members do not know themselves. */
+/** The contents of `lab.json`: the facts about a practice cluster that its members do not store themselves. */
 export type LabFile = z.output<typeof labFileSchema>;
 
-/**
- * What a client of a practice cluster needs: where its members are, and who the client is. Certificates are PEM text.
- */
+/** The addresses of a practice cluster's members, and the client's certificates as PEM text. */
 export interface LabConnection {
   readonly clusterId: string;
   readonly machine: string;
-  /**
-   * `host:port` of every member of the present generation, running or not: older ones are another cluster to a client.
-   */
+  /** The `host:port` of every member of the current generation. Older generations count as another cluster. */
   readonly endpoints: readonly string[];
   readonly members: readonly {
     readonly id: string;
@@ -74,7 +73,7 @@ export interface LabConnection {
   readonly tls: { readonly ca: string; readonly certificate: string; readonly key: string };
 }
 
-/** Where the parts of a lab lie. The directory of a member holds its data and nothing else. */
+/** The paths of a lab's files. A member's directory contains only its data. */
 export const labPaths = {
   file: (dir: string): string => path.join(dir, LAB_FILE),
   data: (dir: string, id: string): string => path.join(dir, id),
@@ -90,14 +89,14 @@ export function labDataDir(dir: string, member: Pick<LabMember, 'id' | 'director
 }
 
 /**
- * Members of the lab's present generation. What a recovery has replaced stays listed, and can be started to see it
- * refused.
+ * The members of the current generation. Members that a recovery replaced stay in the file, so that you can start them
+ * and see them refused.
  */
 export function presentMembers(lab: LabFile): LabMember[] {
   return lab.members.filter((member) => (member.generation ?? 1) === (lab.generation ?? 1));
 }
 
-/** Names of the certificate authority's and the client's files in `tls/`; no member id begins with an underscore. */
+/** The file names of the CA and the client in `tls/`. They cannot collide, because no id begins with an underscore. */
 export const LAB_CA = '_ca';
 export const LAB_CLIENT = '_client';
 
@@ -154,7 +153,7 @@ export function readLabFile(dir: string): LabFile {
   );
 }
 
-/** Writes aside and renames, so that a reader never sees half a file. Mode 0600: it says where the keys lie. */
+/** Writes a temporary file and renames it, so that readers never see half a file. Only the owner may read it. */
 export function writeLabFile(dir: string, lab: LabFile): void {
   const file = labPaths.file(dir);
   const aside = `${file}.new`;
@@ -163,23 +162,23 @@ export function writeLabFile(dir: string, lab: LabFile): void {
 }
 
 /**
- * How to talk to the practice cluster in `dir`: what `--lab <dir>` stands for.
- * @throws {UsageError} When there is none.
+ * Returns the connection that `--lab <dir>` stands for.
+ * @throws {UsageError} When `dir` holds no practice cluster.
  * @throws {RefusedError} `lab-down` when it is not running.
  */
 export function readLab(dir: string): LabConnection {
   const lab = readLabFile(dir);
-  supervisorOf(dir, lab);
+  requireSupervisor(dir, lab);
   return labConnection(dir, lab);
 }
 
-/** Whether the lab in `dir` has a living supervisor. @throws {UsageError} When there is no lab. */
+/** Whether the lab's supervisor is running. @throws {UsageError} When there is no lab. */
 export function isLabRunning(dir: string): boolean {
   return isRunning(readLabFile(dir));
 }
 
-/** The living supervisor of a lab. @throws {RefusedError} `lab-down` when there is none. */
-export function supervisorOf(dir: string, lab: LabFile): NonNullable<LabFile['supervisor']> {
+/** @throws {RefusedError} `lab-down` when the supervisor is not running. */
+export function requireSupervisor(dir: string, lab: LabFile): NonNullable<LabFile['supervisor']> {
   if (isRunning(lab)) return lab.supervisor;
   throw new RefusedError(
     'lab-down',
@@ -194,7 +193,7 @@ function isRunning(lab: LabFile): lab is LabFile & { supervisor: NonNullable<Lab
   return ticks !== null && (ticks === 0 || lab.supervisor.startTicks === 0 || ticks === lab.supervisor.startTicks);
 }
 
-/** The same without looking whether it runs. */
+/** Like `readLab`, but does not check that the lab is running. */
 export function labConnection(dir: string, lab: LabFile): LabConnection {
   return {
     clusterId: lab.clusterId,
@@ -214,7 +213,7 @@ export function labConnection(dir: string, lab: LabFile): LabConnection {
   };
 }
 
-/** Whether a process with this number runs; one that ended and was not yet waited for does not. */
+/** Whether a process with this pid is running. A zombie does not count. */
 export function isAlive(pid: number): boolean {
   return thisHost.startTicksOf(pid) !== null;
 }
@@ -245,7 +244,39 @@ function readPem(file: string): string {
   }
 }
 
-/** The `http` field of a member's status, where it has one. */
-export function labHttp({ httpPort }: LabMember): { readonly http?: string } {
-  return httpPort === undefined ? {} : { http: `127.0.0.1:${httpPort}` };
+/** The status of a lab that is not running. The supervisor of a running lab adds what it knows to this. */
+export function stoppedStatus(dir: string, lab = readLabFile(dir)): LabStatus {
+  return {
+    dir,
+    clusterId: lab.clusterId,
+    machine: lab.machine,
+    timing: lab.timing,
+    generation: lab.generation ?? 1,
+    isRunning: false,
+    supervisor: null,
+    leader: null,
+    members: lab.members.map((member) => ({
+      id: member.id,
+      name: member.name,
+      address: labAddress(member),
+      ...(member.httpPort !== undefined && { http: labAddress({ port: member.httpPort }) }),
+      dataDir: labDataDir(dir, member),
+      generation: member.generation ?? 1,
+      origin: member.origin,
+      pid: null,
+      state: 'stopped',
+      ended: null,
+      role: null,
+      term: null,
+      leader: null,
+      commitIndex: null,
+      appliedIndex: null,
+      firstIndex: null,
+      lastIndex: null,
+      stateHash: null,
+      eventLoopDelayMs: null,
+      faults: [],
+    })),
+    links: [],
+  };
 }

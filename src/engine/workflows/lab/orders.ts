@@ -1,19 +1,18 @@
 import { z } from 'zod';
 import type { ExitCode } from '../../errors.ts';
-import { linkFaultSchema } from './link-fault.ts';
-import { memberFaultsSchema } from './member-fault.ts';
+import { linkFaultSchema, memberFaultsSchema } from './faults.ts';
 import type { RuleId } from '../../errors.ts';
 
-/** A directed link, from the member that dials to the one that is dialled. */
+/** A directed link from the member that opens the connections to the member that accepts them. */
 export const linkSchema = z.strictObject({ from: z.string(), to: z.string() });
 export type Link = z.output<typeof linkSchema>;
 
-/** What the supervisor of a practice cluster does on orders over its socket: one JSON object a line, one line back. */
+/** The orders that the supervisor accepts on its socket. An order and its reply are one line of JSON each. */
 export const orderSchema = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('status') }),
   /**
-   * A member that does not run. Of an id that is not known: the recovered member that lies in the lab under it, else a
-   * new one, which joins. A member whose data were recovered in place starts under its new id.
+   * Starts a stopped member. An unknown id refers to the recovered member in the directory of that name, or else
+   * creates a new member. A member that was recovered in place starts under its new id.
    */
   z.strictObject({ kind: z.literal('start'), id: z.string() }),
   z.strictObject({
@@ -23,24 +22,24 @@ export const orderSchema = z.discriminatedUnion('kind', [
   }),
   z.strictObject({ kind: z.literal('links'), links: z.array(linkSchema).min(1), fault: linkFaultSchema }),
   z.strictObject({ kind: z.literal('faults'), id: z.string(), faults: memberFaultsSchema }),
-  /** Ends every fault of links and members, pauses too. */
+  /** Ends all faults of links and members, and resumes paused members. */
   z.strictObject({ kind: z.literal('heal') }),
   z.strictObject({ kind: z.literal('down') }),
 ]);
-/** As it is given; what is left out has its default. */
+/** An order as it is sent, in which fields that have defaults may be omitted. */
 export type Order = z.input<typeof orderSchema>;
-/** As it is carried out. */
+/** An order with its defaults filled in. */
 export type CheckedOrder = z.output<typeof orderSchema>;
 
-/** Where a member of a lab stands; `silent`: its process runs and does not answer. */
+/** `silent` means that the member's process is running but does not answer. */
 export type MemberState = 'starting' | 'running' | 'silent' | 'paused' | 'killed' | 'failed' | 'stopped';
 
-/** One member of a running or stopped lab. What only the member knows is null when it did not say. */
+/** One member of a lab. The values that the member itself reports are null if it did not answer. */
 export interface LabMemberStatus {
   readonly id: string;
   readonly name: string;
   readonly address: string;
-  /** `host:port` of its gateway, with the machines config and registry. */
+  /** The `host:port` of its HTTP gateway, which the config and registry state machines have. */
   readonly http?: string;
   readonly dataDir: string;
   readonly origin: 'initial' | 'joined' | 'recovered';
@@ -65,7 +64,7 @@ export interface LabMemberStatus {
   readonly faults: readonly string[];
 }
 
-/** Why a member ended by itself: code, rule and words of its last log line. */
+/** The error with which a member exited, as in its last log line. */
 export interface MemberError {
   readonly code: string;
   readonly rule: string | null;
@@ -77,7 +76,7 @@ export interface MemberError {
 export interface LabLinkStatus extends Link {
   readonly port: number;
   readonly connections: number;
-  /** Null: nothing is wrong with it. */
+  /** Null if the link works normally. */
   readonly fault: string | null;
 }
 
@@ -86,11 +85,11 @@ export interface LabStatus {
   readonly clusterId: string;
   readonly machine: string;
   readonly timing: 'fast' | 'calm';
-  /** Of the cluster; members of older ones are refused by it. */
+  /** The generation of the cluster, which refuses members of older generations. */
   readonly generation: number;
   readonly isRunning: boolean;
   readonly supervisor: { readonly pid: number; readonly startedAt: string; readonly endsAt: string } | null;
-  /** The member most others follow; null without a leader. */
+  /** The leader with the highest term, or null if there is none. */
   readonly leader: string | null;
   readonly members: readonly LabMemberStatus[];
   readonly links: readonly LabLinkStatus[];
@@ -110,7 +109,7 @@ export type Reply =
       };
     };
 
-/** What the supervisor tells a member over the channel of its child process. */
+/** A message from the supervisor to a member, sent over the IPC channel of the child process. */
 export type ToMember =
   | {
       readonly kind: 'world';
@@ -119,13 +118,13 @@ export type ToMember =
     }
   | { readonly kind: 'status'; readonly id: number };
 
-/** What a member tells its supervisor. */
+/** A message from a member to its supervisor. */
 export type FromMember =
   | { readonly kind: 'ready' }
   | { readonly kind: 'status'; readonly id: number; readonly status: MemberSelfReport }
   | { readonly kind: 'ended'; readonly error: MemberError };
 
-/** What a member says of itself. */
+/** The part of its status that a member reports itself. */
 export type MemberSelfReport = Pick<
   LabMemberStatus,
   | 'role'

@@ -1,16 +1,16 @@
 import { UsageError } from '../../errors.ts';
 import type { Link } from './orders.ts';
 
-/** Which members cannot reach each other: exactly one of these, or none for every link. */
+/** Selects the members that cannot reach each other. At most one way may be used, and none selects every link. */
 export interface PartitionChoice {
   /** Each of these is cut off from all others. */
-  readonly isolate?: readonly string[];
-  /** Members that may speak within their group only; a `bridge` member speaks with all. */
-  readonly groups?: readonly (readonly string[])[];
-  /** Alone: the others are split into two halves that only this member connects. With groups: belongs to none. */
-  readonly bridge?: string;
-  /** What the first says does not reach the second. */
-  readonly oneWay?: readonly (readonly [from: string, to: string])[];
+  readonly isolate?: readonly string[] | undefined;
+  /** Each member reaches only its own group. A `bridge` member reaches all groups. */
+  readonly groups?: readonly (readonly string[])[] | undefined;
+  /** Without `groups`, the others are split into two halves that only this member connects. */
+  readonly bridge?: string | undefined;
+  /** Messages from the first member do not reach the second. */
+  readonly oneWay?: readonly (readonly [from: string, to: string])[] | undefined;
 }
 
 /** Reads `n1,n2/n3`. */
@@ -41,11 +41,11 @@ export function parseOneWay(text: string): [string, string] {
 }
 
 /**
- * The directed links that a partition concerns. A link is the connections that `from` dials to `to`: the messages of
- * `from` travel on it, so one-way means one link.
- * @throws {UsageError} When a member is not known, named twice, or left out.
+ * Returns the directed links that a partition affects. A link consists of the connections that `from` opens to `to`,
+ * and carries the messages of `from`, so a one-way partition affects one link.
+ * @throws {UsageError} When a member is unknown, named twice, or left out.
  */
-export function linksOf(choice: PartitionChoice, members: readonly string[]): Link[] {
+export function affectedLinks(choice: PartitionChoice, members: readonly string[]): Link[] {
   const given = [choice.isolate, choice.groups ?? choice.bridge, choice.oneWay].filter(
     (choice) => choice !== undefined,
   ).length;
@@ -67,9 +67,9 @@ export function linksOf(choice: PartitionChoice, members: readonly string[]): Li
   if (choice.groups === undefined && choice.bridge === undefined) return all;
   const groups = choice.groups ?? halves(members.filter((id) => id !== choice.bridge));
   checkGroups(groups, choice.bridge, members);
-  const groupOf = new Map(groups.flatMap((group, at) => group.map((id) => [id, at] as const)));
+  const groupIndex = new Map(groups.flatMap((group, at) => group.map((id) => [id, at] as const)));
   return all.filter(
-    ({ from, to }) => from !== choice.bridge && to !== choice.bridge && groupOf.get(from) !== groupOf.get(to),
+    ({ from, to }) => from !== choice.bridge && to !== choice.bridge && groupIndex.get(from) !== groupIndex.get(to),
   );
 }
 

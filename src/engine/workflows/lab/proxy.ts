@@ -1,6 +1,112 @@
 import net from 'node:net';
-import { ByteFlow, type FlowShape } from './byte-flow.ts';
-import { type LinkFault, NO_FAULT } from './link-fault.ts';
+import { type LinkFault, NO_FAULT } from './faults.ts';
+
+/** Reading pauses when this many bytes are buffered in one direction of a connection. */
+const MAX_HELD_BYTES = 4 * 1024 * 1024;
+const TICK_BYTES = 16 * 1024;
+
+/** The current behaviour of one direction of a link. */
+export interface FlowShape {
+  readonly isStalled: boolean;
+  readonly delayMs: number;
+  readonly jitterMs: number;
+  readonly bytesPerSecond: number | null;
+}
+
+interface Held {
+  /** The time at which the bytes may be sent, by `performance.now()`. */
+  due: number;
+  /** Null: the end of the stream. */
+  bytes: Buffer | null;
+}
+
+/**
+ * One direction of a proxied connection. Bytes keep their order. A stall stops reading, so that the sender sees a full
+ * window and not an error. When the fault ends, all buffered bytes are sent at once.
+ */
+class ByteFlow {
+  private readonly held: Held[] = [];
+  private heldBytes = 0;
+  private isBlocked = false;
+  private timer: NodeJS.Timeout | undefined;
+  private lastDue = 0;
+
+  constructor(
+    private readonly from: net.Socket,
+    private readonly to: net.Socket,
+    private shape: FlowShape,
+    private readonly chance: () => number,
+  ) {
+    from.on('data', (bytes: Buffer) => this.take(bytes));
+    from.on('end', () => this.take(null));
+    to.on('drain', () => {
+      this.isBlocked = false;
+      this.pump();
+    });
+    if (shape.isStalled) from.pause();
+  }
+
+  reshape(shape: FlowShape): void {
+    this.shape = shape;
+    const isPlain = !shape.isStalled && shape.delayMs === 0 && shape.jitterMs === 0 && shape.bytesPerSecond === null;
+    if (isPlain) {
+      for (const piece of this.held) piece.due = 0;
+      this.lastDue = 0;
+    }
+    this.pump();
+  }
+
+  stop(): void {
+    clearTimeout(this.timer);
+    this.held.length = 0;
+    this.heldBytes = 0;
+  }
+
+  private take(bytes: Buffer | null): void {
+    const { delayMs, jitterMs, bytesPerSecond } = this.shape;
+    // Throttled bytes are sent in small pieces, so that the rate is even instead of one burst per second.
+    const pieces =
+      bytes === null || bytesPerSecond === null
+        ? [bytes]
+        : slices(bytes, Math.min(TICK_BYTES, Math.max(1, Math.floor(bytesPerSecond / 20))));
+    const now = performance.now();
+    for (const piece of pieces) {
+      const travel = delayMs + (jitterMs > 0 ? this.chance() * jitterMs : 0);
+      const sending = bytesPerSecond === null || piece === null ? 0 : (piece.length * 1000) / bytesPerSecond;
+      this.lastDue = Math.max(now + travel, this.lastDue) + sending;
+      this.held.push({ due: travel === 0 && sending === 0 && this.held.length === 0 ? 0 : this.lastDue, bytes: piece });
+      this.heldBytes += piece?.length ?? 0;
+    }
+    this.pump();
+  }
+
+  private pump(): void {
+    clearTimeout(this.timer);
+    if (this.shape.isStalled) {
+      this.from.pause();
+      return;
+    }
+    for (let head = this.held[0]; head !== undefined && !this.isBlocked; head = this.held[0]) {
+      const wait = head.due - performance.now();
+      if (wait > 0) {
+        this.timer = setTimeout(() => this.pump(), wait);
+        break;
+      }
+      this.held.shift();
+      this.heldBytes -= head.bytes?.length ?? 0;
+      if (head.bytes === null) this.to.end();
+      else if (!this.to.destroyed) this.isBlocked = !this.to.write(head.bytes);
+    }
+    if (this.isBlocked || this.heldBytes > MAX_HELD_BYTES) this.from.pause();
+    else this.from.resume();
+  }
+}
+
+function slices(bytes: Buffer, size: number): Buffer[] {
+  const pieces: Buffer[] = [];
+  for (let at = 0; at < bytes.length; at += size) pieces.push(bytes.subarray(at, at + size));
+  return pieces;
+}
 
 const HOST = '127.0.0.1';
 
@@ -21,12 +127,12 @@ export class LinkProxy {
   private readonly server = net.createServer({ allowHalfOpen: true, noDelay: true }, (near) => this.accept(near));
 
   constructor(
-    /** Port of the member that is dialled. */
+    /** The port of the member that accepts the connections. */
     private readonly targetPort: number,
     private readonly chance: () => number = Math.random,
   ) {}
 
-  /** Listens on `port` of 127.0.0.1; 0 picks a free one. Gives the port. */
+  /** Listens on this port of 127.0.0.1, or on a free one for 0, and returns the port. */
   listen(port: number): Promise<number> {
     return new Promise((resolve, reject) => {
       this.server.once('error', reject);
@@ -46,7 +152,7 @@ export class LinkProxy {
     return this.fault;
   }
 
-  /** Takes effect at once, on open connections too. */
+  /** Takes effect immediately, including on open connections. */
   setFault(fault: LinkFault): void {
     this.fault = fault;
     if (fault.mode === 'cut') {
@@ -54,8 +160,8 @@ export class LinkProxy {
       return;
     }
     for (const connection of this.connections) {
-      connection.forward.reshape(shapeOf(fault, 'forward'));
-      connection.backward.reshape(shapeOf(fault, 'backward'));
+      connection.forward.reshape(toFlowShape(fault, 'forward'));
+      connection.backward.reshape(toFlowShape(fault, 'backward'));
     }
   }
 
@@ -75,8 +181,8 @@ export class LinkProxy {
     const connection: Connection = {
       near,
       far,
-      forward: new ByteFlow(near, far, shapeOf(this.fault, 'forward'), this.chance),
-      backward: new ByteFlow(far, near, shapeOf(this.fault, 'backward'), this.chance),
+      forward: new ByteFlow(near, far, toFlowShape(this.fault, 'forward'), this.chance),
+      backward: new ByteFlow(far, near, toFlowShape(this.fault, 'backward'), this.chance),
     };
     this.connections.add(connection);
     const end = (): void => {
@@ -106,7 +212,7 @@ function reset({ near, far }: Connection): void {
   far.resetAndDestroy();
 }
 
-function shapeOf(fault: LinkFault, way: 'forward' | 'backward'): FlowShape {
+function toFlowShape(fault: LinkFault, way: 'forward' | 'backward'): FlowShape {
   return {
     isStalled: fault.mode === 'stall' && (fault.stalls === 'both' || fault.stalls === way),
     delayMs: fault.delayMs,

@@ -1,46 +1,198 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { EXIT, RefusedError, UsageError } from '../../errors.ts';
+import type { Tool } from '../../live/servers/child-server.ts';
 import { thisHost } from '../../raft/adapters/host-facts.ts';
-import { adoptMember, findRecovered, type Recovered } from './adopt.ts';
-import { addLabMember } from './create.ts';
+import { adoptMember, findRecovered, type Recovered, addLabMember } from './create.ts';
 import { ControlServer, LabOrderError } from './control.ts';
 import {
-  labAddress,
-  labDataDir,
-  labHttp,
   type LabFile,
   type LabMember,
   labPaths,
   presentMembers,
   readLabFile,
+  stoppedStatus,
   writeLabFile,
 } from './lab-file.ts';
-import { isFaulty, NO_FAULT, showFault } from './link-fault.ts';
-import { type MemberFaults, NO_MEMBER_FAULTS, showMemberFaults } from './member-fault.ts';
-import { MemberProcess } from './member-process.ts';
-import type { CheckedOrder, LabMemberStatus, LabStatus, ToMember } from './orders.ts';
+import { isFaulty, NO_FAULT, showFault, type MemberFaults, NO_MEMBER_FAULTS, showMemberFaults } from './faults.ts';
+import type {
+  CheckedOrder,
+  LabMemberStatus,
+  LabStatus,
+  ToMember,
+  FromMember,
+  MemberError,
+  MemberSelfReport,
+  MemberState,
+} from './orders.ts';
 import { checkKnown } from './partition.ts';
 import { LinkProxy } from './proxy.ts';
 import { commandText } from '../../model/command.ts';
 
+const READY_TIMEOUT_MS = 20_000;
+const STATUS_TIMEOUT_MS = 500;
+
+/** How to start a member: `[node, run.js, node, start, --config, file]`. */
+export interface MemberCommand {
+  readonly file: string;
+  readonly args: readonly string[];
+  readonly logFile: string;
+}
+
+/** The process of one member. The supervisor starts it as a child, and talks to it over the IPC channel. */
+class MemberProcess {
+  private child: ChildProcess | null = null;
+  private isReady = false;
+  private isPaused = false;
+  private lastError: MemberError | null = null;
+  private ended: LabMemberStatus['ended'] = null;
+  private nextId = 1;
+  private readonly waiting = new Map<number, (status: MemberSelfReport) => void>();
+  private readyWaiters: (() => void)[] = [];
+  private exitWaiters: (() => void)[] = [];
+
+  constructor(
+    private readonly command: MemberCommand,
+    /** The first message to a new process. */
+    private readonly settings: () => ToMember,
+    private readonly onChange: () => void,
+  ) {}
+
+  get pid(): number | null {
+    return this.child?.pid ?? null;
+  }
+
+  get isRunning(): boolean {
+    return this.child !== null;
+  }
+
+  get outcome(): LabMemberStatus['ended'] {
+    return this.ended;
+  }
+
+  get state(): MemberState {
+    if (this.child !== null) return this.isPaused ? 'paused' : this.isReady ? 'running' : 'starting';
+    if (this.ended === null) return 'stopped';
+    return this.ended.signal !== null ? 'killed' : this.ended.code === 0 ? 'stopped' : 'failed';
+  }
+
+  /** Resolves when the member is serving or has exited. Check `isRunning` and `outcome` afterwards. */
+  async start(): Promise<void> {
+    if (this.child !== null) return this.waitUntilReady();
+    const log = fs.openSync(this.command.logFile, 'a', 0o600);
+    const child = spawn(this.command.file, this.command.args, { stdio: ['ignore', 'ignore', log, 'ipc'] });
+    fs.closeSync(log);
+    Object.assign(this, { child, isReady: false, isPaused: false, lastError: null, ended: null });
+    child.on('message', (message) => this.receive(message as FromMember));
+    child.once('error', (error) => this.onExit(child, null, null, error));
+    child.once('exit', (code, signal) => this.onExit(child, code, signal));
+    this.send(this.settings());
+    this.onChange();
+    await this.waitUntilReady();
+  }
+
+  /** A paused member receives the message when it is resumed. */
+  send(message: ToMember): void {
+    if (this.child?.connected) this.child.send(message, () => undefined); // fails if the member has just exited
+  }
+
+  /** For SIGKILL and SIGTERM, this resolves when the process has exited. For the other signals it resolves at once. */
+  async signal(signal: 'SIGKILL' | 'SIGTERM' | 'SIGSTOP' | 'SIGCONT'): Promise<void> {
+    const child = this.child;
+    if (child === null) return;
+    child.kill(signal);
+    if (signal === 'SIGSTOP' || signal === 'SIGCONT') {
+      this.isPaused = signal === 'SIGSTOP';
+      return;
+    }
+    await this.waitUntilExited();
+  }
+
+  /** Resolves to null if the member does not answer in time. */
+  requestStatus(): Promise<MemberSelfReport | null> {
+    if (this.child === null || !this.isReady || this.isPaused) return Promise.resolve(null);
+    const id = this.nextId;
+    this.nextId += 1;
+    return new Promise((resolve) => {
+      const timer = setTimeout(() => {
+        this.waiting.delete(id);
+        resolve(null);
+      }, STATUS_TIMEOUT_MS);
+      this.waiting.set(id, (status) => {
+        clearTimeout(timer);
+        this.waiting.delete(id);
+        resolve(status);
+      });
+      this.send({ kind: 'status', id });
+    });
+  }
+
+  private receive(message: FromMember): void {
+    switch (message.kind) {
+      case 'ready':
+        this.isReady = true;
+        for (const resolve of this.readyWaiters.splice(0)) resolve();
+        break;
+      case 'status':
+        this.waiting.get(message.id)?.(message.status);
+        break;
+      case 'ended':
+        this.lastError = message.error;
+        break;
+    }
+  }
+
+  private onExit(child: ChildProcess, code: number | null, signal: string | null, error?: Error): void {
+    if (this.child !== child) return;
+    const reason =
+      error === undefined
+        ? this.lastError
+        : {
+            code: 'SPAWN',
+            rule: null,
+            message: error.message,
+            hint: 'Check that the program still exists',
+            exit: 1 as const,
+          };
+    Object.assign(this, { child: null, isReady: false, isPaused: false, ended: { code, signal, error: reason } });
+    for (const resolve of [...this.readyWaiters.splice(0), ...this.exitWaiters.splice(0)]) resolve();
+    this.onChange();
+  }
+
+  private waitUntilReady(): Promise<void> {
+    if (this.child === null || this.isReady) return Promise.resolve();
+    return new Promise((resolve) => {
+      const timer = setTimeout(resolve, READY_TIMEOUT_MS);
+      this.readyWaiters.push(() => {
+        clearTimeout(timer);
+        resolve();
+      });
+    });
+  }
+
+  private waitUntilExited(): Promise<void> {
+    if (this.child === null) return Promise.resolve();
+    return new Promise((resolve) => this.exitWaiters.push(resolve));
+  }
+}
+
 const MAX_SOCKET_PATH = 100;
 const STOP_GRACE_MS = 3000;
-/** Other things of a lab lie under these names, beside the data of its members. */
+/** These names cannot be member ids, because the lab's own files use them. */
 const RESERVED = new Set(['etc', 'tls', 'log', 'lab.json', 'supervisor.sock']);
 const MEMBER_ID = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
 
 export interface SupervisorOptions {
   readonly dir: string;
-  /** How to run the tool: `[node, run.js]`. */
-  readonly program: readonly [file: string, ...args: string[]];
+  readonly program: Tool['program'];
   readonly lifetimeMs: number;
 }
 
 /**
- * The process behind a practice cluster. It owns the links between the members and the members themselves, takes orders
- * over a socket, and ends everything when told, when its lifetime is over, or when it is signalled.
+ * The background process of a practice cluster. It owns the members and the links between them, and takes orders on a
+ * socket. It stops everything when it is ordered to, when its lifetime ends, or when it receives a signal.
  */
 export class LabSupervisor {
   private readonly members = new Map<string, MemberProcess>();
@@ -59,7 +211,7 @@ export class LabSupervisor {
     private readonly onEnd: () => void,
   ) {
     this.lab = readLabFile(options.dir);
-    this.control = new ControlServer((order) => this.carryOut(order));
+    this.control = new ControlServer((order) => this.enqueue(order));
   }
 
   /**
@@ -72,7 +224,7 @@ export class LabSupervisor {
     return supervisor;
   }
 
-  /** Ends the members, in good order as far as they let themselves, then the links. */
+  /** Stops the members, gracefully if possible, and then the links. */
   async end(): Promise<void> {
     if (this.isEnding) return;
     this.isEnding = true;
@@ -90,7 +242,7 @@ export class LabSupervisor {
     const { dir, lifetimeMs } = this.options;
     this.socket = socketPath(dir);
     const now = Date.now();
-    // What is wrong with one shows when its member starts.
+    // An error here is reported again when that member is started.
     for (const { id } of this.lab.members) await this.adoptFrom(id).catch(() => undefined);
     for (const member of this.lab.members) await this.openLinksTo(member);
     this.save({
@@ -102,28 +254,25 @@ export class LabSupervisor {
     });
     await this.control.listen(this.socket);
     setTimeout(() => void this.end(), Math.min(lifetimeMs, 2 ** 31 - 1));
-    for (const { id } of this.lab.members) this.members.set(id, this.processOf(id));
+    for (const { id } of this.lab.members) this.members.set(id, this.createProcess(id));
     await Promise.all(presentMembers(this.lab).map(({ id }) => this.members.get(id)?.start() ?? Promise.resolve()));
   }
 
-  /**
-   * Members start beside each other, and looking is always allowed; whatever changes the lab itself is done one after
-   * another.
-   */
-  private carryOut(order: CheckedOrder): Promise<LabStatus> {
+  /** Status requests and starts of known members run concurrently. Orders that change the lab run one at a time. */
+  private enqueue(order: CheckedOrder): Promise<LabStatus> {
     if (order.kind === 'status') return this.status();
     if (this.isStopping)
       return Promise.reject(
         new RefusedError('lab-down', 'the lab is ending', `Start it again: ${commandText('lab up')}`),
       );
     if (order.kind === 'start' && this.members.has(order.id) && this.recovered(order.id) === null)
-      return this.obey(order);
-    const done = this.queue.then(() => this.obey(order));
+      return this.execute(order);
+    const done = this.queue.then(() => this.execute(order));
     this.queue = done.catch(() => undefined);
     return done;
   }
 
-  private async obey(order: Exclude<CheckedOrder, { kind: 'status' }>): Promise<LabStatus> {
+  private async execute(order: Exclude<CheckedOrder, { kind: 'status' }>): Promise<LabStatus> {
     const ids = this.lab.members.map((member) => member.id);
     switch (order.kind) {
       case 'start':
@@ -149,7 +298,7 @@ export class LabSupervisor {
       case 'down': {
         this.isStopping = true;
         const before = await this.status();
-        // The answer has to leave before the socket goes.
+        // The reply has to be sent before the socket is closed.
         await this.stopMembers();
         setTimeout(() => void this.end(), 20);
         return { ...before, isRunning: false, supervisor: null };
@@ -159,18 +308,21 @@ export class LabSupervisor {
   }
 
   private async startMember(id: string): Promise<void> {
-    if (!this.lab.members.some((member) => member.id === id)) await this.addMember(id);
+    if (!this.lab.members.some((member) => member.id === id)) {
+      this.lab = await addLabMember(this.options.dir, this.lab, id);
+      await this.register(id);
+    }
     const member = this.members.get(id);
     if (member === undefined) return;
     if (member.state === 'paused') await member.signal('SIGCONT');
-    // Faults end with the process they were set for: a disk is not full again.
+    // Faults end with the process that they were set for, so a restarted member does not find its disk full again.
     if (!member.isRunning) this.faults.delete(id);
     await member.start();
     if (member.isRunning) return;
     const { error } = member.outcome ?? {};
     throw new LabOrderError(
       error?.code ?? 'MEMBER_ENDED',
-      error === null || error === undefined
+      error == null
         ? `${id} exited during start-up without an error message`
         : `${id} exited during start-up: ${error.message}`,
       error?.hint || `Its log: ${labPaths.log(this.options.dir, id)}`,
@@ -184,7 +336,7 @@ export class LabSupervisor {
     return this.members.get(id)?.isRunning === true ? null : findRecovered(this.options.dir, this.lab, id);
   }
 
-  /** Takes in the recovered member that `id` means; gives its id, or null when it means none. */
+  /** Adopts the recovered member that `id` refers to. Returns its new id, or null if there is no such member. */
   private async adoptFrom(id: string): Promise<string | null> {
     const recovered = this.recovered(id);
     if (recovered === null) return null;
@@ -195,7 +347,7 @@ export class LabSupervisor {
       recovered,
       (memberId) => this.members.get(memberId)?.isRunning === true,
     );
-    // Links of a replaced member are closed, and those to an address that changed hands.
+    // Close the links of a replaced member, and those to an address that another member has taken over.
     for (const [name, link] of this.links) {
       const [from = '', to = ''] = name.split('>');
       const target = this.lab.members.find((member) => member.id === to);
@@ -207,22 +359,20 @@ export class LabSupervisor {
       this.members.delete(replaces.id);
       this.faults.delete(replaces.id);
     }
-    for (const member of this.lab.members) await this.openLinksTo(member);
-    this.members.set(identity.memberId, this.processOf(identity.memberId));
-    for (const other of this.members.keys()) this.tellWorld(other);
+    await this.register(identity.memberId);
     return identity.memberId;
   }
 
-  private async addMember(id: string): Promise<void> {
-    this.lab = await addLabMember(this.options.dir, this.lab, id);
+  /** Opens the links of a member that was just added to the lab, and tells the other members about them. */
+  private async register(id: string): Promise<void> {
     for (const member of this.lab.members) await this.openLinksTo(member);
-    this.members.set(id, this.processOf(id));
-    for (const other of this.members.keys()) this.tellWorld(other);
+    this.members.set(id, this.createProcess(id));
+    for (const other of this.members.keys()) this.sendSettings(other);
   }
 
   private setMemberFaults(id: string, faults: MemberFaults): void {
     this.faults.set(id, faults);
-    this.tellWorld(id);
+    this.sendSettings(id);
   }
 
   private async heal(): Promise<void> {
@@ -248,12 +398,12 @@ export class LabSupervisor {
       if (this.links.has(name)) continue;
       const proxy = new LinkProxy(member.port);
       this.links.set(name, proxy);
-      // Only the members know these ports: when one was taken meanwhile, another will do.
+      // Only the members use these ports, so any other port will do if one has been taken in the meantime.
       member.links[from] = await proxy.listen(port).catch(() => proxy.listen(0));
     }
   }
 
-  private processOf(id: string): MemberProcess {
+  private createProcess(id: string): MemberProcess {
     const [file, ...args] = this.options.program;
     const command = {
       file,
@@ -262,12 +412,12 @@ export class LabSupervisor {
     };
     return new MemberProcess(
       command,
-      () => this.worldOf(id),
+      () => this.settingsMessage(id),
       () => this.save(this.lab.supervisor),
     );
   }
 
-  private worldOf(id: string): ToMember {
+  private settingsMessage(id: string): ToMember {
     const links = Object.fromEntries(
       this.lab.members.flatMap((member) =>
         member.links[id] === undefined ? [] : [[member.id, `127.0.0.1:${member.links[id]}`]],
@@ -276,8 +426,8 @@ export class LabSupervisor {
     return { kind: 'world', links, faults: this.faults.get(id) ?? NO_MEMBER_FAULTS };
   }
 
-  private tellWorld(id: string): void {
-    this.members.get(id)?.tell(this.worldOf(id));
+  private sendSettings(id: string): void {
+    this.members.get(id)?.send(this.settingsMessage(id));
   }
 
   private save(supervisor: LabFile['supervisor']): void {
@@ -290,19 +440,13 @@ export class LabSupervisor {
   }
 
   private async status(): Promise<LabStatus> {
-    const members = await Promise.all(this.lab.members.map((member) => this.memberStatus(member)));
-    const { clusterId, machine, timing, supervisor, generation = 1 } = this.lab;
+    const stopped = stoppedStatus(this.options.dir, this.lab);
+    const members = await Promise.all(stopped.members.map((member) => this.memberStatus(member)));
+    const { supervisor } = this.lab;
     return {
-      dir: this.options.dir,
-      clusterId,
-      machine,
-      timing,
-      generation,
+      ...stopped,
       isRunning: true,
-      supervisor:
-        supervisor === null
-          ? null
-          : { pid: supervisor.pid, startedAt: supervisor.startedAt, endsAt: supervisor.endsAt },
+      supervisor: supervisor && { pid: supervisor.pid, startedAt: supervisor.startedAt, endsAt: supervisor.endsAt },
       leader:
         members.filter((member) => member.role === 'leader').sort((a, b) => (b.term ?? 0) - (a.term ?? 0))[0]?.id ??
         null,
@@ -323,41 +467,24 @@ export class LabSupervisor {
     };
   }
 
-  private async memberStatus(member: LabMember): Promise<LabMemberStatus> {
+  private async memberStatus(member: LabMemberStatus): Promise<LabMemberStatus> {
     const process = this.members.get(member.id);
-    const said = (await process?.ask()) ?? null;
+    const report = (await process?.requestStatus()) ?? null;
     const state = process?.state ?? 'stopped';
-    const nothing = {
-      role: null,
-      term: null,
-      leader: null,
-      commitIndex: null,
-      appliedIndex: null,
-      firstIndex: null,
-      lastIndex: null,
-      stateHash: null,
-      eventLoopDelayMs: null,
-    };
     return {
-      id: member.id,
-      name: member.name,
-      address: labAddress(member),
-      ...labHttp(member),
-      dataDir: labDataDir(this.options.dir, member),
-      generation: member.generation ?? 1,
-      origin: member.origin,
+      ...member,
       pid: process?.pid ?? null,
-      state: state === 'running' && said === null ? 'silent' : state,
+      state: state === 'running' && report === null ? 'silent' : state,
       ended: process?.outcome ?? null,
-      ...(said ?? nothing),
+      ...report,
       faults: showMemberFaults(this.faults.get(member.id) ?? NO_MEMBER_FAULTS),
     };
   }
 }
 
-/** Unix sockets have room for about a hundred characters. */
+/** The path of a Unix socket is limited to about a hundred bytes. */
 function socketPath(dir: string): string {
-  const beside = path.resolve(dir, 'supervisor.sock');
-  if (Buffer.byteLength(beside) <= MAX_SOCKET_PATH) return beside;
+  const inLab = path.resolve(dir, 'supervisor.sock');
+  if (Buffer.byteLength(inLab) <= MAX_SOCKET_PATH) return inLab;
   return path.join(fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-lab-')), 's');
 }

@@ -1,34 +1,73 @@
-import { spawn } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { InspectorError, RefusedError, UnreachableError, UsageError } from '../../errors.ts';
+import type { Tool } from '../../live/servers/child-server.ts';
+import { startDetached } from '../../system/process.ts';
+import { waitUntil } from '../../system/wait.ts';
 import { giveOrder } from './control.ts';
 import { createLab, type LabPlan } from './create.ts';
 import { labDown, leftovers } from './down.ts';
-import { isLab, isLabRunning, labConnection, labPaths, readLabFile } from './lab-file.ts';
+import { isLab, isLabRunning, labConnection, labPaths, readLabFile, type LabConnection } from './lab-file.ts';
 import type { LabStatus } from './orders.ts';
-import { probeWrite } from './probe.ts';
 import { commandText } from '../../model/command.ts';
+import { encodeJson } from '../../raft/client/json-client.ts';
+import { RaftClient } from '../../raft/client/raft-client.ts';
+import { encodeKvCommand } from '../../raft/native/kv-command.ts';
 
-const POLL_MS = 20;
-/** How often a new lab is made when its ports are taken meanwhile. */
+/** This key never exists, so deleting it is a write that leaves nothing behind. */
+const PROBE_KEY = 'raft-inspector/lab/probe';
+
+/**
+ * Sends one write to the practice cluster, as its clients will.
+ * @throws {UnreachableError} When the write is not accepted within `timeoutMs`.
+ */
+async function probeWrite(connection: LabConnection, timeoutMs: number): Promise<void> {
+  const client = new RaftClient({
+    endpoints: connection.endpoints,
+    tls: connection.tls,
+    clusterId: connection.clusterId,
+    name: 'lab',
+  });
+  try {
+    const { machine = 'kv' } = await client.status({ timeoutMs });
+    await client.propose(encodeProbe(machine), { timeoutMs });
+  } catch (error) {
+    throw new UnreachableError(
+      `no write was accepted: ${(error as Error).message}`,
+      `Look at it: ${commandText('lab status')}`,
+      { cause: error },
+    );
+  } finally {
+    client.close();
+  }
+}
+
+function encodeProbe(machine: string): Uint8Array {
+  if (machine === 'jobs') return encodeJson({ op: 'remove', job: PROBE_KEY });
+  if (machine === 'config') return encodeJson({ op: 'delete', key: PROBE_KEY });
+  if (machine === 'registry') return encodeJson({ op: 'deregister', id: PROBE_KEY });
+  return encodeKvCommand({ op: 'delete', key: Buffer.from(PROBE_KEY) });
+}
+
+/** How many times a new lab is created if other programs take its ports in the meantime. */
 const ATTEMPTS = 3;
 
-export interface UpOptions extends Partial<LabPlan> {
+type Defaultable<T> = { readonly [Key in keyof T]?: T[Key] | undefined };
+
+export interface UpOptions extends Defaultable<LabPlan> {
   readonly dir: string;
-  /** How to run the tool: `[node, run.js]`. */
-  readonly program: readonly [file: string, ...args: string[]];
-  /** Script of the supervisor's process. */
+  readonly program: Tool['program'];
+  /** The script that the supervisor's process runs. */
   readonly supervisor: string;
   readonly lifetimeMs: number;
   readonly timeoutMs: number;
-  /** Ends the waiting as soon as the lab can be told to end. */
+  /** Stops the wait as soon as the supervisor is running and can be ordered to shut down. */
   readonly signal?: AbortSignal | undefined;
   /** Called as each part of the work begins. */
   readonly onProgress?: ((part: string) => void) | undefined;
 }
 
-/** What `lab up` did: made a lab, started one that was there, or found it running. */
+/** Whether `lab up` created a lab, started an existing one, or found it running. */
 export interface UpResult {
   readonly outcome: 'created' | 'started' | 'already-up';
   readonly readyMs: number;
@@ -36,9 +75,9 @@ export interface UpResult {
 }
 
 /**
- * Makes or restarts the practice cluster in `dir` and waits until it has a leader and has accepted a write.
- * @throws {UsageError} When it exists with another number of members or another state machine.
- * @throws {UnreachableError} When it is not ready by the deadline; it goes on starting.
+ * Creates or restarts the practice cluster in `dir`, and waits until it has a leader and has accepted a write.
+ * @throws {UsageError} When the existing lab has another number of members, state machine or timing.
+ * @throws {UnreachableError} When it is not ready within the timeout. It continues to start in the background.
  */
 export async function labUp(options: UpOptions): Promise<UpResult> {
   const { dir } = options;
@@ -60,7 +99,7 @@ export async function labUp(options: UpOptions): Promise<UpResult> {
       startSupervisor(options);
     }
     try {
-      const status = await untilReady(options, began + options.timeoutMs, outcome);
+      const status = await waitUntilReady(options, began + options.timeoutMs, outcome);
       return { outcome, readyMs: readyMs(), status };
     } catch (error) {
       if (!(error instanceof PortTakenError) || attempt === ATTEMPTS) throw error;
@@ -71,18 +110,12 @@ export async function labUp(options: UpOptions): Promise<UpResult> {
   }
 }
 
-/** Another program took the port of a new member between its choice and its use. */
+/** Another program took the port of a new member before the member could listen on it. */
 class PortTakenError extends UnreachableError {}
 
-async function create({ dir, nodes, machine, timing, snapshotEntries, clusterId }: UpOptions): Promise<void> {
+async function create({ dir, nodes = 3, machine = 'kv', timing = 'fast', ...options }: UpOptions): Promise<void> {
   try {
-    await createLab(dir, {
-      nodes: nodes ?? 3,
-      machine: machine ?? 'kv',
-      timing: timing ?? 'fast',
-      snapshotEntries,
-      clusterId,
-    });
+    await createLab(dir, { ...options, nodes, machine, timing });
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (error instanceof InspectorError || typeof code !== 'string') throw error;
@@ -119,47 +152,38 @@ function checkSame(options: UpOptions, nodes: number, machine: string, timing: s
 
 /** The supervisor outlives this process and its terminal. */
 function startSupervisor({ dir, program, supervisor, lifetimeMs }: UpOptions): void {
-  const log = fs.openSync(labPaths.log(dir, 'supervisor'), 'a', 0o600);
-  const child = spawn(process.execPath, [supervisor, path.resolve(dir), String(lifetimeMs), ...program], {
-    detached: true,
-    stdio: ['ignore', log, log],
-  });
-  fs.closeSync(log);
-  child.unref();
+  const args = [supervisor, path.resolve(dir), String(lifetimeMs), ...program];
+  startDetached(process.execPath, args, labPaths.log(dir, 'supervisor'));
 }
 
-async function untilReady(
+async function waitUntilReady(
   { dir, signal, onProgress }: UpOptions,
   deadline: number,
   outcome: UpResult['outcome'],
 ): Promise<LabStatus> {
-  let last: LabStatus | null = null;
-  let problem = 'its supervisor has not started';
-  while (performance.now() < deadline) {
+  let last = null as LabStatus | null;
+  const check = async (leftMs: number): Promise<LabStatus | null> => {
     try {
       if (isLabRunning(dir)) signal?.throwIfAborted();
       const status = await giveOrder(dir, { kind: 'status' }, 2000);
       if (last === null) onProgress?.('waiting for a leader and a first write');
       last = status;
-      problem = describe(status);
-      if (isSettled(status) && (outcome !== 'created' || takenIn(status) === undefined)) {
-        await probeWrite(labConnection(dir, readLabFile(dir)), Math.max(200, deadline - performance.now()));
+      if (isSettled(status) && (outcome !== 'created' || findPortConflict(status) === undefined)) {
+        await probeWrite(labConnection(dir, readLabFile(dir)), Math.max(200, leftMs));
         return await giveOrder(dir, { kind: 'status' }, 2000);
       }
     } catch (error) {
-      if (!isPassing(error)) throw error;
+      if (!isTransient(error)) throw error;
     }
-    const taken = outcome === 'created' && last !== null ? takenIn(last) : undefined;
-    if (taken !== undefined)
-      throw new PortTakenError(`the port of ${taken.id} was taken`, 'Run it again: it chooses other ports');
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-  }
+    const blocked = outcome === 'created' && last !== null ? findPortConflict(last) : undefined;
+    if (blocked === undefined) return null;
+    throw new PortTakenError(`the port of ${blocked.id} was taken`, 'Run it again: it chooses other ports');
+  };
+  const ready = await waitUntil(check, { timeoutMs: deadline - performance.now(), intervalMs: 20, endsEarly: true });
+  if (ready !== null) return ready;
+  const problem = last === null ? `its supervisor has not started${supervisorLogTail(dir)}` : describe(last);
   const failed = last?.members.find((member) => member.ended?.error);
-  const why = failed?.ended?.error
-    ? `; ${failed.id}: ${failed.ended.error.message}`
-    : last === null
-      ? lastWords(dir)
-      : '';
+  const why = failed?.ended?.error ? `; ${failed.id}: ${failed.ended.error.message}` : '';
   throw new UnreachableError(
     `the lab is not ready: ${problem}${why}`,
     `Look at it: ${commandText('lab status', [], { dir })}; logs are in ${path.join(dir, 'log')}`,
@@ -167,12 +191,12 @@ async function untilReady(
 }
 
 /** A member that did not start because another program listens on its port. */
-function takenIn({ members }: LabStatus): LabStatus['members'][number] | undefined {
+function findPortConflict({ members }: LabStatus): LabStatus['members'][number] | undefined {
   return members.find(({ ended }) => ended?.error?.rule === 'address-in-use');
 }
 
 /** The end of the supervisor's log, when it never answered. */
-function lastWords(dir: string): string {
+function supervisorLogTail(dir: string): string {
   try {
     const words = fs.readFileSync(labPaths.log(dir, 'supervisor'), 'utf8').slice(-2000).trim();
     return words === '' ? '' : `: ${words}`;
@@ -181,14 +205,11 @@ function lastWords(dir: string): string {
   }
 }
 
-/**
- * A quorum of the lab's members knows one leader. Members that were down before may have failed: a lab is for such
- * things.
- */
+/** Whether a majority follows one leader. Other members may have failed, since labs are meant for such experiments. */
 function isSettled(status: LabStatus): boolean {
   const starting = status.members.some((member) => member.state === 'starting');
   const present = status.members.filter((member) => member.generation === status.generation);
-  // The initial members are voters, a recovered one was the only voter; of those that joined this is not known here.
+  // Initial and recovered members are voters. Whether a member that joined later has a vote is not known here.
   const voters = present.filter((member) => member.origin !== 'joined').length;
   const following = present.filter((member) => member.leader !== null && member.leader === status.leader).length;
   return !starting && status.leader !== null && following > voters / 2;
@@ -200,6 +221,6 @@ function describe(status: LabStatus): string {
   return `${status.leader} leads but has not accepted a write yet`;
 }
 
-function isPassing(error: unknown): boolean {
+function isTransient(error: unknown): boolean {
   return error instanceof UnreachableError || (error instanceof RefusedError && error.rule === 'lab-down');
 }

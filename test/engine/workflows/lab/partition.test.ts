@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import {
-  linksOf,
+  affectedLinks,
   type PartitionChoice,
   parseGroups,
   parseOneWay,
@@ -8,7 +8,7 @@ import {
 
 const FIVE = ['n1', 'n2', 'n3', 'n4', 'n5'];
 const names = (choice: PartitionChoice, members = FIVE): string[] =>
-  linksOf(choice, members)
+  affectedLinks(choice, members)
     .map(({ from, to }) => `${from}>${to}`)
     .sort();
 
@@ -56,28 +56,28 @@ describe('partitions of a practice cluster', () => {
   const wrong: { name: string; run: () => unknown; message: RegExp }[] = [
     {
       name: 'a stranger',
-      run: () => linksOf({ isolate: ['n9'] }, FIVE),
+      run: () => affectedLinks({ isolate: ['n9'] }, FIVE),
       message: /n9 is not a member of this practice cluster/,
     },
     {
       name: 'a member in two groups',
-      run: () => linksOf({ groups: parseGroups('n1,n2/n2,n3,n4,n5') }, FIVE),
+      run: () => affectedLinks({ groups: parseGroups('n1,n2/n2,n3,n4,n5') }, FIVE),
       message: /n2 is named twice/,
     },
     {
       name: 'a member left out',
-      run: () => linksOf({ groups: parseGroups('n1,n2/n3') }, FIVE),
+      run: () => affectedLinks({ groups: parseGroups('n1,n2/n3') }, FIVE),
       message: /n4, n5 are in no group/,
     },
     {
       name: 'a bridge inside a group',
-      run: () => linksOf({ bridge: 'n1', groups: parseGroups('n1,n2/n3,n4,n5') }, FIVE),
+      run: () => affectedLinks({ bridge: 'n1', groups: parseGroups('n1,n2/n3,n4,n5') }, FIVE),
       message: /n1 is named twice/,
     },
-    { name: 'a bridge of two', run: () => linksOf({ bridge: 'n1' }, ['n1', 'n2']), message: /a bridge needs/ },
+    { name: 'a bridge of two', run: () => affectedLinks({ bridge: 'n1' }, ['n1', 'n2']), message: /a bridge needs/ },
     {
       name: 'two ways of saying it',
-      run: () => linksOf({ isolate: ['n1'], oneWay: [['n1', 'n2']] }, FIVE),
+      run: () => affectedLinks({ isolate: ['n1'], oneWay: [['n1', 'n2']] }, FIVE),
       message: /cannot be combined/,
     },
     { name: 'one group', run: () => parseGroups('n1,n2'), message: /fewer than two groups/ },

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import net from 'node:net';
-import { type LinkFault, NO_FAULT } from '../../../../src/engine/workflows/lab/link-fault.ts';
+import { type LinkFault, NO_FAULT } from '../../../../src/engine/workflows/lab/faults.ts';
 import { LinkProxy } from '../../../../src/engine/workflows/lab/proxy.ts';
 import { pause } from '../../../helpers/pause.ts';
 

@@ -1,13 +1,45 @@
 import { z } from 'zod';
 
+/** The fault of one directed link, which consists of the connections that one member opens to another. */
+export const linkFaultSchema = z.strictObject({
+  /** `cut` resets existing and new connections. `stall` keeps them open but reads nothing from them. */
+  mode: z.enum(['cut', 'stall']).nullable(),
+  /** The direction that a stall blocks. `forward` is from the member that opened the connection. */
+  stalls: z.enum(['forward', 'backward', 'both']).default('both'),
+  delayMs: z.number().min(0).max(60_000).default(0),
+  /** A random extra delay of up to this much. Bytes keep their order. */
+  jitterMs: z.number().min(0).max(60_000).default(0),
+  /** Null for no limit. */
+  bytesPerSecond: z.int().min(1).nullable().default(null),
+});
+
+export type LinkFault = z.output<typeof linkFaultSchema>;
+
+export const NO_FAULT: LinkFault = { mode: null, stalls: 'both', delayMs: 0, jitterMs: 0, bytesPerSecond: null };
+
+export function isFaulty(fault: LinkFault): boolean {
+  return fault.mode !== null || fault.delayMs > 0 || fault.jitterMs > 0 || fault.bytesPerSecond !== null;
+}
+
+/** Describes a fault, such as `cut` or `delay 50 ms + up to 20 ms`. */
+export function showFault(fault: LinkFault): string {
+  const words: string[] = [];
+  if (fault.mode !== null)
+    words.push(fault.mode === 'stall' && fault.stalls !== 'both' ? `stall ${fault.stalls}` : fault.mode);
+  if (fault.delayMs > 0 || fault.jitterMs > 0)
+    words.push(`delay ${fault.delayMs} ms${fault.jitterMs > 0 ? ` + up to ${fault.jitterMs} ms` : ''}`);
+  if (fault.bytesPerSecond !== null) words.push(`${fault.bytesPerSecond} B/s`);
+  return words.join(', ');
+}
+
 const messageFault = z.strictObject({
-  /** Kinds of messages (`append`, `append-reply`, `vote`, `heartbeat`, `snapshot-chunk`, ...); null: all. */
+  /** Message kinds such as `append`, `append-reply`, `vote`, `heartbeat` or `snapshot-chunk`. Null for all. */
   kinds: z.array(z.string()).min(1).nullable().default(null),
-  /** Addressees; null: all. */
+  /** The recipients. Null for all. */
   to: z.array(z.string()).min(1).nullable().default(null),
-  /** `hold` keeps them until the fault is taken away, then sends them in order. `reorder` lets later ones overtake. */
+  /** `hold` keeps messages until the fault ends, and then sends them in order. `reorder` lets later ones overtake. */
   action: z.enum(['drop', 'duplicate', 'reorder', 'hold']),
-  /** Share of the messages that are hit. */
+  /** The fraction of the messages that is affected. */
   chance: z.number().min(0).max(1).default(1),
 });
 
@@ -18,7 +50,7 @@ const diskFault = z.strictObject({
   delayMs: z.number().min(0).max(60_000).default(0),
   /** Every commit, fsync and write fails from now on, the way an operating system reports it. */
   fails: z.enum(['ENOSPC', 'EIO']).nullable().default(null),
-  /** Whether a failing commit nevertheless reaches the disk: an error says nothing about that. */
+  /** Whether a failed commit reaches the disk anyway. A real error leaves this open, too. */
   lands: z.boolean().default(false),
 });
 
@@ -29,7 +61,7 @@ const clockFault = z.strictObject({
   wallOffsetMs: z.int().min(-1e13).max(1e13).default(0),
 });
 
-/** What a member of a practice cluster is made to suffer at its own ports. Replaces what was in force before. */
+/** The faults inside one member of a practice cluster. They replace its previous faults. */
 export const memberFaultsSchema = z.strictObject({
   messages: z.array(messageFault).max(32).default([]),
   disk: z.array(diskFault).max(3).default([]),
@@ -44,7 +76,7 @@ export type MemberFaults = z.output<typeof memberFaultsSchema>;
 
 export const NO_MEMBER_FAULTS: MemberFaults = memberFaultsSchema.parse({});
 
-/** For people: what is in force, one phrase each. */
+/** Describes each fault in a short phrase. */
 export function showMemberFaults(faults: MemberFaults): string[] {
   return [
     ...faults.messages.map(({ action, kinds, to, chance }) =>
