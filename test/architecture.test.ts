@@ -152,7 +152,7 @@ const WORDING_READERS: Readonly<Record<string, number>> = {
   // These look for a value (a file, a member, a quotation) in a message, so that a screen does not show it twice.
   'cli/render/drill.ts': 1,
   'cli/render/screen.ts': 2,
-  'engine/products/hashicorp/disk/start-findings.ts': 1,
+  'engine/products/hashicorp/disk/startable.ts': 1,
 };
 
 function countWordingReads(text: string): number {

@@ -10,9 +10,8 @@ import { type ChainPosition, decodeHardState } from '../../../raft/native/positi
 import type { EntryRange, LogEntry, LogRecord } from '../../../model/reading.ts';
 import { FileSource } from '../../../system/file-source.ts';
 import { laterRecords, readEnvironment, type Environment } from './environment.ts';
-import { LogView, placeIn } from './log-view.ts';
+import { LogView, placeIn, shownEntry } from './log-view.ts';
 import { walkLog, type LogBounds, type WalkedEntry } from './log-walk.ts';
-import { shownEntry } from './shown-entry.ts';
 import { surveyLog, type LogSurvey } from './log-survey.ts';
 import { readStoredRecords, tailOf, type StoredRecords } from './stored-records.ts';
 import type { NativeDir } from './data-dir.ts';

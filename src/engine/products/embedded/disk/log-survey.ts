@@ -7,7 +7,7 @@ import { expectedChain } from '../../../raft/native/entry-record.ts';
 import type { ChainPosition } from '../../../raft/native/position-records.ts';
 import type { StoredConfiguration } from '../../../disk/configurations.ts';
 import type { WalkedEntry, WalkItem } from './log-walk.ts';
-import { shownEntry } from './shown-entry.ts';
+import { shownEntry } from './log-view.ts';
 
 const MAX_KEPT = 1000;
 

@@ -8,6 +8,9 @@ import type { Lost, Pair } from '../../../raft/native/pages/tree-walk.ts';
 import { decodeWal, type WalContent, type WalMark } from '../../../raft/native/wal-commits.ts';
 import { WAL_BYTES } from '../../../raft/native/wal-sectors.ts';
 import { FileSource, isFile } from '../../../system/file-source.ts';
+import type { Entry } from '../../../raft/core/entry.ts';
+import type { StoredEntry } from '../../../raft/native/entry-record.ts';
+import { decodeSessionCall } from '../../../raft/native/session-call.ts';
 
 /** Both files of the log share one range of offsets: those of the write-ahead file begin here. See `placeIn`. */
 const WAL_OFFSET = 2 ** 50;
@@ -121,4 +124,21 @@ function readSettled(file: string, mark: WalMark): ReadWal {
 function unread(problem: string): ReadWal {
   const cut = { byteOffset: 0, problem };
   return { puts: [], soundPuts: 0, damage: [cut], cut, newest: 0, mtimeMs: 0 };
+}
+
+/** An entry as readers show it: a command is one, whether it came in a client session or not. */
+export function shownEntry({ kind, payload, lockedChain }: StoredEntry): {
+  readonly kind: Entry['kind'];
+  readonly data: Uint8Array;
+} {
+  if (lockedChain !== undefined) return { kind: 'command', data: payload };
+  if (kind !== 'session') return { kind, data: payload };
+  try {
+    const { call, command } = decodeSessionCall(payload);
+    // Index 0 opens a session: there is no command.
+    return call.index === 0 ? { kind, data: payload } : { kind: 'command', data: command };
+  } catch (error) {
+    if (error instanceof RangeError) return { kind, data: payload };
+    throw error;
+  }
 }

@@ -1,15 +1,25 @@
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
 import { InspectorError, UnreadableError } from '../../../errors.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { ReadOptions } from '../../../model/reading.ts';
 import { type Keyring, NO_KEYS } from '../../../raft/native/keyring.ts';
-import type { HeldLock } from '../../../system/process-locks.ts';
+import { type HeldLock, heldLock } from '../../../system/process-locks.ts';
 import { findNativeDir, type NativeDir } from './data-dir.ts';
 import { fitFindings, logFindings } from './findings.ts';
 import { readLog, type LogReading } from './log-reading.ts';
-import { runningOn } from './running.ts';
 import { readSnapshots, snapshotFindings, type Lineage, type MemberSnapshot } from './snapshot-directory.ts';
 import { type MemberState, readState } from './state.ts';
 import type { StoredRecords } from './stored-records.ts';
+import {
+  lockStanding,
+  MAX_LOCK_BYTES,
+  parseLockRecord,
+  type HostFacts,
+  type LockRecord,
+} from '../../../raft/native/lock-record.ts';
+import { FileSource, inodeOf } from '../../../system/file-source.ts';
 
 /** Everything that was read of one member. `log` is null when its environment leads nowhere. */
 export interface MemberParts {
@@ -90,5 +100,85 @@ function openLog(
   } catch (error) {
     if (!(error instanceof InspectorError)) throw error;
     return lost(error instanceof UnreadableError ? error.problem : error.message, null);
+  }
+}
+
+/**
+ * Whether a member runs on these files, as its lock file, or a lock on its environment's lock file, tells. Nothing is
+ * opened for it but the former.
+ */
+function runningOn(
+  directory: NativeDir,
+  facts: HostFacts = thisHost(),
+): { running: HeldLock | null; findings: Finding[] } {
+  const { root, log, lock } = directory;
+  const record = lock === null ? null : readLock(root, lock);
+  const standing = record === null ? null : lockStanding(record, facts);
+  if (record !== null && standing === 'held') return { running: { pid: record.pid }, findings: [] };
+  const held = heldLock(
+    [log, log.replace(/data\.mdb$/, 'lock.mdb')].flatMap((name) => inodesOf(path.join(root, name))),
+  );
+  const findings: Finding[] = [];
+  if (held === null && record !== null && standing === 'elsewhere') {
+    const message =
+      `the lock file names process ${record.pid} on host ${record.host}, since ` +
+      `${record.since}: whether it still runs cannot be seen from here`;
+    findings.push(
+      finding('lock-elsewhere', 'info', message, {
+        file: lock,
+        fix: 'Make sure that no process on that host uses this directory',
+      }),
+    );
+  }
+  return { running: held, findings };
+}
+
+function readLock(root: string, name: string): LockRecord | null {
+  try {
+    using source = FileSource.open(path.join(root, name), name);
+    return parseLockRecord(source.read(0, MAX_LOCK_BYTES + 1));
+  } catch (error) {
+    // Absent, or half-written: no process holds a directory by it.
+    if (error instanceof InspectorError || error instanceof RangeError) return null;
+    throw error;
+  }
+}
+
+function inodesOf(file: string): { inode: FileSource['inode'] }[] {
+  try {
+    return [{ inode: inodeOf(fs.statSync(file)) }];
+  } catch {
+    return [];
+  }
+}
+
+function thisHost(): HostFacts {
+  return {
+    host: os.hostname(),
+    bootId: readText('/proc/sys/kernel/random/boot_id').trim(),
+    startTicksOf(pid) {
+      if (!fs.existsSync('/proc/self')) return isAlive(pid) ? 0 : null;
+      // The name of the program, in parentheses, may hold blanks: fields are counted behind it (man 5 proc, starttime
+      // is field 22).
+      const stat = readText(`/proc/${pid}/stat`);
+      return stat === '' ? null : Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19] ?? '0');
+    },
+  };
+}
+
+function isAlive(pid: number): boolean {
+  try {
+    process.kill(pid, 0);
+    return true;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EPERM';
+  }
+}
+
+function readText(file: string): string {
+  try {
+    return fs.readFileSync(file, 'latin1');
+  } catch {
+    return '';
   }
 }

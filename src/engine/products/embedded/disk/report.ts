@@ -1,17 +1,24 @@
 import { comparePositions, type LogPosition } from '../../../raft/core/types.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
-import { emptyLog, type DamageReport, type Health, type MemberReport } from '../../../model/member-report.ts';
+import {
+  emptyLog,
+  type DamageReport,
+  type Health,
+  type MemberReport,
+  type LineageReport,
+} from '../../../model/member-report.ts';
 import { toConfState, type StoredConfiguration } from '../../../disk/configurations.ts';
 import { damageReport, lastEntryOf, memberReport, startableFindings } from '../../../disk/member-report.ts';
 import type { MemberReading } from '../../../model/reading.ts';
-import { encryptionFindings } from './encryption-findings.ts';
-import { readLineage } from './lineage.ts';
 import type { LogReading } from './log-reading.ts';
 import { placeIn } from './log-view.ts';
 import { toStored } from './log-survey.ts';
 import { areNamesKnown, type MemberParts } from './parts.ts';
 import { salvagesOf, toSalvageReport } from './salvage.ts';
-import { isUsable, toSnapshotReport } from './snapshot-directory.ts';
+import { isUsable, toSnapshotReport, type MemberSnapshot } from './snapshot-directory.ts';
+import { type Keyring, NO_KEY } from '../../../raft/native/keyring.ts';
+import type { NativeDir } from './data-dir.ts';
+import type { MemberState } from './state.ts';
 
 /** Configurations of snapshots and log, oldest first, each index once. */
 export function configurationsOf({ log, snapshots }: Pick<MemberParts, 'log' | 'snapshots'>): StoredConfiguration[] {
@@ -146,4 +153,50 @@ function faultOf(
   if (worst !== undefined) return `${worst.message}${worst.file === null ? '' : ` (${worst.file})`}`;
   if (last.index === 0) return 'it holds no entry and no snapshot: it has not joined its cluster yet';
   return configuration === undefined ? 'no configuration is in its log or snapshots' : null;
+}
+
+/** Which recovery or restore a member descends from; undefined where its data names none. */
+function readLineage({ log, snapshots }: MemberParts, lastEntry: LogPosition): LineageReport | undefined {
+  const identity = log?.records.identity.value ?? null;
+  if (log === null || identity === null) return undefined;
+  const id = identity.lineageId ?? null;
+  const inSnapshots = snapshots.flatMap(({ named }) => named?.configuration.configuration.lineageIds ?? []);
+  const formerIds = [...new Set([...log.survey.lineageIds, ...inSnapshots])].filter((other) => other !== id);
+  const [mark] = log.records.recoveries.value ?? [];
+  // In a damaged log the readable entries may end there too, so the tail descriptor has to agree.
+  const ends = [lastEntry.index, log.tail?.position.index];
+  const isUnstarted = id === null && mark !== undefined && ends.every((index) => index === mark.kept.index + 1);
+  if (id === null && formerIds.length === 0 && !isUnstarted) return undefined;
+  return { id, formerIds, unstartedPlanId: isUnstarted ? mark.planId : null };
+}
+
+interface Parts {
+  readonly directory: NativeDir;
+  readonly snapshots: readonly MemberSnapshot[];
+  readonly state: MemberState;
+  readonly keys: Keyring;
+}
+
+/** What there is to say of a member whose data is under the keys `used`. */
+function encryptionFindings(used: readonly string[], { directory, snapshots, state, keys }: Parts): Finding[] {
+  const findings: Finding[] = [];
+  const missing = keys.lacking(used);
+  if (missing.length > 0) {
+    const instead = keys.ids.length === 0 ? '' : `, not with ${keys.ids.join(', ')}`;
+    const message = `encrypted with key ${missing.join(', ')}${instead}: positions and checksums were read, contents were not`;
+    const fix = 'It starts only with that key. To read it: --encryption-key-file or --encryption-key-command';
+    findings.push(finding('encrypted', 'warn', message, { fix }));
+  }
+  if (used.includes(NO_KEY)) {
+    const fix = 'Run node rekey again before you start it';
+    return [...findings, finding('rekey-unfinished', 'warn', 'only a part of its data is encrypted', { fix })];
+  }
+  const inClear = (file: string | null, fix: string): Finding =>
+    finding('not-encrypted', 'error', 'this file is in clear, and the member takes only encrypted ones', { file, fix });
+  if (state.hasClearRows === true)
+    findings.push(inClear(directory.state, 'Move state/ away: the next start rebuilds it'));
+  for (const { file, named, manifest } of snapshots)
+    if (named !== null && manifest !== null && manifest.keyId === undefined)
+      findings.push(inClear(file, 'Find out where it came from, and put the encrypted one back'));
+  return findings;
 }

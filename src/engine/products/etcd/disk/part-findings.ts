@@ -2,6 +2,9 @@ import { finding, type Finding } from '../../../model/finding.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import type { DataDir } from './data-dir.ts';
 import type { MemberParts } from './member-parts.ts';
+import type { Membership } from './membership.ts';
+import { isRolledBack, termAt } from './rolled-back.ts';
+import type { DbAlarm } from './db/index.ts';
 
 /**
  * Snapshots that are bad, missing, or not named by the log. They hold the members and no keys: where etcd comes up from
@@ -98,4 +101,141 @@ export function fitFindings(
     );
   }
   return findings;
+}
+
+const FIX = 'Files from different members, clusters or times are mixed here: first find the ones that belong together';
+const DB_FIX =
+  `${FIX}. If only the db is left of its cluster, its keys are whole: \`snapshot ` +
+  `restore\` makes a new cluster from this file`;
+const LOG_FIX =
+  'If the log is the right part, it holds every entry: move member/snap away, and etcd fills a new db from it';
+
+/** Parts that cannot be of the cluster, or of the history, that the log tells of. */
+export interface ForeignParts {
+  /** Why the db is none of this log's, to complete "its db ..."; null when it may be. */
+  db: string | null;
+  findings: Finding[];
+}
+
+/** Ids alone tell it: the db does not say which member it is of, and a peer's holds the same. */
+export function foreignParts(
+  parts: MemberParts,
+  membership: Membership,
+  { isRestored, isComplete }: { isRestored: boolean; isComplete: boolean },
+): ForeignParts {
+  const { backend, directory, snaps } = parts;
+  const known = idsOf(parts, membership);
+  if (directory.segments.length === 0 || known.size === 0) return { db: null, findings: [] };
+  const findings: Finding[] = [];
+  const db = dbReason(parts, known, isRestored);
+  if (db !== null)
+    findings.push(
+      finding('db-of-other-cluster', 'error', `the db ${db}`, {
+        file: backend.name,
+        fix: isComplete ? `${DB_FIX}. ${LOG_FIX}` : DB_FIX,
+      }),
+    );
+  const strangers = snaps.filter(({ confState, problem }) => {
+    const ids = [...(confState?.voters ?? []), ...(confState?.learners ?? [])];
+    return problem === null && ids.length > 0 && !ids.some((id) => known.has(id));
+  });
+  const [newest] = strangers;
+  if (newest) {
+    const who = strangers.length === 1 ? 'this snapshot knows' : `this snapshot and ${strangers.length - 1} more know`;
+    const message = `${who} none of the members that the log names: it belongs to another cluster`;
+    findings.push(finding('snap-of-other-cluster', 'error', message, { file: newest.file, fix: FIX }));
+  }
+  return { db, findings };
+}
+
+function dbReason(parts: MemberParts, known: ReadonlySet<string>, isRestored: boolean): string | null {
+  const { db } = parts.backend;
+  if (!db) return null;
+  const theirs = [...db.members.map(({ id }) => id), ...db.removed];
+  // Before 3.5 a restore leaves the members of the old cluster in the db, and no others.
+  if (theirs.length > 0 && !isRestored && !theirs.some((id) => known.has(id)))
+    return 'knows none of the members that the log names: it belongs to another cluster';
+  const logged = db.consistentIndex === null ? null : termAt(parts, db.consistentIndex);
+  if (!db.term || logged === null || logged === db.term || isRolledBack(parts)) return null;
+  return (
+    `has applied entry ${db.term}/${db.consistentIndex}, the log holds ` +
+    `${logged}/${db.consistentIndex}: their histories differ`
+  );
+}
+
+/** Every member that the log ever named, its own included. */
+function idsOf({ log: { survey }, usable }: MemberParts, { voters, learners, removed }: Membership): Set<string> {
+  const logged = survey.confChanges.flatMap(({ change }) => (change ? [change.id] : []));
+  const snapped = usable.flatMap(({ confState }) => [...(confState?.voters ?? []), ...(confState?.learners ?? [])]);
+  const all = new Set([...logged, ...snapped, ...voters, ...learners, ...removed]);
+  if (all.size > 0 && survey.memberId !== null) all.add(survey.memberId);
+  return all;
+}
+
+/**
+ * Whether `snapshot restore` made the member. It writes a log that holds the members alone and a snapshot right behind
+ * them, in term 1, and a vote in that term: no server does, a new cluster begins in term 1 without a vote and elects
+ * from term 2 on. Where those records are purged, the snapshot file still tells, together with more revisions than the
+ * entries behind it can have made.
+ * @see etcd v3.3.25, etcdctl/ctlv3/command/snapshot_command.go (makeWALAndSnap); v3.5.30,
+ * etcdutl/snapshot/v3_snapshot.go (saveWALAndSnap)
+ */
+export function isRestored({ log, snaps, backend }: Pick<MemberParts, 'log' | 'snaps' | 'backend'>): boolean {
+  const { snapshots, confChanges, votedInFirstTerm } = log.survey;
+  const founders = confChanges.filter(({ term }) => term === 1).length;
+  const logged = snapshots.some(({ term, index }) => term === 1 && index > 0 && index === founders);
+  if (logged && votedInFirstTerm) return true;
+  const first = snaps.find(
+    ({ position, confState }) => position.term === 1 && position.index === confState?.voters.length,
+  );
+  const { db } = backend;
+  if (!first || db?.revision == null || db.consistentIndex === null) return false;
+  // Each entry makes one revision at most, and the first one is 2.
+  return db.revision > 1 + db.consistentIndex - first.position.index;
+}
+
+/**
+ * Whether log and snapshot were begun anew around a db, as `recover apply` and `snapshot restore` of this tool do: the
+ * first segment of a server's own log begins before the first entry.
+ * @see etcd v3.6.14, server/storage/wal/wal.go (Create)
+ */
+export function isRemade({ directory }: Pick<MemberParts, 'directory'>): boolean {
+  const [oldest] = directory.segments;
+  return oldest !== undefined && oldest.seq === 0 && oldest.firstIndex > 0;
+}
+
+/** `restored-member` as a `warn` means: what it acknowledged before is not on it. */
+export function restoredFindings({ restored, state }: MemberReport, parts: MemberParts): Finding[] {
+  if (restored !== true) return [];
+  const { backend } = parts;
+  const revision = state?.revision == null ? '' : ` (its db is at revision ${state.revision})`;
+  const made = isRemade(parts)
+    ? 'log and snapshot of this member were rebuilt around its db, by a recovery or a restore'
+    : 'this member was made from a snapshot file with `snapshot restore`';
+  const message = `${made}${revision}: what it acknowledged before that may be missing`;
+  const fix =
+    'It does not count for the proof that nothing is lost: read the disks of the members that were not restored too';
+  return [finding('restored-member', 'warn', message, { file: backend.name, fix })];
+}
+
+/** Alarms stay in the db until they are disarmed, and are the same on every member. */
+export function alarmFindings(
+  alarms: readonly DbAlarm[],
+  file: string | null,
+  nameOf: (id: string) => string | null,
+): Finding[] {
+  return alarms.map(({ memberId, alarm }) => {
+    const who = memberId === '0' ? '' : ` for ${nameOf(memberId) ?? memberId}`;
+    const message = `the alarm ${alarm} is raised${who}: the cluster takes no writes`;
+    if (alarm === 'CORRUPT') {
+      const fix =
+        'The members hold different data: find out which is right before you use any of them (`recover compare`)';
+      return finding('alarm-corrupt', 'error', message, { file, fix });
+    }
+    const fix =
+      alarm === 'NOSPACE'
+        ? 'Compact and defragment or raise --quota-backend-bytes, then `etcdctl alarm disarm`'
+        : 'See `etcdctl alarm list`';
+    return finding(alarm === 'NOSPACE' ? 'alarm-nospace' : 'alarm-raised', 'warn', message, { file, fix });
+  });
 }

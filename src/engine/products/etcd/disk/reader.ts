@@ -2,13 +2,12 @@ import { UnreadableError } from '../../../errors.ts';
 import type { MemberReading, ReadOptions, StoreReader } from '../../../model/reading.ts';
 import { pendingBackend, readBackend } from './backend.ts';
 import { findDataDir } from './data-dir.ts';
-import { detectEtcd } from './detect.ts';
-import { readAcross, readLog } from './log-reading.ts';
-import { readRecords } from './log-records.ts';
+import { readAcross, readLog, readRecords } from './log-reading.ts';
 import { assemble, floorOf } from './report.ts';
 import type { MemberParts } from './member-parts.ts';
-import { readSnapDirectory, usableSnaps } from './snap-directory.ts';
+import { readSnapDirectory, usableSnaps } from './snap-file.ts';
 import { readBroken } from './wal-broken.ts';
+import { FileSource } from '../../../system/file-source.ts';
 
 /** etcd 3.3 to 3.6: data directories, a separate WAL, or single files of them. */
 export const etcdReader: StoreReader = {
@@ -62,4 +61,25 @@ export function readParts(place: string, options: ReadOptions): MemberParts {
   const isSound = backend.problem === null && backend.findings.every(({ severity }) => severity !== 'error');
   const across = readAcross(directory.segments, log, isSound ? backend.db : null);
   return { place, directory, backend, snaps, usable, log, across, broken };
+}
+
+const BOLT_MAGIC = 0xed0cdaed;
+
+/** Whether the place is an etcd member's: by the names of its files, a lone db also by bbolt's magic number. */
+function detectEtcd(place: string, options: ReadOptions): boolean {
+  try {
+    const found = findDataDir(place, options.walDir);
+    if (!found) return false;
+    return found.shape !== 'db' || !found.db || hasBoltMagic(found.db.path);
+  } catch {
+    return false;
+  }
+}
+
+function hasBoltMagic(file: string): boolean {
+  using source = FileSource.open(file);
+  return [0, 4096, 16384, 65536].some((page) => {
+    const bytes = source.read(page + 16, 4);
+    return bytes.length === 4 && (bytes.readUInt32LE() === BOLT_MAGIC || bytes.readUInt32BE() === BOLT_MAGIC);
+  });
 }

@@ -1,27 +1,31 @@
 import { comparePositions, type LogIndex, type LogPosition } from '../../../raft/core/types.ts';
 import type { Finding } from '../../../model/finding.ts';
-import type { Health, MemberReport, StateReport } from '../../../model/member-report.ts';
+import type { Health, MemberReport, StateReport, ConfState } from '../../../model/member-report.ts';
 import type { MemberReading } from '../../../model/reading.ts';
 import { memberReport } from '../../../disk/member-report.ts';
 import { heldLock } from '../../../system/process-locks.ts';
 import type { Backend } from './backend.ts';
-import { confStateOf, fromBackend, nameOf, versionOf } from './conf-state.ts';
 import type { EtcdDb } from './db/index.ts';
 import type { MemberParts } from './member-parts.ts';
 import { droppedFindings, logFindings } from './log-findings.ts';
-import { memberFindings, storeFindings } from './member-findings.ts';
-import { followMembership } from './membership.ts';
-import { fitFindings, missingNext, missingParts, snapshotFindings } from './part-findings.ts';
-import { isRemade, isRestored, restoredFindings } from './restored.ts';
-import { missingSnap, toSnapshotReport } from './snap-directory.ts';
-import type { SnapFile } from './snap-file.ts';
-import { serverMinor, serverStart, withRefusal } from './server-start.ts';
-import { oversizedFindings } from './start-wal.ts';
-import { whyNotStartable } from './startable.ts';
-import { alarmFindings } from './alarms.ts';
-import { foreignParts } from './foreign-parts.ts';
+import { memberFindings, storeFindings, minorOf } from './member-findings.ts';
+import { followMembership, type Membership } from './membership.ts';
+import {
+  fitFindings,
+  missingNext,
+  missingParts,
+  snapshotFindings,
+  isRemade,
+  isRestored,
+  restoredFindings,
+  alarmFindings,
+  foreignParts,
+} from './part-findings.ts';
+import { missingSnap, toSnapshotReport, type SnapFile } from './snap-file.ts';
+import { serverMinor, serverStart, withRefusal, oversizedFindings } from './server-start.ts';
 import { membershipSources } from './store-rules.ts';
 import { brokenFindings } from './wal-broken.ts';
+import { mayBeOutdated } from './rolled-back.ts';
 
 /**
  * Whether the log alone tells all that the cluster ever wrote. Behind a restored snapshot it does not: those keys were
@@ -158,4 +162,71 @@ function healthOf(
   if (survey.isFatallyDamaged || findings.some(({ rule, severity }) => severity === 'error' || isDamage(rule, starts)))
     return 'damaged';
   return survey.isTorn && !isRunning ? 'torn-tail' : 'ok';
+}
+
+/** The newest configuration, `floor` being the last entry known committed. */
+function confStateOf(membership: Membership, backend: Backend, floor: number): ConfState | null {
+  const { voters, learners, index } = membership;
+  if (voters.size === 0 && learners.size === 0) return null;
+  const info = (role: 'voter' | 'learner') => (id: string) => {
+    const known = membership.members.get(id) ?? backend.db?.members.find((member) => member.id === id);
+    return { id, name: nameOf(id, membership, backend), addresses: known?.peerUrls ?? [], role };
+  };
+  const [voterIds, learnerIds] = [[...voters].sort(), [...learners].sort()];
+  return {
+    voters: voterIds,
+    learners: learnerIds,
+    index,
+    pending: index > floor,
+    members: [...voterIds.map(info('voter')), ...learnerIds.map(info('learner'))],
+  };
+}
+
+function nameOf(id: string, { members }: Membership, { db }: Backend): string | null {
+  return members.get(id)?.name ?? db?.members.find((member) => member.id === id)?.name ?? null;
+}
+
+/** A lone db, or a log that says nothing of members: the backend's own configuration is all there is. */
+function fromBackend(membership: Membership, { db }: Backend): void {
+  if (!db) return;
+  const confState = mayBeOutdated(db) ? null : db.confState;
+  membership.voters = new Set(
+    confState?.voters ?? db.members.filter((member) => !member.isLearner).map(({ id }) => id),
+  );
+  membership.learners = new Set(
+    confState?.learners ?? db.members.filter((member) => member.isLearner).map(({ id }) => id),
+  );
+  membership.members = new Map(db.members.map((member) => [member.id, member]));
+  membership.index = db.consistentIndex ?? 0;
+}
+
+/** `3.5` of the highest cluster version that db, log and snapshot tell: it only rises, and each may lag. */
+function versionOf(membership: Membership, { db }: Backend): string | null {
+  const minor = Math.max(
+    minorOf(membership.version),
+    minorOf(db?.clusterVersion ?? null),
+    minorOf(db?.storageVersion ?? null),
+  );
+  return minor < 0 ? null : `3.${minor}`;
+}
+
+/**
+ * Why a member cannot be made to start from its own files; null when it can. The keys live in the db alone (a `.snap`
+ * holds only members), so a sound db that the log joins without a gap is enough: where etcd itself would refuse (damage
+ * in the log, a missing `.snap`, a log that ends before the db), the recovery rebuilds the log around it. A log that
+ * holds every entry from the first one on needs no db at all: etcd makes it anew.
+ */
+function whyNotStartable(
+  { backend, directory, log }: Pick<MemberParts, 'backend' | 'directory' | 'log'>,
+  holdsEverything: boolean,
+): string | null {
+  if (holdsEverything) return null;
+  const { run } = log.survey;
+  if (backend.name === null) return 'it has no db, and its log does not hold every entry from the first one on';
+  if (backend.problem !== null || !backend.db) return backend.problem ?? 'its db cannot be read';
+  if (directory.segments.length === 0) return null;
+  const applied = backend.db.consistentIndex ?? 0;
+  if (!run.isEmpty && run.first > applied + 1)
+    return `entries ${applied + 1}-${run.first - 1} are missing between its db and its log`;
+  return run.isEmpty && applied === 0 ? 'its log is empty and its db has applied nothing' : null;
 }

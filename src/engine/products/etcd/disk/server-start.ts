@@ -4,10 +4,12 @@ import { minorOf } from './member-findings.ts';
 import type { MemberParts } from './member-parts.ts';
 import { followMembership } from './membership.ts';
 import { isRolledBack } from './rolled-back.ts';
-import { dbRefusal } from './start-db.ts';
-import { walRefusal } from './start-wal.ts';
 import { membershipSources } from './store-rules.ts';
-import type { Refusal, Judgement } from './refusal.ts';
+import type { PageProblem } from '../../../formats/bbolt/check.ts';
+import { BRANCH_FLAG, FREELIST_FLAG, LEAF_FLAG } from '../../../formats/bbolt/page.ts';
+import type { Backend } from './backend.ts';
+import { SERVER_MAX_RECORD_BYTES } from './wal-frame.ts';
+import type { WalDamage } from './wal-scan.ts';
 
 export type Known = Pick<MemberReport, 'memberId' | 'appliedIndex' | 'startable' | 'software'>;
 
@@ -51,7 +53,7 @@ export function serverMinor({ software }: Pick<Known, 'software'>, parts: Member
 }
 
 /** The snapshot a start would load: at or below the commit index that is left once etcd has cut the log at damage. */
-export function startIndex({ usable, log: { survey } }: MemberParts): number {
+function startIndex({ usable, log: { survey } }: MemberParts): number {
   const commit = survey.hardState?.commit ?? 0;
   return usable.find(({ position }) => position.index <= commit)?.position.index ?? 0;
 }
@@ -168,3 +170,131 @@ export function withRefusal(findings: readonly Finding[], refusal: Refusal, { so
 function hex(index: number): string {
   return index.toString(16).padStart(16, '0');
 }
+
+/**
+ * What bbolt makes of the db when etcd opens it. etcd keeps no list of free pages in the file, so every start walks all
+ * pages to find them, and one that is broken anywhere ends it. A file of no bytes is taken for a new one.
+ * @see bbolt v1.3.6, db.go (freepages, loadFreelist), tx.go (checkBucket)
+ */
+function dbRefusal({ backend }: MemberParts, minor: number): Judgement {
+  const { db, name: file, bytes, isDamaged, problem } = backend;
+  if (file === null || bytes === 0) return true;
+  if (!db) {
+    // Up to 3.4 the usual logger is another one than later.
+    const says = minor >= 0 && minor <= 4 ? 'cannot open database at' : 'failed to open database';
+    return isDamaged ? { why: problem ?? 'its db cannot be read', says, file, byteOffset: 0 } : null;
+  }
+  const { faults } = db;
+  const fatal = (['outside', 'broken', 'shared', 'freelist'] as const).flatMap((kind) => faults?.get(kind) ?? [])[0];
+  // It never looks at the id of the list's own page, so that a list may still be read.
+  const isReadable = fatal?.fault === 'freelist' && backend.brokenPage?.flags === FREELIST_FLAG;
+  if (fatal && isReadable && backend.brokenPage?.id !== BigInt(fatal.page)) return null;
+  // A list longer than its page goes on in what follows, and only the end of the file ends it.
+  if (fatal && isReadable && (backend.brokenPage?.idsEnd ?? 0) <= (bytes ?? 0)) return null;
+  if (fatal) {
+    const { problem: what, byteOffset } = fatal;
+    return {
+      why: `it looks at every page of the db first, and ${what}`,
+      says: panicOf(fatal, backend, minor),
+      file,
+      byteOffset,
+    };
+  }
+  const order = faults?.get('order');
+  // bbolt looks at the order of the keys since 1.3.7, which came with 3.4.24 and 3.5.8.
+  if (order) return minor >= 6 ? { why: order.problem, says: null, file, byteOffset: order.byteOffset } : null;
+  return db.problem !== null || faults?.has('free-pages') ? null : true;
+}
+
+/** What a Go program can address at most (maxMapSize, bbolt v1.3.6, bolt_amd64.go). */
+const MAX_MAP_BYTES = 2 ** 48 - 1;
+const SCAN = 'freepages: failed to get all reachable pages';
+
+/**
+ * The panic that bbolt 1.3.6 ends with (etcd up to 3.4), or 1.3.7 and later; null where it depends on what lies at the
+ * wrong place.
+ */
+function panicOf({ fault, page }: PageProblem, { db, brokenPage, bytes }: Backend, minor: number): string | null {
+  if (fault === 'shared') return SCAN;
+  if (fault === 'outside') {
+    const at = page * (db?.bolt.pageSize ?? 0);
+    // etcd lets the file grow ahead of its pages.
+    if (at < (bytes ?? 0)) return null;
+    return at >= MAX_MAP_BYTES ? 'index out of range' : 'unexpected fault address';
+  }
+  if (!brokenPage) return fault === 'freelist' ? 'unexpected fault address' : null;
+  const { id, flags } = brokenPage;
+  if (fault === 'freelist')
+    return (flags & FREELIST_FLAG) === 0 ? `invalid freelist page: ${id}` : 'unexpected fault address';
+  const isTree = flags === BRANCH_FLAG || flags === LEAF_FLAG;
+  if (id === BigInt(page) && isTree) return null;
+  if (minor <= 4) return SCAN;
+  return id === BigInt(page)
+    ? `page ${page}: has unexpected type/flags: ${flags.toString(16)}`
+    : `Page expected to be: ${page}, but self identifies as ${id}`;
+}
+
+const TOO_LARGE = 'wal: max entry size limit exceeded';
+
+/**
+ * What etcd makes of the log's records. Releases up to 3.4, and 3.5.0 to 3.5.4, refuse a record of 10 MiB or more,
+ * whole or not: they write it, and do not read it again.
+ * @see etcd v3.4.23, wal/decoder.go; v3.5.5, server/wal/decoder.go
+ */
+function walRefusal({ log: { survey } }: MemberParts, minor: number): Judgement {
+  const { damages, metadataConflict, oversized } = survey;
+  const hasLimit = minor < 0 ? null : minor <= 4 ? true : minor === 5 ? null : false;
+  if (oversized && hasLimit === true) {
+    const { file, byteOffset, bytes } = oversized;
+    return { why: `a record of the log has ${bytes} bytes`, says: TOO_LARGE, file, byteOffset, fix: LARGE_FIX };
+  }
+  let starts: boolean | null = oversized && hasLimit === null ? null : true;
+  for (const damage of damages) {
+    const { server, claimedBytes } = damage;
+    if (server === 'refuses') return refusalOf(damage);
+    if (server !== null) continue;
+    if (claimedBytes >= SERVER_MAX_RECORD_BYTES && hasLimit === true) return { ...refusalOf(damage), says: TOO_LARGE };
+    if (claimedBytes < SERVER_MAX_RECORD_BYTES || hasLimit === null) starts = null;
+  }
+  if (metadataConflict)
+    return {
+      why: 'a segment belongs to another member or cluster',
+      says: 'wal: conflicting metadata found',
+      ...metadataConflict,
+      rule: 'wal-metadata-conflict',
+    };
+  return starts;
+}
+
+const LARGE_FIX = 'etcd 3.5.5 and later start from it; for older ones `recover plan` rebuilds the log';
+
+/** Within 3.5 it depends on the patch release, which the data does not tell. */
+export function oversizedFindings({ log: { survey } }: MemberParts, minor: number): Finding[] {
+  if (!survey.oversized || minor !== 5) return [];
+  const { bytes, ...place } = survey.oversized;
+  const message = `a record of the log has ${bytes} bytes: etcd 3.5.0 to 3.5.4 do not start from it ("${TOO_LARGE}")`;
+  return [finding('wal-record-too-large', 'warn', message, { ...place, fix: `Start it with 3.5.5 or later` })];
+}
+
+const CHECKSUM = { record: 'walpb: crc mismatch', chain: 'wal: crc mismatch' } as const;
+
+function refusalOf({ reason, checksum, segment, byteOffset }: WalDamage): Refusal {
+  return { why: reason, says: checksum && CHECKSUM[checksum], file: segment.name, byteOffset };
+}
+
+/** Why etcd does not come up, and what it prints then. */
+export interface Refusal {
+  /** Completes "etcd does not start: ". */
+  why: string;
+  /** A part of its output that stands there word for word; null where that depends on the damage. */
+  says: string | null;
+  file?: string | null;
+  byteOffset?: number | null;
+  /** What to do, where it is not the usual thing. */
+  fix?: string;
+  /** Rule of the finding: of one that tells the same already, or of a new one. Default `server-does-not-start`. */
+  rule?: string;
+}
+
+/** A refusal; or that it comes up; or null where that depends on the patch release, or it only half works. */
+export type Judgement = Refusal | boolean | null;

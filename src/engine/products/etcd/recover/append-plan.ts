@@ -2,7 +2,7 @@ import fs from 'node:fs';
 import type { LogIndex, MemberId } from '../../../raft/core/types.ts';
 import type { FileChange } from '../../../model/plan.ts';
 import type { MemberParts } from '../disk/member-parts.ts';
-import { usableSnaps } from '../disk/snap-directory.ts';
+import { usableSnaps } from '../disk/snap-file.ts';
 import { walkWal } from '../disk/wal-scan.ts';
 import { memberJson, promoteJson } from '../write/member-json.ts';
 import type { WalEnd } from '../write/wal-append.ts';

@@ -1,10 +1,9 @@
+import { decode, type DecoderOptions } from '@msgpack/msgpack';
 import type { EntryDecoders } from '../../../disk/store.ts';
 import type { DecodedEntry, EntryDecoder, LogEntry } from '../../../model/reading.ts';
 import { ProtobufError, ProtobufReader, WIRE } from '../../../formats/protobuf.ts';
 import { chunkOf } from './chunk.ts';
 import { decodeServers, learnersOf, votersOf } from './configuration.ts';
-import { consulTypeName, FIRST_ENTERPRISE_TYPE, IGNORE_UNKNOWN_FLAG } from './consul-types.ts';
-import { decodeMsgpack } from './msgpack-value.ts';
 
 const MAX_NESTED = 128;
 
@@ -17,7 +16,7 @@ function undecodable(op: string, detail: string): DecodedEntry {
 }
 
 /** Raft's own entries: configurations with their servers, barriers and no-ops; null for a command of the program. */
-export function decodeOwnEntry(entry: { kind: string; data: Uint8Array }): DecodedEntry | null {
+function decodeOwnEntry(entry: { kind: string; data: Uint8Array }): DecodedEntry | null {
   if (entry.kind === 'command') return null;
   if (entry.kind !== 'confChange') return plain(entry.kind);
   const servers = decodeServers(entry.data);
@@ -252,3 +251,48 @@ export const hashicorpDecoders: EntryDecoders = {
   forMember: ({ software }) =>
     Object.entries(BY_PROGRAM).find(([name]) => name === software?.name.toLowerCase())?.[1] ?? decodeRaftEntry,
 };
+
+/** Consul's message types, in log entries and in snapshots (consul agent/structs/structs.go); from 64 on Enterprise. */
+export const CONSUL_TYPES = (
+  'Register Deregister KVS Session ACL Tombstone CoordinateBatchUpdate PreparedQuery Txn Autopilot Area ACLBootstrap Intention ConnectCA ' +
+  'ConnectCAProviderState ConnectCAConfig Index ACLToken ACLTokenDelete ACLPolicy ACLPolicyDelete ConnectCALeaf ConfigEntry ACLRole ' +
+  'ACLRoleDelete ACLBindingRule ACLBindingRuleDelete ACLAuthMethod ACLAuthMethodDelete ChunkingState FederationState SystemMetadata ' +
+  'ServiceVirtualIP FreeVirtualIP KindServiceName Peering PeeringDelete PeeringTerminateByID PeeringTrustBundle PeeringTrustBundleDelete ' +
+  'PeeringSecret RaftLogVerifierCheckpoint Resource UpdateManualVirtualIP'
+).split(' ');
+
+/** Set on a type that an older server may skip (`structs.IgnoreUnknownTypeFlag`). */
+const IGNORE_UNKNOWN_FLAG = 0x80;
+
+/** Types from here on belong to Consul Enterprise. */
+const FIRST_ENTERPRISE_TYPE = 64;
+
+function consulTypeName(type: number): string | null {
+  return CONSUL_TYPES[type] ?? null;
+}
+
+const PROTO = '__proto__';
+/** What the key `__proto__` is called in a decoded value: an object that had it would get another prototype. */
+export const PROTO_KEY = `\0${PROTO}`;
+
+/** Takes over for keys of the one length that matters; the library decodes the others itself. */
+const KEY_DECODER: NonNullable<DecoderOptions<undefined>['keyDecoder']> = {
+  canBeCached: (byteLength) => byteLength === PROTO.length,
+  decode: (bytes, offset, byteLength) => {
+    const key = Buffer.from(bytes.buffer, bytes.byteOffset + offset, byteLength).toString('utf8');
+    return key === PROTO ? PROTO_KEY : key;
+  },
+};
+
+/**
+ * Decodes msgpack as the library does, and also maps that have a key `__proto__`: Go writes and reads it like any
+ * other, and the library refuses it. Such a key comes out as `PROTO_KEY`.
+ * @throws {Error} When the bytes are not msgpack.
+ */
+export function decodeMsgpack(bytes: Uint8Array, options: DecoderOptions<undefined> = {}): unknown {
+  try {
+    return decode(bytes, options);
+  } catch {
+    return decode(bytes, { ...options, keyDecoder: KEY_DECODER }); // slower, so only where the usual way failed
+  }
+}

@@ -3,8 +3,15 @@ import { BoltFile } from '../../../formats/bbolt/file.ts';
 import { FileSource, isDirectory, isFile, listDirectory } from '../../../system/file-source.ts';
 import { META_FILE, parseSegmentFileName } from './raft-wal/meta.ts';
 import type { SnapshotStyle } from './file-snapshots.ts';
-import { isRqlite, isVault, markedProgram, rqliteSnapshots, SNAPSHOT_NAME, type Program } from './program.ts';
-import { holdsVaultLog } from './vault-log-probe.ts';
+import {
+  isRqlite,
+  isVault,
+  markedProgram,
+  rqliteSnapshots,
+  SNAPSHOT_NAME,
+  type Program,
+  holdsVaultLog,
+} from './program.ts';
 
 export type { Program } from './program.ts';
 

@@ -1,4 +1,5 @@
 import path from 'node:path';
+import crypto from 'node:crypto';
 import type { Finding } from '../../../model/finding.ts';
 import { emptyLog, type Health, type MemberReport } from '../../../model/member-report.ts';
 import type { MemberReading, ReadOptions } from '../../../model/reading.ts';
@@ -18,19 +19,17 @@ import {
 import { gossipFiles } from './gossip-files.ts';
 import { keystoreFiles } from './keystore-files.ts';
 import type { RaftLayout } from './layout.ts';
-import { configurationFindings, logFindings } from './log-findings.ts';
+import { configurationFindings, logFindings, fromRecovery, logMissing, otherStore } from './store-findings.ts';
 import { scanLog } from './log-scan.ts';
 import type { StoreParts } from './log-store.ts';
 import { termBehindLog, toHardState } from './stable-store.ts';
 import { readNodeId, strangerFinding } from './node-id.ts';
-import { serverStart, type ServerStartFacts } from './server-start.ts';
-import { startFindings } from './start-findings.ts';
-import { whyNotStartable, type StartFacts } from './startable.ts';
+import { serverStart, type ServerStartFacts, startFindings, whyNotStartable, type StartFacts } from './startable.ts';
 import { easeFindings, fitTogether, type Fit } from './snapshot-fit.ts';
-import { digestOfStore } from './store-digest.ts';
-import { fromRecovery, logMissing, otherStore } from './store-findings.ts';
 import { readVaultFile } from './vault-file.ts';
 import { waitingPeers } from './waiting-peers.ts';
+import { UnreadableError } from '../../../errors.ts';
+import { FileSource } from '../../../system/file-source.ts';
 
 /** What the parts of a store say together; the same for raft-boltdb and raft-wal. */
 export function readMember(
@@ -158,4 +157,38 @@ function healthOf({ parts, scan, snapshots, spare, hardState, lastEntry, vault }
     needed.some(({ status }) => status === 'bad');
   if (isDamaged) return 'damaged';
   return parts.torn ? 'torn-tail' : 'ok';
+}
+
+/**
+ * Holds both meta pages of a Bolt file and its first pages: which page holds what depends on every transaction before.
+ */
+const HEAD_BYTES = 1 << 20;
+/** What Consul and Nomad remember of the members they have met: each server writes its own, with its own name. */
+const GOSSIP = ['serf/local.snapshot', 'serf/remote.snapshot', 'server/serf/snapshot', 'serf/snapshot'];
+
+/**
+ * A mark of a disk by which a copy of it is known: size and beginning of the log, of the file with term and vote, of
+ * the state machine, and what else a server writes of itself. Equal marks over equal logs are copies of one disk, save
+ * for servers that keep nothing of their own and were written to one entry at a time: their files may be equal byte for
+ * byte, and nothing in the data tells them from copies. Null where the log cannot be read.
+ */
+function digestOfStore({ root, store, log, stable, vault, nodeId }: RaftLayout): string | null {
+  const hash = crypto.createHash('sha256');
+  const main = store === 'raft-wal' ? stable : log;
+  if (!addFile(hash, root, main)) return null;
+  for (const name of new Set([stable, vault, nodeId, ...GOSSIP]))
+    if (name !== null && name !== main) addFile(hash, root, name);
+  return hash.digest('hex');
+}
+
+/** False where there is none, or it cannot be read. */
+function addFile(hash: crypto.Hash, root: string, name: string): boolean {
+  try {
+    using source = FileSource.open(path.join(root, name), name);
+    hash.update(`${name} ${source.size}\n`).update(source.read(0, HEAD_BYTES));
+    return true;
+  } catch (error) {
+    if (error instanceof UnreadableError) return false;
+    throw error;
+  }
 }

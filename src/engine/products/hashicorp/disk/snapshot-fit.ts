@@ -5,7 +5,7 @@ import type { PlacedConfiguration } from './configuration.ts';
 import type { ScannedLog } from './log-scan.ts';
 import type { RaftLayout } from './layout.ts';
 import type { Program } from './program.ts';
-import { triedSnapshots } from './server-start.ts';
+import { triedSnapshots } from './startable.ts';
 
 /** What log and snapshots of a member say together. */
 export interface Fit {

@@ -6,9 +6,10 @@ import {
   decodeRaftEntry,
   decodeSiderEntry,
   decodeVaultEntry,
+  CONSUL_TYPES,
+  decodeMsgpack,
+  PROTO_KEY,
 } from '../../../../../src/engine/products/hashicorp/disk/commands.ts';
-import { CONSUL_TYPES } from '../../../../../src/engine/products/hashicorp/disk/consul-types.ts';
-import { decodeMsgpack, PROTO_KEY } from '../../../../../src/engine/products/hashicorp/disk/msgpack-value.ts';
 import { raftBoltdbReader } from '../../../../../src/engine/products/hashicorp/disk/raft-boltdb/reader.ts';
 import { raftWalReader } from '../../../../../src/engine/products/hashicorp/disk/raft-wal/reader.ts';
 import { truthOf, unpackMember } from '../../../../helpers/corpus.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { encode } from '@msgpack/msgpack';
 import { Crc64 } from '../../../../../src/engine/formats/crc64.ts';
 import { decodeServers } from '../../../../../src/engine/products/hashicorp/disk/configuration.ts';
-import { goTimeToRfc3339 } from '../../../../../src/engine/products/hashicorp/disk/go-time.ts';
+import { goTimeToRfc3339 } from '../../../../../src/engine/products/hashicorp/disk/raft-log.ts';
 import { decodeMsgpackLog } from '../../../../../src/engine/products/hashicorp/disk/msgpack-log.ts';
 
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(' ', ''), 'hex');

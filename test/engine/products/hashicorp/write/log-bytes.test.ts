@@ -3,7 +3,7 @@ import path from 'node:path';
 import { BoltFile } from '../../../../../src/engine/formats/bbolt/file.ts';
 import { FileSource } from '../../../../../src/engine/system/file-source.ts';
 import { decodeServers } from '../../../../../src/engine/products/hashicorp/disk/configuration.ts';
-import { goTimeToRfc3339 } from '../../../../../src/engine/products/hashicorp/disk/go-time.ts';
+import { goTimeToRfc3339 } from '../../../../../src/engine/products/hashicorp/disk/raft-log.ts';
 import { decodeMsgpackLog } from '../../../../../src/engine/products/hashicorp/disk/msgpack-log.ts';
 import { decodeBinaryLog } from '../../../../../src/engine/products/hashicorp/disk/raft-wal/codec.ts';
 import { goBinaryTime, msgpackTimestamp } from '../../../../../src/engine/products/hashicorp/write/go-time-bytes.ts';

@@ -1,4 +1,4 @@
-import { GrowingBits, KeyIndex } from './key-index.ts';
+import crypto from 'node:crypto';
 
 // What the index remembers of a user key: 1 + the ordinal of its kept revision, or one of these.
 const UNKNOWN = 0;
@@ -95,4 +95,184 @@ function isKept(state: number): boolean {
 
 function isLive(state: number): boolean {
   return isKept(state) || state === ENDED_LIVE;
+}
+
+const LANES = 4; // three hash words and the state
+const PARTS = 256;
+const PART_BITS = 8;
+/** Look-ups that are collected for one part before they are made. */
+const HELD = 1024;
+const FIRST_BITS = 6;
+const MAX_FILL = 0.7;
+/** 2^19 slots in each of 256 parts: some 94 million distinct keys, in 2 GiB. */
+const MAX_BITS = 19;
+/** The lowest bits of the third hash word are the note's. */
+const NOTE_MASK = 3;
+
+/**
+ * What becomes of a key's state when it is met again; 0 is the state of a key that is new.
+ * @param note Two bits, and `word` 32, as they were given for this meeting.
+ */
+export type NextState = (before: number, note: number, word: number) => number;
+
+/**
+ * One u32 of state for each distinct user key, without keeping the keys: they are hashed to 94 bits with a seed drawn
+ * anew for every index, so two of 50 million keys meet with a chance below 10^-12 and keys that do cannot be prepared.
+ * 16 bytes a slot, filled to between 35 and 70 %: 23 to 46 bytes a key.
+ *
+ * The index is cut into parts that fit a processor's cache. Keys wait until there are many for one part, since a
+ * look-up in a table of hundreds of megabytes takes longer than all the rest that is done for a key. Each key's
+ * meetings keep their order.
+ */
+export class KeyIndex {
+  isFull = false;
+  private readonly parts = Array.from({ length: PARTS }, () => ({
+    bits: FIRST_BITS,
+    size: 0,
+    table: new Uint32Array(LANES << FIRST_BITS),
+  }));
+  private readonly held = new Uint32Array(PARTS * HELD * LANES);
+  private readonly counts = new Uint32Array(PARTS);
+  private readonly seeds = new Uint32Array(3);
+
+  constructor(private readonly next: NextState) {
+    crypto.getRandomValues(this.seeds);
+  }
+
+  /**
+   * Meets the key `key[from, to)`. Three lanes feed each other after each word, finished as MurmurHash3 does; the first
+   * is never 0, which marks a free slot.
+   */
+  meet(key: Uint8Array, from: number, to: number, note: number, word: number): void {
+    let a = this.seeds[0] as number;
+    let b = this.seeds[1] as number;
+    let c = this.seeds[2] as number;
+    for (let i = from; i < to; i += 4) {
+      const four =
+        i + 4 <= to
+          ? (key[i] as number) |
+            ((key[i + 1] as number) << 8) |
+            ((key[i + 2] as number) << 16) |
+            ((key[i + 3] as number) << 24)
+          : lastWord(key, i, to);
+      a = Math.imul(a ^ Math.imul(four, 0xcc9e2d51), 0x1b873593);
+      b = Math.imul(b ^ Math.imul(four, 0x85ebca6b), 0xc2b2ae35);
+      c = Math.imul(c ^ Math.imul(four, 0x9e3779b1), 0x27d4eb2f);
+      a = (((a << 15) | (a >>> 17)) + b) | 0;
+      b = (((b << 13) | (b >>> 19)) + c) | 0;
+      c = (((c << 17) | (c >>> 15)) + a) | 0;
+    }
+    a = mix((a ^ (to - from)) + b);
+    b = mix(b + c);
+    c = mix(c + a);
+    if (a === 0) a = 1;
+    const part = a >>> (32 - PART_BITS);
+    const { held, counts } = this;
+    const count = counts[part] as number;
+    const at = (part * HELD + count) * LANES;
+    held[at] = a;
+    held[at + 1] = b;
+    held[at + 2] = (c & ~NOTE_MASK) | note;
+    held[at + 3] = word;
+    counts[part] = count + 1;
+    if (count + 1 === HELD) this.settle(part);
+  }
+
+  /** Makes the look-ups that still wait. */
+  finish(): void {
+    for (let part = 0; part < PARTS; part++) this.settle(part);
+  }
+
+  private settle(number: number): void {
+    const part = this.parts[number];
+    const count = this.counts[number] as number;
+    if (part === undefined || this.isFull) return;
+    while (part.size + count > 2 ** part.bits * MAX_FILL) {
+      if (part.bits === MAX_BITS) {
+        this.isFull = true;
+        return;
+      }
+      part.bits += 1;
+      part.table = grown(part.table, part.bits);
+    }
+    const { held, next } = this;
+    const { table, bits } = part;
+    const from = number * HELD * LANES;
+    let size = part.size;
+    for (let record = from; record < from + count * LANES; record += LANES) {
+      const a = held[record] as number;
+      const b = held[record + 1] as number;
+      const noted = held[record + 2] as number;
+      const c = (noted & ~NOTE_MASK) >>> 0;
+      let at = placeOf(a, bits) * LANES;
+      while (table[at] !== 0 && (table[at] !== a || table[at + 1] !== b || table[at + 2] !== c))
+        at = at + LANES === table.length ? 0 : at + LANES;
+      if (table[at] === 0) {
+        table[at] = a;
+        table[at + 1] = b;
+        table[at + 2] = c;
+        size += 1;
+      }
+      table[at + 3] = next(table[at + 3] as number, noted & NOTE_MASK, held[record + 3] as number);
+    }
+    part.size = size;
+    this.counts[number] = 0;
+  }
+}
+
+/** The bits behind those that chose the part: a table of twice the size holds its keys in the same order. */
+function placeOf(a: number, bits: number): number {
+  return (a << PART_BITS) >>> (32 - bits);
+}
+
+function grown(old: Uint32Array, bits: number): Uint32Array<ArrayBuffer> {
+  const table = new Uint32Array(LANES * 2 ** bits);
+  for (let from = 0; from < old.length; from += LANES) {
+    const a = old[from] as number;
+    if (a === 0) continue;
+    let at = placeOf(a, bits) * LANES;
+    while (table[at] !== 0) at = at + LANES === table.length ? 0 : at + LANES;
+    for (let lane = 0; lane < LANES; lane++) table[at + lane] = old[from + lane] as number;
+  }
+  return table;
+}
+
+/** Up to three bytes, filled up with zeros: the length is part of the digest. */
+function lastWord(key: Uint8Array, from: number, to: number): number {
+  let word = 0;
+  for (let i = to - 1; i >= from; i--) word = (word << 8) | (key[i] as number);
+  return word;
+}
+
+function mix(h: number): number {
+  h = Math.imul(h ^ (h >>> 16), 0x85ebca6b);
+  h = Math.imul(h ^ (h >>> 13), 0xc2b2ae35);
+  return h ^ (h >>> 16);
+}
+
+/** Bits numbered from 0 that grow as needed; unset bits cost nothing beyond the highest set one. */
+class GrowingBits {
+  private bytes = new Uint8Array(1 << 12);
+  count = 0;
+
+  has(bit: number): boolean {
+    return ((this.bytes[bit >>> 3] ?? 0) & (1 << (bit & 7))) !== 0;
+  }
+
+  set(bit: number): void {
+    const at = bit >>> 3;
+    if (at >= this.bytes.length) {
+      const larger = new Uint8Array(Math.max(this.bytes.length * 2, at + 1));
+      larger.set(this.bytes);
+      this.bytes = larger;
+    }
+    this.bytes[at] = (this.bytes[at] as number) | (1 << (bit & 7));
+    this.count += 1;
+  }
+
+  clear(bit: number): void {
+    const at = bit >>> 3;
+    this.bytes[at] = (this.bytes[at] as number) & ~(1 << (bit & 7));
+    this.count -= 1;
+  }
 }

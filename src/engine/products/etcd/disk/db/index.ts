@@ -8,9 +8,9 @@ import { DamageLog } from './damage-log.ts';
 import { currentRevision, lastMainOf, readMvcc, type MvccState } from './mvcc.ts';
 import { scanDb, type DbScan } from './scan.ts';
 import { openBucket, readSchema, type DbSchema } from './schema.ts';
+import { crc32c } from '../../../../raft/native/crc32c.ts';
 
 export type { DbAlarm, DbMember, DbSchema } from './schema.ts';
-export { readSnapshotStatus, type SnapshotStatus } from './status-hash.ts';
 
 /** The backend of an etcd member (`member/snap/db`), or the image in a snapshot file. */
 export interface EtcdDb extends Omit<DbSchema, 'compaction'> {
@@ -177,4 +177,35 @@ function noteChecks(bolt: BoltFile, log: DamageLog): PageFaults {
     if (!log.knows(byteOffset)) log.add('db-check', 'error', byteOffset, `bbolt check: ${problem}`);
   }
   return firstOfEach(problems);
+}
+
+/** What `snapshot status` prints, in both counts of keys. */
+export interface SnapshotStatus {
+  /** CRC-32C over every bucket's name, keys and values, in key order. */
+  hash: number;
+  /**
+   * All rows of all buckets: `totalKey` of etcdctl up to 3.5. From 3.6 on `totalKey` is the number of live keys
+   * instead.
+   */
+  totalRows: number;
+  /** Pages below the high-water mark, in bytes: `totalSize`. */
+  totalBytes: number;
+}
+
+/**
+ * The hash of `etcdctl snapshot status` (etcd 3.5 etcdutl/snapshot/v3_snapshot.go Status): nothing is left out, so it
+ * says whether two files hold the same rows, whatever their pages look like.
+ * @throws {CorruptDataError} At the first page that cannot be read: a hash of a part would mislead.
+ */
+export function readSnapshotStatus(bolt: BoltFile): SnapshotStatus {
+  let hash = 0;
+  let totalRows = 0;
+  for (const bucket of bolt.buckets()) {
+    hash = crc32c(Buffer.from(bucket.name), hash);
+    for (const { key, value } of bucket.items()) {
+      hash = crc32c(value, crc32c(key, hash));
+      totalRows += 1;
+    }
+  }
+  return { hash, totalRows, totalBytes: bolt.highWater * bolt.pageSize };
 }

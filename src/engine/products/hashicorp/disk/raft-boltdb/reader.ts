@@ -10,8 +10,7 @@ import { danglingLink, fileState, noteOpening, unreadParts, type LogStore, type 
 import { readMember } from '../member-report.ts';
 import type { ServerStart } from '../program.ts';
 import { lostStableState, readStableState, type StableState } from '../stable-store.ts';
-import { BoltLog, LOGS_BUCKET } from './bolt-log.ts';
-import { lostCommit } from './lost-commit.ts';
+import { BoltLog, LOGS_BUCKET, lostCommit } from './bolt-log.ts';
 import { BadMetasError } from '../../../../formats/bbolt/meta.ts';
 
 const STABLE_BUCKET = 'conf';

@@ -10,9 +10,8 @@ import { noteOpening, unreadParts, type StoreParts } from '../log-store.ts';
 import { readMember } from '../member-report.ts';
 import { lostStableState, readStableState } from '../stable-store.ts';
 import { guessSegmentList, META_FILE, parseSegmentFileName, readSegmentList, type SegmentInfo } from './meta.ts';
-import { segmentFindings } from './segment-findings.ts';
+import { segmentFindings, WalLog, type SurveyedSegment } from './wal-log.ts';
 import { surveySegment, type SegmentSurvey } from './segments.ts';
-import { WalLog, type SurveyedSegment } from './wal-log.ts';
 
 const STABLE_BUCKET = 'stable';
 
