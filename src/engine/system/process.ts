@@ -140,7 +140,7 @@ export function runSync(
 export interface ShellOptions {
   /** Added to the environment of this process. */
   readonly env?: Readonly<Record<string, string>>;
-  readonly cwd?: string;
+  readonly cwd?: string | undefined;
   readonly timeoutMs: number;
 }
 

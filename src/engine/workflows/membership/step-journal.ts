@@ -1,7 +1,8 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { UsageError } from '../../errors.ts';
-import { syncDirectory } from '../../system/new-file.ts';
+import { AppendLog } from '../../system/append-log.ts';
+import { REAL_FILES } from '../../system/file-ops.ts';
 import type { PlannedStep } from './effect.ts';
 import type { StepJournal, StepReport } from './run.ts';
 
@@ -15,16 +16,18 @@ export const NO_JOURNAL: StepJournal = { started: () => undefined, ended: () => 
 export class StepJournalFile implements StepJournal {
   private constructor(
     readonly file: string,
-    private readonly fd: number,
+    private readonly log: AppendLog<object>,
   ) {}
 
   /** Opens to append. @throws {UsageError} When the place cannot be written. */
   static open(file: string, head: Record<string, unknown>): StepJournalFile {
     try {
       fs.mkdirSync(path.dirname(file), { recursive: true });
-      const journal = new StepJournalFile(file, fs.openSync(file, 'a', 0o600));
+      const journal = new StepJournalFile(
+        file,
+        AppendLog.read<object>(REAL_FILES, file, () => null),
+      );
       journal.add({ event: 'run', ...head });
-      syncDirectory(path.dirname(file));
       return journal;
     } catch (cause) {
       throw new UsageError(
@@ -50,11 +53,10 @@ export class StepJournalFile implements StepJournal {
   }
 
   close(): void {
-    fs.closeSync(this.fd);
+    this.log.close();
   }
 
   private add(line: Record<string, unknown>): void {
-    fs.writeSync(this.fd, `${JSON.stringify({ at: new Date().toISOString(), ...line })}\n`);
-    fs.fsyncSync(this.fd);
+    this.log.append({ at: new Date().toISOString(), ...line });
   }
 }

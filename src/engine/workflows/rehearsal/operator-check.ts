@@ -1,9 +1,7 @@
-import { spawn } from 'node:child_process';
 import type { CheckLine } from '../../model/check-line.ts';
 import { hideSecrets } from '../../model/secrets.ts';
+import { runShell } from '../../system/process.ts';
 
-/** What is kept of its output, from the end. */
-const OUTPUT_BYTES = 4096;
 const SHOWN_CHARS = 300;
 
 export interface OperatorCheckOptions {
@@ -14,56 +12,22 @@ export interface OperatorCheckOptions {
   readonly env?: Readonly<Record<string, string>>;
 }
 
-/**
- * Runs a check of the operator's own in a shell: exit 0 is good, anything else is not. It and what it started end by
- * the deadline.
- */
+/** Runs an operator's own check in a shell. It passes if the command exits with 0 before the timeout. */
 export async function operatorCheck(
   command: string,
   { timeoutMs, endpoints, env }: OperatorCheckOptions,
 ): Promise<CheckLine> {
-  // A group of its own: a shell that is killed would leave its children behind.
-  const child = spawn('/bin/sh', ['-c', command], {
-    stdio: ['ignore', 'pipe', 'pipe'],
-    detached: true,
-    env: { ...process.env, ...env, RAFT_INSPECTOR_ENDPOINTS: endpoints.join(',') },
+  const result = (ok: boolean, outcome: string): CheckLine => ({
+    name: 'check',
+    ok,
+    detail: `--check ${hideSecrets(command)}: ${outcome}`,
   });
-  let said = Buffer.alloc(0);
-  const keep = (chunk: Buffer): void => {
-    const all = Buffer.concat([said, chunk]);
-    said = Buffer.from(all.subarray(Math.max(0, all.length - OUTPUT_BYTES)));
-  };
-  child.stdout.on('data', keep);
-  child.stderr.on('data', keep);
-  let isLate = false;
-  const endGroup = (): void => {
-    try {
-      if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL');
-    } catch {
-      // It has just ended by itself.
-    }
-  };
-  const timer = setTimeout(() => {
-    isLate = true;
-    endGroup();
-  }, timeoutMs);
-  process.once('exit', endGroup);
-  const ended = await new Promise<string | null>((resolve) => {
-    child.once('error', (error) => resolve(error.message));
-    // Not `close`: something in the background may hold the pipes for ever.
-    child.once('exit', (code, signal) => resolve(code === 0 ? null : signal === null ? `exit ${code}` : signal));
-  });
-  clearTimeout(timer);
-  process.off('exit', endGroup);
-  child.stdout.destroy();
-  child.stderr.destroy();
-  const name = 'check';
-  if (ended === null) return { name, ok: true, detail: `--check ${hideSecrets(command)}: exit 0` };
-  const words = said.toString('utf8').trim().slice(-SHOWN_CHARS);
-  const how = isLate ? `not done after ${Math.round(timeoutMs / 1000)} s, ended` : ended;
-  return {
-    name,
-    ok: false,
-    detail: `--check ${hideSecrets(command)}: ${words === '' ? how : `${how}: ${hideSecrets(words)}`}`,
-  };
+  const variables = { ...env, RAFT_INSPECTOR_ENDPOINTS: endpoints.join(',') };
+  const ended = await runShell(command, { timeoutMs, env: variables }).catch((error: Error) => error);
+  if (ended instanceof Error) return result(false, ended.message);
+  const { code, signal, timedOut, output } = ended;
+  if (code === 0) return result(true, 'exit 0');
+  const outcome = timedOut ? `not done after ${Math.round(timeoutMs / 1000)} s, ended` : (signal ?? `exit ${code}`);
+  const tail = output.trim().slice(-SHOWN_CHARS);
+  return result(false, tail === '' ? outcome : `${outcome}: ${hideSecrets(tail)}`);
 }

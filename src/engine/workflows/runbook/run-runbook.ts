@@ -1,7 +1,8 @@
 import { CheckFailedError, DeclinedError, RefusedError, UnreachableError } from '../../errors.ts';
 import { showDuration } from '../../model/measure-words.ts';
 import { lastWordsIn, lastWordsOf, runOnce, standingOf } from '../steps/command-once.ts';
-import { tryCommand } from '../steps/try-command.ts';
+import { runShell, type ShellResult } from '../../system/process.ts';
+import { waitUntil } from '../../system/wait.ts';
 import type { FileStep, RunbookFile } from './runbook-file.ts';
 import { digestOf, isOver, keyOf, type RunbookEvent, type RunbookJournal } from './runbook-journal.ts';
 import { waitCommand } from './words.ts';
@@ -33,7 +34,6 @@ export interface RunbookRun {
 const COMMAND_MS = 3_600_000;
 const WAIT_MS = 10 * 60_000;
 const CHECK_MS = 5 * 60_000;
-const POLL_MS = 1000;
 const HEALTHY = 'raft-inspector member list';
 
 /**
@@ -157,13 +157,7 @@ function failed({ id, otherwise = 'see what it printed' }: FileStep, how: string
 async function check(step: FileStep, commands: readonly string[], run: RunbookRun): Promise<void> {
   for (const command of commands) {
     run.command(command);
-    const timeoutMs = step.timeout ?? CHECK_MS;
-    const { code, output } = await tryCommand({
-      command,
-      env: { ...run.env, ...run.values },
-      cwd: run.directory,
-      timeoutMs,
-    });
+    const { code, output } = await runCheck(command, step.timeout ?? CHECK_MS, run);
     run.output(output);
     if (code !== 0)
       throw failed(
@@ -178,25 +172,23 @@ async function check(step: FileStep, commands: readonly string[], run: RunbookRu
 async function waitFor(step: FileStep, wait: string, run: RunbookRun): Promise<void> {
   const command = wait === 'healthy' ? HEALTHY : wait;
   const timeoutMs = step.timeout ?? WAIT_MS;
-  const endsAt = performance.now() + timeoutMs;
   run.command(command);
-  let heard = '';
-  for (;;) {
-    const leftMs = Math.max(1, endsAt - performance.now());
-    const { code, output } = await tryCommand({
-      command: waitCommand(command),
-      env: { ...run.env, ...run.values },
-      cwd: run.directory,
-      timeoutMs: leftMs,
-    });
-    if (code === 0) return run.output(output);
-    heard = output.trim().split('\n')[0] || heard;
-    if (performance.now() + POLL_MS > endsAt)
-      throw new UnreachableError(
-        `${step.id}: not within ${showDuration(timeoutMs)}${heard === '' ? '' : `: ${heard}`}`,
-        'Run the runbook again to wait on',
-      );
-    run.progress(`waiting: ${heard}`);
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-  }
+  let firstLine = '';
+  const succeeds = async (leftMs: number): Promise<boolean> => {
+    const { code, output } = await runCheck(waitCommand(command), leftMs, run);
+    firstLine = output.trim().split('\n')[0] || firstLine;
+    if (code === 0) run.output(output);
+    else run.progress(`waiting: ${firstLine}`);
+    return code === 0;
+  };
+  if (await waitUntil(succeeds, { timeoutMs, intervalMs: 1000, endsEarly: true })) return;
+  throw new UnreachableError(
+    `${step.id}: not within ${showDuration(timeoutMs)}${firstLine === '' ? '' : `: ${firstLine}`}`,
+    'Run the runbook again to wait on',
+  );
+}
+
+/** Runs a command that changes nothing, and can therefore be interrupted. */
+function runCheck(command: string, timeoutMs: number, run: RunbookRun): Promise<ShellResult> {
+  return runShell(command, { env: { ...run.env, ...run.values }, cwd: run.directory, timeoutMs });
 }

@@ -1,6 +1,8 @@
-import { spawn } from 'node:child_process';
+import { once as nextEvent } from 'node:events';
 import fs from 'node:fs';
 import { thisHost } from '../../raft/adapters/host-facts.ts';
+import { startDetached } from '../../system/process.ts';
+import { waitUntil } from '../../system/wait.ts';
 
 /** A command of the operator's that must not run twice, however often this process is killed. */
 export interface OnceCommand {
@@ -23,7 +25,6 @@ export type CommandStanding =
   | { readonly state: 'running'; readonly pid: string }
   | { readonly state: 'ended'; readonly code: number };
 
-const POLL_MS = 50;
 const LAST_WORDS = 200;
 
 /**
@@ -59,29 +60,22 @@ export async function runOnce(once: OnceCommand): Promise<CommandStanding> {
     shown += text.length;
     if (text.length > 0) once.onOutput(text.toString());
   };
-  for (;;) {
+  const finalState = (): CommandStanding | null => {
     const isOver = hasExited(); // before the file is read, which is written first
     const standing = standingOf(file);
     show();
     if (standing.state === 'none' && isOver) return { state: 'cut-off' };
     if (standing.state === 'ended' || standing.state === 'cut-off') return standing;
-    if (standing.state === 'running' && performance.now() > endsAt) return standing;
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-  }
+    return standing.state === 'running' && performance.now() > endsAt ? standing : null;
+  };
+  // The timeout applies only once the wrapper has recorded its process.
+  return (await waitUntil(finalState, { timeoutMs: Infinity, intervalMs: 50 })) as CommandStanding;
 }
 
 async function start({ command, env, cwd, file }: OnceCommand): Promise<() => boolean> {
   fs.rmSync(`${file}.log`, { force: true });
-  const output = fs.openSync(`${file}.log`, 'a', 0o600);
-  const child = spawn('sh', ['-c', WRAPPER, 'sh', file, command], {
-    detached: true,
-    stdio: ['ignore', output, output],
-    env: { ...process.env, ...env },
-    ...(cwd === undefined ? {} : { cwd }),
-  });
-  child.unref();
-  fs.closeSync(output);
-  await new Promise<void>((resolve, reject) => child.once('spawn', resolve).once('error', reject));
+  const child = startDetached('sh', ['-c', WRAPPER, 'sh', file, command], `${file}.log`, { env, cwd });
+  await nextEvent(child, 'spawn');
   return () => child.exitCode !== null || child.signalCode !== null;
 }
 

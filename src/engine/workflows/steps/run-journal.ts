@@ -1,10 +1,13 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { RefusedError, UsageError } from '../../errors.ts';
-import { syncDirectory } from '../../system/new-file.ts';
+import { AppendLog } from '../../system/append-log.ts';
+import { REAL_FILES } from '../../system/file-ops.ts';
 import { isRecord } from '../../model/is-record.ts';
 import { DataLock } from '../../raft/adapters/data-lock.ts';
 import { thisHost } from '../../raft/adapters/host-facts.ts';
+
+const JOURNAL = 'journal.ndjson';
 
 /** One thing that happened in a run. */
 export interface RunEvent {
@@ -23,7 +26,7 @@ export class RunJournal<Event extends RunEvent> {
   /** What tells this run from one with a copy of the same file. */
   readonly place: string;
   private readonly lock: DataLock;
-  private readonly fd: number;
+  private readonly log: AppendLog<Event>;
 
   /**
    * @param inUse The refusal when another run holds it; is told who.
@@ -34,16 +37,13 @@ export class RunJournal<Event extends RunEvent> {
     protected readonly planId: string,
     inUse: (holder: string) => RefusedError,
   ) {
-    this.directory = directoryOf(planFile);
+    this.directory = runDirectory(planFile);
     try {
       fs.mkdirSync(this.directory, { recursive: true, mode: 0o700 });
       this.place = `${thisHost.host}:${fs.realpathSync(this.directory)}`;
       this.lock = DataLock.take(this.directory);
-      this.events = readRunEvents(planFile, planId);
-      this.fd = fs.openSync(path.join(this.directory, 'journal.ndjson'), 'a', 0o600);
-      // Behind a line that was cut off a new one would be lost with it.
-      if (fs.fstatSync(this.fd).size > 0) fs.writeSync(this.fd, '\n');
-      syncDirectory(this.directory);
+      this.log = readLog(planFile, planId);
+      this.events = this.log.lines;
     } catch (cause) {
       if (cause instanceof RefusedError) throw inUse(cause.reason);
       throw notWritable(this.directory, cause);
@@ -54,23 +54,21 @@ export class RunJournal<Event extends RunEvent> {
   add(event: Omit<Event, keyof RunEvent>): void {
     const line = { at: new Date().toISOString(), planId: this.planId, ...event } as unknown as Event;
     try {
-      fs.writeSync(this.fd, `${JSON.stringify(line)}\n`);
-      fs.fsyncSync(this.fd);
+      this.log.append(line);
     } catch (cause) {
       throw notWritable(this.directory, cause);
     }
-    this.events.push(line);
   }
 
   close(): void {
-    fs.closeSync(this.fd);
+    this.log.close();
     this.lock.release();
   }
 }
 
 /** Without its journal a copy of the plan would do everything again. */
 function notWritable(directory: string, cause: unknown): UsageError {
-  const journal = fs.statSync(path.join(directory, 'journal.ndjson'), { throwIfNoEntry: false });
+  const journal = fs.statSync(path.join(directory, JOURNAL), { throwIfNoEntry: false });
   return new UsageError(
     `${directory} cannot be written: ${(cause as NodeJS.ErrnoException).code ?? String(cause)}`,
     journal === undefined || journal.size === 0
@@ -80,24 +78,18 @@ function notWritable(directory: string, cause: unknown): UsageError {
   );
 }
 
-/** What is in the journal of this plan; nothing where it was never run. */
+/** Returns the events of this plan, which are none if it was never run. */
 export function readRunEvents<Event extends RunEvent>(planFile: string, planId: string): Event[] {
-  const file = path.join(directoryOf(planFile), 'journal.ndjson');
-  if (!fs.existsSync(file)) return [];
-  // The last line may have been cut off by a crash.
-  return fs
-    .readFileSync(file, 'utf8')
-    .split('\n')
-    .flatMap((line) => {
-      try {
-        const event: unknown = JSON.parse(line);
-        return isRecord(event) && event['planId'] === planId ? [event as unknown as Event] : [];
-      } catch {
-        return [];
-      }
-    });
+  return fs.existsSync(path.join(runDirectory(planFile), JOURNAL)) ? readLog<Event>(planFile, planId).lines : [];
 }
 
-function directoryOf(planFile: string): string {
+/** Skips lines that are not JSON, because earlier versions left empty and unfinished lines in the middle of the file. */
+function readLog<Event extends RunEvent>(planFile: string, planId: string): AppendLog<Event> {
+  return AppendLog.read(REAL_FILES, path.join(runDirectory(planFile), JOURNAL), (value) =>
+    isRecord(value) && value['planId'] === planId ? (value as unknown as Event) : null,
+  );
+}
+
+function runDirectory(planFile: string): string {
   return `${planFile}.run`;
 }

@@ -2,13 +2,13 @@ import crypto from 'node:crypto';
 import path from 'node:path';
 import { z } from 'zod';
 import { CorruptDataError, PartialError } from '../../../errors.ts';
+import { tryParseJson } from '../../../model/is-record.ts';
 import { copyFile, keepFacts } from '../../../system/copy.ts';
 import { makeDirectories, readSmallFile, removeTree, replaceDurably, syncPath } from '../../../system/durable.ts';
 import type { FileOps } from '../../../system/file-ops.ts';
 import { hashFile, listTree, type TreeFile } from '../../../system/tree.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
 import { syncTree } from './build.ts';
-import { jsonOf } from './journal.ts';
 import { copyVerified, removeStaging } from './staged.ts';
 import { isInside } from './workplace.ts';
 import type { Job } from './world.ts';
@@ -205,5 +205,5 @@ function changing(file: string, what: string): PartialError {
 }
 
 function parseManifest(bytes: Buffer): BackupManifest | null {
-  return manifestSchema.safeParse(jsonOf(bytes.toString('utf8'))).data ?? null;
+  return manifestSchema.safeParse(tryParseJson(bytes.toString('utf8'))).data ?? null;
 }

@@ -1,14 +1,12 @@
 import path from 'node:path';
 import { z } from 'zod';
 import { CorruptDataError, RefusedError } from '../../../errors.ts';
-import { readSmallFile, syncPath } from '../../../system/durable.ts';
+import { AppendLog } from '../../../system/append-log.ts';
 import type { FileOps } from '../../../system/file-ops.ts';
 import type { RecoveryStatus } from '../../../model/apply-report.ts';
 import { isRecord } from '../../../model/is-record.ts';
 import { shortPlanId } from '../../../model/plan.ts';
 import { unlessDenied } from './volumes.ts';
-
-const MAX_JOURNAL_BYTES = 256 * 1024 ** 2;
 
 const text = z.string();
 const maybeText = text.optional();
@@ -72,23 +70,21 @@ const STATES: Readonly<Partial<Record<JournalEvent['event'], RecoveryStatus['sta
 export type JournalState = Readonly<ReturnType<Journal['stateOf']>>;
 
 /**
- * What was done to one data directory, in order, and by which plan: one JSON document a line, durable before the next
- * step. This one, kept with the data, is the authority; the copy in the case directory is for people. An unfinished
- * last line was never acted on.
+ * Records what was done to one data directory, in order, and by which plan. This journal is kept with the data and is
+ * authoritative; the copy in the case directory is for people to read.
  */
 export class Journal {
-  private constructor(
-    private readonly ops: FileOps,
-    private readonly file: string,
-    readonly lines: JournalLine[],
-    private wholeBytes: number,
-  ) {}
+  private constructor(private readonly log: AppendLog<JournalLine>) {}
 
-  /** Reads; nothing is created. @throws {CorruptDataError} When a line in it is not one of ours. */
+  /** Creates nothing. @throws {CorruptDataError} If a line is not a journal event. */
   static read(file: string, ops: FileOps): Journal {
-    const { lines, wholeBytes } = parse(file, ops);
-    const moved = lines.map((line) => relocate(line, path.dirname(file), ops));
-    return new Journal(ops, file, moved, wholeBytes);
+    const accept = (value: unknown, byteOffset: number): JournalLine =>
+      relocate(checkLine(value, file, byteOffset), path.dirname(file), ops);
+    return new Journal(AppendLog.read(ops, file, accept));
+  }
+
+  get lines(): readonly JournalLine[] {
+    return this.log.lines;
   }
 
   /** A plan may have been applied and undone several times: only what follows the last `begin` counts. */
@@ -125,22 +121,10 @@ export class Journal {
     return state === 'undone' ? null : { planId: last.plan, state };
   }
 
-  /** Appends a line and makes it durable. An unfinished line of a run that was killed is cut off first. */
+  /** Appends a line and makes it durable. */
   append(plan: string, at: Date, event: JournalEvent): JournalLine {
     const line: JournalLine = { at: at.toISOString(), plan, ...event };
-    const bytes = Buffer.from(`${JSON.stringify(line)}\n`);
-    const before = this.ops.facts(this.file);
-    const fd = this.ops.open(this.file, 'append', 0o600);
-    try {
-      if (before !== null && before.bytes > this.wholeBytes) this.ops.truncate(fd, this.wholeBytes);
-      this.ops.write(fd, bytes, null);
-      this.ops.fsync(fd);
-    } finally {
-      this.ops.close(fd);
-    }
-    if (before === null) syncPath(this.ops, path.dirname(this.file));
-    this.wholeBytes += bytes.length;
-    this.lines.push(line);
+    this.log.append(line);
     return line;
   }
 }
@@ -171,57 +155,22 @@ function lastOf<Line, Key extends keyof Line>(lines: readonly Line[], key: Key):
   return lines.findLast((line) => line[key] !== undefined)?.[key] ?? null;
 }
 
-function parse(file: string, ops: FileOps): { lines: JournalLine[]; wholeBytes: number } {
-  const lines: JournalLine[] = [];
-  const bytes = content(file, ops);
-  let from = 0;
-  for (let end = bytes.indexOf(10, from); end >= 0; end = bytes.indexOf(10, from)) {
-    const line = lineOf(bytes.toString('utf8', from, end), file);
-    if (line === null)
-      throw new CorruptDataError(
-        file,
-        from,
-        'a line of the journal cannot be read',
-        'The backup beside it holds every file, named by its hash; its manifest.json says which is which',
+/** @throws {RefusedError} `journal-newer` for an event that this version does not know. */
+function checkLine(value: unknown, file: string, byteOffset: number): JournalLine {
+  if (isRecord(value) && ['plan', 'event', 'at'].every((name) => typeof value[name] === 'string')) {
+    const { error } = journalEvent.safeParse(value);
+    if (error === undefined) return value as unknown as JournalLine;
+    if (error.issues[0]?.path[0] === 'event')
+      throw new RefusedError(
+        'journal-newer',
+        `${file} has an event "${String(value['event']).slice(0, 40)}", which this version does not know`,
+        'Continue with the version of raft-inspector that wrote it, or a newer one',
       );
-    lines.push(line);
-    from = end + 1;
   }
-  return { lines, wholeBytes: from };
-}
-
-function content(file: string, ops: FileOps): Buffer {
-  try {
-    return readSmallFile(ops, file, MAX_JOURNAL_BYTES) ?? Buffer.alloc(0);
-  } catch (cause) {
-    if (!(cause instanceof RangeError)) throw cause;
-    const hint = 'Another file is where the journal belongs. Find out what it is before you continue';
-    throw new CorruptDataError(file, 0, cause.message, hint, { cause });
-  }
-}
-
-/**
- * Null when it is not one of ours.
- * @throws {RefusedError} `journal-newer` for an event that this version does not know.
- */
-function lineOf(text: string, file: string): JournalLine | null {
-  const value = jsonOf(text);
-  if (!isRecord(value) || !['plan', 'event', 'at'].every((name) => typeof value[name] === 'string')) return null;
-  const { error } = journalEvent.safeParse(value);
-  if (error === undefined) return value as unknown as JournalLine;
-  if (error.issues[0]?.path[0] !== 'event') return null;
-  throw new RefusedError(
-    'journal-newer',
-    `${file} has an event "${String(value['event']).slice(0, 40)}", which this version does not know`,
-    'Continue with the version of raft-inspector that wrote it, or a newer one',
+  throw new CorruptDataError(
+    file,
+    byteOffset,
+    'a line of the journal cannot be read',
+    'The backup beside it holds every file, named by its hash; its manifest.json says which is which',
   );
-}
-
-/** Undefined for what is not JSON. */
-export function jsonOf(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

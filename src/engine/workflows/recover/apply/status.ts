@@ -2,13 +2,13 @@ import path from 'node:path';
 import { RefusedError, UsageError } from '../../../errors.ts';
 import { readSmallFile } from '../../../system/durable.ts';
 import { type FileOps, REAL_FILES } from '../../../system/file-ops.ts';
-import { isRecord } from '../../../model/is-record.ts';
+import { isRecord, tryParseJson } from '../../../model/is-record.ts';
 import type { RecoveryStatus } from '../../../model/apply-report.ts';
 import { type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
 import { MAX_PLAN_BYTES, parsePlan } from '../plan/plan-file.ts';
 import { plansOfEach } from '../plan/copies.ts';
 import { CASE_JOURNAL, planFiles, planIn } from '../case/case-files.ts';
-import { backupOf, Journal, jsonOf, type JournalLine, type JournalState } from './journal.ts';
+import { backupOf, Journal, type JournalLine, type JournalState } from './journal.ts';
 import { isBlocked } from './block-start.ts';
 import { swapState } from './swap.ts';
 import { THIS_MACHINE } from './volumes.ts';
@@ -137,7 +137,7 @@ function recordedDirectory(plan: RecoveryPlan, caseDir: string): string | null {
     // The journal beside the data is the one that counts; this copy is for people.
   }
   for (const line of text.split('\n').toReversed()) {
-    const value = jsonOf(line);
+    const value = tryParseJson(line);
     if (isRecord(value) && value['plan'] === plan.planId && typeof value['dataDir'] === 'string')
       return value['dataDir'];
   }

@@ -1,0 +1,54 @@
+import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import path from 'node:path';
+import { AppendLog } from '../../../src/engine/system/append-log.ts';
+import { type FileOps, REAL_FILES } from '../../../src/engine/system/file-ops.ts';
+import { RunJournal } from '../../../src/engine/workflows/steps/run-journal.ts';
+import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
+
+describe('AppendLog', () => {
+  let file = '';
+  const read = (ops = REAL_FILES): AppendLog<unknown> => AppendLog.read(ops, file, (value) => value);
+  beforeEach(() => (file = path.join(temporaryDirectory('raft-inspector-append-'), 'journal.ndjson')));
+  afterEach(() => fs.rmSync(path.dirname(file), { recursive: true }));
+
+  it('ignores an unfinished last line, and cuts it off before it appends', () => {
+    fs.writeFileSync(file, '1\n22');
+    const log = read();
+    assert.deepEqual(log.lines, [1]);
+    log.append(3);
+    assert.equal(fs.readFileSync(file, 'utf8'), '1\n3\n');
+  });
+
+  it('removes what a failed append left', () => {
+    const write: FileOps['write'] = (fd, bytes, position) => {
+      REAL_FILES.write(fd, bytes.subarray(0, 3), position);
+      if (bytes.length > 3) throw new Error('disk full');
+    };
+    const log = read({ ...REAL_FILES, write });
+    log.append(1);
+    assert.throws(() => log.append(22_222), /disk full/);
+    log.append(3);
+    assert.equal(fs.readFileSync(file, 'utf8'), '1\n3\n');
+  });
+
+  it('keeps the lines that another writer has appended', () => {
+    const [first, second] = [read(), read()];
+    first.append(1);
+    second.append(2);
+    first.append(3);
+    assert.deepEqual(read().lines, [1, 2, 3]);
+  });
+
+  it('resumes the run journal of an earlier version, which has empty and unfinished lines in the middle', () => {
+    fs.mkdirSync(`${file}.run`);
+    const line = (at: string): string => JSON.stringify({ at, planId: 'p' });
+    fs.writeFileSync(`${file}.run/journal.ndjson`, `${line('1')}\n\n{"at":"2\n${line('3')}\n{"at":"4`);
+    const journal = new RunJournal(file, 'p', assert.fail);
+    journal.close();
+    assert.deepEqual(
+      journal.events.map(({ at }) => at),
+      ['1', '3'],
+    );
+  });
+});
