@@ -6,55 +6,52 @@ import { kubernetesFindings, kubernetesSteps } from '../engine/model/kubernetes.
 import { oldMembersOf, ownTools } from '../engine/workflows/recover/plan-product.ts';
 import { findProduct } from '../engine/products/index.ts';
 import { keepsVoters } from '../engine/workflows/recover/targets.ts';
-import { type RecoveryPlan, shortPlanId, startHints } from '../engine/model/plan.ts';
+import { type RecoveryPlan, startHints } from '../engine/model/plan.ts';
 import { isArchive } from '../engine/workflows/recover/apply/workplace.ts';
 import { isLabMember } from './apply-consent.ts';
 import { isNamedIn } from './client-environment.ts';
-import { quote, toolCommand } from './quote.ts';
 import { manualLines, warningLines } from './render/manual-steps.ts';
 import { paragraphs } from './render/screen.ts';
 import type { Lines, Style } from './render/style.ts';
 import { listOf } from './render/words.ts';
+import { planCommand, type PlanName } from '../engine/workflows/recover/commands.ts';
+import { command, type Command, commandText, type ConnectionFlags, withFlags } from '../engine/model/command.ts';
+import { shellQuote } from '../engine/model/shell-quote.ts';
 
 /**
- * The command that checks the running result; null if no adapter knows such clusters. `words` name the plan.
+ * The command that checks the running result; null if no adapter knows such clusters.
  * @param dataDir Where the result lies: it holds the member's own client URL.
  */
 export async function verifyCommand(
   plan: RecoveryPlan,
-  words: readonly string[],
+  name: PlanName,
   dataDir: string | null = plan.dataDir,
   env: NodeJS.ProcessEnv = process.env,
-): Promise<string | null> {
+): Promise<Command | null> {
   const product = findProduct(plan);
   if (product === null) return null;
   const lab = labOf(plan);
+  const verify = planCommand('recover verify', name);
   // If the plan names endpoints, verify reads them there.
-  if (lab !== null || hasEndpoints(plan)) return toolCommand('recover verify', ...words, ...(lab ?? []));
+  if (lab !== null || hasEndpoints(plan)) return withFlags(verify, { lab: lab?.lab });
   const endpoint = isNamedIn(env, product.name) ? null : await product.recovery.findEndpoint(plan, dataDir);
-  return toolCommand('recover verify', ...words, ...connectionFlags(plan, endpoint));
+  return withFlags(verify, connectionFlags(plan, endpoint));
 }
 
 /**
  * The flags that reach the running result, where the plan or its data say so. Null where they do not: a program acts on
  * what it connects to, so nothing is guessed for it.
  */
-export async function reachedWith(plan: RecoveryPlan): Promise<string[] | null> {
+export async function reachedWith(plan: RecoveryPlan): Promise<ConnectionFlags | null> {
   const lab = labOf(plan);
   if (lab !== null || hasEndpoints(plan)) return lab;
   const endpoint = await findProduct(plan)?.recovery.findEndpoint(plan, plan.dataDir);
   return endpoint?.isGuess === false ? connectionFlags(plan, endpoint) : null;
 }
 
-/** The whole command that undoes a plan. `words` name the plan; without one, undo only lists plans. */
-export function undoCommand(plan: RecoveryPlan, words: readonly string[]): string {
-  const isNamed = words[0]?.startsWith('--') === false;
-  return toolCommand('recover undo', ...(isNamed ? [] : [shortPlanId(plan)]), ...words);
-}
-
 /** After an undo the data is as before: pick again. */
-export function pickAgain(dataDir: string | null): string[] {
-  return dataDir === null ? [] : [toolCommand('recover pick', dataDir, '--explain')];
+export function pickAgain(dataDir: string | null): Command[] {
+  return dataDir === null ? [] : [command('recover pick', [dataDir], { explain: true })];
 }
 
 /**
@@ -63,19 +60,19 @@ export function pickAgain(dataDir: string | null): string[] {
  * data.
  */
 export function startWords(plan: RecoveryPlan, into: string | null = null): string[] {
-  const lab = labOf(plan)?.[1];
+  const lab = labOf(plan)?.lab;
   if (lab !== undefined && plan.dataDir !== null && into === null)
-    return [toolCommand('lab start', path.basename(plan.dataDir), '--dir', lab)];
+    return [commandText('lab start', [path.basename(plan.dataDir)], { dir: lab })];
   const [how] = startHints(plan);
   if (into === null) return how === undefined ? [] : [how];
   const recovery = findProduct(plan)?.recovery;
   const flags = recovery?.startFlags(plan, isArchive(into) ? '<that directory>' : into) ?? null;
   const usual = isArchive(into)
     ? 'on that directory'
-    : `with ${recovery?.dataDirSetting ?? 'its data directory'} ${quote(into)}`;
-  const where = flags === null ? usual : `with ${flags.map((word) => quote(word)).join(' ')}`;
+    : `with ${recovery?.dataDirSetting ?? 'its data directory'} ${shellQuote(into)}`;
+  const where = flags === null ? usual : `with ${flags.map((word) => shellQuote(word)).join(' ')}`;
   return [
-    ...(isArchive(into) ? [`unpack ${quote(into)} into a new directory`] : []),
+    ...(isArchive(into) ? [`unpack ${shellQuote(into)} into a new directory`] : []),
     how === undefined ? `start it ${where}` : `${how}; this time ${where}`,
   ];
 }
@@ -111,8 +108,8 @@ export function kubernetesLines({ kubernetes }: RecoveryPlan, style: Style): str
 }
 
 /** The flags for the practice cluster of this member; null if it does not belong to one. */
-function labOf({ dataDir }: RecoveryPlan): string[] | null {
-  return dataDir !== null && isLabMember(dataDir) ? ['--lab', path.relative('', path.dirname(dataDir)) || '.'] : null;
+function labOf({ dataDir }: RecoveryPlan): { lab: string } | null {
+  return dataDir !== null && isLabMember(dataDir) ? { lab: path.relative('', path.dirname(dataDir)) || '.' } : null;
 }
 
 /** The check by hand, if {@link verifyCommand} has no command. */
@@ -124,12 +121,10 @@ export function verifyByHand(plan: RecoveryPlan): string {
 const CERTIFICATES = { cacert: 'CA certificate file', cert: 'client certificate file', key: 'its key file' } as const;
 
 /** The flags that connect to the result. A certificate gets a placeholder only if it is required and unknown. */
-function connectionFlags({ connection }: RecoveryPlan, endpoint: RecoveredEndpoint | null): string[] {
-  const files = (['cacert', 'cert', 'key'] as const).flatMap((name) => {
-    const file = connection?.[name] ?? (endpoint?.needsCertificates === true ? `<${CERTIFICATES[name]}>` : null);
-    return file === null ? [] : [`--${name}`, file];
-  });
-  return [...(endpoint === null ? [] : ['--endpoint', endpoint.address]), ...files];
+function connectionFlags({ connection }: RecoveryPlan, endpoint: RecoveredEndpoint | null): ConnectionFlags {
+  const file = (name: keyof typeof CERTIFICATES) =>
+    connection?.[name] ?? (endpoint?.needsCertificates === true ? `<${CERTIFICATES[name]}>` : null);
+  return { endpoint: endpoint?.address, cacert: file('cacert'), cert: file('cert'), key: file('key') };
 }
 
 /** Whether the plan records where the recovered cluster listens. */

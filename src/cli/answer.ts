@@ -8,7 +8,7 @@ export interface Answer<T> {
   data: T;
   findings: Finding[];
   /** Commands to run next. A screen shows at most three. */
-  next: readonly (Command | string)[];
+  next: readonly Command[];
   /** Instructions that a screen shows in place of `next`, where some of the next steps are manual. */
   nextSteps?: readonly string[];
   /** Exit codes that hold besides the one that `error` findings imply; the strongest counts. */
@@ -42,6 +42,6 @@ export interface LiveAnswer {
 }
 
 /** The next commands as screens and JSON print them, without duplicates. */
-export function formatNext(next: readonly (Command | string)[]): string[] {
-  return [...new Set(next.map((each) => (typeof each === 'string' ? each : formatCommand(each))))];
+export function formatNext(next: readonly Command[]): string[] {
+  return [...new Set(next.map(formatCommand))];
 }

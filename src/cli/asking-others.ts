@@ -8,8 +8,7 @@ import { findProduct } from '../engine/products/index.ts';
 import { clientEnvironment } from './client-environment.ts';
 import { readPem, readToken } from './credential-files.ts';
 import { checkEndpoint, withTls } from './endpoints.ts';
-import { flagsIn, listOf } from './flags.ts';
-import type { Values } from './respell.ts';
+import { flagsIn, listOf, type Values } from './flags.ts';
 
 const { certificates, text, texts } = flagsIn('CONNECTION TO THE OTHER MEMBERS');
 

@@ -15,11 +15,10 @@ import { PRODUCTS } from '../engine/products/index.ts';
 import { KV_MAX_VALUE_BYTES } from '../engine/raft/native/kv-command.ts';
 import type { Answer } from './answer.ts';
 import { BaseCommand } from './base-command.ts';
-import { durationFlag, sizeFlag } from './flags.ts';
+import { durationFlag, sizeFlag, type Values } from './flags.ts';
 import { phaseLines, programOf } from './lab-frame.ts';
 import { createProgressDisplay } from './progress.ts';
 import { benchLines } from './render/bench.ts';
-import type { Values } from './respell.ts';
 
 /** What every benchmark takes. */
 export const benchFlags = {

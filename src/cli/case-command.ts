@@ -22,8 +22,10 @@ import { operatorName } from '../engine/workflows/recover/plan/operator.ts';
 import { ChangeCommand } from './change-command.ts';
 import { escapeControl } from './escape.ts';
 import { writeError } from './output.ts';
-import { quote } from './quote.ts';
 import { withoutSecrets } from './recorded-words.ts';
+import type { PlanName } from '../engine/workflows/recover/commands.ts';
+import { formatCommand, PROGRAM, shellCommand } from '../engine/model/command.ts';
+import { shellQuote } from '../engine/model/shell-quote.ts';
 
 /** An opened plan and its case. */
 export interface OpenedPlan {
@@ -31,8 +33,8 @@ export interface OpenedPlan {
   readonly file: string;
   /** Relative, as given or found; it may not exist if the plan was written elsewhere. */
   readonly caseDir: string;
-  /** Arguments that name the plan in the next command; empty if the default finds it. */
-  readonly words: readonly string[];
+  /** The plan as the operator named it, for suggested commands. */
+  readonly name: PlanName;
 }
 
 /** A command on a case: it opens the requested plan, and each run adds a line to the transcript of the case. */
@@ -66,7 +68,7 @@ export abstract class CaseCommand<T> extends ChangeCommand<T> {
       [plan, ...(plan.copies ?? [])].flatMap((copy) => copy.dataDir ?? []),
     );
     this.isGiven = given !== undefined;
-    this.opened = { plan, file, caseDir, words: [word ?? [], given === undefined ? [] : ['--case', given]].flat() };
+    this.opened = { plan, file, caseDir, name: { plan: word, case: given } };
     return this.opened;
   }
 
@@ -107,7 +109,7 @@ export abstract class CaseCommand<T> extends ChangeCommand<T> {
         this.caseDir,
         {
           at: startedAt.toISOString(),
-          command: ['raft-inspector', ...(this.id ?? '').split(':'), ...withoutSecrets(this.argv)].map(quote).join(' '),
+          command: formatCommand(shellCommand(PROGRAM, ...(this.id ?? '').split(':'), ...withoutSecrets(this.argv))),
           exit,
           durationMs: Date.now() - startedAt.getTime(),
           by: operatorName(),
@@ -123,18 +125,18 @@ export abstract class CaseCommand<T> extends ChangeCommand<T> {
 }
 
 /**
- * Arguments that name this very plan in a text that outlives it: by its id, since another plan may take the name of the
- * file, or come beside the only one of the case.
+ * Names the plan by its id, for a text that is kept. Later, another plan may get the same file name or be added to the
+ * case.
  */
-export function lastingWords({ plan, file, words }: OpenedPlan, given: string | undefined): readonly string[] {
+export function stablePlanName({ plan, file, name }: OpenedPlan): PlanName {
   const id = shortPlanId(plan);
   try {
-    if (fs.realpathSync(planOfId(id, given)) !== fs.realpathSync(file)) return words;
+    if (fs.realpathSync(planOfId(id, name.case)) !== fs.realpathSync(file)) return name;
   } catch (error) {
-    if (error instanceof UsageError) return words; // it lies in no case here, or in several
+    if (error instanceof UsageError) return name; // It is in no case directory here, or in several.
     throw error;
   }
-  return [id, ...(given === undefined ? [] : ['--case', given])];
+  return { ...name, plan: id };
 }
 
 /** The plan with this id, if the case has a readable one. */
@@ -149,12 +151,12 @@ export async function planInCase(
   return null;
 }
 
-/** Arguments with which the next command finds a plan that was just written; empty if it is the only one. */
-export function namingWords(file: string, caseDir: string, given: string | undefined): string[] {
+/** The shortest way to name a plan that was just written. */
+export function shortestPlanName(file: string, caseDir: string, given: string | undefined): PlanName {
   const isOnly = path.dirname(file) === path.normalize(caseDir) && planFiles(caseDir).length === 1;
-  if (!isOnly) return [file];
+  if (!isOnly) return { plan: file };
   const cases = caseDirectories().filter((caseDirectory) => planFiles(caseDirectory).length > 0);
-  return given === undefined && cases.length === 1 ? [] : ['--case', caseDir];
+  return given === undefined && cases.length === 1 ? {} : { case: caseDir };
 }
 
 /** The plan whose id begins with `word`, in the given case or in any case here. */
@@ -168,7 +170,7 @@ function planOfId(word: string, given: string | undefined): string {
   if (isDirectory(word))
     throw new UsageError(
       `${word} is a directory, not a plan file`,
-      isCaseDirectory(word) ? `To name a case, use --case ${quote(word)}` : nameIt,
+      isCaseDirectory(word) ? `To name a case, use --case ${shellQuote(word)}` : nameIt,
     );
   throw new UsageError(
     `${word} is neither a plan file nor the id of a plan here`,

@@ -11,11 +11,11 @@ export class PartlyDoneError extends InspectorError {
 
 /** A command that changes a cluster. After its first change, Ctrl-C and `--timeout` end it with exit 8 and a command. */
 export abstract class ChangeCommand<T> extends BaseCommand<T> {
-  private underWay: Command | string | null = null;
+  private underWay: Command | null = null;
   private soFar: () => unknown = () => null;
 
   /** From now on something may have changed; `resume` is the command that continues, `soFar` the answer so far. */
-  protected changing(resume: Command | string, soFar?: () => unknown): void {
+  protected changing(resume: Command, soFar?: () => unknown): void {
     this.underWay = resume;
     if (soFar !== undefined) this.soFar = soFar;
   }

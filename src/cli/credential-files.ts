@@ -1,7 +1,7 @@
 import { UnreadableError } from '../engine/errors.ts';
 import { readTextFile } from '../engine/system/text-file.ts';
 import type { ClientEnvironment } from './client-environment.ts';
-import { quote } from './quote.ts';
+import { shellQuote } from '../engine/model/shell-quote.ts';
 
 const MAX_BYTES = 1024 * 1024;
 
@@ -14,7 +14,7 @@ export function readPem(file: string): string {
     throw new UnreadableError(
       file,
       'holds an encrypted private key, which cannot be used',
-      `Save a copy without the passphrase: openssl pkey -in ${quote(file)} -out <new file>`,
+      `Save a copy without the passphrase: openssl pkey -in ${shellQuote(file)} -out <new file>`,
     );
   // A certificate that was copied from a YAML file or an email is indented, and TLS silently skips such lines.
   return text.replaceAll(/^[\t ]+/gm, '');

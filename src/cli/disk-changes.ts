@@ -2,13 +2,13 @@ import { EXIT, type ExitCode, InspectorError, PartialError } from '../engine/err
 import type { ApplyReport, UndoReport } from '../engine/model/apply-report.ts';
 import type { RecoveryPlan } from '../engine/model/plan.ts';
 import { type OnStep, type Prepared, refusalOf, stepOf } from '../engine/workflows/recover/apply/run-steps.ts';
-import { type Answer, formatNext } from './answer.ts';
+import { type Answer } from './answer.ts';
 import { isLabMember, refusalFindings } from './apply-consent.ts';
-import { consentTo, shortId } from './consent.ts';
+import { consentTo, executeFlags } from './consent.ts';
 import { answerFor, type DisksOfPlan, elsewhereLines } from './disks-of-plan.ts';
 import { telling } from './failure.ts';
-import { toolCommand } from './quote.ts';
 import type { Style } from './render/style.ts';
+import { type Command, type ToolCommand, withFlags } from '../engine/model/command.ts';
 
 /** A disk of the plan: its own plan, its checks, and its result so far. */
 export interface Disk<Report> {
@@ -19,9 +19,8 @@ export interface Disk<Report> {
 
 /** What differs between an apply and an undo. */
 interface Verb<Report> {
-  readonly command: 'recover apply' | 'recover undo';
-  /** Arguments of the command, without overrides and confirmation. */
-  readonly words: readonly string[];
+  /** The command as it was given, without overrides and confirmation. */
+  readonly command: ToolCommand<'recover apply' | 'recover undo'>;
   readonly overrides: ReadonlySet<string>;
   /** Why it must be confirmed; null if it need not be. */
   readonly severe: string | null;
@@ -31,14 +30,14 @@ interface Verb<Report> {
   /** What a run that was cut off left behind, besides its steps. */
   left?(disk: Disk<Report>): Partial<Report>;
   /** The next command, if running it again does not help and the error names none. */
-  wayOn(error: InspectorError, disk: Disk<Report>): string[];
+  wayOn(error: InspectorError, disk: Disk<Report>): Command[];
 }
 
 /** The command's own part: what precedes the first change, the rows of the steps, and the answer to an interrupt. */
 interface Frame<Report> {
   begin?(): Promise<unknown>;
   showSteps(names: readonly string[]): OnStep;
-  changing(resume: string, soFar: () => Report): void;
+  changing(resume: Command, soFar: () => Report): void;
 }
 
 /** The disks of one plan that a command changes in turn. If one is refused, none is changed. */
@@ -48,7 +47,7 @@ export class DiskChanges<Report extends ApplyReport | UndoReport> {
   private readonly clusterId: string;
   private readonly isLab: boolean;
   /** The command that carries it out. */
-  private readonly goesOn: string;
+  private readonly goesOn: Command;
   /** Labels of the disks that were changed in this run. */
   private readonly changed: string[] = [];
 
@@ -63,13 +62,10 @@ export class DiskChanges<Report extends ApplyReport | UndoReport> {
       .sort((a, b) => Number(this.isDone(a)) - Number(this.isDone(b)));
     this.clusterId = plan.cluster.clusterId ?? plan.planId;
     this.isLab = this.disks.every((disk) => isLabMember(disk.report.dataDir));
-    this.goesOn = toolCommand(
-      verb.command,
-      ...verb.words,
-      ...[...verb.overrides].flatMap((rule) => ['--override', rule]),
-      '--execute',
-      ...(verb.severe === null || this.isLab ? [] : ['--confirm', shortId(this.clusterId)]),
-    );
+    this.goesOn = withFlags(verb.command, {
+      override: [...verb.overrides],
+      ...executeFlags(this.clusterId, verb.severe !== null && !this.isLab),
+    });
   }
 
   get answer(): Report {
@@ -149,19 +145,19 @@ export class DiskChanges<Report extends ApplyReport | UndoReport> {
     }
   }
 
-  private refusal(): [error: InspectorError | undefined, next: string[]] {
+  private refusal(): [error: InspectorError | undefined, next: Command[]] {
     const disk = this.disks.find(({ prepared }) => prepared.errors.length > 0);
     const error = disk?.prepared.errors[0];
     return [error, disk === undefined || error === undefined ? [this.goesOn] : this.next(error, disk)];
   }
 
-  private next(error: InspectorError, disk: Disk<Report>): string[] {
-    if (error.next.length > 0) return formatNext(error.next);
+  private next(error: InspectorError, disk: Disk<Report>): Command[] {
+    if (error.next.length > 0) return [...error.next];
     return error.exitCode === EXIT.partial ? [this.goesOn] : this.verb.wayOn(error, disk);
   }
 
   /** A refusal changed nothing and has no answer; other errors carry what was found or done. */
-  private told(error: InspectorError, data: Report, next: string[]): InspectorError {
+  private told(error: InspectorError, data: Report, next: Command[]): InspectorError {
     const isAnswered = [EXIT.drift, EXIT.partial, EXIT.findings].some((exit) => exit === error.exitCode);
     return isAnswered ? telling(error, { data, next }) : error;
   }

@@ -5,9 +5,9 @@ import type { RecoveryPlan } from '../engine/model/plan.ts';
 import { workplaceAt } from '../engine/workflows/recover/apply/workplace.ts';
 import { plansOfEach } from '../engine/workflows/recover/plan/copies.ts';
 import type { OpenedPlan } from './case-command.ts';
-import { quote, toolCommand } from './quote.ts';
 import type { Style } from './render/style.ts';
 import { paragraphs } from './render/screen.ts';
+import { commandText, placeholder } from '../engine/model/command.ts';
 
 /** The disks that one run changes or shows. */
 export interface DisksOfPlan {
@@ -20,7 +20,11 @@ export interface DisksOfPlan {
  * All disks of a plan on this host, and the commands for the others.
  * @param isOne Whether the command line names a single disk, by its place or that of its result.
  */
-export function disksOf({ plan, file }: Pick<OpenedPlan, 'plan' | 'file'>, verb: string, isOne: boolean): DisksOfPlan {
+export function disksOf(
+  { plan, file }: Pick<OpenedPlan, 'plan' | 'file'>,
+  verb: 'apply' | 'status' | 'undo',
+  isOne: boolean,
+): DisksOfPlan {
   const all = plansOfEach(plan);
   const here = all.filter(isHere);
   if (isOne || all.length === 1 || here.length === 0) return { here: [plan], elsewhere: [] };
@@ -28,8 +32,8 @@ export function disksOf({ plan, file }: Pick<OpenedPlan, 'plan' | 'file'>, verb:
   return {
     here,
     elsewhere: elsewhere.map(({ source, dataDir }) => {
-      const place = dataDir === null ? '<its data directory>' : quote(dataDir);
-      return { label: source, command: `${toolCommand(`recover ${verb}`, path.basename(file), '--data')} ${place}` };
+      const data = dataDir ?? placeholder('its data directory');
+      return { label: source, command: commandText(`recover ${verb}`, [path.basename(file)], { data }) };
     }),
   };
 }

@@ -1,8 +1,7 @@
 import type { LogPosition } from '../engine/raft/core/types.ts';
 import { UsageError } from '../engine/errors.ts';
 import type { OperatorFacts } from '../engine/workflows/recover/pick/facts.ts';
-import { flagsIn, listOf } from './flags.ts';
-import type { Values } from './respell.ts';
+import { flagsIn, listOf, type Values } from './flags.ts';
 
 const { count, text, texts, toggle } = flagsIn('WHAT YOU KNOW');
 

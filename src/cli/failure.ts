@@ -21,7 +21,7 @@ export interface Failure {
 /** What an error comes with where a command had got somewhere: its answer so far, and the commands to type next. */
 export interface Told {
   readonly data: unknown;
-  readonly next: readonly (Command | string)[];
+  readonly next: readonly Command[];
 }
 
 const TOLD = new WeakMap<Error, Told>();

@@ -4,9 +4,9 @@ import { joinCaution, type ManualStep, retireWords } from '../engine/model/old-m
 import { productNamed } from '../engine/products/index.ts';
 import { caseDirectory } from '../engine/workflows/recover/case/case-directory.ts';
 import { planFiles } from '../engine/workflows/recover/case/case-files.ts';
-import { toolCommand } from './quote.ts';
 import { manualLines } from './render/manual-steps.ts';
 import type { Lines, Style } from './render/style.ts';
+import { command, type Command, type ConnectionFlags } from '../engine/model/command.ts';
 
 /** The only settings of an etcd member that have to change when its host joins again. */
 const INITIAL_CLUSTER = /^--initial-cluster(-state)? /;
@@ -52,9 +52,12 @@ function startSteps(kind: ClusterKind, settings: readonly string[]): ManualStep[
  * A cluster with two voters survives no failure, so a third comes next. Where the case of its recovery is here,
  * `recover verify` knows the name and the address.
  */
-export function thirdVoterCommands({ before, after, clusterId }: MembershipPlan, words: readonly string[]): string[] {
+export function thirdVoterCommands(
+  { before, after, clusterId }: MembershipPlan,
+  connection: ConnectionFlags,
+): Command[] {
   if (after.voters.length !== 2 || before.voters.length > 2) return [];
   return planFiles(caseDirectory(undefined, clusterId, clusterId)).length === 1
-    ? [toolCommand('recover verify', ...words)]
-    : [toolCommand('member add', '<name>', '<address>', ...words)];
+    ? [command('recover verify', [], connection)]
+    : [command('member add', ['<name>', '<address>'], connection)];
 }

@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import { isIPv4 } from 'node:net';
 import { UsageError } from '../engine/errors.ts';
-import { quote } from './quote.ts';
+import { shellQuote } from '../engine/model/shell-quote.ts';
 
 /** `[user@]host:path`, as scp reads it. The path may be empty. */
 const HOST_PATH = /^((?:\w[\w.-]*@)?(?:[A-Za-z0-9][\w.-]*|\[[0-9A-Fa-f:.%]+\])):(.*)$/s;
@@ -96,13 +96,13 @@ export function notLocal(name: string, word: string): UsageError {
       `${what} takes a file on this machine, and its value has the form host:path`,
       'Copy the file to this machine. Write ./ before a local name that contains a colon',
     );
-  const local = `If you mean a local path, write ${quote(`./${word}`)}`;
+  const local = `If you mean a local path, write ${shellQuote(`./${word}`)}`;
   if (path.startsWith('//'))
     return new UsageError(`${word} is a URL, and ${what} takes a path on this machine`, `Name a local path. ${local}`);
   const way = OUTPUTS.includes(name)
-    ? `Name a local path, and copy the result afterwards: scp -rp <local path> ${quote(word)}`
+    ? `Name a local path, and copy the result afterwards: scp -rp <local path> ${shellQuote(word)}`
     : ON_HOST.includes(name)
-      ? `Log in to ${host} and run the command there, with ${quote(path || '.')} as the path`
-      : `Run the command on ${host}, or copy it to this machine first: scp -rp ${quote(word)} .`;
+      ? `Log in to ${host} and run the command there, with ${shellQuote(path || '.')} as the path`
+      : `Run the command on ${host}, or copy it to this machine first: scp -rp ${shellQuote(word)} .`;
   return new UsageError(`${word} is on another host, and ${what} takes a path on this machine`, `${way}\n${local}`);
 }

@@ -6,8 +6,7 @@ import type { ClusterKind, LiveCluster } from '../engine/live/cluster.ts';
 import { type ClientEnvironment, clientEnvironment, isNamedIn } from './client-environment.ts';
 import { readPem, readToken } from './credential-files.ts';
 import { checkEndpoint, withTls } from './endpoints.ts';
-import { flagsIn, givenFlags, listOf } from './flags.ts';
-import { respell, type Values } from './respell.ts';
+import { flagsIn, givenFlags, listOf, type Values } from './flags.ts';
 import { nativeToken } from './native-token.ts';
 import type { ConnectionFlags } from '../engine/model/command.ts';
 
@@ -41,7 +40,6 @@ export interface OpenedCluster {
   readonly isLab: boolean;
   /** The flags to repeat in suggested commands. They hold the paths of keys, never the keys. */
   readonly connection: ConnectionFlags;
-  readonly words: readonly string[];
   /** The certificates in use, or null for plain connections. */
   readonly tls: Connection['tls'];
   /** Opens the same cluster through these endpoints only. */
@@ -72,7 +70,7 @@ export async function openCluster(
     endpoints: connection.endpoints,
     isLab: flags.lab !== undefined,
     connection: givenFlags(liveFlags, { ...flags, ...(flags.endpoint && { endpoint: [flags.endpoint.join(',')] }) }),
-    words: respell(liveFlags, { ...flags, ...(flags.endpoint && { endpoint: [flags.endpoint.join(',')] }) }),
+
     tls: connection.tls,
     through: (endpoints) => product.connect({ ...connection, endpoints, onlyEndpoints: true }),
     only: (endpoints) => {

@@ -165,7 +165,7 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
     const failure = run.failure ?? wait?.failure ?? null;
     const whole = { ...run, steps: [...run.steps, ...(wait?.steps ?? [])], failure };
     if (failure === null) {
-      const third = use.awaits === null && !opened.isLab ? thirdVoterCommands(plan, opened.words) : [];
+      const third = use.awaits === null && !opened.isLab ? thirdVoterCommands(plan, opened.connection) : [];
       return answerOf(planned, 'done', [...nextCommands(use, opened, run.given), ...third], whole, journal?.file);
     }
     const resume = run.failure === null ? command('member wait', [use.awaits ?? ''], opened.connection) : again;
@@ -206,7 +206,7 @@ async function caughtUp(
 function answerOf(
   { opened, plan, settings, machine, isAsked }: Planned,
   state: ChangeState,
-  next: (Command | string)[],
+  next: Command[],
   run: RunReport | null = null,
   journal: string | null = null,
 ): Answer<MembershipChangeReport> {

@@ -3,8 +3,7 @@ import type { RecoveryPlan } from '../engine/model/plan.ts';
 import { type Finding, finding } from '../engine/model/finding.ts';
 import { UsageError } from '../engine/errors.ts';
 import { refuseCredentials } from './endpoints.ts';
-import { flagsIn, listOf } from './flags.ts';
-import { respell, type Values } from './respell.ts';
+import { flagsIn, givenFlags, listOf, type Values } from './flags.ts';
 
 const helpGroup = 'PLAN';
 const { choice, count, text, texts } = flagsIn(helpGroup);
@@ -97,7 +96,7 @@ function connectionOf(
   flags: Values<typeof connectionFlags>,
   known: RecoveryPlan['connection'],
 ): RecoveryPlan['connection'] {
-  if (respell(connectionFlags, flags).length === 0) return known;
+  if (Object.keys(givenFlags(connectionFlags, flags)).length === 0) return known;
   const { endpoint, cacert = known?.cacert, cert = known?.cert, key = known?.key } = flags;
   const endpoints = endpoint === undefined ? (known?.endpoints ?? []) : listOf(endpoint);
   return { endpoints, cacert: cacert ?? null, cert: cert ?? null, key: key ?? null };

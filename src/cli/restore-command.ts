@@ -6,29 +6,29 @@ import { whichCluster } from '../engine/workflows/recover/pick/lineage.ts';
 import type { PickOutcome } from '../engine/workflows/recover/pick/pick-outcome.ts';
 import { NoSourceError } from '../engine/workflows/recover/plan/refusals.ts';
 import { UNVERIFIED } from '../engine/workflows/recover/restore/restore.ts';
-import { commandLine, toolCommand } from './quote.ts';
+import { command, type Command, type ToolCommand, withFlags } from '../engine/model/command.ts';
 
 /**
  * The command that makes a new cluster from an etcd database or a snapshot of the embedded engine, for when no disk can
  * be the source. It names the most recent one, if that is on this machine.
  */
-export function restoreCommands({ report, surveys }: Pick<PickOutcome, 'report' | 'surveys'>): string[] {
+export function restoreCommands({ report, surveys }: Pick<PickOutcome, 'report' | 'surveys'>): Command[] {
   if (report.source !== null) return [];
   const reports = surveys.map(({ evidence }) => evidence.report);
   return [...ofDatabase(reports), ...ofSnapshot(reports)];
 }
 
-function ofSnapshot(reports: readonly MemberReport[]): string[] {
+function ofSnapshot(reports: readonly MemberReport[]): Command[] {
   const found = reports.flatMap((report) => {
     const snapshot = snapshotLeftOf(report);
     return snapshot === undefined ? [] : { ...snapshot, root: report.path.replace(/\/+$/, '') };
   });
   const [newest] = found.sort((a, b) => b.index - a.index);
   if (newest === undefined || !fs.existsSync(path.join(newest.root, newest.file))) return [];
-  return [toolCommand('snapshot restore', path.join(newest.root, newest.file), '--into', `${newest.root}-restored`)];
+  return [command('snapshot restore', [path.join(newest.root, newest.file)], { into: `${newest.root}-restored` })];
 }
 
-function ofDatabase(reports: readonly MemberReport[]): string[] {
+function ofDatabase(reports: readonly MemberReport[]): Command[] {
   const whole = reports.filter(hasWholeDb);
   whole.sort((a, b) => (b.appliedIndex ?? 0) - (a.appliedIndex ?? 0));
   return whole.slice(0, 1).flatMap((member) => {
@@ -37,17 +37,17 @@ function ofDatabase(reports: readonly MemberReport[]): string[] {
     if (!fs.existsSync(db)) return [];
     const root = path.basename(member.path) === 'member' ? path.dirname(member.path) : member.path;
     const own = member.confState?.members.find((info) => info.id === member.memberId);
-    return commandLine(
-      ...['raft-inspector', 'snapshot', 'restore', db, '--into', `${root.replace(/\/+$/, '')}-restored`],
-      ...(own?.name == null ? [] : ['--name', own.name]),
-      ...(own?.addresses ?? []).flatMap((address) => ['--address', address]),
-      ...['--override', UNVERIFIED],
-    );
+    return command('snapshot restore', [db], {
+      into: `${root.replace(/\/+$/, '')}-restored`,
+      name: own?.name,
+      address: own?.addresses,
+      override: UNVERIFIED,
+    });
   });
 }
 
 /** @throws {NoSourceError} With the command that says why. */
-export function refuseWithoutSource(outcome: PickOutcome, words: readonly string[]): void {
+export function refuseWithoutSource(outcome: PickOutcome, pick: ToolCommand<'recover pick'>): void {
   const { report, refused, isMixed, clusters } = outcome;
   if (report.source !== null) return;
   // With a single disk, its own reason is short enough.
@@ -62,6 +62,6 @@ export function refuseWithoutSource(outcome: PickOutcome, words: readonly string
     restore.length === 0
       ? ways.join('. ') || 'See the reason for each'
       : 'See the reason for each, or restore from what is left',
-    { next: [toolCommand('recover pick', ...words, '--explain'), ...restore] },
+    { next: [withFlags(pick, { explain: true }), ...restore] },
   );
 }

@@ -21,10 +21,10 @@ import { lastingEndpoints, lastingFlags } from './lasting-connection.ts';
 import { type LiveFlagValues, liveFlags, type OpenedCluster } from './live-flags.ts';
 import { addressOf, checkMemberId } from './member-args.ts';
 import { settingsFor } from './membership-command.ts';
-import { commandLine, quote, toolCommand } from './quote.ts';
-import { respell } from './respell.ts';
 import { readUpgradePlan } from './upgrade-file.ts';
-import { commandText } from '../engine/model/command.ts';
+import { command, commandText, type ConnectionFlags, unquoted } from '../engine/model/command.ts';
+import { givenFlags } from './flags.ts';
+import type { PlanName } from '../engine/workflows/recover/commands.ts';
 
 const MAX_PLAN_BYTES = 1024 * 1024;
 /** Pages show where the product listens as it is installed. */
@@ -44,7 +44,7 @@ export function isUpgradePlan(word: string | undefined): word is string {
   const format = /^\s*"?format"?: ?"?raft-inspector\/(\w+)\//m.exec(readTextFile(word, MAX_PLAN_BYTES))?.[1];
   if (format === 'runbook')
     throw new UsageError(`${word} is a runbook already`, 'Look at it, and run it', {
-      next: [toolCommand('runbook run', word)],
+      next: [command('runbook run', [word])],
     });
   return format === 'upgrade';
 }
@@ -56,64 +56,66 @@ export async function runbookOfUpgrade(
 ): Promise<{ planId: string; runbook: Runbook }> {
   for (const endpoint of flags.endpoint ?? []) refuseCredentials(endpoint);
   const plan = await readUpgradePlan(file);
-  const given = respell(liveFlags, flags).length === 0 ? (plan.connection as LiveFlagValues) : flags;
+  const given = Object.keys(givenFlags(liveFlags, flags)).length === 0 ? (plan.connection as LiveFlagValues) : flags;
   const endpoint = given.endpoint === undefined ? undefined : [[given.endpoint].flat().join(',')];
   const runbook = upgradeRunbook(plan, {
-    file: commandLine(file),
-    connection: commandLine(...respell(liveFlags, { ...given, endpoint })),
-    confirm: quote(shortId(plan.clusterId)),
+    file,
+    connection: givenFlags(liveFlags, { ...given, endpoint }),
+    confirm: shortId(plan.clusterId),
     made: madeAt(new Date()),
   });
   return { planId: plan.planId, runbook };
 }
 
-/** @param words Name the plan. */
 export async function runbookOfRecovery(
   plan: RecoveryPlan,
-  words: readonly string[],
+  name: PlanName,
   flags: LiveFlagValues,
   start: string | undefined,
 ): Promise<Runbook> {
   for (const endpoint of flags.endpoint ?? []) refuseCredentials(endpoint);
-  const typed = respell(liveFlags, flags);
-  const reached = typed.length > 0 ? typed : await reachedBy(plan);
-  const isLab = reached?.[0] === '--lab';
-  const isKnown = typed.length > 0 || (plan.connection?.endpoints.length ?? 0) > 0;
+  const typed = givenFlags(liveFlags, flags);
+  const isTyped = Object.keys(typed).length > 0;
+  const reached = isTyped ? typed : await reachedBy(plan);
+  const lab = reached?.lab;
+  const isKnown = isTyped || (plan.connection?.endpoints.length ?? 0) > 0;
   const blanks = isKnown ? [] : [endpointOf(plan), ...CERTIFICATES];
-  const spell = (word: string): string => blanks.find(({ shown }) => shown === word)?.typed ?? quote(word);
   return recoveryRunbook(plan, {
-    plan: words.map(quote).join(' '),
-    confirm: quote(shortId(plan.cluster.clusterId ?? plan.planId)),
+    plan: name,
+    confirm: shortId(plan.cluster.clusterId ?? plan.planId),
     made: madeAt(new Date()),
-    connection: reached?.map(spell).join(' ') ?? null,
+    connection: reached === null ? null : withVariables(reached, blanks),
     blanks,
-    isLab,
-    quote,
-    start: start ?? (isLab ? startInLab(reached[1] ?? '') : undefined),
+    isLab: lab !== undefined,
+    start: start ?? (typeof lab === 'string' ? startInLab(lab) : undefined),
   });
+}
+
+/** Replaces each placeholder with the shell variable that the operator fills in. */
+function withVariables(connection: ConnectionFlags, blanks: readonly Blank[]): ConnectionFlags {
+  const entries = Object.entries(connection).map(([name, value]) => {
+    const variable = blanks.find(({ shown }) => shown === value)?.typed;
+    return [name, variable === undefined ? value : unquoted(variable)];
+  });
+  return Object.fromEntries(entries) as ConnectionFlags;
 }
 
 /** A practice cluster starts its members itself. */
 function startInLab(directory: string): string {
-  return `${commandText('lab start')} "$RAFT_INSPECTOR_MEMBER" --dir ${quote(directory)}`;
+  return commandText('lab start', [unquoted('"$RAFT_INSPECTOR_MEMBER"')], { dir: directory });
 }
 
 /**
  * The flags of live commands: what the plan carries or its data tell, else a place to fill in; null where none speaks
  * to such clusters.
  */
-async function reachedBy(plan: RecoveryPlan): Promise<string[] | null> {
+async function reachedBy(plan: RecoveryPlan): Promise<ConnectionFlags | null> {
   const { connection } = plan;
   if (!canBeAsked(plan)) return null;
   if (connection === null || connection.endpoints.length === 0)
-    return (await reachedWith(plan)) ?? ['--endpoint', endpointOf(plan).shown];
-  const flag = (name: string, value: string | null): string[] => (value === null ? [] : [name, value]);
-  return [
-    ...connection.endpoints.flatMap((endpoint) => ['--endpoint', withoutCredentials(endpoint)]),
-    ...flag('--cacert', connection.cacert),
-    ...flag('--cert', connection.cert),
-    ...flag('--key', connection.key),
-  ];
+    return (await reachedWith(plan)) ?? { endpoint: endpointOf(plan).shown };
+  const { endpoints, cacert, cert, key } = connection;
+  return { endpoint: endpoints.map(withoutCredentials), cacert, cert, key };
 }
 
 export interface ReplaceFlags extends LiveFlagValues {
@@ -145,9 +147,8 @@ export function runbookOfReplacement(flags: ReplaceFlags, timeoutMs: number): Pr
       { kind, list, old, name, address, start, plan: planMembership(request, list, kind) },
       {
         ...wordsWithout(old, list, opened, flags),
-        confirm: quote(shortId(list.clusterId)),
+        confirm: shortId(list.clusterId),
         made: madeAt(new Date()),
-        quote,
         start: flags['hook-start'] ?? (flags.lab === undefined ? undefined : startInLab(flags.lab)),
       },
     );
@@ -172,8 +173,8 @@ function wordsWithout(
   list: MemberList,
   opened: OpenedCluster,
   flags: LiveFlagValues,
-): { connection: string; blanks: Blank[] } {
-  if (flags.lab !== undefined) return { connection: commandLine(...opened.words), blanks: [] };
+): { connection: ConnectionFlags; blanks: Blank[] } {
+  if (flags.lab !== undefined) return { connection: opened.connection, blanks: [] };
   const { kind } = opened.cluster;
   const lasting = lastingFlags(flags, kind);
   const stays = lastingEndpoints(list, kind, opened.endpoints, old.id);
@@ -181,11 +182,11 @@ function wordsWithout(
   // A profile says the same, shorter.
   const isNamed = isSame && lasting.profile !== undefined && flags.endpoint === undefined;
   const endpoint = isNamed || stays.length === 0 ? undefined : [stays.join(',')];
-  const words = commandLine(...respell(liveFlags, { ...lasting, endpoint, 'cluster-kind': kind }));
-  if (stays.length > 0) return { connection: words, blanks: [] };
+  const connection = givenFlags(liveFlags, { ...lasting, endpoint, 'cluster-kind': kind });
+  if (stays.length > 0) return { connection, blanks: [] };
   const others = list.members.filter(({ id, healthy }) => healthy && id !== old.id).map(({ id }) => nameOf(list, id));
   const those = others.join(' or ') || 'another member';
   const here = opened.endpoints[0] ?? '';
   const other = blank('ENDPOINT', `<endpoint of ${those}>`, `where ${those} takes clients; on its own host ${here}`);
-  return { connection: `--endpoint ${other.typed} ${words}`, blanks: [other] };
+  return { connection: { endpoint: unquoted(other.typed), ...connection }, blanks: [other] };
 }

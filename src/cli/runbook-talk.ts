@@ -6,9 +6,9 @@ import type { RunbookRun } from '../engine/workflows/runbook/run-runbook.ts';
 import { escapeControl, escapeLine } from './escape.ts';
 import { manner } from './manner.ts';
 import { isTerminal, writeError } from './output.ts';
-import { quote } from './quote.ts';
 import { stepHead } from './render/runbook.ts';
 import { PROGRAM } from '../engine/model/command.ts';
+import { shellQuote } from '../engine/model/shell-quote.ts';
 
 /** What a run says while it works, on stderr: each step as it begins, and what its commands print. */
 export function talkOf(
@@ -50,7 +50,7 @@ export function answersOf(given: readonly string[], steps: readonly FileStep[]):
       if (text.trim() === '' || /^<.*>$/s.test(text.trim()))
         throw new UsageError(
           `--answer ${word} has no answer`,
-          `Write it behind the =: --answer ${quote(`${id}=yes, Ann`)}`,
+          `Write it behind the =: --answer ${shellQuote(`${id}=yes, Ann`)}`,
         );
       return [id, text];
     }),
@@ -93,7 +93,9 @@ export function pathWith([node, script]: readonly [string, string], directory: s
   const bin = path.join(directory, 'bin');
   fs.mkdirSync(bin, { recursive: true });
   const program = path.join(bin, PROGRAM);
-  fs.writeFileSync(`${program}.new`, `#!/bin/sh\nexec ${quote(node)} ${quote(script)} "$@"\n`, { mode: 0o700 });
+  fs.writeFileSync(`${program}.new`, `#!/bin/sh\nexec ${shellQuote(node)} ${shellQuote(script)} "$@"\n`, {
+    mode: 0o700,
+  });
   fs.renameSync(`${program}.new`, program);
   return `${bin}:${before}`;
 }

@@ -42,7 +42,7 @@ export function byPrecedence(a: ExitCode, b: ExitCode): number {
 
 export interface InspectorErrorOptions extends ErrorOptions {
   /** The commands to run next. The hint need not repeat them. */
-  readonly next?: readonly (Command | string)[];
+  readonly next?: readonly Command[];
   /** The message as several lines for a screen, where it holds a list. */
   readonly lines?: readonly string[];
 }
@@ -51,7 +51,7 @@ export interface InspectorErrorOptions extends ErrorOptions {
 export abstract class InspectorError extends Error {
   abstract readonly code: string;
   abstract readonly exitCode: ExitCode;
-  readonly next: readonly (Command | string)[];
+  readonly next: readonly Command[];
   readonly lines: readonly string[] | undefined;
 
   constructor(

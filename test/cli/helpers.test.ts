@@ -5,12 +5,13 @@ import { escapeBytes, escapeControl, escapeLine } from '../../src/cli/escape.ts'
 import { parseDuration, parseSize, showDuration, showSize } from '../../src/cli/measure.ts';
 import { manner } from '../../src/cli/manner.ts';
 import { createProgressDisplay } from '../../src/cli/progress.ts';
-import { commandLine, quote } from '../../src/cli/quote.ts';
 import { hashKey, jsonKey, showKey, showValue } from '../../src/cli/redact.ts';
 import { createStyle, wantsColour } from '../../src/cli/render/style.ts';
 import { columns } from '../../src/cli/render/table.ts';
 import { displayWidth } from '../../src/cli/render/text.ts';
 import { UsageError } from '../../src/engine/errors.ts';
+import { shellQuote as quote } from '../../src/engine/model/shell-quote.ts';
+import { command, formatCommand } from '../../src/engine/model/command.ts';
 
 describe('measures', () => {
   const durations: [string, number][] = [
@@ -102,12 +103,15 @@ describe('quoting', () => {
   }
   it('keeps a place that begins with a dash from being read as flags', () => {
     assert.equal(
-      commandLine('raft-inspector', 'inspect', 'log', '-dash', '-x y', '--tail', -20, '-o', '-out', '--', '-key'),
-      "raft-inspector inspect log ./-dash './-x y' --tail -20 -o -out -- -key",
+      formatCommand({ ...command('recover collect', ['-dash', '-x y'], { timeout: -20, o: '-out' }), data: ['-key'] }),
+      "raft-inspector recover collect ./-dash './-x y' --timeout -20 -o -out -- -key",
     );
   });
   it('leaves out what is not there', () =>
-    assert.equal(commandLine('raft-inspector', undefined, 'x y', false, 3), "raft-inspector 'x y' 3"));
+    assert.equal(
+      formatCommand(command('lab kill', [undefined, 'x y', 3], { all: false })),
+      "raft-inspector lab kill 'x y' 3",
+    ));
 });
 
 describe('redaction', () => {

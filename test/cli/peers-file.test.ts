@@ -9,6 +9,7 @@ import { examine } from '../../src/engine/workflows/recover/pick/pick.ts';
 import type { PickOutcome } from '../../src/engine/workflows/recover/pick/pick-outcome.ts';
 import { CONSUL_DISKS, layConsulDisk } from '../helpers/consul-disks.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
+import { formatCommand } from '../../src/engine/model/command.ts';
 
 describe('a peers.json that keeps a Consul server from starting', () => {
   let root: string;
@@ -32,9 +33,9 @@ describe('a peers.json that keeps a Consul server from starting', () => {
       for (const place of [directory, path.join(directory, 'raft')]) {
         const outcome = await pickAt(place);
         assert.equal(outcome.report.nothingToRecover, undefined);
-        assert.deepEqual(movePeersFile(outcome), [`mv -n ${file} ${file}.moved-2`]);
+        assert.deepEqual(movePeersFile(outcome).map(formatCommand), [`mv -n ${file} ${file}.moved-2`]);
       }
-      execFileSync('sh', ['-c', movePeersFile(await pickAt(directory))[0] ?? '']);
+      execFileSync('sh', ['-c', movePeersFile(await pickAt(directory)).map(formatCommand)[0] ?? '']);
       const after = await pickAt(directory);
       assert.deepEqual([after.report.nothingToRecover?.start.length, movePeersFile(after)], [1, []]);
     });

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { startWords, undoCommand, verifyByHand, verifyCommand } from '../../src/cli/after-apply.ts';
+import { startWords, verifyByHand, verifyCommand } from '../../src/cli/after-apply.ts';
 import { toFailure } from '../../src/cli/failure.ts';
 import { closing } from '../../src/cli/present.ts';
 import { createProgressDisplay } from '../../src/cli/progress.ts';
@@ -17,25 +17,32 @@ import { planOf } from '../helpers/recover-native.ts';
 import { ROOT } from '../helpers/cli.ts';
 import { samplePlan } from '../helpers/sample-case.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
+import { formatCommand } from '../../src/engine/model/command.ts';
+import { undoCommand } from '../../src/engine/workflows/recover/commands.ts';
 
 const starting = (...start: string[]): Pick<RecoveryPlan, 'steps'> => ({
   steps: [{ id: 'swap', kind: 'swap', target: '/var/lib/etcd', before: null, after: { start } }],
 });
 
+async function verifyLine(...given: Parameters<typeof verifyCommand>): Promise<string | null> {
+  const verify = await verifyCommand(...given);
+  return verify === null ? null : formatCommand(verify);
+}
+
 describe('what to type after an apply', () => {
   it('verify as it can be typed: the plan knows the way, or the environment, or it is the usual port', async () => {
-    assert.equal(await verifyCommand(samplePlan(), [], undefined, {}), 'raft-inspector recover verify');
+    assert.equal(await verifyLine(samplePlan(), {}, undefined, {}), 'raft-inspector recover verify');
     const plan = samplePlan({ connection: null });
     assert.equal(
-      await verifyCommand(plan, ['--case', 'a b'], undefined, {}),
+      await verifyLine(plan, { case: 'a b' }, undefined, {}),
       "raft-inspector recover verify --case 'a b' --endpoint http://10.0.0.11:2379",
     );
     assert.equal(
-      await verifyCommand(plan, [], undefined, { ETCDCTL_ENDPOINTS: '10.0.0.11:2379' }),
+      await verifyLine(plan, {}, undefined, { ETCDCTL_ENDPOINTS: '10.0.0.11:2379' }),
       'raft-inspector recover verify',
     );
     assert.equal(
-      await verifyCommand(samplePlan({ store: 'native', connection: null }), [], undefined, {}),
+      await verifyLine(samplePlan({ store: 'native', connection: null }), {}, undefined, {}),
       'raft-inspector recover verify',
     );
   });
@@ -48,38 +55,38 @@ describe('what to type after an apply', () => {
         samplePlan({ store: 'native', target: 'native', connection: null, parameters: { address }, ...more });
       const places = "--cacert '<CA certificate file>' --cert '<client certificate file>' --key '<its key file>'";
       assert.equal(
-        await verifyCommand(native('10.0.0.11:7001'), ['a b.json'], undefined, {}),
+        await verifyLine(native('10.0.0.11:7001'), { plan: 'a b.json' }, undefined, {}),
         `raft-inspector recover verify 'a b.json' --endpoint 10.0.0.11:7001 ${places}`,
       );
       assert.equal(
-        await verifyCommand(native('127.0.0.1:7001'), [], undefined, {}),
+        await verifyLine(native('127.0.0.1:7001'), {}, undefined, {}),
         'raft-inspector recover verify --endpoint 127.0.0.1:7001',
       );
       const known = { endpoints: [], cacert: 'ca.crt', cert: 'me.crt', key: 'my key' };
       assert.equal(
-        await verifyCommand(native('n1:7001', { connection: known }), [], undefined, {}),
+        await verifyLine(native('n1:7001', { connection: known }), {}, undefined, {}),
         "raft-inspector recover verify --endpoint n1:7001 --cacert ca.crt --cert me.crt --key 'my key'",
       );
       assert.equal(
-        await verifyCommand(native('n1:7001', { connection: { ...known, endpoints: ['n1:7001'] } }), [], undefined, {}),
+        await verifyLine(native('n1:7001', { connection: { ...known, endpoints: ['n1:7001'] } }), {}, undefined, {}),
         'raft-inspector recover verify',
       );
       assert.equal(
-        await verifyCommand(native('n1:7001'), [], undefined, { RAFT_INSPECTOR_ENDPOINTS: 'n1:7001' }),
+        await verifyLine(native('n1:7001'), {}, undefined, { RAFT_INSPECTOR_ENDPOINTS: 'n1:7001' }),
         'raft-inspector recover verify',
       );
-      assert.equal(await verifyCommand(native(null), [], undefined, {}), 'raft-inspector recover verify');
+      assert.equal(await verifyLine(native(null), {}, undefined, {}), 'raft-inspector recover verify');
     },
   );
 
   it('verify of a real directory of our own engine can be typed as it is', async () => {
     const plan = await planOf([path.join(ROOT, 'fixtures/native/v1-healthy/n1')]);
     assert.equal(
-      await verifyCommand(plan, ['my plan.json'], undefined, {}),
+      await verifyLine(plan, { plan: 'my plan.json' }, undefined, {}),
       "raft-inspector recover verify 'my plan.json' --endpoint 127.0.0.1:7001",
     );
     const moved = await planOf([path.join(ROOT, 'fixtures/native/v1-healthy/n1')], { selfAddress: '10.0.0.21:7001' });
-    assert.match((await verifyCommand(moved, [], undefined, {})) ?? '', /--endpoint 10\.0\.0\.21:7001 --cacert /);
+    assert.match((await verifyLine(moved, {}, undefined, {})) ?? '', /--endpoint 10\.0\.0\.21:7001 --cacert /);
   });
 
   it('built elsewhere, the server is started on what was built', () => {
@@ -109,7 +116,7 @@ describe('what to type after an apply', () => {
   it('the way back can be typed: the plan is named, however it was found', () => {
     const plan = samplePlan();
     assert.deepEqual(
-      [[], ['--case', 'my case'], ['p 1.json']].map((words) => undoCommand(plan, words)),
+      [{}, { case: 'my case' }, { plan: 'p 1.json' }].map((name) => formatCommand(undoCommand(plan, name))),
       [
         'raft-inspector recover undo 5c2e91',
         "raft-inspector recover undo 5c2e91 --case 'my case'",
@@ -121,7 +128,7 @@ describe('what to type after an apply', () => {
         plan,
         createStyle({ width: 120 }),
         new Date('2026-03-14T02:30:00Z'),
-        undoCommand(plan, ['--case', 'my case']),
+        formatCommand(undoCommand(plan, { case: 'my case' })),
       ),
     ];
     assert.ok(
@@ -132,15 +139,15 @@ describe('what to type after an apply', () => {
 
   it('no command where none speaks to such clusters', async () => {
     const plan = samplePlan({ store: 'raft-boltdb', product: 'rqlite' });
-    assert.equal(await verifyCommand(plan, [], undefined, {}), null);
+    assert.equal(await verifyLine(plan, {}, undefined, {}), null);
     assert.equal(verifyByHand(plan), 'check with the tools of rqlite: one leader, n1 alone, a write accepted');
   });
 
   it('asks Consul on its own host, unless the environment says where it is', async () => {
     const plan = samplePlan({ store: 'raft-boltdb', product: 'consul', connection: null });
     const asked = 'raft-inspector recover verify --endpoint http://127.0.0.1:8500';
-    assert.equal(await verifyCommand(plan, [], null, {}), asked);
-    assert.equal(await verifyCommand(plan, [], null, { CONSUL_HTTP_ADDR: 'c1:8500' }), 'raft-inspector recover verify');
+    assert.equal(await verifyLine(plan, {}, null, {}), asked);
+    assert.equal(await verifyLine(plan, {}, null, { CONSUL_HTTP_ADDR: 'c1:8500' }), 'raft-inspector recover verify');
   });
 
   it('how the server is started: as the plan says first, whole', () => {
@@ -162,7 +169,7 @@ describe('what to type after an apply', () => {
       const plan = samplePlan({ store: 'native', connection: null, dataDir: path.join(lab, 'n2') });
       const place = path.relative('', lab);
       assert.deepEqual(
-        [startWords(plan), await verifyCommand(plan, [], undefined, {})],
+        [startWords(plan), await verifyLine(plan, {}, undefined, {})],
         [[`raft-inspector lab start n2 --dir ${place}`], `raft-inspector recover verify --lab ${place}`],
       );
     } finally {

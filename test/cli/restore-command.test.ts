@@ -8,6 +8,7 @@ import { surveyDisks } from '../../src/engine/workflows/recover/pick/open-survey
 import { examine } from '../../src/engine/workflows/recover/pick/pick.ts';
 import { EtcdWalWriter, putRequest } from '../helpers/etcd-wal-writer.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
+import { formatCommand } from '../../src/engine/model/command.ts';
 
 const CASE = path.resolve('fixtures/cases/etcd-read/db-behind-snapshot.tar.gz');
 const [MEMBER, CLUSTER] = ['b2682f5b19e156c6', '348c97beb9edab06'];
@@ -36,7 +37,7 @@ describe('the way on from an etcd member with a gap before its log', () => {
 
   async function commands(place: string): Promise<string[]> {
     const disks = await surveyDisks(await openPlaces([place]), { tool: 'test' });
-    return restoreCommands(examine(disks.map((disk) => disk.evidence)));
+    return restoreCommands(examine(disks.map((disk) => disk.evidence))).map(formatCommand);
   }
 
   it('is the whole command, from its db, with its name and address', async () => {

@@ -3,7 +3,6 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { Flags } from '@oclif/core';
 import { createStyle } from '../../src/cli/render/style.ts';
-import { respell } from '../../src/cli/respell.ts';
 import InspectLog from '../../src/commands/inspect/log.ts';
 import InspectMember from '../../src/commands/inspect/member.ts';
 import RecoverPick from '../../src/commands/recover/pick.ts';
@@ -12,6 +11,7 @@ import { answerOf } from '../helpers/answer.ts';
 import { unpackCase } from '../helpers/corpus.ts';
 import { ensureBuilt } from '../helpers/cli.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
+import { givenFlags } from '../../src/cli/flags.ts';
 
 describe('a place next to the right one', function () {
   this.timeout(60_000);
@@ -63,15 +63,11 @@ describe('flags to type again', () => {
       switch: Flags.boolean(),
       old: Flags.boolean({ hidden: true }),
     };
-    assert.deepEqual(respell(flags, { name: 'a b', many: ['x', 'y'], count: 3, switch: true, old: true }), [
-      '--name',
-      'a b',
-      '--many',
-      'x',
-      '--many',
-      'y',
-      '--switch',
-    ]);
-    assert.deepEqual(respell(flags, { count: 4, switch: false }), ['--count', '4']);
+    assert.deepEqual(givenFlags(flags, { name: 'a b', many: ['x', 'y'], count: 3, switch: true, old: true }), {
+      name: 'a b',
+      many: ['x', 'y'],
+      switch: true,
+    });
+    assert.deepEqual(givenFlags(flags, { count: 4, switch: false }), { count: 4 });
   });
 });

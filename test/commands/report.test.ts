@@ -6,7 +6,6 @@ import path from 'node:path';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
 import type { ReportPage } from '../../src/engine/model/report-page.ts';
 import { renderRunbook } from '../../src/engine/workflows/runbook/recovery-runbook.ts';
-import { quote } from '../../src/cli/quote.ts';
 import { reportFormat } from '../../src/cli/report-output.ts';
 import { CORPUS } from '../helpers/corpus.ts';
 import { HOSTILE } from '../helpers/report-samples.ts';
@@ -172,11 +171,11 @@ describe('runbook render', function () {
   before(ensureBuilt);
   it('the way back names the plan, also where the other commands find it by themselves', () => {
     for (const [plan, typed] of [
-      ['', '5c2e91'],
-      ["--case 'my case'", "5c2e91 --case 'my case'"],
-      ['plan.json', 'plan.json'],
+      [{}, '5c2e91'],
+      [{ case: 'my case' }, "5c2e91 --case 'my case'"],
+      [{ plan: 'plan.json' }, 'plan.json'],
     ] as const) {
-      const text = renderRunbook(samplePlan(), { plan, confirm: '8c6d8b45', made: 'now', connection: null, quote });
+      const text = renderRunbook(samplePlan(), { plan, confirm: '8c6d8b45', made: 'now', connection: null });
       assert.ok(
         text.includes(`\nraft-inspector recover undo ${typed}\nraft-inspector recover undo ${typed} --execute\n`),
         text,
@@ -186,11 +185,10 @@ describe('runbook render', function () {
 
   this.timeout(60_000);
   const words = {
-    plan: 'plan.json',
+    plan: { plan: 'plan.json' },
     confirm: '8c6d8b45',
     made: 'now',
-    connection: '--endpoint https://10.0.0.11:2379',
-    quote,
+    connection: { endpoint: 'https://10.0.0.11:2379' },
   };
   const headings = (text: string): string[] => [...text.matchAll(/^## (.*)$/gm)].map((found) => found[1] ?? '');
 

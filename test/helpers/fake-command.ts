@@ -3,6 +3,7 @@ import type { Answer } from '../../src/cli/answer.ts';
 import { BaseCommand } from '../../src/cli/base-command.ts';
 import { CorruptDataError, EXIT, RefusedError } from '../../src/engine/errors.ts';
 import { finding } from '../../src/engine/model/finding.ts';
+import { command } from '../../src/engine/model/command.ts';
 
 /** A command with every kind of ending, run as a process of its own: `fake-command --end damage --json`. */
 class Fake extends BaseCommand<unknown> {
@@ -14,7 +15,7 @@ class Fake extends BaseCommand<unknown> {
     const answer: Answer<unknown> = {
       data: { big: 2n ** 60n, small: 7n, text: 'a\u001b[2Jb\u009b\u202e' },
       findings: [],
-      next: ["raft-inspector inspect log 'a b'"],
+      next: [command('inspect log', ['a b'])],
       screen: (style) => [`${style.good('ok')} key \u001b[2Jraw`],
     };
     switch (flags.end) {

@@ -1,4 +1,5 @@
 import { type CommandWords, topicsOf } from './vocabulary.ts';
+import { commandText } from '../../engine/model/command.ts';
 
 export const SHELLS = ['bash', 'zsh', 'fish'] as const;
 export type Shell = (typeof SHELLS)[number];
@@ -133,7 +134,7 @@ function zshScript(commands: readonly CommandWords[]): string[] {
 function fishScript(commands: readonly CommandWords[]): string[] {
   const quoted = (text: string): string => `'${text.replaceAll('\\', '\\\\').replaceAll("'", "\\'")}'`;
   const lines = [
-    '# fish completion for raft-inspector. Load it with: raft-inspector autocomplete fish | source',
+    `# fish completion for raft-inspector. Load it with: ${commandText('autocomplete', ['fish'])} | source`,
     'function __raft_inspector_at',
     '    set -l typed (commandline -opc | string match -v -- "-*")[2..-1]',
     '    test (count $typed) -ge (count $argv); or return 1',

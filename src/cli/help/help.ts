@@ -2,9 +2,10 @@ import type { Command } from '@oclif/core';
 import type { Asked } from '../command-line.ts';
 import { wrapAfter } from '../render/text.ts';
 import { ROOT_HELP, TOPICS } from './topics.ts';
+import { PROGRAM } from '../../engine/model/command.ts';
 
 const GLOBAL = 'GLOBAL';
-const GLOBAL_HINT = 'Flags that every command takes, such as --json: raft-inspector help options';
+const GLOBAL_HINT = `Flags that every command takes, such as --json: ${PROGRAM} help options`;
 const MAX_TERM = 28;
 
 type Subject = Exclude<Asked, { kind: 'unknown' }>;
@@ -40,7 +41,7 @@ function topicHelp(topic: string, commands: ReadonlyMap<string, Command.Loadable
       return [`${number}${id.replaceAll(':', ' ')}`, summary];
     });
   if (steps > 0) listed.splice(steps, 0, ['', ''], ['Also', '']);
-  const hint = `Flags and examples: raft-inspector ${topic} <command> --help`;
+  const hint = `Flags and examples: ${PROGRAM} ${topic} <command> --help`;
   return [...paragraphs(intro, '', width), '', ...rows(listed, width), '', hint];
 }
 
@@ -61,7 +62,7 @@ function commandHelp(
   const typed = examples.map((example) => fill(typeof example === 'string' ? example : example.command, name));
   const sections: [title: string, lines: string[]][] = [
     ['EXAMPLES', typed.flatMap((example) => commandLines(example, width))],
-    ['USAGE', [usage ?? [name, ...words, '[flags]'].join(' ')].flat().map((line) => `  raft-inspector ${line}`)],
+    ['USAGE', [usage ?? [name, ...words, '[flags]'].join(' ')].flat().map((line) => `  ${PROGRAM} ${line}`)],
     ['ARGUMENTS', rows(described, width)],
     [
       'MORE',
@@ -125,5 +126,5 @@ function commandLines(example: string, width: number): string[] {
 }
 
 function fill(text: string, name: string): string {
-  return text.replaceAll('<%= config.bin %>', 'raft-inspector').replaceAll('<%= command.id %>', name);
+  return text.replaceAll('<%= config.bin %>', PROGRAM).replaceAll('<%= command.id %>', name);
 }

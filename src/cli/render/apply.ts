@@ -10,6 +10,8 @@ import { warningLines } from './manual-steps.ts';
 import { capitals, checks, hang, head, listing, paragraphs, rest, steps, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { counted, lossWords, nameOf, showMinute } from './words.ts';
+import { undoCommand } from '../../engine/workflows/recover/commands.ts';
+import { formatArguments } from '../../engine/model/command.ts';
 
 /** Checks that are always shown; the others only where they are not as they should be. */
 const SHOWN_CHECKS: readonly string[] = ['in use', 'files', 'member', 'space', 'rehearsed', 'result', 'journal'];
@@ -34,8 +36,8 @@ export function* rehearseLines(report: RehearsalReport, plan: RecoveryPlan, styl
   yield style.dim('  The source was only read; the copy is gone.');
 }
 
-/** The screen of `recover apply`: what would be done, or what was. `undo` takes it back, as it is typed here. */
-export function* applyLines(report: ApplyReport, plan: RecoveryPlan, style: Style, undo = plan.rollback.command) {
+/** The screen of `recover apply`: what would be done, or what was. `undo` is the command that reverses it. */
+export function* applyLines(report: ApplyReport, plan: RecoveryPlan, style: Style, undo = undoCommand(plan)) {
   const { state, dataDir, result, refusals, freeBytes } = report;
   const name = `plan ${shortPlanId(plan)}`;
   const isInto = result !== dataDir;
@@ -64,7 +66,7 @@ export function* applyLines(report: ApplyReport, plan: RecoveryPlan, style: Styl
   const time = isThere ? '' : ` in ${showDuration(report.durationMs)}${state === 'resumed' ? ', resumed' : ''}`;
   const deed = keepsVoters(plan) ? 'knows the new addresses' : 'is a cluster of one';
   const what = isInto ? `${result} ${deed}, ${dataDir} as it was` : `${plan.source} ${deed}`;
-  const back = isInto ? '' : style.dim(`back: ${undo.replace(/^raft-inspector /, '')}`);
+  const back = isInto ? '' : style.dim(`back: ${formatArguments(undo)}`);
   yield* head(style, word, `${name}${time}: ${what}`, back);
 }
 

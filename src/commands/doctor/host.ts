@@ -3,10 +3,10 @@ import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { checkExits, checkFindings, publicReport } from '../../cli/doctor-answer.ts';
 import { flagsIn } from '../../cli/flags.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { hostLines } from '../../cli/render/doctor.ts';
 import { examineHost, type HostReport } from '../../engine/workflows/doctor/host/examine-host.ts';
 import { UsageError } from '../../engine/errors.ts';
+import { command } from '../../engine/model/command.ts';
 
 const { cacert, cert, key } = flagsIn('CERTIFICATE').certificates;
 
@@ -50,10 +50,8 @@ the data directory. The file is removed in any case. Nothing else is changed; --
       measures: !flags['no-write'],
       ...(cert === undefined ? {} : { certificate: { certificate: cert, key: key ?? null, ca: cacert ?? null } }),
     });
-    const fixes = report.checks.flatMap(({ ok, fix, fixCommand }) =>
-      ok === false && fix !== undefined && fixCommand !== undefined ? [fix] : [],
-    );
-    const look = report.dataDir === null || report.kind === null ? [] : [toolCommand('inspect member', report.dataDir)];
+    const fixes = report.checks.flatMap(({ ok, fixCommand }) => (ok === false ? (fixCommand ?? []) : []));
+    const look = report.dataDir === null || report.kind === null ? [] : [command('inspect member', [report.dataDir])];
     return {
       data: publicReport(report),
       findings: checkFindings(report.checks),

@@ -5,7 +5,6 @@ import { checkExits, checkFindings, publicReport } from '../../cli/doctor-answer
 import { durationFlag } from '../../cli/flags.ts';
 import { REAL_TIME, withCluster } from '../../cli/live-command.ts';
 import { liveFlags, type OpenedCluster } from '../../cli/live-flags.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { doctorLines } from '../../cli/render/doctor.ts';
 import type { Lines, Style } from '../../cli/render/style.ts';
 import {
@@ -18,6 +17,7 @@ import {
 } from '../../engine/workflows/doctor/cluster/examine.ts';
 import type { ClusterKind } from '../../engine/live/cluster.ts';
 import { labNeeds, nextOnHosts } from '../../engine/workflows/doctor/cluster/next-steps.ts';
+import { command, type Command } from '../../engine/model/command.ts';
 
 const TIMEOUT_MS = 5000;
 const STEP_MS = 5 * 60_000;
@@ -48,13 +48,13 @@ and the leader last, and the alarm is ended. An alarm about corrupt data is neve
     const { flags } = await this.parse(Doctor);
     const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
     const work = async (opened: OpenedCluster) => {
-      const { cluster, isLab, words } = opened;
+      const { cluster, isLab, connection } = opened;
       const look = () => {
         this.progress(0, 0, 'asking the members, twice');
         return examine(cluster, opened, { timeoutMs, ...REAL_TIME });
       };
       const found = await look();
-      const again = toolCommand('doctor', ...words, '--execute');
+      const again = command('doctor', [], { ...connection, execute: true });
       const { clusterId } = found.list;
       const preview = (style: Style): Lines => doctorLines(buildReport(cluster.kind, found, false), style);
       const request = { execute: flags.execute, confirm: flags.confirm, clusterId, isLab, severe: null, preview };
@@ -76,14 +76,14 @@ and the leader last, and the alarm is ended. An alarm about corrupt data is neve
   }
 }
 
-function nextCommands({ list }: Examination, kind: ClusterKind, lab: string | undefined): string[] {
+function nextCommands({ list }: Examination, kind: ClusterKind, lab: string | undefined): Command[] {
   if (lab === undefined) return nextOnHosts(list, kind);
   const { start, needsHealing } = labNeeds(list);
-  const heal = needsHealing ? [toolCommand('lab heal', '--dir', lab)] : [];
-  return [...start.map((id) => toolCommand('lab start', id, '--dir', lab)), ...heal];
+  const heal = needsHealing ? [command('lab heal', [], { dir: lab })] : [];
+  return [...start.map((id) => command('lab start', [id], { dir: lab })), ...heal];
 }
 
-function answerOf(report: DoctorReport, next: string[]): Answer<DoctorReport> {
+function answerOf(report: DoctorReport, next: Command[]): Answer<DoctorReport> {
   return {
     data: publicReport(report),
     findings: checkFindings(report.checks),

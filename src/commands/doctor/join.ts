@@ -6,11 +6,11 @@ import { flagsIn } from '../../cli/flags.ts';
 import { withCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { checkAddress } from '../../cli/member-args.ts';
-import { commandLine, toolCommand } from '../../cli/quote.ts';
 import { joinLines } from '../../cli/render/doctor.ts';
 import type { DoctorCheck } from '../../engine/workflows/doctor/check.ts';
 import { examineJoin, type JoinReport } from '../../engine/workflows/doctor/join/examine-join.ts';
 import { UsageError } from '../../engine/errors.ts';
+import { command, type Command, type ConnectionFlags, withFlags } from '../../engine/model/command.ts';
 
 const TIMEOUT_MS = 5000;
 const { text } = flagsIn('NEW MEMBER');
@@ -61,33 +61,30 @@ It connects to the endpoints that you name and to the address itself, and to not
         certificate: certificate === undefined ? null : { certificate, key, ca: null },
         timeoutMs: this.globals.timeout ?? TIMEOUT_MS,
       });
-      const own = report.isHere && data !== null ? ['--data', data] : [];
       return {
         data: publicReport(report),
         findings: checkFindings(report.checks),
         exits: checkExits(report.checks),
-        next: nextOf(report, own, opened.words),
+        next: nextCommands(report, report.isHere ? data : null, opened.connection),
         screen: (style) => joinLines(report, style),
       };
     });
   }
 }
 
-/** The command that adds it; else what is in the way, as far as a command settles it. */
-function nextOf(
+/** The command that adds the member or, if it cannot join yet, the commands that fix the failed checks. */
+function nextCommands(
   { state, name, address, checks }: JoinReport,
-  own: readonly string[],
-  words: readonly string[],
-): string[] {
-  const commands = ({ name, fix, fixCommand }: DoctorCheck): string[] => {
-    if (name === 'cluster') return [`${toolCommand('doctor')} ${commandLine(...words)}`];
-    if (fix === undefined || fixCommand === undefined) return [];
-    return [fixCommand === 'tool' ? `${fix} ${commandLine(...words)}` : fix];
+  data: string | null,
+  connection: ConnectionFlags,
+): Command[] {
+  const fix = ({ name, fixCommand }: DoctorCheck): Command[] => {
+    if (name === 'cluster') return [command('doctor', [], connection)];
+    if (fixCommand === undefined) return [];
+    return ['line' in fixCommand ? fixCommand : withFlags(fixCommand, connection)];
   };
-  if (state !== 'not-ready') {
-    // Where the cluster cannot take it as a learner, its own tool adds it.
-    const other = checks.find((check) => check.name === 'membership' && check.fixCommand !== undefined)?.fix;
-    return [other ?? toolCommand('member add', name, address, ...own, ...words)];
-  }
-  return checks.filter(({ ok }) => ok === false).flatMap(commands);
+  if (state === 'not-ready') return checks.filter(({ ok }) => ok === false).flatMap(fix);
+  // If the cluster cannot take another learner, the product's own tool adds the member.
+  const other = checks.find((check) => check.name === 'membership' && check.fixCommand !== undefined)?.fixCommand;
+  return [other ?? command('member add', [name, address], { data, ...connection })];
 }

@@ -1,9 +1,9 @@
 import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { commandLine } from '../../cli/quote.ts';
 import { ENGINES } from '../../engine/workflows/drill/engines.ts';
 import { columns } from '../../cli/render/table.ts';
+import { command } from '../../engine/model/command.ts';
 
 interface DrillInitReport {
   /** The drill file; null when the catalogue was shown. */
@@ -66,8 +66,8 @@ every field explained, on stdout or in the file that -o names.`;
         data: { text: null, file: null, scenarios },
         findings: [],
         next: [
-          commandLine('raft-inspector', 'drill', 'run', 'quorum-loss-3', '--output', 'results'),
-          commandLine('raft-inspector', 'drill', 'init', 'quorum-loss-3', '-o', 'drills/quorum-loss.yaml'),
+          command('drill run', ['quorum-loss-3'], { output: 'results' }),
+          command('drill init', ['quorum-loss-3'], { o: 'drills/quorum-loss.yaml' }),
         ],
         screen: (style) =>
           columns(
@@ -94,7 +94,7 @@ every field explained, on stdout or in the file that -o names.`;
     return {
       data: { text, file: flags.output ?? null, scenarios },
       findings: [],
-      next: [commandLine('raft-inspector', 'drill', 'run', flags.output ?? args.scenario, '--output', 'results')],
+      next: [command('drill run', [flags.output ?? args.scenario], { output: 'results' })],
       screen: (style) =>
         flags.output === undefined ? text.trimEnd().split('\n') : [`${style.good('WRITTEN')}  ${flags.output}`],
     };

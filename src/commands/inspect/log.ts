@@ -1,9 +1,8 @@
 import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { placeArg } from '../../cli/flags.ts';
+import { givenFlags, placeArg } from '../../cli/flags.ts';
 import { oneReading, openNamed, placeFlags } from '../../cli/places.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { decodedFields, logLines, type LogRow } from '../../cli/render/log.ts';
 import { head } from '../../cli/render/screen.ts';
 import type { Style } from '../../cli/render/style.ts';
@@ -12,8 +11,7 @@ import { UsageError } from '../../engine/errors.ts';
 import type { EntryDecoder, MemberReading } from '../../engine/model/reading.ts';
 import { storeNamed } from '../../engine/products/index.ts';
 import { decoderFor } from '../../engine/workflows/inspect/decoders.ts';
-import { respell } from '../../cli/respell.ts';
-import { encryptionFlags } from '../../cli/encryption-flags.ts';
+import { command } from '../../engine/model/command.ts';
 
 const counter = { min: 0 };
 
@@ -59,13 +57,8 @@ the log. The store decides which decoder is used, unless you add --decode.`;
       throw new UsageError(`--from ${index} and --from-index both name the first index`, 'Leave out --from');
     const firstIndex = flags['from-index'] ?? index;
     const place = args.place === undefined ? [] : [args.place];
-    const reading = oneReading(
-      await openNamed(
-        place,
-        { ...flags, from: index === undefined ? flags.from : undefined },
-        { depth: 'log', progress: this.progress },
-      ),
-    );
+    const source = givenFlags(placeFlags, { ...flags, from: index === undefined ? flags.from : undefined });
+    const reading = oneReading(await openNamed(place, source, { depth: 'log', progress: this.progress }));
     const selection: LogSelection = {
       ...(firstIndex === undefined ? {} : { from: firstIndex }),
       ...(flags['to-index'] === undefined ? {} : { to: flags['to-index'] }),
@@ -81,7 +74,7 @@ the log. The store decides which decoder is used, unless you add --decode.`;
     return {
       data: { label: reading.report.label, entries },
       findings: reading.findings,
-      next: [toolCommand('inspect fsck', ...place, ...respell(encryptionFlags, flags))],
+      next: [command('inspect fsck', place, source)],
       rows: () => entries,
       screen: (style) =>
         logLines(headOf(reading, range, this.globals.redact, style), entries, this.globals.redact, style),

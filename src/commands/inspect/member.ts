@@ -68,11 +68,7 @@ function readOf(opened: Exclude<OpenedMember, { kind: 'unreadable' }>): Pick<Evi
 }
 
 /** Suggests `inspect stores` when no store was recognised, and nothing better is known. */
-function nextAfter(
-  opened: readonly OpenedMember[],
-  places: readonly string[],
-  flags: PlaceFlagValues,
-): (Command | string)[] {
+function nextAfter(opened: readonly OpenedMember[], places: readonly string[], flags: PlaceFlagValues): Command[] {
   const failed = nothingRead(opened);
   if (failed !== null) {
     const next = failed.flatMap((error) => error.next);

@@ -2,10 +2,9 @@ import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { memberIdArg } from '../../cli/member-args.ts';
 import { type MembershipChangeReport, MembershipCommand, membershipFlags } from '../../cli/membership-command.ts';
-import { type Values } from '../../cli/respell.ts';
 import { RefusedError } from '../../engine/errors.ts';
 import { memberNamed, type MemberList, nameOf } from '../../engine/live/member-list.ts';
-import { givenFlags } from '../../cli/flags.ts';
+import { givenFlags, type Values } from '../../cli/flags.ts';
 import { command } from '../../engine/model/command.ts';
 
 const TIMEOUT_MS = 15_000;

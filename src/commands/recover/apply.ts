@@ -1,13 +1,6 @@
 import path from 'node:path';
 import { Flags } from '@oclif/core';
-import {
-  afterApplyLines,
-  resultFindings,
-  startWords,
-  undoCommand,
-  verifyByHand,
-  verifyCommand,
-} from '../../cli/after-apply.ts';
+import { afterApplyLines, resultFindings, startWords, verifyByHand, verifyCommand } from '../../cli/after-apply.ts';
 import type { Answer } from '../../cli/answer.ts';
 import { severeReason } from '../../cli/apply-consent.ts';
 import { askingWorld, othersFlags } from '../../cli/asking-others.ts';
@@ -17,17 +10,18 @@ import { changeFlags } from '../../cli/consent.ts';
 import { type Disk, DiskChanges } from '../../cli/disk-changes.ts';
 import { disksOf } from '../../cli/disks-of-plan.ts';
 import { overridesOf } from '../../cli/live-command.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { applyLines } from '../../cli/render/apply.ts';
 import { warningLines } from '../../cli/render/manual-steps.ts';
 import { listOf } from '../../cli/render/words.ts';
-import { respell } from '../../cli/respell.ts';
 import { EXIT, type InspectorError } from '../../engine/errors.ts';
 import type { ApplyReport } from '../../engine/model/apply-report.ts';
-import { type RecoveryPlan, shortPlanId } from '../../engine/model/plan.ts';
+import { type RecoveryPlan } from '../../engine/model/plan.ts';
 import { prepareApply } from '../../engine/workflows/recover/apply/apply.ts';
 import { recoveryStatus } from '../../engine/workflows/recover/apply/status.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
+import { givenFlags } from '../../cli/flags.ts';
+import { undoCommand } from '../../engine/workflows/recover/commands.ts';
+import { command, type Command, formatCommand, withFlags } from '../../engine/model/command.ts';
 
 export default class RecoverApply extends CaseCommand<ApplyReport> {
   static override summary = 'Carry out the plan, after a backup of the data';
@@ -63,16 +57,17 @@ the original.`;
     const { args, flags } = await this.parse(RecoverApply);
     const overrides = overridesOf(this.globals.override, OVERRIDES['recover apply']);
     const opened = await this.openPlan(args.plan, flags.case, flags.data);
-    const { plan, caseDir, words } = opened;
+    const { plan, caseDir, name } = opened;
     const { here, elsewhere } = disksOf(opened, 'apply', flags.data !== undefined || flags.into !== undefined);
-    const named = [args.plan ?? shortPlanId(plan), ...respell({ ...caseFlags, data: RecoverApply.flags.data }, flags)];
+    const undo = undoCommand(plan, name);
+    const undoHere = withFlags(undo, { data: flags.data });
     const look = async (recoveryPlan: RecoveryPlan): Promise<Omit<Disk<ApplyReport>, 'report'>> => {
       const options = {
         dataDir: flags.data,
         into: flags.into === undefined ? undefined : path.resolve(flags.into),
         backupDir: backupFor(recoveryPlan, plan, flags['backup-dir']),
         caseDir,
-        named,
+        undo: undoHere,
         overrides: [...overrides],
         progress: this.progress,
       };
@@ -81,20 +76,18 @@ the original.`;
     };
     const disks = [];
     for (const plan of here) disks.push(await look(plan));
-    const verify = await verifyCommand(plan, words);
-    const undo = undoCommand(plan, words);
+    const verify = await verifyCommand(plan, name);
     const changes = new DiskChanges<ApplyReport>(plan, disks, elsewhere, {
-      command: 'recover apply',
-      words: [
-        ...words,
-        ...respell(RecoverApply.flags, { ...flags, case: undefined, execute: false, confirm: undefined }),
-      ],
+      command: command('recover apply', [args.plan], {
+        case: flags.case,
+        ...givenFlags(RecoverApply.flags, { ...flags, execute: false, confirm: undefined }),
+      }),
       overrides,
       severe: severeReason(plan),
       already: 'already-applied',
       left: ({ plan, report }) => ({ backup: flags.into === undefined ? recoveryStatus(plan, report).backup : null }),
       lines: (disk, style) => applyLines(disk.report, disk.plan, style, undo),
-      wayOn: (error, disk) => wayOn(error, disk, toolCommand('recover undo', ...named), verify),
+      wayOn: (error, disk) => wayOn(error, disk, undoHere, verify),
     });
     const preview = await changes.settle(flags, {
       begin: () => this.beginCase(flags.data),
@@ -110,28 +103,22 @@ the original.`;
       };
     }
     const { answer } = changes;
-    const next = this.isForPeople()
-      ? [
-          ...startWords(plan, answer.result === answer.dataDir ? null : answer.result),
-          verify ?? verifyByHand(plan),
-          ...fenceWords(plan),
-        ].map((step, at) => `${at + 1} ${step}`)
-      : [verify ?? []].flat();
+    const steps = [
+      ...startWords(plan, answer.result === answer.dataDir ? null : answer.result),
+      verify === null ? verifyByHand(plan) : formatCommand(verify),
+      ...fenceWords(plan),
+    ];
     return {
       data: answer,
       findings: resultFindings(plan),
-      next,
+      next: verify === null ? [] : [verify],
+      nextSteps: steps.map((step, at) => `${at + 1} ${step}`),
       *screen(style) {
         yield* changes.lines(style);
         yield* afterApplyLines(plan, style);
         if (plan.fences.length > 0) yield '  The next steps are for this host.';
       },
     };
-  }
-
-  /** Scripts get commands only; people also get the steps to do by hand. */
-  private isForPeople(): boolean {
-    return !this.globals.json && (this.globals.format === undefined || this.globals.format === 'table');
   }
 }
 
@@ -146,9 +133,9 @@ function backupFor(recoveryPlan: RecoveryPlan, plan: RecoveryPlan, given: string
 function wayOn(
   { exitCode }: InspectorError,
   { plan, report }: Disk<ApplyReport>,
-  undo: string,
-  verify: string | null,
-): string[] {
+  undo: Command,
+  verify: Command | null,
+): Command[] {
   if (exitCode !== EXIT.drift && exitCode !== EXIT.findings) return [];
   const { state } = recoveryStatus(plan, report);
   // The server has run on the result, as intended.

@@ -1,22 +1,20 @@
 import { afterApplyLines, resultFindings, verifyCommand } from '../../cli/after-apply.ts';
 import type { Answer } from '../../cli/answer.ts';
 import { isLabMember, refusalFindings, severeReason } from '../../cli/apply-consent.ts';
-import { CaseCommand, namingWords, planInCase } from '../../cli/case-command.ts';
+import { CaseCommand, shortestPlanName, planInCase } from '../../cli/case-command.ts';
 import { askingWorld, othersFlags } from '../../cli/asking-others.ts';
 import { backupFlags, caseFlags } from '../../cli/case-flags.ts';
-import { changeFlags, consentTo, shortId } from '../../cli/consent.ts';
+import { changeFlags, consentTo, executeFlags } from '../../cli/consent.ts';
 import { factFlags } from '../../cli/fact-flags.ts';
-import { placeArg } from '../../cli/flags.ts';
+import { givenFlags, placeArg } from '../../cli/flags.ts';
 import { overridesOf } from '../../cli/live-command.ts';
 import { originals, placeFlags } from '../../cli/places.ts';
 import { connectionFlags, decisionsOf, planFlags } from '../../cli/plan-flags.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { applyLines } from '../../cli/render/apply.ts';
 import { warningLines } from '../../cli/render/manual-steps.ts';
 import { planScreen } from '../../cli/render/plan.ts';
 import { paragraphs } from '../../cli/render/screen.ts';
 import type { Style } from '../../cli/render/style.ts';
-import { respell } from '../../cli/respell.ts';
 import { refuseWithoutSource } from '../../cli/restore-command.ts';
 import { surveyAndPick } from '../../cli/survey-pick.ts';
 import { type ExitCode, UsageError } from '../../engine/errors.ts';
@@ -31,6 +29,7 @@ import { keepEvidence } from '../../engine/workflows/recover/pick/keep-evidence.
 import { makePlan } from '../../engine/workflows/recover/plan/make-plan.ts';
 import { repeatableHex } from '../../engine/workflows/recover/plan/repeatable-chance.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
+import { command, flagWords } from '../../engine/model/command.ts';
 
 /** The answer of `recover bootstrap`. */
 export interface BootstrapReport {
@@ -77,21 +76,20 @@ After an interruption, recover apply continues with the plan that was written. r
       redact: this.globals.redact,
       tool: this.config.version,
     });
-    const words = respell(factFlags, flags);
-    const named = [...places, ...(flags.from === undefined ? [] : ['--from', flags.from])];
+    const stated = givenFlags(factFlags, flags);
     const caseDir = caseDirectory(flags.case, outcome.clusterId, outcome.report.source ?? 'unknown');
     this.keepIn(caseDir, originals(opened));
-    refuseWithoutSource(outcome, [...named, ...words]);
+    refuseWithoutSource(outcome, command('recover pick', places, { ...givenFlags(placeFlags, flags), ...stated }));
     const [only] = opened;
     if (only?.kind !== 'reading' || !only.isOriginal)
       throw new UsageError(
-        `${named.join(' ')} is not a data directory on this machine`,
+        `${args.place ?? `--from ${flags.from}`} is not a data directory on this machine`,
         'Name the data directory itself; plans of archives are made with recover plan and applied with --into',
       );
     refuseInsideData(caseDir, [only.directory]);
     const decided = {
       ...(await decisionsOf(flags)),
-      factWords: words,
+      factWords: flagWords(stated).map(String),
       overrides: [...lifted],
       tool: this.config.version,
     };
@@ -114,12 +112,10 @@ After an interruption, recover apply continues with the plan that was written. r
     // Without a cluster id, the server's id is confirmed: that of the plan would differ in the next run.
     const clusterId = plan.cluster.clusterId ?? plan.outcome.memberId ?? plan.source;
     const isLab = isLabMember(preview.dataDir);
-    const again = toolCommand(
-      'recover bootstrap',
-      ...places,
-      ...[...lifted].flatMap((rule) => ['--override', rule]),
-      ...respell(RecoverBootstrap.flags, { ...flags, execute: true, confirm: isLab ? undefined : shortId(clusterId) }),
-    );
+    const again = command('recover bootstrap', [args.place], {
+      override: [...lifted],
+      ...givenFlags(RecoverBootstrap.flags, { ...flags, ...executeFlags(clusterId, !isLab) }),
+    });
     if (flags.execute) refuse(prepared);
     const consent = await consentTo({
       execute: flags.execute,
@@ -145,13 +141,15 @@ After an interruption, recover apply continues with the plan that was written. r
     );
     const planFile = begun?.file ?? newPlanFile(caseDir);
     if (begun === null) writeNewFile(planFile, planText(plan));
-    const confirmed = isLab ? [] : ['--confirm', shortId(plan.cluster.clusterId ?? plan.planId)];
-    const kept = OVERRIDES['recover apply'].filter((rule) => lifted.has(rule)).flatMap((rule) => ['--override', rule]);
     this.changing(
-      toolCommand('recover apply', planFile, ...respell(backupFlags, flags), ...kept, '--execute', ...confirmed),
+      command('recover apply', [planFile], {
+        ...givenFlags(backupFlags, flags),
+        override: OVERRIDES['recover apply'].filter((rule) => lifted.has(rule)),
+        ...executeFlags(plan.cluster.clusterId ?? plan.planId, !isLab),
+      }),
     );
     const apply = await prepared.run(this.showSteps(['backup', 'build', 'check', 'swap']));
-    const verify = await verifyCommand(plan, namingWords(planFile, caseDir, flags.case));
+    const verify = await verifyCommand(plan, shortestPlanName(planFile, caseDir, flags.case));
     return {
       data: { plan, planFile, apply },
       findings: [...outcome.findings, ...resultFindings(plan)],

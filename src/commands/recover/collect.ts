@@ -8,7 +8,6 @@ import { escapeJson } from '../../cli/escape.ts';
 import { placeArg } from '../../cli/flags.ts';
 import { showSize } from '../../cli/measure.ts';
 import { openNamed, originals, placeFlags } from '../../cli/places.ts';
-import { commandLine } from '../../cli/quote.ts';
 import { hashKey } from '../../cli/redact.ts';
 import { hang } from '../../cli/render/screen.ts';
 import { UsageError } from '../../engine/errors.ts';
@@ -22,6 +21,7 @@ import {
 import { CASE_EVIDENCE } from '../../engine/workflows/recover/case/case-files.ts';
 import { surveyDisks } from '../../engine/workflows/recover/pick/open-survey.ts';
 import { fileNameFor } from '../../engine/model/file-names.ts';
+import { command } from '../../engine/model/command.ts';
 
 export interface CollectReport {
   files: {
@@ -108,7 +108,11 @@ doubt. It is never written beside the data, unless -o says so.`;
       findings: disks.flatMap((disk) => disk.evidence.findings),
       next: [
         ...opened.flatMap((member) => (member.kind === 'unreadable' ? member.error.next : [])),
-        commandLine('raft-inspector', 'recover', 'pick', ...data.files.map((file) => file.path), '--explain'),
+        command(
+          'recover pick',
+          data.files.map((file) => file.path),
+          { explain: true },
+        ),
       ],
       screen: function* (style) {
         yield `${style.strong('COLLECTED')}  ${data.files.length} of ${opened.length} members`;

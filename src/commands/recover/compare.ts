@@ -1,9 +1,8 @@
 import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { placeArg, walDirFlag } from '../../cli/flags.ts';
-import { refuseUnpermitted } from '../../cli/places.ts';
-import { commandLine } from '../../cli/quote.ts';
+import { givenFlags, placeArg, walDirFlag } from '../../cli/flags.ts';
+import { placeFlags, refuseUnpermitted } from '../../cli/places.ts';
 import { compareScreen } from '../../cli/render/agreement.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { EXIT, UsageError } from '../../engine/errors.ts';
@@ -14,6 +13,7 @@ import { compareMembers } from '../../engine/workflows/recover/pick/invariants.t
 import type { CompareReport } from '../../engine/workflows/recover/pick/invariants.ts';
 import { compareDisks, surveyDisks } from '../../engine/workflows/recover/pick/open-survey.ts';
 import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
+import { command } from '../../engine/model/command.ts';
 
 export default class RecoverCompare extends BaseCommand<CompareReport> {
   static override summary = 'Show where the logs of members agree and differ';
@@ -65,7 +65,7 @@ only one of them holds. Also checks the rules that hold in every Raft cluster. E
         ),
       ],
       exits: incomplete.length > 0 ? [EXIT.findings] : [],
-      next: [commandLine('raft-inspector', 'recover', 'pick', ...places, '--explain')],
+      next: [command('recover pick', places, { ...givenFlags(placeFlags, flags), explain: true })],
       screen: (style) =>
         compareScreen(
           data,

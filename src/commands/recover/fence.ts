@@ -3,12 +3,12 @@ import type { Answer } from '../../cli/answer.ts';
 import { CaseCommand } from '../../cli/case-command.ts';
 import { caseFlags } from '../../cli/case-flags.ts';
 import { overridesOf } from '../../cli/live-command.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { fenceLines } from '../../cli/render/apply.ts';
-import { respell } from '../../cli/respell.ts';
 import type { RecoveryPlan } from '../../engine/model/plan.ts';
 import { fence, type FenceReport } from '../../engine/workflows/recover/apply/fence.ts';
 import { caseDirectories, planFiles } from '../../engine/workflows/recover/case/case-files.ts';
+import { givenFlags } from '../../cli/flags.ts';
+import { command } from '../../engine/model/command.ts';
 
 export default class RecoverFence extends CaseCommand<FenceReport> {
   static override summary = 'Keep an old member from starting again';
@@ -42,7 +42,7 @@ either. Refuses while a server is running on the directory, and on the data that
     overridesOf(this.globals.override, []);
     const plan = await this.planIfAny(flags.plan, flags.case);
     const lift = flags.lift === true;
-    const again = toolCommand('recover fence', args.dir, ...respell(RecoverFence.flags, { ...flags, execute: true }));
+    const again = command('recover fence', [args.dir], givenFlags(RecoverFence.flags, { ...flags, execute: true }));
     if (flags.execute) this.changing(again);
     const planIs = flags.plan === undefined && flags.case === undefined ? 'found' : 'named';
     const report = await fence({ dataDir: args.dir, plan, planIs, lift, act: flags.execute === true });

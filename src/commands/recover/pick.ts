@@ -3,14 +3,12 @@ import type { Answer } from '../../cli/answer.ts';
 import { CaseCommand } from '../../cli/case-command.ts';
 import { escapeControl } from '../../cli/escape.ts';
 import { type FactFlagValues, factFlags } from '../../cli/fact-flags.ts';
-import { placeArg } from '../../cli/flags.ts';
-import { originals, placeFlags, wrongPlaces } from '../../cli/places.ts';
-import { commandLine } from '../../cli/quote.ts';
+import { givenFlags, placeArg } from '../../cli/flags.ts';
+import { originals, placeFlags, type PlaceFlagValues, wrongPlaces } from '../../cli/places.ts';
 import { showKey } from '../../cli/redact.ts';
 import { movePeersFile } from '../../cli/peers-file.ts';
 import { restoreCommands } from '../../cli/restore-command.ts';
 import { pickScreen } from '../../cli/render/pick.ts';
-import { respell } from '../../cli/respell.ts';
 import type { Style } from '../../cli/render/style.ts';
 import { hang } from '../../cli/render/screen.ts';
 import { surveyAndPick } from '../../cli/survey-pick.ts';
@@ -19,6 +17,7 @@ import type { LossVerdict, PickReport } from '../../engine/model/pick-report.ts'
 import { caseDirectory } from '../../engine/workflows/recover/case/case-directory.ts';
 import { isAlarmed } from '../../engine/workflows/recover/pick/advice.ts';
 import type { PickOutcome } from '../../engine/workflows/recover/pick/pick-outcome.ts';
+import { command, type Command, withFlags } from '../../engine/model/command.ts';
 
 const WORSE: readonly LossVerdict[] = ['none', 'possible', 'unknown', 'certain'];
 
@@ -62,7 +61,6 @@ Exit 0 when a source was found, 9 when there is none, 10 when the loss is worse 
     this.keepIn(caseDirectory(undefined, outcome.clusterId, outcome.report.source ?? 'unknown'), originals(opened));
     const { report } = outcome;
     const wrong = wrongPlaces(opened);
-    const named = [...places, ...respell(placeFlags, flags)];
     // Where no flag can choose, the operator names the data directories of one side.
     const sides = [
       ...outcome.histories.map(({ members }) => members),
@@ -80,20 +78,16 @@ Exit 0 when a source was found, 9 when there is none, 10 when the loss is worse 
       findings: outcome.findings,
       next:
         wrong !== null
-          ? [...new Set(wrong.flatMap((error) => error.next))]
+          ? wrong.flatMap((error) => error.next)
           : sides.length > 0
             ? sides.map((members) => {
                 // Places come in the order in which they were named; a server's configuration names one more.
                 const disks = opened.flatMap((member, at) =>
                   members.includes(member.label) ? [places[at] ?? member.path] : [],
                 );
-                return commandLine('raft-inspector', 'recover', 'pick', ...disks);
+                return command('recover pick', disks);
               })
-            : nextAfter(
-                outcome,
-                (facts) => [...named, ...respell(factFlags, { ...flags, ...facts })],
-                flags.explain === true,
-              ),
+            : nextAfter(outcome, places, flags),
       exits,
       findingsDecide: false,
       screen: (style) =>
@@ -119,16 +113,22 @@ function* wrongPlaceLines(errors: readonly InspectorError[], style: Style): Gene
   }
 }
 
-/** `words` name the places and what the operator knows, with what is to be said otherwise. */
-function nextAfter(outcome: PickOutcome, words: (facts: FactFlagValues) => string[], explained: boolean): string[] {
+function nextAfter(
+  outcome: PickOutcome,
+  places: readonly string[],
+  flags: PlaceFlagValues & FactFlagValues & { explain: boolean },
+): Command[] {
   const { report, clusters, isMixed, findings, unread, surveys, resort } = outcome;
   // Such a cluster lives: it needs another member, not a plan.
   const isCorrupt = isAlarmed({ surveys });
-  const pick = (facts: FactFlagValues, ...more: string[]): string =>
-    commandLine('raft-inspector', 'recover', 'pick', ...words(facts), ...more);
+  const stated = (facts: FactFlagValues) => ({
+    ...givenFlags(placeFlags, flags),
+    ...givenFlags(factFlags, { ...flags, ...facts }),
+  });
+  const pick = (facts: FactFlagValues) => command('recover pick', places, stated(facts));
   const ids = clusters.flatMap((cluster) => cluster.clusterId ?? []);
   if (isMixed && ids.length > 0) return ids.map((id) => pick({ 'cluster-id': id }));
-  const explain = explained ? [] : [pick({}, '--explain')];
+  const explain = flags.explain ? [] : [withFlags(pick({}), { explain: true })];
   if (report.source === null) return [...explain, ...restoreCommands(outcome)];
   // The answer says what to start; a plan would be refused.
   if (report.nothingToRecover !== undefined || report.preliminary || isCorrupt) return explain;
@@ -139,10 +139,10 @@ function nextAfter(outcome: PickOutcome, words: (facts: FactFlagValues) => strin
   const moved = movePeersFile(outcome);
   if (moved.length > 0) return [...explain, ...moved, pick({})];
   // Nothing but the loss stands in its way, and what was named is all there is.
-  const accepted = resort !== null && report.loss.verdict === 'certain' ? ['--override', 'certain-loss'] : [];
+  const override = resort !== null && report.loss.verdict === 'certain' ? 'certain-loss' : undefined;
   const unnamed = namelessSource(outcome);
-  const id = unnamed === null ? [] : ['--id', `${unnamed}=<server id>`];
-  return [...explain, commandLine('raft-inspector', 'recover', 'plan', ...words({}), ...id, ...accepted)];
+  const id = [...(flags.id ?? []), ...(unnamed === null ? [] : [`${unnamed}=<server id>`])];
+  return [...explain, command('recover plan', places, { ...stated({ id }), override })];
 }
 
 /** The source where its data does not say which of the servers it belongs to: a plan has to know. */

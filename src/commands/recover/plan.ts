@@ -1,19 +1,17 @@
 import fs from 'node:fs';
 import { Flags } from '@oclif/core';
-import { resultFindings, undoCommand } from '../../cli/after-apply.ts';
+import { resultFindings } from '../../cli/after-apply.ts';
 import type { Answer } from '../../cli/answer.ts';
-import { CaseCommand, namingWords } from '../../cli/case-command.ts';
+import { CaseCommand, shortestPlanName } from '../../cli/case-command.ts';
 import { caseFlags } from '../../cli/case-flags.ts';
 import { escapeJson } from '../../cli/escape.ts';
 import { factFlags } from '../../cli/fact-flags.ts';
-import { placeArg } from '../../cli/flags.ts';
+import { givenFlags, placeArg } from '../../cli/flags.ts';
 import { overridesOf } from '../../cli/live-command.ts';
 import { originals, placeFlags } from '../../cli/places.ts';
 import { addressFindings, connectionFlags, decisionsOf, planFlags } from '../../cli/plan-flags.ts';
-import { commandLine } from '../../cli/quote.ts';
 import { warningLines } from '../../cli/render/manual-steps.ts';
 import { planScreen } from '../../cli/render/plan.ts';
-import { respell } from '../../cli/respell.ts';
 import { refuseWithoutSource } from '../../cli/restore-command.ts';
 import { surveyAndPick } from '../../cli/survey-pick.ts';
 import { UsageError } from '../../engine/errors.ts';
@@ -31,8 +29,10 @@ import { newPlanFile } from '../../engine/workflows/recover/case/case-files.ts';
 import { keepEvidence } from '../../engine/workflows/recover/pick/keep-evidence.ts';
 import { plansOfEach } from '../../engine/workflows/recover/plan/copies.ts';
 import { makePlan } from '../../engine/workflows/recover/plan/make-plan.ts';
-import { encryptionFlags } from '../../cli/encryption-flags.ts';
+import { encryptionFlags, type EncryptionFlagValues } from '../../cli/encryption-flags.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
+import { planCommand, type PlanName, undoCommand } from '../../engine/workflows/recover/commands.ts';
+import { command, type Command, flagWords, formatCommand, withFlags } from '../../engine/model/command.ts';
 
 export default class RecoverPlan extends CaseCommand<RecoveryPlan> {
   static override summary = 'Write the plan of a recovery; changes no data';
@@ -82,11 +82,11 @@ a time.`;
       redact: this.globals.redact,
       tool: this.config.version,
     });
-    const words = respell(factFlags, flags);
+    const stated = givenFlags(factFlags, flags);
     const caseDir = caseDirectory(flags.case, outcome.clusterId, flags.source ?? outcome.report.source ?? 'unknown');
     const directories = originals(opened);
     this.keepIn(caseDir, directories);
-    refuseWithoutSource(outcome, [...places, ...respell(placeFlags, flags), ...words]);
+    refuseWithoutSource(outcome, command('recover pick', places, { ...givenFlags(placeFlags, flags), ...stated }));
     if (flags.output === undefined || flags.case !== undefined) refuseInsideData(caseDir, directories);
     if (flags.output !== undefined && flags.output !== '-') refuseFileInsideData(flags.output, directories);
     const plan = await makePlan({
@@ -94,7 +94,7 @@ a time.`;
       disks,
       report: outcome.report,
       facts,
-      factWords: words,
+      factWords: flagWords(stated).map(String),
       dead: [...(facts.dead ?? [])],
       overrides: this.globals.override,
       tool: this.config.version,
@@ -110,16 +110,16 @@ a time.`;
     const file = flags.output ?? newPlanFile(caseDir);
     writeNewFile(file, planText(plan));
     // A screen says where the plan was written; for scripts the commands to type do.
-    const named = this.isForPeople() ? namingWords(file, caseDir, flags.case) : [file];
+    const name = this.isForPeople() ? shortestPlanName(file, caseDir, flags.case) : { plan: file };
     return {
       data: plan,
       findings: [...outcome.findings, ...warnings],
       // The loss is part of the plan, and was accepted with it.
       findingsDecide: false,
       // A plan of a copy does not know where the data is, and rehearse and apply have to be told.
-      next: nextAfter(plan, named, respell(encryptionFlags, flags)),
+      next: nextAfter(plan, name, givenFlags(encryptionFlags, flags)),
       *screen(style) {
-        yield* planScreen(plan, style, new Date(), undoCommand(plan, named));
+        yield* planScreen(plan, style, new Date(), formatCommand(undoCommand(plan, name)));
         yield* warningLines(warnings, style);
         yield `  ${'Written'.padEnd(12)}${file}`;
       },
@@ -159,9 +159,8 @@ async function applyFindings(plan: RecoveryPlan): Promise<Finding[]> {
 }
 
 /** One apply changes every disk that lies here; a rehearsal is about one alone. */
-function nextAfter(plan: RecoveryPlan, named: readonly string[], keyWords: readonly string[]): string[] {
-  const verbs = plan.dataDir === null ? ['show'] : plan.copies === undefined ? ['rehearse', 'apply'] : ['apply'];
-  return verbs.map((verb) =>
-    commandLine('raft-inspector', 'recover', verb, ...named, ...(verb === 'rehearse' ? keyWords : [])),
-  );
+function nextAfter(plan: RecoveryPlan, name: PlanName, keys: EncryptionFlagValues): Command[] {
+  if (plan.dataDir === null) return [planCommand('recover show', name)];
+  const apply = planCommand('recover apply', name);
+  return plan.copies === undefined ? [withFlags(planCommand('recover rehearse', name), keys), apply] : [apply];
 }

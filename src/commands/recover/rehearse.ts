@@ -8,7 +8,6 @@ import { clientEnvironment } from '../../cli/client-environment.ts';
 import { programOf } from '../../cli/lab-frame.ts';
 import { overridesOf } from '../../cli/live-command.ts';
 import { writeError } from '../../cli/output.ts';
-import { commandLine } from '../../cli/quote.ts';
 import { rehearseLines } from '../../cli/render/apply.ts';
 import { EXIT } from '../../engine/errors.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
@@ -18,7 +17,8 @@ import { keepResult } from '../../engine/workflows/recover/case/case-results.ts'
 import { rehearse } from '../../engine/workflows/rehearsal/rehearse.ts';
 import { encryptionFlags, keySourceOf } from '../../cli/encryption-flags.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
-import { commandText } from '../../engine/model/command.ts';
+import { commandText, withFlags } from '../../engine/model/command.ts';
+import { planCommand } from '../../engine/workflows/recover/commands.ts';
 
 export default class RecoverRehearse extends CaseCommand<RehearsalReport> {
   static override summary = 'Try the plan on a copy, with a real server';
@@ -56,7 +56,7 @@ offline checks passed). The result is kept in the case directory, where recover 
   protected async execute(): Promise<Answer<RehearsalReport>> {
     const { args, flags } = await this.parse(RecoverRehearse);
     const overrides = overridesOf(this.globals.override, OVERRIDES['recover rehearse']);
-    const { plan, caseDir, words } = await this.openPlan(args.plan, flags.case, flags.data);
+    const { plan, caseDir, name } = await this.openPlan(args.plan, flags.case, flags.data);
     const problem = await this.beginCase(flags.data);
     const report = await rehearse(plan, {
       program: programOf(this.config.root),
@@ -89,16 +89,8 @@ offline checks passed). The result is kept in the case directory, where recover 
       exits: report.verdict === 'unverifiable' ? [EXIT.unverifiable] : [],
       next:
         report.verdict === 'fail'
-          ? [commandLine('raft-inspector', 'recover', 'show', ...words)]
-          : [
-              commandLine(
-                'raft-inspector',
-                'recover',
-                'apply',
-                ...words,
-                ...(flags.data === undefined ? [] : ['--data', flags.data]),
-              ),
-            ],
+          ? [planCommand('recover show', name)]
+          : [withFlags(planCommand('recover apply', name), { data: flags.data })],
       screen: (style) => rehearseLines(report, plan, style),
     };
   }

@@ -1,12 +1,11 @@
 import crypto from 'node:crypto';
 import { Flags } from '@oclif/core';
-import { pickAgain, undoCommand, verifyCommand } from '../../cli/after-apply.ts';
+import { pickAgain, verifyCommand } from '../../cli/after-apply.ts';
 import type { Answer } from '../../cli/answer.ts';
 import { CaseCommand } from '../../cli/case-command.ts';
 import { caseFlags, planArg } from '../../cli/case-flags.ts';
 import { escapeControl, escapeJson } from '../../cli/escape.ts';
 import { showSize } from '../../cli/measure.ts';
-import { commandLine } from '../../cli/quote.ts';
 import { reportFormat, type ReportFormat } from '../../cli/report-output.ts';
 import { UsageError } from '../../engine/errors.ts';
 import type { ReportPage } from '../../engine/model/report-page.ts';
@@ -19,6 +18,8 @@ import { pageOfRecovery } from '../../engine/workflows/recover/report/page.ts';
 import { VERIFICATION_FILE } from '../../engine/workflows/recover/case/case-results.ts';
 import { renderHtml } from '../../engine/report/html.ts';
 import { renderMarkdown } from '../../engine/report/markdown.ts';
+import { planCommand, type PlanName, undoCommand } from '../../engine/workflows/recover/commands.ts';
+import { type Command, formatCommand, withFlags } from '../../engine/model/command.ts';
 
 export interface RecoverReport {
   page: ReportPage;
@@ -54,10 +55,10 @@ HTML is one file without scripts, for screen and paper.`;
     const { args, flags } = await this.parse(RecoverReportCommand);
     const format =
       this.globals.json && flags.output === undefined ? 'json' : reportFormat(flags.format, flags.output, FORMATS);
-    const { plan, file, caseDir, words } = await this.openPlan(args.plan, flags.case);
+    const { plan, file, caseDir, name } = await this.openPlan(args.plan, flags.case);
     const record = await readCase(caseDir, file, plan, readPlanText(file), VERIFICATION_FILE);
-    const page = pageOfRecovery(record, this.config.version, undoCommand(plan, words));
-    const next = await nextFor(page, record, words);
+    const page = pageOfRecovery(record, this.config.version, formatCommand(undoCommand(plan, name)));
+    const next = await nextFor(page, record, name);
     const text =
       format === 'json'
         ? `${escapeJson(JSON.stringify(page, null, 2))}\n`
@@ -93,13 +94,13 @@ HTML is one file without scripts, for screen and paper.`;
 }
 
 /** What stands between this case and a good report. */
-async function nextFor(page: ReportPage, record: CaseRecord, words: readonly string[]): Promise<string[]> {
+async function nextFor(page: ReportPage, record: CaseRecord, name: PlanName): Promise<Command[]> {
   const { plan, caseDir } = record;
   if (page.verdict === 'RECOVERED') return [];
   const moments = momentsOf(record);
   // The result does not run any more: what is left to do is to choose again.
   if (isTakenBack(moments)) return pickAgain(lastDirectory(plan, caseDir) ?? plan.dataDir);
-  const verify = await verifyCommand(plan, words);
-  if (moments.appliedMs === null) return [commandLine('raft-inspector', 'recover', 'status', ...words)];
-  return [verify ?? commandLine('raft-inspector', 'recover', 'verify', ...words, '--check', '<command>')];
+  const verify = await verifyCommand(plan, name);
+  if (moments.appliedMs === null) return [planCommand('recover status', name)];
+  return [verify ?? withFlags(planCommand('recover verify', name), { check: '<command>' })];
 }

@@ -1,12 +1,12 @@
-import { undoCommand } from '../../cli/after-apply.ts';
 import type { Answer } from '../../cli/answer.ts';
 import type { OpenedPlan } from '../../cli/case-command.ts';
 import { caseFlags, planArg } from '../../cli/case-flags.ts';
 import { PlanCommand } from '../../cli/plan-command.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { planScreen } from '../../cli/render/plan.ts';
 import type { RecoveryPlan } from '../../engine/model/plan.ts';
 import { lintPlan } from '../../engine/workflows/recover/plan/lint.ts';
+import { planCommand, undoCommand } from '../../engine/workflows/recover/commands.ts';
+import { formatCommand, withFlags } from '../../engine/model/command.ts';
 
 export default class RecoverShow extends PlanCommand<RecoveryPlan> {
   static override summary = 'Show what a plan changes, file by file';
@@ -21,19 +21,19 @@ the cluster grows back, the evidence and the digests.`;
   static override args = { plan: planArg };
   static override flags = { ...caseFlags };
 
-  protected about([{ plan, words }]: [OpenedPlan]): Answer<RecoveryPlan> {
+  protected about([{ plan, name }]: [OpenedPlan]): Answer<RecoveryPlan> {
     // A plan made of an archive is tried and built on the directory unpacked from it, which is called like the member
     // unless it was renamed.
-    const data = plan.dataDir === null ? ['--data', plan.source] : [];
-    const into = plan.dataDir === null ? ['--into', `${plan.source}-recovered`] : [];
+    const data = plan.dataDir === null ? plan.source : undefined;
+    const into = plan.dataDir === null ? `${plan.source}-recovered` : undefined;
     return {
       data: plan,
       findings: lintPlan(plan),
       next: [
-        toolCommand('recover rehearse', ...words, ...data),
-        toolCommand('recover apply', ...words, ...data, ...into),
+        withFlags(planCommand('recover rehearse', name), { data }),
+        withFlags(planCommand('recover apply', name), { data, into }),
       ],
-      screen: (style) => planScreen(plan, style, new Date(), undoCommand(plan, words)),
+      screen: (style) => planScreen(plan, style, new Date(), formatCommand(undoCommand(plan, name))),
     };
   }
 }

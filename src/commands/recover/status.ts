@@ -1,15 +1,14 @@
 import fs from 'node:fs';
 import { Flags } from '@oclif/core';
-import { pickAgain, undoCommand, verifyCommand } from '../../cli/after-apply.ts';
+import { pickAgain, verifyCommand } from '../../cli/after-apply.ts';
 import type { Answer } from '../../cli/answer.ts';
 import type { OpenedPlan } from '../../cli/case-command.ts';
 import { caseFlags, planArg } from '../../cli/case-flags.ts';
 import { answerFor, disksOf, elsewhereLines } from '../../cli/disks-of-plan.ts';
 import { PlanCommand } from '../../cli/plan-command.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { statusLines } from '../../cli/render/apply.ts';
 import { isLabMember } from '../../cli/apply-consent.ts';
-import { shortId } from '../../cli/consent.ts';
+import { executeFlags } from '../../cli/consent.ts';
 import { EXIT, UsageError } from '../../engine/errors.ts';
 import type { RecoveryStatus } from '../../engine/model/apply-report.ts';
 import {
@@ -20,6 +19,8 @@ import {
 } from '../../engine/workflows/recover/apply/status.ts';
 import { workplaceAt } from '../../engine/workflows/recover/apply/workplace.ts';
 import { resultOf, VERIFICATION_FILE } from '../../engine/workflows/recover/case/case-results.ts';
+import { planCommand, undoCommand } from '../../engine/workflows/recover/commands.ts';
+import { withFlags } from '../../engine/model/command.ts';
 
 /** The most urgent first. */
 const ORDER: readonly RecoveryStatus['state'][] = ['undoing', 'applying', 'planned', 'applied', 'undone'];
@@ -39,7 +40,7 @@ step. Exit 8 when a step was started and not finished.`;
   };
 
   protected async about([opened]: [OpenedPlan], dataDir: string | undefined): Promise<Answer<RecoveryStatus>> {
-    const { plan, caseDir, words } = opened;
+    const { plan, caseDir, name } = opened;
     const { here, elsewhere } = disksOf(opened, 'status', dataDir !== undefined);
     // A mistyped name must not look like an untouched directory. One that was moved away leaves its journal.
     if (dataDir !== undefined && ![dataDir, workplaceAt(dataDir).journal].some((text) => fs.existsSync(text)))
@@ -63,15 +64,15 @@ step. Exit 8 when a step was started and not finished.`;
       disks.map((disk) => disk.status),
       elsewhere,
     );
-    const more = [...words, ...(dataDir === undefined ? [] : ['--data', dataDir])];
-    const confirm = isLabMember(status.dataDir) ? [] : ['--confirm', shortId(plan.cluster.clusterId ?? plan.planId)];
-    const undo = undoCommand(plan, more);
-    const verify = await verifyCommand(plan, words, status.dataDir);
+    const apply = withFlags(planCommand('recover apply', name), { data: dataDir });
+    const undo = withFlags(undoCommand(plan, name), { data: dataDir });
+    const execute = executeFlags(plan.cluster.clusterId ?? plan.planId, !isLabMember(status.dataDir));
+    const verify = await verifyCommand(plan, name, status.dataDir);
     const next = {
-      planned: [toolCommand('recover apply', ...more)],
-      applying: [toolCommand('recover apply', ...more, '--execute', ...confirm), undo],
-      applied: status.verifiedAt === undefined ? [verify ?? []].flat() : [toolCommand('recover report', ...words)],
-      undoing: [`${undo} --execute`],
+      planned: [apply],
+      applying: [withFlags(apply, execute), undo],
+      applied: status.verifiedAt === undefined ? [verify ?? []].flat() : [planCommand('recover report', name)],
+      undoing: [withFlags(undo, { execute: true })],
       undone: pickAgain(status.dataDir),
     }[status.state];
     return {

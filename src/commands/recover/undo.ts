@@ -7,12 +7,11 @@ import { changeFlags } from '../../cli/consent.ts';
 import { DiskChanges } from '../../cli/disk-changes.ts';
 import { type DisksOfPlan, disksOf } from '../../cli/disks-of-plan.ts';
 import { overridesOf } from '../../cli/live-command.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { undoableLines, undoLines } from '../../cli/render/apply.ts';
 import { EXIT } from '../../engine/errors.ts';
 import type { UndoReport } from '../../engine/model/apply-report.ts';
 import { finding } from '../../engine/model/finding.ts';
-import { shortPlanId } from '../../engine/model/plan.ts';
+import { type RecoveryPlan } from '../../engine/model/plan.ts';
 import {
   directoryOf,
   lostPlans,
@@ -25,14 +24,16 @@ import { prepareUndo } from '../../engine/workflows/recover/apply/undo.ts';
 import { MOVED_ON } from '../../engine/workflows/recover/apply/workplace.ts';
 import { findCase } from '../../engine/workflows/recover/case/case-files.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
+import { planCommand, undoCommand } from '../../engine/workflows/recover/commands.ts';
+import { command, type ToolCommand, withFlags } from '../../engine/model/command.ts';
 
 /** Without a plan: what can be undone. */
 interface UndoList {
   undoable: Undoable[];
 }
 
-/** The requested plan, the arguments that name it, and its disks. */
-type Asked = Pick<OpenedPlan, 'plan' | 'words'> & { caseDir: string | null; disks: DisksOfPlan };
+/** The requested plan, the command as it was given, and the plan's disks. */
+type Asked = { plan: RecoveryPlan; given: ToolCommand<'recover undo'>; caseDir: string | null; disks: DisksOfPlan };
 
 export default class RecoverUndo extends CaseCommand<UndoReport | UndoList> {
   static override summary = 'Restore the data as it was before apply';
@@ -63,26 +64,25 @@ If the disk was moved or mounted elsewhere since the apply, name the data direct
     const { args, flags } = await this.parse(RecoverUndo);
     const overrides = overridesOf(this.globals.override, OVERRIDES['recover undo']);
     if (args.plan === undefined && flags.data === undefined && !flags.execute) return this.list(findCase(flags.case));
-    const { plan, caseDir, words, disks: meant } = await this.asked(args.plan, flags.data, flags.case);
-    const named = args.plan === undefined && flags.data === undefined ? [shortPlanId(plan), ...words] : words;
+    const { plan, caseDir, given, disks: meant } = await this.asked(args.plan, flags.data, flags.case);
+    const undo = args.plan === undefined && flags.data === undefined ? undoCommand(plan, { case: flags.case }) : given;
     const disks = [];
     for (const recoveryPlan of meant.here) {
       const dataDir = flags.data ?? directoryOf(recoveryPlan, plan, caseDir);
-      const options = { dataDir, caseDir, named, overrides: [...overrides], progress: this.progress };
+      const options = { dataDir, caseDir, undo, overrides: [...overrides], progress: this.progress };
       disks.push({ plan: recoveryPlan, prepared: await prepareUndo(recoveryPlan, options) });
     }
     const loses = disks.every((disk) => disk.prepared.preview.setAside === null)
       ? 'the plan is abandoned, and the data stays as it is'
       : 'writes accepted since the apply leave the directory';
     const changes = new DiskChanges<UndoReport>(plan, disks, meant.elsewhere, {
-      command: 'recover undo',
-      words,
+      command: given,
       overrides,
       severe: overrides.size === 0 ? null : `${[...overrides].join(', ')} is overridden: ${loses}`,
       already: 'already-undone',
       lines: (disk, style) => undoLines(disk.report, disk.plan, style),
       wayOn: ({ exitCode }, disk) =>
-        exitCode === EXIT.drift ? [toolCommand('inspect member', disk.report.dataDir)] : [],
+        exitCode === EXIT.drift ? [command('inspect member', [disk.report.dataDir])] : [],
     });
     const preview = await changes.settle(flags, {
       showSteps: (names) => this.showSteps(names),
@@ -92,20 +92,25 @@ If the disk was moved or mounted elsewhere since the apply, name the data direct
     return {
       data: changes.answer,
       findings: [],
-      next: [toolCommand('inspect member', ...changes.disks.map((disk) => disk.report.dataDir))],
+      next: [
+        command(
+          'inspect member',
+          changes.disks.map((disk) => disk.report.dataDir),
+        ),
+      ],
       screen: (style) => changes.lines(style),
     };
   }
 
-  private async asked(word: string | undefined, data: string | undefined, given: string | undefined): Promise<Asked> {
+  private async asked(word: string | undefined, data: string | undefined, caseDir: string | undefined): Promise<Asked> {
     if (word !== undefined || data === undefined) {
-      const opened = await this.openPlan(word, given, data);
-      const words = [...opened.words, ...(data === undefined ? [] : ['--data', data])];
-      return { plan: opened.plan, caseDir: opened.caseDir, words, disks: begun(opened, data !== undefined) };
+      const opened = await this.openPlan(word, caseDir, data);
+      const given = withFlags(planCommand('recover undo', opened.name), { data });
+      return { plan: opened.plan, caseDir: opened.caseDir, given, disks: begun(opened, data !== undefined) };
     }
     const plan = await planBeside(data);
-    const words = ['--data', data, ...(given === undefined ? [] : ['--case', given])];
-    return { plan, caseDir: given ?? null, words, disks: { here: [plan], elsewhere: [] } };
+    const given = command('recover undo', [], { data, case: caseDir });
+    return { plan, caseDir: caseDir ?? null, given, disks: { here: [plan], elsewhere: [] } };
   }
 
   private async list(caseDir: string): Promise<Answer<UndoList>> {
@@ -116,9 +121,7 @@ If the disk was moved or mounted elsewhere since the apply, name the data direct
       .filter((undoable) => undoable.state !== 'undone')
       // One command undoes all disks of a plan.
       .filter((undoable, at, all) => all.findIndex((other) => other.planId === undoable.planId) === at)
-      .map((undoable) =>
-        toolCommand('recover undo', shortPlanId(undoable), ...(isFound(undoable) ? [] : ['--case', caseDir])),
-      );
+      .map((undoable) => undoCommand(undoable, isFound(undoable) ? {} : { case: caseDir }));
     const findings = (await lostPlans(caseDir)).map(({ message, hint }) =>
       finding('journal-not-found', 'warn', message, { fix: hint }),
     );

@@ -1,16 +1,14 @@
 import { Flags } from '@oclif/core';
-import { hasEndpoints, kubernetesLines, productFindings, undoCommand } from '../../cli/after-apply.ts';
+import { hasEndpoints, kubernetesLines, productFindings } from '../../cli/after-apply.ts';
 import type { Answer } from '../../cli/answer.ts';
 import { CaseCommand } from '../../cli/case-command.ts';
 import { caseFlags, planArg } from '../../cli/case-flags.ts';
 import { isNamedIn } from '../../cli/client-environment.ts';
-import { durationFlag, REPEATABLE } from '../../cli/flags.ts';
+import { durationFlag, givenFlags, REPEATABLE } from '../../cli/flags.ts';
 import { withCluster } from '../../cli/live-command.ts';
 import { type LiveFlagValues, liveFlags } from '../../cli/live-flags.ts';
-import { commandLine, toolCommand } from '../../cli/quote.ts';
 import { verifyLines } from '../../cli/render/apply.ts';
 import { warningLines } from '../../cli/render/manual-steps.ts';
-import { respell } from '../../cli/respell.ts';
 import { EXIT, UsageError } from '../../engine/errors.ts';
 import { type MemberList, nameOf } from '../../engine/live/member-list.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
@@ -22,6 +20,8 @@ import type { VerifyReport } from '../../engine/model/verify-report.ts';
 import { keepResult, passedRehearsal, VERIFICATION_FILE } from '../../engine/workflows/recover/case/case-results.ts';
 import { nextJoin } from '../../engine/workflows/rehearsal/next-join.ts';
 import { verifyByChecks, verifyRecovery } from '../../engine/workflows/rehearsal/verify.ts';
+import { planCommand, type PlanName, undoCommand } from '../../engine/workflows/recover/commands.ts';
+import { command, type Command, type ConnectionFlags, formatCommand } from '../../engine/model/command.ts';
 
 const TIMEOUT_MS = 30_000;
 
@@ -53,7 +53,7 @@ are expected to be silent.`;
 
   protected async execute(): Promise<Answer<VerifyReport>> {
     const { args, flags } = await this.parse(RecoverVerify);
-    const { plan, caseDir, words } = await this.openPlan(args.plan, flags.case);
+    const { plan, caseDir, name } = await this.openPlan(args.plan, flags.case);
     const own = {
       checks: flags.check ?? [],
       ...(flags['check-timeout'] === undefined ? {} : { checkTimeoutMs: flags['check-timeout'] }),
@@ -63,16 +63,16 @@ are expected to be silent.`;
     if (!isAsked && plan.checks.length + own.checks.length > 0) {
       const report = await verifyByChecks(plan, { ...own, endpoints: flags.endpoint ?? [] });
       keepResult(caseDir, VERIFICATION_FILE, report);
-      const next = report.verdict === 'verified' ? [commandLine('raft-inspector', 'recover', 'report', ...words)] : [];
+      const next = report.verdict === 'verified' ? [planCommand('recover report', name)] : [];
       return {
         data: report,
-        findings: failures(report, plan, words),
+        findings: failures(report, plan, name),
         next,
         screen: (style) => verifyLines(report, plan, style),
       };
     }
     const live = liveFlagsFor(plan, flags);
-    const again = respell(liveFlags, { ...live, 'cluster-kind': flags['cluster-kind'] });
+    const connection = givenFlags(liveFlags, { ...live, 'cluster-kind': flags['cluster-kind'] });
     return withCluster(live, async ({ cluster, endpoints }) => {
       const {
         stateHash: _hash,
@@ -90,12 +90,10 @@ are expected to be silent.`;
       const list = await cluster.memberList({ timeoutMs: this.globals.timeout ?? TIMEOUT_MS });
       return {
         data: report,
-        findings: [...failures(report, plan, words), ...productFindings(plan), ...kubernetesFindings(plan.kubernetes)],
+        findings: [...failures(report, plan, name), ...productFindings(plan), ...kubernetesFindings(plan.kubernetes)],
         exits: report.verdict === 'unverifiable' ? [EXIT.unverifiable] : [],
         next:
-          report.verdict !== 'failed'
-            ? growth(plan, list, flags.lab, again, words)
-            : [commandLine('raft-inspector', 'member', 'list', ...again)],
+          report.verdict !== 'failed' ? growth(plan, list, connection, name) : [command('member list', [], connection)],
         screen: (style) => [
           ...verifyLines(report, plan, style),
           ...warningLines(productFindings(plan), style),
@@ -106,8 +104,8 @@ are expected to be silent.`;
   }
 }
 
-function failures({ checks }: VerifyReport, plan: RecoveryPlan, words: readonly string[]): Finding[] {
-  const fix = `Keep clients away until you know why. To go back: ${undoCommand(plan, words)}`;
+function failures({ checks }: VerifyReport, plan: RecoveryPlan, name: PlanName): Finding[] {
+  const fix = `Keep clients away until you know why. To go back: ${formatCommand(undoCommand(plan, name))}`;
   return checks
     .filter((check) => check.ok === false)
     .map((check) => finding(`verify-${check.name.replaceAll(' ', '-')}`, 'error', check.detail, { fix }));
@@ -154,23 +152,17 @@ function isNamed(plan: RecoveryPlan, { endpoint, lab }: LiveFlagValues, inPlan =
 }
 
 /** One member at a time: the learner that is there is promoted, then the next one is added. */
-function growth(
-  plan: RecoveryPlan,
-  list: MemberList,
-  lab: string | undefined,
-  again: readonly string[],
-  words: readonly string[],
-): string[] {
+function growth(plan: RecoveryPlan, list: MemberList, connection: ConnectionFlags, name: PlanName): Command[] {
   const learner = list.members.find((member) => member.role === 'learner');
   if (learner !== undefined)
-    return [toolCommand(`member ${learner.healthy ? 'promote' : 'wait'}`, nameOf(list, learner.id), ...again)];
+    return [command(learner.healthy ? 'member promote' : 'member wait', [nameOf(list, learner.id)], connection)];
   const join = nextJoin(plan, list);
-  if (join === null) return [commandLine('raft-inspector', 'recover', 'report', ...words)];
+  if (join === null) return [planCommand('recover report', name)];
   // A practice cluster makes the newcomer, at an address of its own: the one of the plan is the old member's.
-  if (lab !== undefined)
+  if (connection.lab !== undefined)
     return [
-      commandLine('raft-inspector', 'lab', 'start', join.member, '--dir', lab),
-      commandLine('raft-inspector', 'member', 'add', join.member, ...again),
+      command('lab start', [join.member], { dir: connection.lab }),
+      command('member add', [join.member], connection),
     ];
-  return [commandLine('raft-inspector', 'member', 'add', join.member, join.address, ...again)];
+  return [command('member add', [join.member, join.address], connection)];
 }

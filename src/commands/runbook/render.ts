@@ -1,16 +1,16 @@
 import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
-import { CaseCommand, lastingWords } from '../../cli/case-command.ts';
+import { CaseCommand, stablePlanName } from '../../cli/case-command.ts';
 import { caseFlags, planArg } from '../../cli/case-flags.ts';
 import { escapeControl } from '../../cli/escape.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
-import { toolCommand } from '../../cli/quote.ts';
 import { type RunbookFormat, runbookFormat, runbookText } from '../../cli/runbook-output.ts';
 import { isUpgradePlan, runbookOfRecovery, runbookOfReplacement, runbookOfUpgrade } from '../../cli/runbook-plans.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { writeNewFile } from '../../engine/workflows/recover/case/case-directory.ts';
 import type { Runbook } from '../../engine/workflows/runbook/runbook.ts';
-import { commandText, placeholder } from '../../engine/model/command.ts';
+import { command, type Command, commandText, placeholder, shellCommand } from '../../engine/model/command.ts';
+import { planCommand } from '../../engine/workflows/recover/commands.ts';
 
 export interface RunbookReport {
   /** Null for the replacement of a member, which has no plan file. */
@@ -26,7 +26,7 @@ export interface RunbookReport {
 interface Made {
   planId: string | null;
   runbook: Runbook;
-  first: string;
+  first: Command;
 }
 
 const FORMATS = ['md', 'sh', 'yaml', 'table', 'json', 'ndjson'] as const;
@@ -85,7 +85,7 @@ the members.`;
     if (file === undefined) return { data, findings: [], next: [first], screen: lines, markdown: lines, yaml: lines };
     const what = planId === null ? 'runbook' : `runbook of plan ${planId.slice(0, 6)}`;
     const written = [`Runbook written to ${escapeControl(file)}`];
-    const next = { md: first, sh: `sh ${file}`, yaml: toolCommand('runbook run', file) }[format];
+    const next = { md: first, sh: shellCommand('sh', file), yaml: command('runbook run', [file]) }[format];
     return {
       data,
       findings: [],
@@ -102,7 +102,11 @@ the members.`;
       if (word !== undefined)
         throw new UsageError(`--replace needs no plan: leave out ${word}`, 'It asks the running cluster');
       const runbook = await runbookOfReplacement({ ...flags, replace }, this.globals.timeout ?? TIMEOUT_MS);
-      return { planId: null, runbook, first: runbook.steps.find(({ id }) => id === 'preview')?.commands?.[0] ?? '' };
+      return {
+        planId: null,
+        runbook,
+        first: { line: runbook.steps.find(({ id }) => id === 'preview')?.commands?.[0] ?? '' },
+      };
     }
     if (isUpgradePlan(word)) {
       if (start !== undefined)
@@ -110,13 +114,13 @@ the members.`;
           '--hook-start does not go with an upgrade',
           `Its restart command is part of the plan: ${commandText('upgrade plan', [], { 'hook-restart': placeholder('command') })}`,
         );
-      return { ...(await runbookOfUpgrade(word, flags)), first: toolCommand('upgrade run', word) };
+      return { ...(await runbookOfUpgrade(word, flags)), first: command('upgrade run', [word]) };
     }
     const opened = await this.openPlan(word, flags.case);
     const { plan } = opened;
-    const words = lastingWords(opened, flags.case);
-    const runbook = await runbookOfRecovery(plan, words, flags, start);
-    return { planId: plan.planId, runbook, first: toolCommand('recover rehearse', ...words) };
+    const name = stablePlanName(opened);
+    const runbook = await runbookOfRecovery(plan, name, flags, start);
+    return { planId: plan.planId, runbook, first: planCommand('recover rehearse', name) };
   }
 }
 

@@ -38,7 +38,7 @@ export interface ToolCommand<Id extends CommandId | Topic | '' = CommandId | Top
   /** Arguments that are not paths, such as keys. They follow the flags, after `--` if one begins with a dash. */
   readonly data?: readonly string[];
   /** The machine to run it on, through ssh. The default is this machine. */
-  readonly host?: string;
+  readonly host?: string | undefined;
   readonly needsRoot?: boolean;
 }
 
@@ -89,19 +89,16 @@ export function placeholder(name: string): Word {
 /** The command as one line for any POSIX shell. */
 export function formatCommand(value: Command): string {
   if ('line' in value) return value.line;
-  const { id, args, flags, data = [], host, needsRoot } = value;
-  return [
-    ...(host === undefined ? [] : ['ssh', shellQuote(host)]),
-    ...(needsRoot === true ? ['sudo'] : []),
-    PROGRAM,
-    id,
-    ...args.flatMap((arg) => (arg === undefined ? [] : formatWord(protectPath(arg)))),
-    ...flagWords(flags).map(formatWord),
-    ...(data.some((word) => word.startsWith('-')) ? ['--'] : []),
-    ...data.map(formatWord),
-  ]
-    .filter((part) => part !== '')
-    .join(' ');
+  const ssh = value.host === undefined ? '' : `ssh ${shellQuote(value.host)} `;
+  return `${ssh}${value.needsRoot === true ? 'sudo ' : ''}${PROGRAM} ${formatArguments(value)}`;
+}
+
+/** The part of a command after the name of the program. */
+export function formatArguments({ id, args, flags, data = [] }: ToolCommand): string {
+  const paths = args.flatMap((arg) => (arg === undefined ? [] : protectPath(arg)));
+  const separator = data.some((word) => word.startsWith('-')) ? ['--'] : [];
+  const words = [...paths, ...flagWords(flags), ...separator, ...data].map(formatWord);
+  return [id, ...words].join(' ').trimStart();
 }
 
 /** Builds and formats a command in one step, for use inside a sentence or a document. */

@@ -12,7 +12,7 @@ export function permissionError(file: string, cause?: unknown): PermissionError 
   const [hint, ...next] = wayIn(uid);
   return new PermissionError(blocker, owner, `permission denied, it belongs to ${owner}${rights}`, hint, {
     cause,
-    next,
+    next: next.map((line) => ({ line })),
   });
 }
 

@@ -1,4 +1,5 @@
 import type { CheckLine } from '../../model/check-line.ts';
+import { formatCommand, type ShellCommand, type ToolCommand } from '../../model/command.ts';
 
 /**
  * One check of `doctor`. Scripts rely on its `name`. If `ok` is null, the check is a warning when it has a `fix`.
@@ -7,28 +8,21 @@ import type { CheckLine } from '../../model/check-line.ts';
 export interface DoctorCheck extends CheckLine {
   /** Advice, as a sentence or as a command. */
   readonly fix?: string;
-  /** Set if `fix` is a command. A command of this tool also needs the connection flags. */
-  readonly fixCommand?: FixCommand['program'];
+  /** Set if `fix` is a command. A command of this tool still lacks the connection flags. */
+  readonly fixCommand?: FixCommand;
   /** Set if the check could not find its answer, as opposed to having nothing to judge. */
   readonly isUnknown?: true;
 }
 
 /** A fix that the operator can type as it is. */
-export interface FixCommand {
-  readonly program: 'tool' | 'other';
-  readonly line: string;
-}
-
-export function toolFix(line: string): FixCommand {
-  return { program: 'tool', line };
-}
+export type FixCommand = ShellCommand | ToolCommand<'member promote'>;
 
 export function shellFix(line: string): FixCommand {
-  return { program: 'other', line };
+  return { line };
 }
 
 function fixFields(fix: string | FixCommand): Pick<DoctorCheck, 'fix' | 'fixCommand'> {
-  return typeof fix === 'string' ? { fix } : { fix: fix.line, fixCommand: fix.program };
+  return typeof fix === 'string' ? { fix } : { fix: formatCommand(fix), fixCommand: fix };
 }
 
 export function good(name: string, detail: string): DoctorCheck {

@@ -7,6 +7,7 @@ import { MACHINE_NAMES } from '../../raft/native/machine-names.ts';
 import { ENGINES, PRACTICE_ENGINE } from './engines.ts';
 import { faultSchema, MAX_DRILL_MS } from './fault.ts';
 import { fieldError } from './field-error.ts';
+import { commandText } from '../../model/command.ts';
 
 /** Largest drill file, in bytes. */
 export const MAX_DRILL_FILE_BYTES = 256 * 1024;
@@ -115,7 +116,7 @@ export function parseDrill(
   name: string,
   loadOf: (scenario: string) => Partial<DrillLoad> | undefined = () => undefined,
 ): DrillFile {
-  const hint = 'Write one to begin with: raft-inspector drill init; the fields are in docs/drills.md';
+  const hint = `Write one to begin with: ${commandText('drill init')}; the fields are in docs/drills.md`;
   if (Buffer.byteLength(source) > MAX_DRILL_FILE_BYTES)
     throw new UsageError(`${name} is larger than ${MAX_DRILL_FILE_BYTES} bytes`, hint);
   let document: unknown;

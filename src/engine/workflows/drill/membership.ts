@@ -7,6 +7,7 @@ import { type MembershipRequest, planMembership } from '../membership/plan.ts';
 import { runMembership } from '../membership/run.ts';
 import { NO_JOURNAL } from '../membership/step-journal.ts';
 import type { DrillStage } from './stage/drill-stage.ts';
+import { commandText } from '../../model/command.ts';
 
 const ASK_MS = 5000;
 const ANSWER_MS = 60_000;
@@ -30,8 +31,12 @@ export function changeMembers(stage: DrillStage, request: DrilledChange, timeout
     const { failure } = await runMembership(cluster, plan, { timeoutMs, journal: NO_JOURNAL, ...paceOf(stage) });
     if (failure !== null) throw failure;
   };
-  const words = [request.kind, request.id, ...(request.kind === 'add' ? [request.address] : [])].join(' ');
-  return stage.recorder.step(`raft-inspector member ${words}${stage.flags} --execute`, () => stage.live(change));
+  const flags = { ...stage.flags, execute: true };
+  const typed =
+    request.kind === 'add'
+      ? commandText('member add', [request.id, request.address], flags)
+      : commandText(`member ${request.kind}`, [request.id], flags);
+  return stage.recorder.step(typed, () => stage.live(change));
 }
 
 /**
@@ -76,7 +81,7 @@ async function isVoter(stage: DrillStage, name: string): Promise<boolean> {
 }
 
 async function waitFor(stage: DrillStage, name: string, address: string, timeoutMs: number): Promise<void> {
-  await stage.recorder.step(`raft-inspector member wait ${name}${stage.flags}`, () =>
+  await stage.recorder.step(commandText('member wait', [name], stage.flags), () =>
     stage.live(async (cluster) => {
       // Some clusters give ids of their own.
       const { members } = await answerOf(stage, cluster);

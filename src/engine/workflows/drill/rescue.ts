@@ -15,6 +15,7 @@ import { growBy } from './membership.ts';
 import type { ScenarioResult } from './scenario.ts';
 import type { DrillStage } from './stage/drill-stage.ts';
 import { growPhase, NO_SERVICE } from '../../model/drill-names.ts';
+import { commandText, flagWords } from '../../model/command.ts';
 
 const VERIFY_MS = 60_000;
 const GROW_MS = 60_000;
@@ -36,7 +37,7 @@ export interface Rescue {
   readonly disks: Disks;
   readonly facts?: OperatorFacts;
   /** The same as flags. */
-  readonly factWords?: string[];
+  readonly factFlags?: { readonly restored?: string; readonly 'seen-commit'?: number };
   readonly overrides?: string[];
   /** Where the rebuilt member is reached, when the configuration of its disk means another machine. */
   readonly selfAddress?: string;
@@ -107,14 +108,14 @@ export function targetOf({ file }: DrillStage): 3 | 5 {
 }
 
 /** Reads disks and picks the source: `recover collect` and `recover pick`. */
-async function identify(stage: DrillStage, { disks, facts, factWords = [] }: Rescue): Promise<Identified> {
+async function identify(stage: DrillStage, { disks, facts, factFlags = {} }: Rescue): Promise<Identified> {
   const places = placesOf(stage, disks);
-  const surveyed = await stage.recorder.step(`raft-inspector recover collect ${places} --case case`, () =>
+  const surveyed = await stage.recorder.step(commandText('recover collect', places, { case: 'case' }), () =>
     survey(stage, disks),
   );
   const evidence = surveyed.map((disk) => disk.evidence);
   const report = await stage.recorder.step(
-    `raft-inspector recover pick ${[places, ...factWords].join(' ')} --explain`,
+    commandText('recover pick', places, { ...factFlags, explain: true }),
     async () => examine(evidence, facts).report,
     (picked) => (picked.source === null ? 9 : 0),
   );
@@ -151,22 +152,21 @@ function decisionLines({ report }: Identified): string[] {
 /** A cluster of one, made of the source beside its data: `recover plan` and `recover apply --into`. Gives the plan. */
 async function rebuild(stage: DrillStage, found: Identified, wanted: Rescue): Promise<RecoveryPlan> {
   const { recorder } = stage;
-  const { disks, facts = {}, factWords = [], overrides = [], selfAddress } = wanted;
+  const { disks, facts = {}, factFlags = {}, overrides = [], selfAddress } = wanted;
   const targetMembers = targetOf(stage);
-  const words = [
-    placesOf(stage, disks),
-    ...factWords,
-    ...(selfAddress === undefined ? [] : ['--self-address', selfAddress]),
-    '--target-members',
-    String(targetMembers),
-    ...overrides.flatMap((rule) => ['--override', rule]),
-  ];
-  const plan = await recorder.step(`raft-inspector recover plan ${words.join(' ')} --case case`, () =>
+  const typed = commandText('recover plan', placesOf(stage, disks), {
+    ...factFlags,
+    'self-address': selfAddress,
+    'target-members': targetMembers,
+    override: overrides,
+    case: 'case',
+  });
+  const plan = await recorder.step(typed, () =>
     makePlan({
       disks: found.disks,
       report: found.report,
       facts,
-      factWords,
+      factWords: flagWords(factFlags).map(String),
       inDoubt: 'keep',
       newClusterId: 'auto',
       bumpRevision: null,
@@ -181,9 +181,9 @@ async function rebuild(stage: DrillStage, found: Identified, wanted: Rescue): Pr
   const { id, into, world: applying } = stage.recovery(plan);
   const place = found.disks.find(({ evidence }) => evidence.report.label === plan.source)?.place ?? null;
   const dataDir = plan.dataDir === null ? place?.directory : undefined;
-  const target = into === null ? '' : ` --into lab/${id}`;
+  const target = into === null ? undefined : `lab/${id}`;
   const confirm = into === null ? plan.cluster.clusterId : plan.outcome.clusterId?.slice(0, 12);
-  await recorder.step(`raft-inspector recover apply --case case${target} --execute --confirm ${confirm ?? ''}`, () =>
+  await recorder.step(commandText('recover apply', [], { case: 'case', into: target, execute: true, confirm }), () =>
     applyPlan(
       plan,
       { caseDir: null, overrides, ...(into !== null && { into }), ...(dataDir !== undefined && { dataDir }) },
@@ -198,7 +198,7 @@ async function check(stage: DrillStage, plan: RecoveryPlan): Promise<void> {
   const { id } = stage.recovery(plan);
   await stage.startAlone(id);
   const report = await stage.recorder.step(
-    `raft-inspector recover verify --case case${stage.flags}`,
+    commandText('recover verify', [], { case: 'case', ...stage.flags }),
     () =>
       stage.live((cluster) => {
         const { endpoints } = stage.connection();
@@ -217,8 +217,6 @@ async function check(stage: DrillStage, plan: RecoveryPlan): Promise<void> {
     throw new Error(`the rebuilt cluster is not as planned: ${wrong.map(({ name }) => name).join(', ')}`);
 }
 
-function placesOf({ options }: DrillStage, disks: Disks): string {
-  return Object.entries(disks)
-    .map(([label, directory]) => `${label}=${path.relative(options.scratch, directory)}`)
-    .join(' ');
+function placesOf({ options }: DrillStage, disks: Disks): string[] {
+  return Object.entries(disks).map(([label, directory]) => `${label}=${path.relative(options.scratch, directory)}`);
 }

@@ -30,6 +30,7 @@ import {
   type StageOptions,
   type ToolPlace,
 } from './stage/stage.ts';
+import { commandText } from '../../model/command.ts';
 
 export interface DrillOptions {
   readonly tool: ToolPlace;
@@ -134,7 +135,7 @@ function filledIn(file: DrillFile, scenario: Scenario): Filled {
   if (file.faults.length > 0 && !takesFaults(name))
     refuse('faults', `${name} follows a fixed script and does not take faults`, 'Use scenario: faults');
   if (name === 'faults' && file.faults.length === 0)
-    refuse('faults', 'the scenario faults needs a list of faults', 'See: raft-inspector drill init faults');
+    refuse('faults', 'the scenario faults needs a list of faults', `See: ${commandText('drill init')} faults`);
   if (file.backup !== undefined && scenario.takesBackup !== true)
     refuse('backup', `${name} does not start from a backup`, 'Use scenario: backup-only');
   refuseEngine(scenario, file.engine);

@@ -5,6 +5,7 @@ import { limitsOn, PRACTICE_ENGINE, SERVER_PRODUCTS, startsRealServers } from '.
 import { PRESETS } from './presets.ts';
 import type { Scenario } from './scenario.ts';
 import { refuseEngine, scenarioOf } from './scenarios/index.ts';
+import { commandText, placeholder } from '../../model/command.ts';
 
 /**
  * Returns a drill file to start from, with every field explained and with the limits for this engine.
@@ -61,7 +62,7 @@ export function formatTemplate(scenario: Scenario, engine: ClusterKind, stagingC
     `# ${scenario.title}.`,
     isStaging
       ? `# Run on a cluster of your own, as: ${stagingCommand.replaceAll(/\s+/g, ' ')}`
-      : `# Run it with: raft-inspector drill run <this file> --output results`,
+      : `# Run it with: ${commandText('drill run', [placeholder('this file')], { output: 'results' })}`,
     'version: 1',
     `scenario: ${scenario.name}`,
     '# What the report calls it.',

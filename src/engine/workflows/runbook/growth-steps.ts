@@ -3,6 +3,7 @@ import { mdBlock, mdText } from '../../model/markdown-text.ts';
 import { calledIn, type RecoveryPlan } from '../../model/plan.ts';
 import { type Blank, blank, type RunbookStep } from './runbook.ts';
 import { CATCH_UP, type RunbookWords, startedBy, WITH_CATCH_UP } from './words.ts';
+import { commandText, unquoted, type Word } from '../../model/command.ts';
 
 /** What `--confirm` takes of an id. */
 const CONFIRM_CHARS = 8;
@@ -85,26 +86,26 @@ function idFor(names: readonly string[], at: number): string {
  * vote by themselves are only waited for, by their address: with an empty directory they get another id.
  */
 function joinCommands(plan: RecoveryPlan, at: number, words: RunbookWords): { announce: string[]; vote: string[] } {
-  const { connection, quote } = words;
+  const { connection } = words;
   const { member = '' } = plan.joins[at] ?? {};
   if (connection === null) return { announce: [], vote: [] };
-  const line = (typed: string): string => `raft-inspector member ${typed} ${connection}`.trimEnd();
-  const address = addressOf(plan, at, words);
-  if (findProduct(plan)?.membership.joinsByItself === true)
-    return { announce: [], vote: [line(`wait ${address} --timeout ${CATCH_UP}`)] };
-  const name = quote(member);
+  const wait = (word: Word): string => commandText('member wait', [word], { timeout: CATCH_UP, ...connection });
+  const address = addressOf(plan, at);
+  if (findProduct(plan)?.membership.joinsByItself === true) return { announce: [], vote: [wait(address)] };
   const { clusterId } = plan.outcome;
   // The id confirms where the change leaves no margin.
-  const confirm = clusterId === null ? '' : ` --confirm ${quote(clusterId.slice(0, CONFIRM_CHARS))}`;
+  const confirm = clusterId?.slice(0, CONFIRM_CHARS);
   return {
-    announce: [line(`add ${name}${words.isLab === true ? '' : ` ${address}`} --execute`)],
-    vote: [line(`wait ${name} --timeout ${CATCH_UP}`), line(`promote ${name} --execute${confirm}`)],
+    announce: [
+      commandText('member add', [member, words.isLab === true ? undefined : address], { execute: true, ...connection }),
+    ],
+    vote: [wait(member), commandText('member promote', [member], { execute: true, confirm, ...connection })],
   };
 }
 
 /** Where a member was reached before; a place to fill in for a new one. */
-function addressOf({ joins, fences }: RecoveryPlan, at: number, { quote }: RunbookWords): string {
+function addressOf({ joins, fences }: RecoveryPlan, at: number): Word {
   const { member = '', address } = joins[at] ?? {};
   const known = fences.find((fence) => fence.member === member)?.addresses[0] ?? address;
-  return known === undefined ? addressBlank(member, at).typed : quote(known);
+  return known ?? unquoted(addressBlank(member, at).typed);
 }

@@ -4,7 +4,9 @@ import { renderMarkdown } from './markdown.ts';
 import { changeAppendix, exitTable, notToAct } from './recovery-sections.ts';
 import { blanksOf, stepsOf } from './recovery-steps.ts';
 import type { Runbook } from './runbook.ts';
-import { type RunbookWords, undoCommand } from './words.ts';
+import { type RunbookWords } from './words.ts';
+import { undoCommand } from '../recover/commands.ts';
+import { formatCommand } from '../../model/command.ts';
 
 /** What a recovery plan says, as Markdown. */
 export function renderRunbook(plan: RecoveryPlan, words: RunbookWords): string {
@@ -13,7 +15,7 @@ export function renderRunbook(plan: RecoveryPlan, words: RunbookWords): string {
 
 /** The steps of a recovery in order, gates in between, when not to act, and the way back. */
 export function recoveryRunbook(plan: RecoveryPlan, words: RunbookWords): Runbook {
-  const undo = undoCommand(plan, words);
+  const undo = formatCommand(undoCommand(plan, words.plan));
   return {
     title: `make ${mdText(plan.source)} a cluster of one`,
     before: [...head(plan), ...notToAct(plan)],

@@ -6,7 +6,9 @@ import { calledIn, type RecoveryPlan, shortPlanId, startHints } from '../../mode
 import type { LossVerdict } from '../../model/pick-report.ts';
 import { addressBlank, grow } from './growth-steps.ts';
 import { type Blank, blank, type RunbookStep } from './runbook.ts';
-import { command, type RunbookWords, saveStep, startedBy } from './words.ts';
+import { type RunbookWords, saveStep, startedBy } from './words.ts';
+import { planCommand } from '../recover/commands.ts';
+import { commandText, flagWords, formatCommand, shellCommand, unquoted, withFlags } from '../../model/command.ts';
 
 const DATA_DIRECTORY = blank('DATA_DIRECTORY', '<directory>', 'data directory of the source');
 const CHECK: Blank = {
@@ -107,7 +109,10 @@ function agree(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
       id: 'read',
       title: 'Read the plan',
       text: ['Two people read it.'],
-      commands: [command('show', words), command('lint', words)],
+      commands: [
+        formatCommand(planCommand('recover show', words.plan)),
+        formatCommand(planCommand('recover lint', words.plan)),
+      ],
       isResumable: true,
       expect: `\`PLAN ${shortPlanId(plan)}\` in the first line, no error from lint`,
       otherwise: 'make a new plan; never edit one by hand',
@@ -119,7 +124,7 @@ function agree(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
 
 /** Where no server can be started on the copy, exit 11 is the best result there is, and people decide on it. */
 function rehearse(plan: RecoveryPlan, words: RunbookWords): RunbookStep {
-  const line = command('rehearse', words);
+  const line = formatCommand(planCommand('recover rehearse', words.plan));
   const step: RunbookStep = {
     id: 'rehearse',
     title: 'Rehearse on a copy',
@@ -157,7 +162,8 @@ function lossWords(plan: RecoveryPlan): string {
 
 function change(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
   const isCopy = plan.dataDir === null;
-  const data = isCopy ? [`--data ${DATA_DIRECTORY.typed}`] : [];
+  const data = isCopy ? unquoted(DATA_DIRECTORY.typed) : undefined;
+  const preview = withFlags(planCommand('recover apply', words.plan), { data });
   const apply: RunbookStep = {
     id: 'apply',
     title: 'Apply',
@@ -165,11 +171,11 @@ function change(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
       'It makes and verifies a backup, builds the result beside the data, checks it, and swaps it in. ' +
         'You can interrupt it at any point.',
     ],
-    commands: [command('apply', words, ...data, '--execute', '--confirm', words.confirm)],
+    commands: [formatCommand(withFlags(preview, { execute: true, confirm: words.confirm }))],
     expect: `\`APPLIED  plan ${shortPlanId(plan)}\`, exit 0`,
     otherwise:
       'exit 8: run the same command again, it continues where it stopped. ' +
-      `\`${command('status', words)}\` shows how far it got`,
+      `\`${formatCommand(planCommand('recover status', words.plan))}\` shows how far it got`,
     isResumable: true,
   };
   return [
@@ -177,7 +183,7 @@ function change(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
       id: 'preview',
       title: 'Preview',
       text: isCopy ? ['The plan was made from a copy: fill in the data directory, here and below.'] : [],
-      commands: [command('apply', words, ...data)],
+      commands: [formatCommand(preview)],
       expect: 'PREVIEW, every check ok, exit 0',
       otherwise: 'see the table of exit codes; what is refused here would be refused below',
       isResumable: true,
@@ -238,19 +244,23 @@ function restartKubernetes({ kubernetes }: RecoveryPlan): RunbookStep[] {
 /** Waits for the cluster before anything is asked of it. */
 function leads({ connection }: RunbookWords): RunbookStep[] {
   if (connection === null) return [];
-  const wait = `raft-inspector member list ${connection}`.trimEnd();
+  const wait = commandText('member list', [], connection);
   return [{ id: 'leads', title: 'It leads', text: [], wait, timeout: '5m' }];
 }
 
 function verifyCommands({ checks }: RecoveryPlan, words: RunbookWords): string[] {
   if (words.connection === null) return [];
-  const own = checks.length === 0 ? [CHECK.typed] : checks.map((check) => `--check ${words.quote(check)}`);
-  return [command('verify', words, ...own, words.connection)];
+  const verify = planCommand('recover verify', words.plan);
+  if (checks.length > 0) return [formatCommand(withFlags(verify, { check: checks, ...words.connection }))];
+  // The shell expands the operator's check to a flag with its value, or to nothing.
+  return [
+    formatCommand(shellCommand(unquoted(formatCommand(verify)), unquoted(CHECK.typed), ...flagWords(words.connection))),
+  ];
 }
 
 function finish(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
   const { connection } = words;
-  const list = connection === null ? [] : [`raft-inspector member list ${connection}`.trimEnd()];
+  const list = connection === null ? [] : [commandText('member list', [], connection)];
   const shown = connection === null ? '' : 'verify exits with 0; ';
   const report = `report-${shortPlanId(plan)}-${words.made}.html`;
   const isGood = connection === null ? 'Is it healthy, by your own check as well' : 'Did verify exit with 0';
@@ -273,7 +283,9 @@ function finish(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
         connection === null ? 'First make a backup of the new cluster.' : '',
         'Two people sign the report. Put what you learned into this runbook and into a drill.',
       ].filter((text) => text !== ''),
-      commands: [`test -e ${report} || ${command('report', words, `-o ${report}`)}`],
+      commands: [
+        `test -e ${report} || ${formatCommand(withFlags(planCommand('recover report', words.plan), { o: report }))}`,
+      ],
       isResumable: true,
       expect: 'RECOVERED in the first line',
       otherwise: 'the report says what is missing',

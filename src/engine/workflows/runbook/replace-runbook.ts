@@ -6,7 +6,8 @@ import { fileNameFor } from '../../model/file-names.ts';
 import { mdBlock, mdCode, mdTable, mdText } from '../../model/markdown-text.ts';
 import { joinCaution, retireWords } from '../../model/old-members.ts';
 import type { Blank, Runbook, RunbookStep } from './runbook.ts';
-import { CATCH_UP, liveCommand, type LiveWords, saveStep, startedBy, WITH_CATCH_UP } from './words.ts';
+import { CATCH_UP, type LiveWords, saveStep, startedBy, WITH_CATCH_UP } from './words.ts';
+import { command, commandText, formatCommand, withFlags } from '../../model/command.ts';
 
 /** A member that gives way to a new one, as the cluster stands now. */
 export interface Replacement {
@@ -25,14 +26,12 @@ interface Words extends LiveWords {
   /** What `connection` leaves to the operator. */
   readonly blanks?: readonly Blank[];
   readonly start?: string | undefined;
-  readonly quote: (word: string) => string;
 }
 
 /** The replacement of one member of this very cluster: its real names, ids and addresses are in the commands. */
 export function replaceRunbook(replacement: Replacement, words: Words): Runbook {
   const { kind, list, old, name, address, plan } = replacement;
   const oldName = nameOf(list, old.id);
-  const typed = [oldName, name, address].map(words.quote).join(' ');
   const others = list.members.filter(({ id }) => id !== old.id).map(({ id }) => mdText(nameOf(list, id)));
   const state = old.healthy ? 'up: it stays until the new member is a voter' : `down: ${old.problem ?? 'no answer'}`;
   return {
@@ -56,7 +55,7 @@ export function replaceRunbook(replacement: Replacement, words: Words): Runbook 
         id: 'preview',
         title: 'Preview',
         text: ['The members before and after, and the steps in between. The steps below are the same ones.'],
-        commands: [liveCommand(`member replace ${typed}`, words)],
+        commands: [commandText('member replace', [oldName, name, address], words.connection)],
         isResumable: true,
         expect: 'PREVIEW, exit 0',
         otherwise: 'the cluster has changed since this runbook was made: make it again',
@@ -66,7 +65,7 @@ export function replaceRunbook(replacement: Replacement, words: Words): Runbook 
         id: 'healthy',
         title: 'All members are well',
         text: [],
-        wait: liveCommand('member list', words),
+        wait: commandText('member list', [], words.connection),
         timeout: '5m',
         expect: `${plan.after.voters.length} voters, all healthy`,
         otherwise: 'the list says which member is down; its log says why',
@@ -76,7 +75,7 @@ export function replaceRunbook(replacement: Replacement, words: Words): Runbook 
       '## Stop half-way',
       '',
       'You can stop after any step: the cluster serves with the members that it has then. ' +
-        `${mdCode(liveCommand('member list', words))} shows them.`,
+        `${mdCode(commandText('member list', [], words.connection))} shows them.`,
     ],
     blanks: words.blanks ?? [],
   };
@@ -94,15 +93,14 @@ function gone(name: string): RunbookStep {
 function changes(replacement: Replacement, words: Words): RunbookStep[] {
   const { kind, plan, name, address, old } = replacement;
   const { joinsByItself, startsBeforeAdd } = productNamed(kind).membership;
-  const member = words.quote(name);
-  const confirm = `--execute --confirm ${words.confirm}`;
+  const { connection, confirm } = words;
   const vote: RunbookStep = {
     id: 'vote',
     title: `Make ${mdText(name)} a voter`,
     text: ['Once it holds what the others hold.'],
     commands: [
-      liveCommand(`member wait ${member} --timeout ${CATCH_UP}`, words),
-      liveCommand(`member promote ${member} ${confirm}`, words),
+      commandText('member wait', [name], { timeout: CATCH_UP, ...connection }),
+      commandText('member promote', [name], { execute: true, confirm, ...connection }),
     ],
     isResumable: true,
     timeout: WITH_CATCH_UP,
@@ -120,7 +118,7 @@ function changes(replacement: Replacement, words: Words): RunbookStep[] {
             id: 'add',
             title: `Add ${mdText(name)}`,
             text: ['As a learner: it gets the data and does not vote yet.'],
-            commands: [liveCommand(`member add ${member} ${words.quote(address)} --execute`, words)],
+            commands: [commandText('member add', [name, address], { execute: true, ...connection })],
             isResumable: true,
             expect: 'it is a member, exit 0',
             otherwise: 'the refusal names the rule and what to do',
@@ -166,15 +164,13 @@ function remove(old: LiveMember, target: string, { kind, list }: Replacement, wo
     ],
     isDone: `Is the server of ${name} stopped permanently?`,
   };
-  const flags = ['--ignore-not-found', ...(old.healthy ? [] : ['--if-down'])].join(' ');
+  const removal = command('member remove', [target], { 'ignore-not-found': true, 'if-down': !old.healthy });
   const gone: RunbookStep = {
     id: 'remove',
     title: `Remove ${name}`,
     text: [],
     // By its id: a new member may have its name by now.
-    commands: [
-      liveCommand(`member remove ${words.quote(target)} ${flags} --execute --confirm ${words.confirm}`, words),
-    ],
+    commands: [formatCommand(withFlags(removal, { execute: true, confirm: words.confirm, ...words.connection }))],
     isResumable: true,
     expect: 'it is no longer a member, exit 0',
     otherwise: 'the refusal names the rule and what to do',
@@ -185,7 +181,7 @@ function remove(old: LiveMember, target: string, { kind, list }: Replacement, wo
     id: 'old-down',
     title: `The cluster sees that ${name} is down`,
     text: ['Gossip can take a minute to notice. This command is a preview, and changes nothing.'],
-    wait: liveCommand(`member remove ${words.quote(target)} --ignore-not-found --if-down`, words),
+    wait: formatCommand(withFlags(removal, { 'if-down': true, ...words.connection })),
     timeout: '5m',
     expect: 'exit 0',
     otherwise: 'its server still runs, or was started again',

@@ -2,7 +2,8 @@ import { mdBlock, mdCode, mdTable, mdText } from '../../model/markdown-text.ts';
 import type { UpgradePlan } from '../upgrade/upgrade-plan.ts';
 import { judgeWayBack } from '../upgrade/version-rules.ts';
 import type { Runbook, RunbookStep } from './runbook.ts';
-import { liveCommand, saveStep, type LiveWords } from './words.ts';
+import { saveStep, type LiveWords } from './words.ts';
+import { commandText } from '../../model/command.ts';
 
 /** What `upgrade run` waits for at most: a person who restarts a member, or the restart command. */
 const BY_PEOPLE = '5h';
@@ -17,8 +18,7 @@ export function upgradeRunbook(plan: UpgradePlan, words: LiveWords & { file: str
   const { members, from, to, kind } = plan;
   const isRestart = from === to;
   const what = isRestart ? `restart ${kind} ${to}` : `upgrade ${kind} from ${from} to ${to}`;
-  const run = (...more: string[]): string => ['raft-inspector upgrade run', words.file, ...more].join(' ');
-  const confirm = members.filter(({ role }) => role === 'voter').length < 3 ? ['--confirm', words.confirm] : [];
+  const confirm = members.filter(({ role }) => role === 'voter').length < 3 ? words.confirm : undefined;
   const atEnd = judgeWayBack(kind, from, to, members.length, members.length);
   const steps = members.map((member, at): RunbookStep => {
     const count = `${at + 1} of ${members.length}`;
@@ -29,7 +29,7 @@ export function upgradeRunbook(plan: UpgradePlan, words: LiveWords & { file: str
         `As planned this is ${mdText(member.name)}. Whoever leads when it runs comes last.`,
         ...(plan.hookRestart === null ? ['The command says which member to restart, and waits for it.'] : []),
       ],
-      commands: [run('--execute', '--members', String(at + 1), ...confirm)],
+      commands: [commandText('upgrade run', [words.file], { execute: true, members: at + 1, confirm })],
       expect: `${count} done, exit 0`,
       otherwise: 'the others still serve. Mend what it names, and repeat the command',
       timeout: plan.hookRestart === null ? BY_PEOPLE : BY_COMMAND,
@@ -61,7 +61,7 @@ export function upgradeRunbook(plan: UpgradePlan, words: LiveWords & { file: str
         id: 'healthy',
         title: 'The cluster is healthy',
         text: ['An upgrade takes one member away at a time: no other may be missing.'],
-        wait: liveCommand('member list', words),
+        wait: commandText('member list', [], words.connection),
         timeout: '5m',
         expect: 'one leader, every member up',
         otherwise: 'bring the others back first',
@@ -71,10 +71,10 @@ export function upgradeRunbook(plan: UpgradePlan, words: LiveWords & { file: str
         id: 'look',
         title: 'Look at the plan',
         text: [],
-        commands: [run()],
+        commands: [commandText('upgrade run', [words.file])],
         isResumable: true,
         expect: 'the members in the order in which they are restarted, the leader last',
-        otherwise: 'plan again: `raft-inspector upgrade plan`',
+        otherwise: `plan again: \`${commandText('upgrade plan')}\``,
       },
       ...steps.slice(0, -1),
       ...(atEnd.isClosed ? [noReturn] : []),
@@ -83,8 +83,8 @@ export function upgradeRunbook(plan: UpgradePlan, words: LiveWords & { file: str
         id: 'done',
         title: 'All members are well',
         text: [],
-        commands: [`raft-inspector upgrade status ${words.file}`],
-        wait: liveCommand('member list', words),
+        commands: [commandText('upgrade status', [words.file])],
+        wait: commandText('member list', [], words.connection),
         timeout: '5m',
         isResumable: true,
         expect: 'DONE, and every member up',
@@ -97,7 +97,7 @@ export function upgradeRunbook(plan: UpgradePlan, words: LiveWords & { file: str
       'Stop after any step, end the upgrade, and plan one to the old version: only members that run the newer one are ' +
         'restarted.',
       '',
-      ...mdBlock([`raft-inspector upgrade abort ${words.file} --execute`], 'sh'),
+      ...mdBlock([commandText('upgrade abort', [words.file], { execute: true })], 'sh'),
     ],
     blanks: [],
   };

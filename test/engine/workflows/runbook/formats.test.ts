@@ -4,7 +4,6 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { runbookText } from '../../../../src/cli/runbook-output.ts';
 import { runbookOfRecovery } from '../../../../src/cli/runbook-plans.ts';
-import { quote } from '../../../../src/cli/quote.ts';
 import { planMembership } from '../../../../src/engine/workflows/membership/plan.ts';
 import { recoveryRunbook } from '../../../../src/engine/workflows/runbook/recovery-runbook.ts';
 import { replaceRunbook } from '../../../../src/engine/workflows/runbook/replace-runbook.ts';
@@ -16,18 +15,19 @@ import { down, listOf, member } from '../../../helpers/fake-live-cluster.ts';
 import { HOSTILE } from '../../../helpers/report-samples.ts';
 import { samplePlan } from '../../../helpers/sample-case.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
+import { shellQuote as quote } from '../../../../src/engine/model/shell-quote.ts';
+import { unquoted } from '../../../../src/engine/model/command.ts';
 
 const ENDPOINT = blank('ENDPOINT', '<host:port>', 'where a member takes clients');
-const LIVE = { connection: '--endpoint 10.0.0.11:2379', confirm: '55c00990', made: 'now' };
+const LIVE = { connection: { endpoint: '10.0.0.11:2379' }, confirm: '55c00990', made: 'now' };
 
 function recovery(name = 'n1'): Runbook {
   const joins = [{ member: name, settings: [name] }];
   const words = {
-    plan: 'plan.json',
+    plan: { plan: 'plan.json' },
     confirm: '8c6d8b45',
     made: 'now',
-    connection: `--endpoint ${ENDPOINT.typed}`,
-    quote,
+    connection: { endpoint: unquoted(ENDPOINT.typed) },
   };
   return recoveryRunbook(samplePlan({ source: name, joins, notes: [name] }), { ...words, blanks: [ENDPOINT] });
 }
@@ -54,7 +54,7 @@ function replacement(old = down('n3')): Runbook {
     plan,
     start: ['start n4'],
   } as const;
-  return replaceRunbook(facts, { ...LIVE, quote });
+  return replaceRunbook(facts, LIVE);
 }
 
 async function fileOf(runbook: Runbook): Promise<ReturnType<typeof RUNBOOK_FILE.parse>> {
@@ -80,7 +80,7 @@ describe('the formats of a runbook', () => {
       [{ store: 'raft-boltdb', product: 'consul' }, 'http://127.0.0.1:8500'],
     ] as const) {
       const plan = samplePlan({ connection: null, dataDir: '/no/such', ...change });
-      const runbook = await runbookOfRecovery(plan, ['plan.json'], {}, undefined);
+      const runbook = await runbookOfRecovery(plan, { plan: 'plan.json' }, {}, undefined);
       const { values, steps } = await fileOf(runbook);
       assert.match(values['ENDPOINT'] ?? '', /^<where the recovered member takes clients/);
       for (const { run, wait = '' } of steps)

@@ -1,15 +1,11 @@
 import net from 'node:net';
-import { shellQuote } from '../../../model/shell-quote.ts';
-
-const EXAMINE = 'sudo raft-inspector doctor host';
+import { command, type Command } from '../../../model/command.ts';
 
 /** Returns one command for each distinct host among these addresses (`host:port` or URLs). */
-export function hostCommands(addresses: readonly string[]): string[] {
-  const commands = addresses
-    .map(hostOf)
-    .filter((host) => host !== '')
-    .map((host) => (isLoopback(host) ? EXAMINE : `ssh ${shellQuote(host)} ${EXAMINE}`));
-  return [...new Set(commands)];
+export function hostCommands(addresses: readonly string[]): Command[] {
+  const hosts = addresses.map(hostOf).filter((host) => host !== '');
+  const remote = new Set(hosts.map((host) => (isLoopback(host) ? undefined : host)));
+  return [...remote].map((host) => ({ ...command('doctor host'), needsRoot: true, host }));
 }
 
 /** Returns the host of `host:port` or a URL without brackets, or an empty string. */

@@ -3,6 +3,7 @@ import { joinSettings } from '../../membership/join-settings.ts';
 import { type LiveMember, type MemberList, toleranceOf } from '../../../live/member-list.ts';
 import { nextName } from '../join/checks.ts';
 import { hostCommands, hostOf } from './host-commands.ts';
+import type { Command } from '../../../model/command.ts';
 
 const GUESSED = '# on its host; the name, the paths and the client port are guesses';
 
@@ -10,7 +11,7 @@ const GUESSED = '# on its host; the name, the paths and the client port are gues
  * Returns the commands that examine the hosts of the members that are down, or of all members if none is down and there
  * is no leader. A member that was added but never ran has nothing to examine, so its command starts it.
  */
-export function nextOnHosts(list: MemberList, kind: ClusterKind): string[] {
+export function nextOnHosts(list: MemberList, kind: ClusterKind): Command[] {
   const ill = list.members.filter(({ healthy }) => !healthy);
   const [fresh, before] = [ill.filter(isFresh), ill.filter((member) => !isFresh(member))];
   const asked = ill.length > 0 || list.leader !== null ? before : list.members;
@@ -25,14 +26,14 @@ function isFresh({ hasStarted }: LiveMember): boolean {
 }
 
 /** The cluster does not know the name of a member that never ran, so the next name in the series is used. */
-function startCommands(fresh: readonly LiveMember[], list: MemberList, kind: ClusterKind): string[] {
+function startCommands(fresh: readonly LiveMember[], list: MemberList, kind: ClusterKind): Command[] {
   const taken = { ...list, members: list.members.filter((member) => !isFresh(member)) };
   return fresh.flatMap((member) => {
     const [address] = member.addresses;
     if (address === undefined) return [];
     const name = nextName(taken, hostOf(address));
     taken.members.push({ ...member, name });
-    return [[kind, ...joinSettings(kind, list, { id: member.id, name, address }), GUESSED].join(' ')];
+    return { line: [kind, ...joinSettings(kind, list, { id: member.id, name, address }), GUESSED].join(' ') };
   });
 }
 

@@ -6,6 +6,7 @@ import type { ServerProfile } from '../../../model/host-rules.ts';
 import { shellQuote } from '../../../model/shell-quote.ts';
 import { type DoctorCheck, good, notKnown, unread, warning, wrong, type FixCommand, shellFix } from '../check.ts';
 import { tryListing } from './proc.ts';
+import { formatCommand } from '../../../model/command.ts';
 
 /** The owners and permissions of the files in a data directory. */
 export interface OwnershipFacts {
@@ -103,7 +104,7 @@ function judgeOwner(facts: OwnershipFacts, expected: ExpectedOwner | null, accou
     return warning(
       name,
       `all files belong to root, so the server cannot open them if it runs as the user ${account}`,
-      `If it runs as ${account}: ${chown(account).line}`,
+      `If it runs as ${account}: ${formatCommand(chown(account))}`,
     );
   return good(name, `all files belong to ${user}`);
 }

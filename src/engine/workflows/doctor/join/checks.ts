@@ -6,9 +6,9 @@ import { type LiveMember, type MemberList, nameOf, toleranceOf } from '../../../
 import { planMembership } from '../../membership/plan.ts';
 import { shellQuote } from '../../../model/shell-quote.ts';
 import { compareVersions, judgeStep, minorOf } from '../../upgrade/version-rules.ts';
-import { type DoctorCheck, good, notKnown, warning, wrong, shellFix, toolFix, unread } from '../check.ts';
+import { type DoctorCheck, good, notKnown, warning, wrong, shellFix, unread } from '../check.ts';
 import { inWords } from '../cluster/checks.ts';
-import { commandText, helpText } from '../../../model/command.ts';
+import { command, commandText, helpText } from '../../../model/command.ts';
 import { stoppableLookup } from '../../../live/others/lookup.ts';
 import { hostOf, isLoopback } from '../cluster/host-commands.ts';
 import type { Listener } from '../host/ports.ts';
@@ -310,7 +310,7 @@ function judgeRoom(kind: ClusterKind, list: MemberList, { name, address }: Newco
       wrong(
         'membership',
         `${nameOf(list, learner.id)} is still a learner, and ${title} allows only one at a time`,
-        toolFix(commandText('member promote', [nameOf(list, learner.id)])),
+        command('member promote', [nameOf(list, learner.id)]),
       ),
       free,
     ];

@@ -49,7 +49,7 @@ export const staleSnapshot: Scenario = {
     const { found, outcome } = await rescue(stage, loss, {
       disks: { ...stage.disksOf([survivor]), [restored]: copy },
       facts: { restored: [restored] },
-      factWords: ['--restored', restored],
+      factFlags: { restored },
       overrides: ['quorum-present'],
       afterIdentify: async ({ disks, report: { source, ranking, loss: found } }) => {
         const ends = ranking.map(({ label, lastEntry }) => `${label} ${lastEntry.term}/${lastEntry.index}`);
@@ -175,7 +175,7 @@ async function fromOwnBackup(stage: LabStage): Promise<ScenarioResult> {
   const { outcome } = await rescue(stage, outage, {
     disks: { backup },
     facts: { seenCommit },
-    factWords: ['--seen-commit', String(seenCommit)],
+    factFlags: { 'seen-commit': seenCommit },
     overrides: ['certain-loss'],
     afterIdentify: (found, { lacks }) => {
       recorder.check(

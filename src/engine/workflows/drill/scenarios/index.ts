@@ -11,6 +11,7 @@ import { listedFaults, presetScenario } from './faults.ts';
 import { quorumLoss3, quorumLoss5 } from './quorum-loss.ts';
 import { STOPS } from './stops.ts';
 import { logDivergence, partition32, termTrap } from './partition.ts';
+import { commandText } from '../../../model/command.ts';
 
 /** All drills there are: those that have a script of their own, and one for each named fault. */
 export function catalogue(): Scenario[] {
@@ -56,7 +57,7 @@ export function scenarioOf(name: string): Scenario {
   if (found !== undefined) return found;
   throw new UsageError(
     `unknown drill ${name}`,
-    'List all drills: raft-inspector drill init. Or name a drill file of your own',
+    `List all drills: ${commandText('drill init')}. Or name a drill file of your own`,
   );
 }
 

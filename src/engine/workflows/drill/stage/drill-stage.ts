@@ -11,6 +11,7 @@ import type { Measure } from '../judge.ts';
 import { gapAfter } from '../timeline.ts';
 import { DRILL_PREFIX, marksOf } from '../traffic.ts';
 import { ClusterStage } from './stage.ts';
+import type { ConnectionFlags } from '../../../model/command.ts';
 
 /** A member that hears of no leader for this long may campaign. */
 const SHORTEST_ELECTION_MS = { fast: 150, calm: 1500 } as const;
@@ -18,7 +19,7 @@ const SHORTEST_ELECTION_MS = { fast: 150, calm: 1500 } as const;
 /** Members that the drill started itself: their disks can be read, and recovered from. */
 export abstract class DrillStage extends ClusterStage {
   /** Flags by which commands find this cluster, for the steps of the report. */
-  abstract readonly flags: string;
+  abstract readonly flags: ConnectionFlags;
   /** A pause between acknowledgements that only the loss of a leader makes, and how soon it has to begin. */
   abstract readonly gap: { readonly gapMs: number; readonly withinMs: number };
   abstract connection(): Connection;

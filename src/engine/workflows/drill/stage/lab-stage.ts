@@ -12,6 +12,7 @@ import type { KvPort } from '../traffic.ts';
 import { DrillStage } from './drill-stage.ts';
 import { machineClients } from './machine-clients.ts';
 import { CouldNotRunError, type Signal, type Standing } from './stage.ts';
+import { commandText } from '../../../model/command.ts';
 
 const LIFETIME_MS = 3_600_000;
 const UP_MS = 60_000;
@@ -26,7 +27,7 @@ export const NO_APPENDS = { messages: [{ action: 'hold' as const, kinds: ['appen
 /** A practice cluster of the embedded engine. Its links, disks, clocks and messages can be made to fail. */
 export class LabStage extends DrillStage {
   readonly kind = 'native';
-  readonly flags = ' --lab lab';
+  readonly flags = { lab: 'lab' };
   readonly gap = { gapMs: 60, withinMs: 400 };
   readonly dir = path.join(this.options.scratch, 'lab');
   readonly machine = this.file.machine ?? 'kv';
@@ -97,7 +98,7 @@ export class LabStage extends DrillStage {
   async heal(): Promise<void> {
     this.recorder.fault('links healed');
     this.options.history.fault('partition', 'healed', 'end');
-    await this.recorder.step('raft-inspector lab heal --dir lab', () => this.order({ kind: 'heal' }));
+    await this.recorder.step(commandText('lab heal', [], { dir: 'lab' }), () => this.order({ kind: 'heal' }));
   }
 
   dataOf(id: string): string {
@@ -107,7 +108,7 @@ export class LabStage extends DrillStage {
   /** Starts a member again, or for the first time. */
   async start(id: string): Promise<LabStatus> {
     this.checkSignal();
-    return this.recorder.step(`raft-inspector lab start ${id} --dir lab`, () => this.order({ kind: 'start', id }));
+    return this.recorder.step(commandText('lab start', [id], { dir: 'lab' }), () => this.order({ kind: 'start', id }));
   }
 
   recovery(plan: RecoveryPlan): ReturnType<DrillStage['recovery']> {
@@ -130,9 +131,8 @@ export class LabStage extends DrillStage {
     const nodes = clusterId === undefined ? this.file.nodes : 1;
     const { signal, snapshotEntries } = options;
     const times = { lifetimeMs: LIFETIME_MS, timeoutMs: UP_MS };
-    await this.recorder.step(
-      `raft-inspector lab up --dir lab --members ${nodes} --timing ${timing} --machine ${machine}`,
-      () => labUp({ ...options.tool, ...times, dir, nodes, timing, machine, signal, snapshotEntries, clusterId }),
+    await this.recorder.step(commandText('lab up', [], { dir: 'lab', members: nodes, timing, machine }), () =>
+      labUp({ ...options.tool, ...times, dir, nodes, timing, machine, signal, snapshotEntries, clusterId }),
     );
     if (clusterId !== undefined) await this.end(['n1'], 'SIGTERM');
   }

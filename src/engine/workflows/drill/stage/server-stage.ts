@@ -24,7 +24,7 @@ interface Server extends DrillMember {
 /** A cluster of real servers on loopback, which the product's driver starts. */
 export class ServerStage extends DrillStage {
   readonly kind: ClusterKind = this.file.engine;
-  readonly flags = '';
+  readonly flags = {};
   readonly environment = {};
   private readonly product = productNamed(this.kind);
   private servers: Server[] = [];

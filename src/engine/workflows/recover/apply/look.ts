@@ -3,7 +3,6 @@ import { DriftError, RefusedError } from '../../../errors.ts';
 import { differences } from '../../../system/tree.ts';
 import type { ApplyRefusal } from '../../../model/apply-report.ts';
 import { type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
-import { shellQuote } from '../../../model/shell-quote.ts';
 import { lastRehearsal } from '../case/case-results.ts';
 import { lintPlan } from '../plan/lint.ts';
 import { filesNow, holds } from './build.ts';
@@ -12,9 +11,10 @@ import { othersAreDown } from './others.ts';
 import { enoughSpace, notInUse, rightPlace, type Room, roomsFor } from './place-checks.ts';
 import { Checks, type Found } from './run-steps.ts';
 import { isSwapped, refuseMovedOn } from './swap.ts';
-import { MOVED_ON, someOf, undoCommand } from './workplace.ts';
+import { MOVED_ON, someOf } from './workplace.ts';
 import { type ApplyWorld, type Job, jobOf, type LocalWorld, REAL_WORLD } from './world.ts';
-import { commandText } from '../../../model/command.ts';
+import { command, type Command, commandText, withFlags } from '../../../model/command.ts';
+import { undoCommand } from '../commands.ts';
 
 /** The result of all checks before an apply. */
 export type Looked = Awaited<ReturnType<typeof lookBeforeApply>>;
@@ -81,10 +81,10 @@ export async function predictRefusals(plan: RecoveryPlan, world: LocalWorld = RE
 }
 
 /** `recover pick` over the places a plan was made from: the source is where it lies now. */
-function pickCommand({ plan: { why, source }, dataDir }: Job): string {
+function pickCommand({ plan: { why, source }, dataDir }: Job): Command {
   const others = why.ranking.filter((member) => member.label !== source && member.path !== '');
   const places = [`${source}=${dataDir}`, ...others.map((member) => `${member.label}=${member.path}`)];
-  return [commandText('recover pick'), ...places.map(shellQuote)].join(' ');
+  return command('recover pick', places);
 }
 
 /** Whether it was another plan, sealed anew under the same id, that was begun here. */
@@ -112,7 +112,7 @@ async function lookAtResult(job: Job<ApplyWorld>, begun: JournalState, checks: C
       'undo-unfinished',
       `an undo of plan ${name} was begun and is not finished`,
       'Finish it first',
-      { next: [undoCommand(job, '--execute')] },
+      { next: [withFlags(job.undo, { execute: true })] },
     );
   if (begun.state === 'applied') {
     if (begun.result !== null && (await holds(dataDir, begun.result, ops)))
@@ -145,7 +145,7 @@ async function filesAsPlanned(job: Job, { state }: JournalState): Promise<Found>
     'A server ran on it, or it is another copy. Pick and plan again from what is there now',
     rows.map((row) => row.path),
     // A plan that was begun blocks the next one.
-    { next: [...(state === 'applying' ? [undoCommand(job, '--override', MOVED_ON)] : []), pickCommand(job)] },
+    { next: [...(state === 'applying' ? [withFlags(job.undo, { override: MOVED_ON })] : []), pickCommand(job)] },
   );
 }
 
@@ -221,6 +221,6 @@ async function noOtherPlan({ plan, lifted, dataDir, ops }: Job, journal: Journal
     isDone
       ? 'Undo it first, which loses nothing; or apply this plan on top of it with --override other-plan'
       : 'Finish it or undo it first. This cannot be overridden',
-    { next: [undoCommand({ named: [name] }, ...(isDone ? [] : ['--execute']))] },
+    { next: [withFlags(undoCommand(other), { execute: !isDone })] },
   );
 }

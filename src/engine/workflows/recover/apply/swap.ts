@@ -11,8 +11,9 @@ import type { UndoManner } from './journal.ts';
 import { notInUse } from './place-checks.ts';
 import { bringNear, findStaged, type Site } from './staged.ts';
 import { blockStart, isBlocked } from './block-start.ts';
-import { movedOn, someOf, undoCommand } from './workplace.ts';
+import { movedOn, someOf } from './workplace.ts';
 import type { Job, Placed } from './world.ts';
+import { withFlags } from '../../../model/command.ts';
 
 /** What is swapped file by file. `before` and `after` list the whole data directory. */
 export interface FileSwap {
@@ -104,7 +105,7 @@ async function checkStaged(job: Job, file: string, swap: FileSwap): Promise<void
   throw new PartialError(
     `${staged}, which was to be swapped in, is not as it was built`,
     'Bring the original back first',
-    { next: [undoCommand(job, '--execute')] },
+    { next: [withFlags(job.undo, { execute: true })] },
   );
 }
 
@@ -196,7 +197,7 @@ export async function isSwapped(job: Job, after: readonly TreeFile[]): Promise<b
   throw new PartialError(
     `what plan ${shortId} had built in ${staging} is gone before it was swapped in`,
     'Bring back what was there, then apply again',
-    { next: [undoCommand(job, '--execute')] },
+    { next: [withFlags(job.undo, { execute: true })] },
   );
 }
 

@@ -14,9 +14,10 @@ import { restoreAndSetAside } from './set-aside.ts';
 import { removeOtherStaging, removeStaging } from './staged.ts';
 import { isBlocked } from './block-start.ts';
 import { swapDirectory, swapFiles, swapState } from './swap.ts';
-import { type ApplyOptions, filesOf, freeName, MOVED_ON, movedOn, someOf, undoCommand } from './workplace.ts';
+import { type ApplyOptions, filesOf, freeName, MOVED_ON, movedOn, someOf } from './workplace.ts';
 import { type Job, jobOf, type LocalWorld, REAL_WORLD } from './world.ts';
 import { commandText } from '../../../model/command.ts';
+import { undoCommand } from '../commands.ts';
 
 const STEPS: readonly UndoStepId[] = ['check', 'restore'];
 
@@ -216,7 +217,7 @@ function lastBegun(job: Job, begun: JournalState, journal: Journal): Found {
       'other-plan',
       `plan ${shortPlanId(later)} came after ${shortId} on this directory`,
       'Undo that first',
-      { next: [undoCommand({ named: [shortPlanId(later)] })] },
+      { next: [undoCommand(later)] },
     );
   return state === 'undoing' ? 'an undo was cut off, and continues' : '';
 }

@@ -4,7 +4,6 @@ import { DriftError, RefusedError, UsageError } from '../../../errors.ts';
 import type { FileOps } from '../../../system/file-ops.ts';
 import { type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
 import type { Progress } from '../../../model/reading.ts';
-import { shellQuote } from '../../../model/shell-quote.ts';
 import { findMainFile } from '../plan/data-directory.ts';
 import { Journal } from './journal.ts';
 import {
@@ -18,6 +17,7 @@ import {
   unlessDenied,
   workDirectoryIn,
 } from './volumes.ts';
+import { command, type ToolCommand, withFlags } from '../../../model/command.ts';
 
 export { realPlace };
 
@@ -34,8 +34,8 @@ export interface ApplyOptions {
   readonly backupDir?: string | undefined;
   /** The case directory: events go there too; null: none. */
   readonly caseDir: string | null;
-  /** What names the plan in the commands that errors give to type. */
-  readonly named?: readonly string[] | undefined;
+  /** The command that undoes this plan, which errors suggest. */
+  readonly undo?: ToolCommand<'recover undo'> | undefined;
   /** Rules that were lifted. */
   readonly overrides: readonly string[];
   readonly progress?: Progress | undefined;
@@ -55,7 +55,7 @@ export type Workplace = Readonly<ReturnType<typeof workplaceAt>>;
 
 /** What is known of the member in a data directory. */
 interface Known {
-  readonly named?: readonly string[] | undefined;
+  readonly undo?: ApplyOptions['undo'];
   /** The file that its server opens first, below the data directory. */
   readonly mainFile?: string | null;
   /** See `RecoveryPlan.scope`. */
@@ -63,7 +63,7 @@ interface Known {
 }
 
 export function workplaceAt(dataDir: string, known: Known = {}, machine: Machine = THIS_MACHINE) {
-  const { named = ['--data', dataDir], mainFile = null, scope = [''] } = known;
+  const { undo = command('recover undo', [], { data: dataDir }), mainFile = null, scope = [''] } = known;
   const root = followLink(path.resolve(dataDir));
   if (root === path.parse(root).root)
     throw new UsageError(`${dataDir} is the root of the file system`, 'Name the data directory of one member');
@@ -89,8 +89,8 @@ export function workplaceAt(dataDir: string, known: Known = {}, machine: Machine
     staging: path.join(work, STAGING),
     /** Where a directory that was swapped out waits to be removed. */
     away: path.join(work, 'old'),
-    /** What names the plan in a command to type; by default the directory, which finds what was last done to it. */
-    named,
+    /** The command that undoes the plan. By default it names the directory, and undoes what was last done to it. */
+    undo,
   };
 }
 
@@ -135,7 +135,7 @@ export function workFor(at: Workplace, file: string): string {
 /** @throws {UsageError} When neither the plan nor the options say where the data is. */
 export function workplaceOf(
   plan: RecoveryPlan,
-  options: Pick<ApplyOptions, 'dataDir' | 'named'>,
+  options: Pick<ApplyOptions, 'dataDir' | 'undo'>,
   machine: Machine = THIS_MACHINE,
 ): Workplace {
   const dataDir = options.dataDir ?? plan.dataDir;
@@ -145,7 +145,7 @@ export function workplaceOf(
       'Say where the data of this member is: --data <directory>',
     );
   const mainFile = findMainFile(plan.store, [...plan.files, ...plan.changes]);
-  return workplaceAt(dataDir, { named: options.named, mainFile, scope: plan.scope }, machine);
+  return workplaceAt(dataDir, { undo: options.undo, mainFile, scope: plan.scope }, machine);
 }
 
 /**
@@ -176,14 +176,9 @@ export function isInside(file: string, directory: string): boolean {
   return relative.split(path.sep)[0] !== '..' && !path.isAbsolute(relative);
 }
 
-/** Takes back what was begun or done. */
-export function undoCommand({ named }: Pick<Workplace, 'named'>, ...more: string[]): string {
-  return ['raft-inspector', 'recover', 'undo', ...named, ...more].map(shellQuote).join(' ');
-}
-
 /** The data is neither as the plan found it nor as it left it: the way out is to abandon the plan. */
 export function movedOn(at: Workplace, message: string, hint: string, files: readonly string[] = []): DriftError {
-  return new DriftError(MOVED_ON, message, hint, files, { next: [undoCommand(at, '--override', MOVED_ON)] });
+  return new DriftError(MOVED_ON, message, hint, files, { next: [withFlags(at.undo, { override: MOVED_ON })] });
 }
 
 /** The name itself, or the first of `<name>-2`, `<name>-3` that is free. */

@@ -91,7 +91,7 @@ export type Job<World extends LocalWorld = LocalWorld> = Readonly<ReturnType<typ
 /** A plan, where its data is, and how its result is swapped in there. */
 export type Placed = Readonly<ReturnType<typeof placePlan>>;
 
-export function placePlan(plan: RecoveryPlan, options: Pick<ApplyOptions, 'dataDir' | 'named'>, machine: Machine) {
+export function placePlan(plan: RecoveryPlan, options: Pick<ApplyOptions, 'dataDir' | 'undo'>, machine: Machine) {
   const at = workplaceOf(plan, options, machine);
   const begun = Journal.read(at.journal, machine.ops).stateOf(plan.planId);
   // Earlier versions swapped a directory by two renames. Such a swap is finished the way it was begun.

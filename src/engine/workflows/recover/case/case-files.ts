@@ -8,6 +8,7 @@ import { FileSource, isDirectory, isFile, listDirectory } from '../../../system/
 import { detectReader } from '../../../products/readers.ts';
 import { readPermitted } from '../../../disk/permission.ts';
 import { isInside, realPlace } from '../apply/workplace.ts';
+import { commandText, placeholder } from '../../../model/command.ts';
 
 /** Names inside a case directory. */
 export const CASE_EVIDENCE = 'evidence';
@@ -16,7 +17,7 @@ export const CASE_TRANSCRIPT = 'transcript.ndjson';
 
 const PLAN_NAME = /^plan(?:-\d+)?\.json$/;
 const HEAD_BYTES = 512;
-const MAKE_ONE = 'Make one: raft-inspector recover plan <place...>';
+const MAKE_ONE = `Make one: ${commandText('recover plan', [placeholder('place...')])}`;
 
 /** One command that was run on a case. */
 export interface TranscriptLine {

@@ -10,6 +10,7 @@ import { chooseTarget } from '../targets.ts';
 import type { Decision, SourceDirectory, TargetDraft } from '../../../disk/recovery-target.ts';
 import { findDataDirectory, memberOps, memberScope } from './data-directory.ts';
 import type { PlanRequest } from './request.ts';
+import { commandText } from '../../../model/command.ts';
 
 /** A disk with all that would be done to it. */
 export interface DraftedDisk {
@@ -59,7 +60,7 @@ async function findSource(disk: SurveyedDisk, disks: readonly SurveyedDisk[]): P
     );
     const hint =
       twin === undefined
-        ? `Run it where they are: raft-inspector recover plan ${report.path}, with the evidence of the others as further places`
+        ? `Run it where they are: ${commandText('recover plan', [report.path])}, with the evidence of the others as further places`
         : `Leave that evidence out: ${twin.evidence.report.label} is of the same member, with its files`;
     throw new RefusedError(
       'evidence-only',

@@ -156,7 +156,7 @@ function checkDecisions({ targetMembers, overrides, why, steps, rollback }: Reco
   const kinds = steps.map((step) => step.kind).join(' ');
   if (kinds !== 'backup build check swap')
     bad('steps', `its steps are "${kinds}": they have to be backup, build, check, swap`);
-  if (!/^raft-inspector recover undo [0-9a-f]{6}$/.test(rollback.command))
+  if (!new RegExp(`^${commandText('recover undo')} [0-9a-f]{6}$`).test(rollback.command))
     bad('rollback', 'its rollback is not a recover undo command');
 }
 

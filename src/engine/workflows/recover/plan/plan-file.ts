@@ -3,11 +3,12 @@ import { canonicalDigest } from '../../../model/evidence.ts';
 import { PLAN_FORMAT, PLAN_VERSION, type RecoveryPlan } from '../../../model/plan.ts';
 import { STORES } from '../../../products/index.ts';
 import { allTargets } from '../targets.ts';
+import { commandText, helpText, placeholder } from '../../../model/command.ts';
 
 /** Longest plan that is read. Most of a plan is its list of files, 150 bytes each. */
 export const MAX_PLAN_BYTES = 8 * 1024 ** 2;
 
-const AGAIN = 'Make it again: raft-inspector recover plan <place...>';
+const AGAIN = `Make it again: ${commandText('recover plan', [placeholder('place...')])}`;
 
 /**
  * The file's text: `format` first, one line a top-level field, so that two plans can be told apart with plain diff too.
@@ -77,7 +78,7 @@ export async function parsePlan(text: string, file: string): Promise<RecoveryPla
     throw new RefusedError(
       'plan-edited',
       `${file} does not match its digest: it was changed after it was made`,
-      `Do not edit a plan: make a new one with other flags: raft-inspector recover plan --help`,
+      `Do not edit a plan: make a new one with other flags: ${helpText('recover plan')}`,
     );
   }
   return plan;

@@ -20,6 +20,7 @@ import {
 } from '../../../../../src/engine/workflows/doctor/cluster/probes.ts';
 import { productNamed } from '../../../../../src/engine/products/index.ts';
 import { down, listOf, member } from '../../../../helpers/fake-live-cluster.ts';
+import { formatCommand } from '../../../../../src/engine/model/command.ts';
 
 const DAY_MS = 86_400_000;
 const healthy = listOf([member('n1'), member('n2'), member('n3')]);
@@ -58,7 +59,7 @@ describe('what doctor asks a cluster', () => {
       down(`f${at}`, { hasStarted: false, role: 'learner', addresses: [`http://10.0.0.1${at}:2380`] }),
     );
     const [old, up] = [down('cp-9', { addresses: ['http://10.0.0.19:2380'] }), member('cp-1')];
-    const [first = '', second = '', ...rest] = nextOnHosts(listOf([up, old, ...fresh]), 'etcd');
+    const [first = '', second = '', ...rest] = nextOnHosts(listOf([up, old, ...fresh]), 'etcd').map(formatCommand);
     assert.match(first, /^etcd --name cp-10 .* --listen-peer-urls http:\/\/10\.0\.0\.12:2380 /);
     assert.match(second, /^etcd --name cp-11 .* --listen-peer-urls http:\/\/10\.0\.0\.13:2380 /);
     assert.deepEqual(rest, ['ssh 10.0.0.19 sudo raft-inspector doctor host']);
@@ -223,11 +224,14 @@ describe('what doctor asks a cluster', () => {
   });
 
   it('names the hosts to look at, and addresses that lead nowhere', () => {
-    assert.deepEqual(hostCommands(['https://10.0.0.12:2380', '10.0.0.12:2379', '[fd00::1]:7001', 'localhost:1']), [
-      'ssh 10.0.0.12 sudo raft-inspector doctor host',
-      'ssh fd00::1 sudo raft-inspector doctor host',
-      'sudo raft-inspector doctor host',
-    ]);
+    assert.deepEqual(
+      hostCommands(['https://10.0.0.12:2380', '10.0.0.12:2379', '[fd00::1]:7001', 'localhost:1']).map(formatCommand),
+      [
+        'ssh 10.0.0.12 sudo raft-inspector doctor host',
+        'ssh fd00::1 sudo raft-inspector doctor host',
+        'sudo raft-inspector doctor host',
+      ],
+    );
     const mixed = listOf([member('n1', { addresses: ['http://10.0.0.11:2380'] }), member('n2')]);
     assert.match(addressCheck(mixed).detail, /^the others know n2 by a loopback address/);
   });

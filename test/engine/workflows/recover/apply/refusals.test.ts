@@ -19,6 +19,7 @@ import {
   previewApply,
 } from '../../../../helpers/fake-recovery.ts';
 import { SimulatedFiles } from '../../../../helpers/simulated-files.ts';
+import { formatCommand } from '../../../../../src/engine/model/command.ts';
 
 const OTHER_ID = '77777700-0000-4000-8000-000000000002';
 
@@ -98,7 +99,7 @@ describe('recover apply refuses', () => {
     const error = await refused('drift', 7);
     assert.ok(error instanceof DriftError);
     assert.deepEqual(
-      error.next,
+      error.next.map(formatCommand),
       ['raft-inspector recover pick n1=/srv/data'],
       'with its places, so that it can be typed',
     );
