@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { RaftServer } from '../../src/engine/products/hashicorp/disk/configuration.ts';
 import { LOG_TYPE } from '../../src/engine/products/hashicorp/disk/raft-log.ts';
-import { bytesField, varintField } from '../../src/engine/products/etcd/write/protobuf.ts';
+import { bytesField, varintField } from '../../src/engine/formats/protobuf-writer.ts';
 import { boltCounter } from '../../src/engine/products/hashicorp/write/bolt-store.ts';
 import { encodeConfiguration, encodeMsgpackLog } from '../../src/engine/products/hashicorp/write/msgpack-bytes.ts';
 import {

@@ -20,7 +20,7 @@ export const storeRecovery: StoreRecovery = {
   findScope: () => Promise.resolve(null),
   checkFence: () => Promise.resolve(),
   async restoreRecipe({ format }, request, from) {
-    return format === 'native' ? (await import('./recover/restore-recipe.ts')).nativeRecipe(request, from) : null;
+    return format === 'native' ? (await import('./recover/restore.ts')).nativeRecipe(request, from) : null;
   },
 };
 

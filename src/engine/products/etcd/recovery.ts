@@ -30,7 +30,7 @@ export const storeRecovery: StoreRecovery = {
   checkFence: async (dataDir) => (await dataDirectory()).refuseFenceWithoutLog(dataDir),
   async restoreRecipe(snapshot, request, from) {
     if (snapshot.format !== 'etcd-db') return null;
-    return (await import('./recover/restore-recipe.ts')).etcdRecipe(snapshot, request, from);
+    return (await import('./recover/restore.ts')).etcdRecipe(snapshot, request, from);
   },
 };
 

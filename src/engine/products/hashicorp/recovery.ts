@@ -50,7 +50,7 @@ export const storeRecovery: StoreRecovery = {
   checkFence: () => Promise.resolve(),
   async restoreRecipe(snapshot, request, from) {
     if (snapshot.format !== 'consul-archive' && snapshot.format !== 'file-snapshot') return null;
-    return (await import('./recover/restore-consul.ts')).consulRecipe(snapshot, request, from);
+    return (await import('./recover/restore.ts')).consulRecipe(snapshot, request, from);
   },
 };
 

@@ -1,23 +1,40 @@
 import fs from 'node:fs';
 import path from 'node:path';
+import { createHash } from 'node:crypto';
 import { LmdbKvStore } from '../../../raft/adapters/lmdb-kv-store.ts';
 import { NodeDisk } from '../../../raft/adapters/node-disk.ts';
 import { copyFile } from '../../../system/copy.ts';
 import { syncDirectory } from '../../../system/new-file.ts';
-import { RAFT_DIRECTORY, WAL_FILE } from '../../../raft/native/layout.ts';
+import { RAFT_DIRECTORY, WAL_FILE, SNAPSHOT_DIRECTORY } from '../../../raft/native/layout.ts';
 import { checkBeforeOpen, DATA_FILE } from '../../../raft/native/pages/check-before-open.ts';
 import { StorageDamagedError } from '../../../raft/ports/damage.ts';
 import type { KvStore } from '../../../raft/ports/kv-store.ts';
 import { planNativeBootstrap } from '../../../raft/storage/bootstrap.ts';
 import { WriteAheadStore } from '../../../raft/storage/write-ahead-store.ts';
 import type { BuildRequest } from '../../../disk/recovery-target.ts';
-import { readParameters } from './parameters.ts';
-import { rebuildStore } from './rebuild.ts';
+import { readParameters, type NativeParameters } from './parameters.ts';
+import { RefusedError } from '../../../errors.ts';
+import { type LogReading, storedEntries } from '../disk/log-reading.ts';
+import { type MemberParts, readNativeParts } from '../disk/parts.ts';
+import { type Salvage, salvagesOf } from '../disk/salvage.ts';
+import { stateContent } from '../disk/state.ts';
+import type { SalvageReport } from '../../../model/member-report.ts';
+import { NO_CONFIGURATION } from '../../../raft/core/configuration.ts';
+import { chainHex } from '../../../raft/native/chain-hash.ts';
+import type { StoredEntry } from '../../../raft/native/entry-record.ts';
+import type { ChainPosition } from '../../../raft/native/position-records.ts';
+import { encodeRecoveries } from '../../../raft/native/recovery-record.ts';
+import { SNAPSHOT_SUFFIX } from '../../../raft/native/snapshot-layout.ts';
+import { snapshotId } from '../../../raft/native/snapshot-manifest.ts';
+import type { SnapshotManifest } from '../../../raft/ports/snapshot-files.ts';
+import { LogEdit } from '../../../raft/storage/log-edit.ts';
+import { putMeta, putStore } from '../../../raft/storage/meta.ts';
+import { SnapshotFileStore } from '../../../raft/storage/snapshot-files.ts';
 
 /** Path of the log's store, below the data directory. */
-export const CHANGED_FILE = `${RAFT_DIRECTORY}/${DATA_FILE}`;
+export const LOG_STORE_FILE = `${RAFT_DIRECTORY}/${DATA_FILE}`;
 /** A member that was killed leaves it; its commits go into the changed file. */
-export const FOLDED_FILE = `${RAFT_DIRECTORY}/${WAL_FILE}`;
+export const WRITE_AHEAD_FILE = `${RAFT_DIRECTORY}/${WAL_FILE}`;
 
 /**
  * Writes `raft/data.mdb` of the new lineage: a copy of the old one, or of what is sound in it, and one transaction on
@@ -26,7 +43,7 @@ export const FOLDED_FILE = `${RAFT_DIRECTORY}/${WAL_FILE}`;
  */
 export async function buildNative({ dataDir, into, parameters, progress }: BuildRequest): Promise<void> {
   const bootstrap = readParameters(parameters);
-  const target = path.join(into, CHANGED_FILE);
+  const target = path.join(into, LOG_STORE_FILE);
   const workshop = fs.mkdtempSync(path.join(into, '.native-'));
   try {
     const copy = path.join(workshop, DATA_FILE);
@@ -37,7 +54,7 @@ export async function buildNative({ dataDir, into, parameters, progress }: Build
       await store.transact(planNativeBootstrap(store, bootstrap));
     });
     const bytes = fs.statSync(copy).size;
-    progress?.(bytes, bytes, CHANGED_FILE);
+    progress?.(bytes, bytes, LOG_STORE_FILE);
     publish(copy, target);
   } finally {
     fs.rmSync(workshop, { recursive: true, force: true });
@@ -45,8 +62,8 @@ export async function buildNative({ dataDir, into, parameters, progress }: Build
 }
 
 async function copyStore(dataDir: string, workshop: string): Promise<void> {
-  await copyFile(path.join(dataDir, CHANGED_FILE), path.join(workshop, DATA_FILE));
-  const wal = path.join(dataDir, FOLDED_FILE);
+  await copyFile(path.join(dataDir, LOG_STORE_FILE), path.join(workshop, DATA_FILE));
+  const wal = path.join(dataDir, WRITE_AHEAD_FILE);
   if (fs.existsSync(wal)) await copyFile(wal, path.join(workshop, WAL_FILE));
 }
 
@@ -81,4 +98,117 @@ function publish(finished: string, target: string): void {
   fs.mkdirSync(path.dirname(target), { recursive: true, mode: 0o700 });
   fs.linkSync(finished, target);
   syncDirectory(path.dirname(target));
+}
+
+const COMMIT_BYTES = 8 * 1024 * 1024;
+const COMMIT_ENTRIES = 20_000;
+
+/** The name that the snapshot of a member's state gets; it depends on the content, which is read for it. */
+export function stateSnapshotFile(dataDir: string, planned: SalvageReport): string {
+  const { parts, salvage } = readSalvage(dataDir, planned);
+  const hash = createHash('sha256');
+  for (const piece of stateContent(parts.directory)) hash.update(piece);
+  return `${SNAPSHOT_DIRECTORY}/${snapshotId(salvage.base, hash.digest('hex'))}${SNAPSHOT_SUFFIX}`;
+}
+
+/**
+ * Fills an empty store with what is sound of a damaged member, so that it can be recovered like a whole one. The damaged
+ * files are read by our own readers alone: LMDB dies on them.
+ * @param into The new data directory; it gets the snapshot of the state, where that is the base.
+ */
+async function rebuildStore(
+  store: KvStore,
+  { dataDir, into }: { readonly dataDir: string; readonly into: string },
+  parameters: NativeParameters,
+  planned: SalvageReport,
+): Promise<void> {
+  const { parts, log, salvage } = readSalvage(dataDir, planned);
+  const { identity, format, recoveries } = log.records;
+  if (identity.value === null) throw sourceChangedError(dataDir);
+  const manifest = await baseSnapshot(parts, salvage, into, parameters, identity.value.machine);
+  const tail = await copyEntries(store, parts, log, salvage);
+  await store.transact([
+    ...putStore({
+      identity: identity.value,
+      keys: format.value?.keys ?? [],
+      snapshots: manifest === null ? [] : [manifest],
+      hardState: { term: tail.term, vote: '', commit: planned.committed },
+      base: salvage.base,
+      tail,
+    }),
+    putMeta('recoveries', encodeRecoveries(recoveries.value ?? [])),
+  ]);
+}
+
+function readSalvage(
+  dataDir: string,
+  planned: SalvageReport,
+): { parts: MemberParts; log: LogReading; salvage: Salvage } {
+  const parts = readNativeParts(dataDir, {});
+  const salvage = salvagesOf(parts).find(({ from, base }) => from === planned.from && base.index === planned.baseIndex);
+  if (salvage === undefined || parts.log === null) throw sourceChangedError(dataDir);
+  return { parts, log: parts.log, salvage };
+}
+
+function sourceChangedError(dataDir: string): RefusedError {
+  return new RefusedError(
+    'not-startable',
+    `${dataDir} no longer reads as it did when it was examined`,
+    'The disk may be failing: copy the directory to another one, and plan from the copy',
+  );
+}
+
+async function baseSnapshot(
+  { directory }: MemberParts,
+  salvage: Salvage,
+  into: string,
+  { to, wallClockMs }: NativeParameters,
+  machine: string,
+): Promise<SnapshotManifest | null> {
+  if (salvage.from !== 'state') return salvage.from === 'snapshot' ? salvage.manifest : null;
+  const { index, term, chainHash } = salvage.base;
+  // Where none can be read, any will do: the recovery entry replaces it.
+  const configuration = salvage.configuration ?? { index, configuration: NO_CONFIGURATION };
+  fs.mkdirSync(path.join(into, SNAPSHOT_DIRECTORY), { recursive: true, mode: 0o700 });
+  return await new SnapshotFileStore(new NodeDisk(into)).write(
+    {
+      clusterId: to.clusterId,
+      generation: to.generation,
+      machine,
+      index,
+      term,
+      chainHash: chainHex(chainHash),
+      configuration,
+      featureLevel: configuration.configuration.featureLevel ?? 0,
+      stateHash: salvage.stateHash,
+      takenAtMs: wallClockMs,
+    },
+    (async function* () {
+      yield* stateContent(directory);
+    })(),
+  );
+}
+
+/** In commits of bounded size; encrypted entries stay as they are. Gives the last one. */
+async function copyEntries(
+  store: KvStore,
+  { directory, keys }: MemberParts,
+  { transaction }: LogReading,
+  { base, last }: Salvage,
+): Promise<ChainPosition> {
+  let tail = base;
+  let bytes = 0;
+  const waiting: StoredEntry[] = [];
+  for (const { entry } of storedEntries(directory, keys, transaction)) {
+    if (entry.index <= base.index) continue;
+    if (entry.index > last.index) break;
+    waiting.push(entry);
+    bytes += entry.payload.length;
+    if (entry.index < last.index && bytes < COMMIT_BYTES && waiting.length < COMMIT_ENTRIES) continue;
+    const edit = new LogEdit({ base, tail, firsts: [] }, () => []);
+    edit.append(waiting.splice(0));
+    await store.transact(edit.operations());
+    [tail, bytes] = [edit.tail, 0];
+  }
+  return tail;
 }

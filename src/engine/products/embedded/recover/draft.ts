@@ -3,17 +3,17 @@ import path from 'node:path';
 import { memberFieldsProblem } from '../../../raft/core/member-fields.ts';
 import type { LogIndex, MemberId } from '../../../raft/core/types.ts';
 import { RefusedError } from '../../../errors.ts';
-import { type MemberReport, salvageWords } from '../../../model/member-report.ts';
+import { type MemberReport, salvageWords, type SalvageReport } from '../../../model/member-report.ts';
 import type { Fence, FileChange, Join, PlannedMember } from '../../../model/plan.ts';
 import type { MemberReading } from '../../../model/reading.ts';
 import { yamlText } from '../../../model/yaml-text.ts';
-import { FENCE_FILE } from '../../../raft/native/layout.ts';
+import { FENCE_FILE, STATE_DIRECTORY } from '../../../raft/native/layout.ts';
 import { isBuiltIn } from '../../../raft/native/machine-names.ts';
 import { recoveredId } from '../../../raft/storage/bootstrap.ts';
 import type { Decision, SourceDirectory, TargetDraft } from '../../../disk/recovery-target.ts';
-import { CHANGED_FILE, FOLDED_FILE } from './build.ts';
+import { LOG_STORE_FILE, WRITE_AHEAD_FILE, stateSnapshotFile } from './build.ts';
 import type { NativeParameters } from './parameters.ts';
-import { salvageChanges, salvageNotes } from './salvage-changes.ts';
+import { DATA_FILE } from '../../../raft/native/pages/check-before-open.ts';
 
 /**
  * How far the term of a new lineage lies above every term seen: whatever a lost disk may hold in secret stays below.
@@ -81,7 +81,7 @@ export function draftNative({ dataDir, reading }: SourceDirectory, decision: Dec
     commitBefore: salvage?.committed ?? report.hardState.commitIndex ?? 0,
     ...(salvage && { salvage }),
   };
-  const commitIndex = Math.max(Math.min(parameters.commitBefore, decision.keepTo), baseIndexOf(report));
+  const commitIndex = Math.max(Math.min(parameters.commitBefore, decision.keepTo), snapshotBaseIndex(report));
   const recovered = {
     clusterId,
     generation,
@@ -96,11 +96,11 @@ export function draftNative({ dataDir, reading }: SourceDirectory, decision: Dec
     changes: [
       ...beside.before,
       {
-        path: CHANGED_FILE,
+        path: LOG_STORE_FILE,
         kind: 'replace',
-        bytesBefore: fs.statSync(path.join(dataDir, CHANGED_FILE)).size,
+        bytesBefore: fs.statSync(path.join(dataDir, LOG_STORE_FILE)).size,
         bytesAfter: null,
-        lines: linesOf(report, parameters, commitIndex),
+        lines: describeLogChange(report, parameters, commitIndex),
       },
       ...removalOfWal(dataDir, salvage ? 'what can be kept of it is' : 'its commits are'),
       ...beside.after,
@@ -119,21 +119,21 @@ export function draftNative({ dataDir, reading }: SourceDirectory, decision: Dec
       stateHash: null,
     },
     newClusterId: clusterId === old.clusterId ? null : clusterId,
-    fences: fencesOf(decision.members, old, generation),
-    joins: joinsOf(decision, recovered, old.memberId, used),
+    fences: planFences(decision.members, old, generation),
+    joins: planJoins(decision, recovered, old.memberId, used),
     notes: salvage
-      ? [...salvageNotes(report, salvage), ...notesOf(parameters, null)]
-      : notesOf(parameters, report.inDoubt?.to ?? null),
-    startHints: startHintsOf(recovered),
+      ? [...salvageNotes(report, salvage), ...lineageNotes(parameters, null)]
+      : lineageNotes(parameters, report.inDoubt?.to ?? null),
+    startHints: planStartHints(recovered),
   };
 }
 
 /** It follows the log: the new store names no write-ahead file, the old one needs it. */
 function removalOfWal(dataDir: string, content: string): FileChange[] {
-  const bytesBefore = fs.statSync(path.join(dataDir, FOLDED_FILE), { throwIfNoEntry: false })?.size;
+  const bytesBefore = fs.statSync(path.join(dataDir, WRITE_AHEAD_FILE), { throwIfNoEntry: false })?.size;
   if (bytesBefore === undefined) return [];
-  const lines = [`  ${content} in the new ${CHANGED_FILE}`];
-  return [{ path: FOLDED_FILE, kind: 'remove', bytesBefore, bytesAfter: null, lines }];
+  const lines = [`  ${content} in the new ${LOG_STORE_FILE}`];
+  return [{ path: WRITE_AHEAD_FILE, kind: 'remove', bytesBefore, bytesAfter: null, lines }];
 }
 
 function checkSource(
@@ -144,10 +144,10 @@ function checkSource(
   const { clusterId, memberId, salvage, startable } = report;
   const { lastEntry } = salvage ?? report;
   const generation = report.generation ?? null;
-  if (!fs.existsSync(path.join(dataDir, CHANGED_FILE)))
+  if (!fs.existsSync(path.join(dataDir, LOG_STORE_FILE)))
     throw new RefusedError(
       'not-a-data-directory',
-      `${dataDir} is not the data directory of a member: there is no ${CHANGED_FILE} below it`,
+      `${dataDir} is not the data directory of a member: there is no ${LOG_STORE_FILE} below it`,
       'Name the directory that holds raft/, snapshots/ and state/',
     );
   if (clusterId === null || memberId === null || generation === null)
@@ -174,7 +174,7 @@ function checkSource(
       'native clusters need no revision bump',
       'Leave --bump-revision out: clients and watchers of the old lineage are refused by its generation',
     );
-  const least = Math.max(baseIndexOf(report), decision.floor, salvage?.committed ?? report.appliedIndex ?? 0);
+  const least = Math.max(snapshotBaseIndex(report), decision.floor, salvage?.committed ?? report.appliedIndex ?? 0);
   if (decision.keepTo < least || decision.keepTo > lastEntry.index) {
     throw new RefusedError(
       'below-floor',
@@ -187,7 +187,7 @@ function checkSource(
 }
 
 /** The last entry of the snapshot that the new log follows. */
-function baseIndexOf({ salvage, snapshots }: MemberReport): LogIndex {
+function snapshotBaseIndex({ salvage, snapshots }: MemberReport): LogIndex {
   return salvage?.baseIndex ?? snapshots[0]?.index ?? 0;
 }
 
@@ -199,7 +199,11 @@ function chainAt(reading: MemberReading, index: LogIndex): string | null {
   return null;
 }
 
-function linesOf(report: MemberReport, { from, to, term, keepTo }: NativeParameters, commit: LogIndex): string[] {
+function describeLogChange(
+  report: MemberReport,
+  { from, to, term, keepTo }: NativeParameters,
+  commit: LogIndex,
+): string[] {
   const { lastEntry } = report.salvage ?? report;
   const dropped = lastEntry.index - keepTo;
   const voters = report.confState?.voters.join(' ') ?? '?';
@@ -218,7 +222,7 @@ function linesOf(report: MemberReport, { from, to, term, keepTo }: NativeParamet
   ];
 }
 
-function fencesOf(
+function planFences(
   members: readonly PlannedMember[],
   old: { readonly memberId: MemberId; readonly generation: number },
   generation: number,
@@ -246,7 +250,7 @@ interface Recovered {
 }
 
 /** The hosts of the old members come back as new ones, as many as are wanted. */
-function joinsOf(
+function planJoins(
   { members, targetMembers }: Decision,
   { clusterId, generation, keys, machine }: Recovered,
   source: MemberId,
@@ -280,7 +284,7 @@ function byService(machine: string, calls: string): string {
   return `its state machine ${JSON.stringify(machine)} is part of your service: start it there, with ${calls}`;
 }
 
-function startHintsOf({ clusterId, generation, memberId, address, keys, machine }: Recovered): string[] {
+function planStartHints({ clusterId, generation, memberId, address, keys, machine }: Recovered): string[] {
   return [
     `start it with a configuration that says member: {id: ${yamlText(memberId)}}, generation: ${generation}, ` +
       `clusterId: ${yamlText(clusterId)}, advertise: ${yamlText(address)}, and no initialMembers, join or lineageId; ` +
@@ -290,12 +294,52 @@ function startHintsOf({ clusterId, generation, memberId, address, keys, machine 
   ];
 }
 
-function notesOf({ from, to, keepTo }: NativeParameters, doubtfulTo: LogIndex | null): string[] {
+function lineageNotes({ from, to, keepTo }: NativeParameters, doubtfulTo: LogIndex | null): string[] {
   const notes = [
     `Clients and members of generation ${from.generation} are refused: a client that is ` +
       'connected has to ask for the status again, a member has to join again under a new id.',
   ];
   if (doubtfulTo !== null && keepTo >= doubtfulTo)
     notes.push(`What is in doubt is kept and committed by ${to.memberId} when it leads.`);
+  return notes;
+}
+
+const STATE_FILE = `${STATE_DIRECTORY}/${DATA_FILE}`;
+
+/** What damage makes a recovery change before the log, and after it. A damaged state is never kept. */
+function salvageChanges(
+  { dataDir, reading: { report, findings } }: SourceDirectory,
+  keepTo: LogIndex,
+): { before: FileChange[]; after: FileChange[] } {
+  const { salvage } = report;
+  const changes = { before: [] as FileChange[], after: [] as FileChange[] };
+  const change = (file: string, kind: 'replace' | 'remove', line: string): FileChange => {
+    const bytesBefore = fs.statSync(path.join(dataDir, file), { throwIfNoEntry: false })?.size ?? null;
+    return { path: file, kind: bytesBefore === null ? 'create' : kind, bytesBefore, bytesAfter: null, lines: [line] };
+  };
+  const applied = report.appliedIndex ?? 0;
+  if (salvage?.from === 'state') {
+    const line = `+ snapshot    of ${STATE_FILE}, which has applied ${applied}`;
+    changes.before.push(change(stateSnapshotFile(dataDir, salvage), 'replace', line));
+  }
+  if (applied <= (salvage?.committed ?? applied) && !findings.some(({ rule }) => rule === 'state-damaged'))
+    return changes;
+  // A state beyond the log may be all that keeps the old member from starting, so it goes last if the new one either
+  // fits it or refuses it. Otherwise the new one might start on a state that its log does not lead to.
+  const isLast = salvage?.from === 'state' || applied > keepTo + 1;
+  changes[isLast ? 'after' : 'before'].push(change(STATE_FILE, 'remove', '  the next start builds the state anew'));
+  return changes;
+}
+
+function salvageNotes({ label, startable, appliedIndex }: MemberReport, salvage: SalvageReport): string[] {
+  const why = startable.ok ? '' : `: ${startable.reason}`;
+  const notes = [`${label} is damaged, and is rebuilt from ${salvageWords(salvage)}${why}`];
+  if ((appliedIndex ?? 0) > salvage.committed)
+    notes.push(
+      `Its state has applied ${appliedIndex} and cannot be used. It is removed; what it holds after ` +
+        `${salvage.committed} may be in the backup alone`,
+    );
+  if (salvage.from === 'state')
+    notes.push('If the damage hides that the feature level was raised, raise it again afterwards: upgrade enable');
   return notes;
 }

@@ -18,6 +18,51 @@ import { recoveredId } from '../../../raft/storage/bootstrap.ts';
 import { type NativeRestore, planNativeRestore } from '../../../raft/storage/restore-plan.ts';
 import { TERM_STEP } from './draft.ts';
 import { commandText } from '../../../model/command.ts';
+import type { Recipe, RestoreRequest } from '../../../disk/restore-recipe.ts';
+import { yamlText } from '../../../model/yaml-text.ts';
+import { isBuiltIn } from '../../../raft/native/machine-names.ts';
+import { nativeReader } from '../disk/reader.ts';
+import { HOST_ADVICE } from './host-advice.ts';
+
+export function nativeRecipe({ file, id, addresses, now }: RestoreRequest, from: string): Recipe {
+  const [address] = addresses;
+  const recipe: Recipe = {
+    member: { id: id ?? null, name: id ?? null, addresses: [...addresses], clusterId: null },
+    hostAdvice: HOST_ADVICE,
+    start: `${commandText('node start')}, with a configuration that names this member and generation`,
+    async build(directory) {
+      const made = await restoreNativeSnapshot(from, directory, {
+        ...(address === undefined ? {} : { address }),
+        ...(id === undefined ? {} : { memberId: id }),
+        why: { source: path.basename(file) },
+        now,
+      });
+      recipe.member = {
+        id: made.identity.memberId,
+        name: made.identity.name,
+        addresses: [made.address],
+        clusterId: made.identity.clusterId,
+        generation: made.identity.generation,
+      };
+      recipe.start = nativeStart(made.identity);
+    },
+    check(directory) {
+      const { report } = nativeReader.read(directory, { depth: 'full' });
+      return [
+        { name: 'health', ok: ['ok', 'encrypted'].includes(report.health), detail: `reads back: ${report.health}` },
+      ];
+    },
+  };
+  return recipe;
+}
+
+function nativeStart({ memberId, generation, machine }: Identity): string {
+  const starter = isBuiltIn(machine) ? commandText('node start') : 'startMember in your service';
+  return (
+    `${starter}, with a configuration that says member: {id: ${yamlText(memberId)}}, generation: ${generation}, ` +
+    'and no initialMembers, join or lineageId'
+  );
+}
 
 export interface RestoreOptions {
   /**
@@ -40,7 +85,7 @@ export interface RestoreOptions {
   readonly now?: Date | undefined;
 }
 
-export interface RestoredMember {
+export interface RestoredNative {
   readonly dataDir: string;
   readonly identity: Identity;
   readonly address: string;
@@ -59,7 +104,7 @@ export async function restoreNativeSnapshot(
   archive: string,
   into: string,
   options: RestoreOptions = {},
-): Promise<RestoredMember> {
+): Promise<RestoredNative> {
   const target = path.resolve(into);
   refuseTaken(target);
   fs.mkdirSync(path.dirname(target), { recursive: true });
@@ -101,12 +146,12 @@ async function takeSnapshot(archive: string, directory: string): Promise<Snapsho
   using source = FileSource.open(archive, archive);
   for (const base of baseFilesOf(source)) await copyFile(base, path.join(directory, path.basename(base)));
   for (const name of fs.readdirSync(directory)) fs.chmodSync(path.join(directory, name), 0o600);
-  const manifest = verified(archive, copy);
+  const manifest = verifyCopy(archive, copy);
   fs.renameSync(copy, path.join(directory, `${manifest.id}${SNAPSHOT_SUFFIX}`));
   return manifest;
 }
 
-function verified(archive: string, copy: string): SnapshotManifest {
+function verifyCopy(archive: string, copy: string): SnapshotManifest {
   using source = FileSource.open(copy, archive);
   const { manifest, problems } = checkSnapshotFile(source);
   const [problem] = problems;

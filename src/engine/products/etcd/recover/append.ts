@@ -1,11 +1,12 @@
 import path from 'node:path';
+import fs from 'node:fs';
 import { CorruptDataError, RefusedError } from '../../../errors.ts';
 import type { KubernetesFacts } from '../../../model/kubernetes.ts';
-import type { PlannedOutcome } from '../../../model/plan.ts';
+import type { PlannedOutcome, FileChange } from '../../../model/plan.ts';
 import { readParts } from '../disk/reader.ts';
 import type { MemberParts } from '../disk/member-parts.ts';
 import { FileSource } from '../../../system/file-source.ts';
-import { appendToSegment } from '../write/wal-append.ts';
+import { appendToSegment, type WalEnd, WalEncoder } from '../write/wal.ts';
 import type {
   BuildRequest,
   Decision,
@@ -13,20 +14,29 @@ import type {
   SourceDirectory,
   TargetDraft,
 } from '../../../disk/recovery-target.ts';
-import { isObstacle, planAppend, endOfTail, type AppendObstacle, type AppendPlan } from './append-plan.ts';
-import { appendRecords } from './append-records.ts';
 import { buildDb, bumpEdits, kubernetesFacts } from './bump.ts';
 import { checkEtcd } from './check.ts';
-import { dbFault } from './db-fault.ts';
-import { fencesFor, isHousekeeping, joinsFor, refuseBadAddress, START_HINTS } from './growth.ts';
-import { layoutOf } from './layout.ts';
-import { minorAt } from './membership.ts';
-import { dbNotes, keptAlarms } from './notes.ts';
-import { lastOversized } from './oversized.ts';
-import { tailEffect } from './prediction.ts';
-import { draftRebuild } from './rebuild.ts';
-import { refuseCut } from './rebuild-plan.ts';
-import { unclearChange } from './unclear-changes.ts';
+import { dbFault, lastOversized } from './source-faults.ts';
+import {
+  fencesFor,
+  isHousekeeping,
+  joinsFor,
+  refuseBadAddress,
+  START_HINTS,
+  dbNotes,
+  keptAlarms,
+  predictTailEffect,
+} from './outcome.ts';
+import { requireLayout } from './data-directory.ts';
+import { minorAt, memberWords, membershipAt, type EtcdMembership } from './membership.ts';
+import { draftRebuild, refuseCutBelowFloor } from './rebuild.ts';
+import type { LogIndex, MemberId } from '../../../raft/core/types.ts';
+import { usableSnaps } from '../disk/snap-file.ts';
+import { walkWal } from '../disk/wal-scan.ts';
+import { memberJson, promoteJson, encodeConfChangeEntry, encodeHardState } from '../write/raft-messages.ts';
+import type { AppendParameters } from './parameters.ts';
+import { RECORD } from '../disk/wal-frame.ts';
+import { followMembership } from '../disk/membership.ts';
 
 /**
  * The default way for etcd 3.3 to 3.6: changes of the configuration and a hard state are appended to the member's log,
@@ -52,9 +62,9 @@ const REVISION_IS_RAISED = 'the revision is raised, and members that join must g
 
 async function draftAppend(source: SourceDirectory, decision: Decision): Promise<TargetDraft> {
   const parts = readParts(source.dataDir, { depth: 'log' });
-  const layout = layoutOf(parts.directory, source.reading.report.log.entries > 0);
+  const layout = requireLayout(parts.directory, source.reading.report.log.entries > 0);
   refuseBadAddress(decision.selfAddress);
-  refuseCut(parts, decision);
+  refuseCutBelowFloor(parts, decision);
   if (decision.newClusterId === 'new')
     return draftRebuild(source, parts, layout, decision, 'a new cluster id was requested');
   const plan = planAppend(parts, decision);
@@ -66,7 +76,7 @@ async function draftAppend(source: SourceDirectory, decision: Decision): Promise
     const kubernetes = kubernetesFacts(source, kept, decision);
     return kubernetes?.revision === 'bumped'
       ? draftRebuild(source, parts, layout, decision, REVISION_IS_RAISED)
-      : draftOf(source, parts, plan, decision, kubernetes);
+      : draftFromAppendPlan(source, parts, plan, decision, kubernetes);
   }
   // Every other obstacle has led to a rebuild above.
   throw new RefusedError(
@@ -95,10 +105,10 @@ function whyNotContinued(
   const isCut = !isObstacle(plan) && plan.keepTo < lastEntry.index;
   if (serverStarts === false && !isCut)
     return `etcd does not start on it as it is${serverSays == null ? '' : ` ("${serverSays}")`}`;
-  return isObstacle(plan) ? null : unclearChange(parts, plan.keepTo);
+  return isObstacle(plan) ? null : findAmbiguousChange(parts, plan.keepTo);
 }
 
-function draftOf(
+function draftFromAppendPlan(
   source: SourceDirectory,
   parts: MemberParts,
   plan: AppendPlan,
@@ -107,7 +117,7 @@ function draftOf(
 ): TargetDraft {
   const { membership, keepTo } = plan;
   const { report } = source.reading;
-  const effect = tailEffect(source.reading, parts.backend.db, (report.appliedIndex ?? 0) + 1, keepTo);
+  const effect = predictTailEffect(source.reading, parts.backend.db, (report.appliedIndex ?? 0) + 1, keepTo);
   const { parameters } = plan;
   const { term, commit } = parameters;
   const outcome: PlannedOutcome = {
@@ -148,7 +158,7 @@ async function buildAppend({ dataDir, into, parameters: given, progress }: Build
   const parameters = (await import('./parameters.ts')).appendSchema.parse(given);
   const { tail, endOffset, crc, bump } = parameters;
   const parts = readParts(dataDir, { depth: 'log', ...(progress ? { progress } : {}) });
-  const end = endOfTail(parts);
+  const end = findLogEnd(parts);
   if (parts.directory.segments.at(-1)?.name !== tail || end?.byteOffset !== endOffset || end.crc !== crc) {
     throw new CorruptDataError(
       tail,
@@ -160,4 +170,244 @@ async function buildAppend({ dataDir, into, parameters: given, progress }: Build
   using source = FileSource.open(path.join(dataDir, tail), tail);
   appendToSegment(source, end, appendRecords(parameters), path.join(into, tail));
   if (bump) await buildDb(path.join(dataDir, bump.db), path.join(into, bump.db), bumpEdits(bump.revision));
+}
+
+/**
+ * Why nothing can be appended to this log: a rule and a clause that completes "the log cannot simply be continued:
+ * ...".
+ */
+export interface AppendObstacle {
+  rule: string;
+  why: string;
+}
+
+export interface AppendPlan {
+  membership: EtcdMembership;
+  parameters: AppendParameters;
+  change: FileChange;
+  /** Last entry that is kept. */
+  keepTo: LogIndex;
+  notes: string[];
+}
+
+export interface AppendRequest {
+  keepTo: LogIndex;
+  floor: LogIndex;
+  selfAddress: string | null;
+}
+
+/**
+ * Works out the records that make this member a cluster of one (promote itself where it is a learner, remove all
+ * others), or what stands in the way. The conditions are those under which etcd itself accepts the log and each
+ * change, whatever its release.
+ */
+function planAppend(parts: MemberParts, request: AppendRequest): AppendPlan | AppendObstacle {
+  const { survey } = parts.log;
+  const notes: string[] = [];
+  const keepTo = stopBeforeOwnRemoval(parts, request, notes);
+  const obstacle = logObstacle(parts, keepTo);
+  if (obstacle) return obstacle;
+  if (survey.memberId === null) return { rule: 'wal-no-metadata', why: 'its log does not say which member it is' };
+  const membership = membershipAt(parts, keepTo, survey.memberId);
+  const refused = memberObstacle(membership);
+  if (refused) return refused;
+  const end = findLogEnd(parts);
+  if (!end) return { rule: 'wal-empty-segment', why: 'its newest segment holds no record' };
+  const { run } = survey;
+  const term = Math.max(survey.hardState?.term ?? 0, run.lastTerm);
+  const changes = changesFor(membership, keepTo, request.selfAddress);
+  if (changes.length === 0) return { rule: 'already-alone', why: 'the member is a cluster of one already' };
+  const vote = survey.hardState?.term === term ? survey.hardState.vote : null;
+  const commit = keepTo + changes.length;
+  if (!snapshotServes(parts, commit)) return { rule: 'snapshot-ahead', why: 'its newest snapshot is ahead of its db' };
+  const tail = parts.directory.segments.at(-1) as NonNullable<MemberParts['directory']['segments'][number]>;
+  const parameters = {
+    tail: tail.name,
+    endOffset: end.byteOffset,
+    crc: end.crc,
+    term,
+    vote,
+    commit,
+    changes,
+    bump: null,
+  };
+  return { membership, parameters, change: describeAppend(parts, membership, parameters, keepTo), keepTo, notes };
+}
+
+function isObstacle(result: AppendPlan | AppendObstacle): result is AppendObstacle {
+  return 'rule' in result;
+}
+
+/**
+ * The member's own removal among the entries in doubt would leave no member: the log is kept up to the entry before it.
+ */
+function stopBeforeOwnRemoval(
+  { log: { survey } }: MemberParts,
+  { keepTo, floor }: AppendRequest,
+  notes: string[],
+): LogIndex {
+  const removal = survey.confChanges.find(
+    ({ index, change }) =>
+      index > floor && index <= keepTo && change?.type === 'remove' && change.id === survey.memberId,
+  );
+  if (!removal) return keepTo;
+  notes.push(`Entry ${removal.index}, not known committed, removes this very member: it and what follows is dropped.`);
+  return removal.index - 1;
+}
+
+function logObstacle({ directory, log, usable, backend }: MemberParts, keepTo: LogIndex): AppendObstacle | null {
+  const { survey } = log;
+  const { run } = survey;
+  const no = (rule: string, why: string): AppendObstacle => ({ rule, why });
+  const damage = survey.damages.find(({ kind }) => kind !== 'torn');
+  if (directory.segments.length === 0) return no('wal-missing', 'there is no write-ahead log');
+  if (damage) return no('wal-damaged', `${damage.segment.name} is damaged at byte ${damage.byteOffset}`);
+  if (survey.metadataConflict) return no('wal-metadata-conflict', 'its segments name different members or clusters');
+  if (backend.name !== null && !backend.db) return no('db-unusable', backend.problem ?? 'its db cannot be read');
+  const start = usable[0]?.position.index ?? 0;
+  const last = Math.max(run.last, start);
+  const applied = backend.db?.consistentIndex ?? 0;
+  if (start > applied) return no('snapshot-ahead', `its snapshot covers entry ${start}, its db only ${applied}`);
+  if ((directory.segments[0]?.firstIndex ?? 0) > start)
+    return no('snapshot-missing', 'there is no snapshot from which the log could be read');
+  if (!run.isEmpty && run.first > start + 1)
+    return no('log-gap', `entries ${start + 1}-${run.first - 1} are missing between snapshot and log`);
+  if (survey.termFall) return no('term-fall', `the term falls at entry ${survey.termFall.index}`);
+  if (applied > last) return no('db-ahead-of-log', `its db has applied entry ${applied}, the log ends at ${last}`);
+  if ((survey.hardState?.commit ?? 0) > last)
+    return no('commit-beyond-log', `entry ${survey.hardState?.commit} was committed, the log ends at ${last}`);
+  if (keepTo < Math.max(applied, survey.hardState?.commit ?? 0) || keepTo > last)
+    return no('cut-below-floor', `the log cannot end at ${keepTo}`);
+  const unknown = survey.confChanges.find(({ index, change }) => index > start && index <= keepTo && change === null);
+  if (unknown)
+    return no('unknown-change', `entry ${unknown.index} is a membership change of a kind that etcd cannot apply`);
+  return null;
+}
+
+function memberObstacle(membership: EtcdMembership): AppendObstacle | null {
+  const { self, isRemoved, isVoter, isLearner, rejected } = membership;
+  if (isRemoved) return { rule: 'member-removed', why: 'this member was removed from the cluster' };
+  if (!isVoter && !isLearner) return { rule: 'not-a-member', why: "this member is not in raft's configuration" };
+  // An update of a learner does that in many releases: the removal of all others would then leave nobody.
+  if (isLearner && !self.isLearner)
+    return {
+      rule: 'member-views-disagree',
+      why: 'etcd takes this learner for a voter, and would refuse to promote it',
+    };
+  const first = rejected[0];
+  return first
+    ? { rule: 'member-views-disagree', why: `etcd would refuse to remove or promote ${first.id}: ${first.why}` }
+    : null;
+}
+
+/** The new commit index may make a snapshot valid that was not: it must not be ahead of the db. */
+function snapshotServes({ snaps, log, backend }: MemberParts, commit: LogIndex): boolean {
+  const newest = usableSnaps(snaps, log.survey.snapshots, commit)[0];
+  return !newest || newest.position.index <= (backend.db?.consistentIndex ?? 0);
+}
+
+/** Promotion first, then the removals by ascending id, then the address: that of a removed member may be taken over. */
+function changesFor(
+  { self, isVoter, others }: EtcdMembership,
+  keepTo: LogIndex,
+  selfAddress: string | null,
+): AppendParameters['changes'] {
+  const changes: Omit<AppendParameters['changes'][number], 'index'>[] = [];
+  if (!isVoter) changes.push({ type: 'add-voter', id: self.id, context: promoteJson(self.id) });
+  for (const { id } of others) changes.push({ type: 'remove', id, context: null });
+  if (selfAddress !== null && !(self.peerUrls.length === 1 && self.peerUrls[0] === selfAddress)) {
+    changes.push({ type: 'update', id: self.id, context: memberJson({ ...self, peerUrls: [selfAddress] }) });
+  }
+  return changes.map((change, i) => ({ index: keepTo + 1 + i, ...change }));
+}
+
+/** Every record's stored checksum is the running one, so the last whole record tells both. */
+function findLogEnd({ directory, log }: Pick<MemberParts, 'directory' | 'log'>): WalEnd | null {
+  const tail = directory.segments.at(-1);
+  if (!tail) return null;
+  let end: WalEnd | null = null;
+  for (const { damage, frame } of walkWal(directory.segments, { ends: log.ends, fromOrdinal: tail.ordinal })) {
+    if (damage) break;
+    end = { byteOffset: frame.nextOffset, crc: frame.storedCrc };
+  }
+  return end;
+}
+
+function describeAppend(
+  { directory, log }: MemberParts,
+  { self, others }: EtcdMembership,
+  parameters: AppendParameters,
+  keepTo: LogIndex,
+): FileChange {
+  const { tail, endOffset, term, commit, changes } = parameters;
+  const bytes = fs.statSync((directory.segments.at(-1) as { path: string }).path).size;
+  const names = new Map([self, ...others].map((member) => [member.id, member]));
+  const lines = [`from byte ${endOffset}`];
+  if (log.survey.isTorn) lines.push('- the unfinished record at its end');
+  if (keepTo < log.survey.run.last)
+    lines.push(
+      `- ` +
+        `${keepTo + 1 === log.survey.run.last ? `entry ${keepTo + 1}` : `entries ${keepTo + 1}-${log.survey.run.last}`}, replaced`,
+    );
+  for (const { index, type, id } of changes)
+    lines.push(
+      `+ entry ${term}/${index}  ${changeVerb(type, id, self.id)} ${memberWords(names.get(id) ?? { name: null, id })}`,
+    );
+  lines.push(`+ hard state term ${term}, commit ${commit}`);
+  const encoder = new WalEncoder(parameters.crc);
+  const added = appendRecords(parameters).reduce((sum, { type, data }) => sum + encoder.record(type, data).length, 0);
+  return { path: tail, kind: 'replace', bytesBefore: bytes, bytesAfter: Math.max(bytes, endOffset + added), lines };
+}
+
+function changeVerb(type: AppendParameters['changes'][number]['type'], id: MemberId, self: MemberId): string {
+  if (type === 'remove') return 'remove';
+  return type === 'update' ? 'new address of' : id === self ? 'promote' : 'add';
+}
+
+/** The records that an append plan puts behind the log, in order. */
+function appendRecords({
+  term,
+  vote,
+  commit,
+  changes,
+}: Pick<AppendParameters, 'term' | 'vote' | 'commit' | 'changes'>): { type: number; data: Buffer }[] {
+  const entries = changes.map(({ index, ...change }) => ({
+    type: RECORD.entry as number,
+    data: encodeConfChangeEntry({ term, index }, change),
+  }));
+  return [...entries, { type: RECORD.state, data: encodeHardState({ term, vote, commit }) }];
+}
+
+/** More changes than this are not looked at one by one: the log is then made anew. */
+const MAX_CHECKED_CHANGES = 200;
+
+/**
+ * Why the log names a change that releases of etcd answer differently, so that what they hold for a voter is not
+ * certain; null when there is none up to `keepTo`. A second learner is refused (its number is a setting since 3.6), and
+ * so is an address in use; an update of a learner makes it a voter for the store and not for raft, before 3.5.31 and
+ * 3.6.12.
+ * @see etcd v3.5.30, server/etcdserver/api/membership/cluster.go (ValidateConfigurationChange, UpdateRaftAttributes)
+ */
+function findAmbiguousChange({ log: { survey }, usable }: MemberParts, keepTo: LogIndex): string | null {
+  const start = usable[0]?.position.index ?? 0;
+  const asked = survey.confChanges.filter(
+    ({ index, change }) =>
+      index > start && index <= keepTo && (change?.type === 'update' || change?.type === 'add-learner'),
+  );
+  if (asked.length > MAX_CHECKED_CHANGES) return 'its log holds too many changes of members to follow each';
+  for (const { index, change } of asked) {
+    if (change === null) continue;
+    const sources = { snaps: usable, changes: survey.confChanges, writes: survey.memberWrites };
+    const { learners, members } = followMembership(sources, index - 1).membership;
+    if (change.type === 'add-learner') {
+      if (learners.size > 0) return `entry ${index} adds a second learner, which etcd refuses by its settings`;
+      continue;
+    }
+    const isLearner = learners.has(change.id) || members.get(change.id)?.isLearner === true;
+    if (isLearner) return `entry ${index} updates a learner, which makes it a voter in some releases of etcd`;
+    const others = [...members.values()].filter(({ id }) => id !== change.id).flatMap(({ peerUrls }) => peerUrls);
+    if (change.peerUrls.some((url) => others.includes(url)))
+      return `entry ${index} gives a member the address of another one, which etcd refuses`;
+  }
+  return null;
 }

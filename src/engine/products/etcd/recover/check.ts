@@ -21,7 +21,10 @@ export function checkEtcd(
 ): CheckLine[] {
   const reading = etcdReader.read(directory, progress ? { progress } : {});
   const { report } = reading;
-  const [errors, survived] = [unwanted(reading), reading.findings.filter(({ rule }) => SURVIVED.has(rule))];
+  const [errors, survived] = [
+    blockingErrors(reading),
+    reading.findings.filter(({ rule }) => TOLERATED_RULES.has(rule)),
+  ];
   return [
     line(
       'readable',
@@ -50,10 +53,10 @@ export function checkEtcd(
  * What the source had too, and etcd copes with: it takes an older snapshot, or the other meta page, or waits for the
  * alarm to be disarmed.
  */
-const SURVIVED = new Set(['snap-missing', 'snap-bad', 'snap-of-other-cluster', 'db-meta-bad', 'alarm-corrupt']);
+const TOLERATED_RULES = new Set(['snap-missing', 'snap-bad', 'snap-of-other-cluster', 'db-meta-bad', 'alarm-corrupt']);
 
-function unwanted({ report, findings }: MemberReading): { message: string }[] {
-  const errors = findings.filter(({ severity, rule }) => severity === 'error' && !SURVIVED.has(rule));
+function blockingErrors({ report, findings }: MemberReading): { message: string }[] {
+  const errors = findings.filter(({ severity, rule }) => severity === 'error' && !TOLERATED_RULES.has(rule));
   return report.health === 'torn-tail' ? [...errors, { message: 'its log ends in an unfinished record' }] : errors;
 }
 

@@ -7,12 +7,12 @@ import type { EtcdDb } from '../disk/db/index.ts';
 import type { MemberParts } from '../disk/member-parts.ts';
 import type { SnapFile } from '../disk/snap-file.ts';
 import { FileSource } from '../../../system/file-source.ts';
-import { holdsV2Keys } from '../write/carried-store.ts';
+import { holdsV2Keys } from '../write/v2-store.ts';
 import type { SourceDirectory } from '../../../disk/recovery-target.ts';
-import { dbFault, pageFault } from './db-fault.ts';
-import { filesIn } from './layout.ts';
-import type { OversizedEntry } from './oversized.ts';
-import { firstV2Write } from './v2-writes.ts';
+import { dbFault, pageFault, type OversizedEntry } from './source-faults.ts';
+import { filesIn } from './data-directory.ts';
+import { isV2 } from '../disk/member-writes.ts';
+import { decodeEtcdEntry } from '../disk/requests.ts';
 
 /** What log and snapshot are written around. */
 export interface RebuildBase {
@@ -47,7 +47,7 @@ export function rebuildBase(
   const { db, name } = parts.backend;
   const applied = db?.consistentIndex ?? 0;
   const fault = dbFault(source, parts, 'rebuilt') ?? (applied === 0 ? 'its db has applied nothing' : null);
-  if (fault === null && db !== null && joins(parts, applied))
+  if (fault === null && db !== null && logContinuesFrom(parts, applied))
     return { db: name, content: db, applied, ...withV2Keys(source, parts, { applied, minor, oversized }) };
   const incomplete = whyIncomplete(source, parts);
   if (incomplete === null) return fromFirstEntry(source, parts);
@@ -76,7 +76,7 @@ export function rebuildBase(
 }
 
 /** Whether the log goes on where a db ends. Without entries behind it there is nothing to go on with. */
-function joins({ log: { survey } }: MemberParts, applied: LogIndex): boolean {
+function logContinuesFrom({ log: { survey } }: MemberParts, applied: LogIndex): boolean {
   return survey.run.isEmpty || survey.run.first <= applied + 1;
 }
 
@@ -122,9 +122,9 @@ function receivedDb(
   for (const { path: name } of files.reverse()) {
     const backend = readBackend({ path: path.join(dataDir, name), name }, { depth: 'log' });
     const applied = backend.db?.consistentIndex ?? 0;
-    if (backend.db === null || applied === 0 || !joins(parts, applied)) continue;
+    if (backend.db === null || applied === 0 || !logContinuesFrom(parts, applied)) continue;
     const members = backend.db.members.map(({ id }) => id);
-    if (!isOfCluster(reading, members) || pageFault(dataDir, name, 'rebuilt') !== null) continue;
+    if (!mayBelongToCluster(reading, members) || pageFault(dataDir, name, 'rebuilt') !== null) continue;
     return { name, applied, content: backend.db };
   }
   return null;
@@ -145,7 +145,7 @@ function withV2Keys(
   // One that the log names, before any other: files of another cluster may lie around.
   const snap = [...usable, ...snaps].find(
     ({ position, problem, confState }) =>
-      problem === null && position.index <= applied && isOfCluster(reading, confState?.voters ?? []),
+      problem === null && position.index <= applied && mayBelongToCluster(reading, confState?.voters ?? []),
   );
   const from = snap?.position.index ?? 0;
   const hasKeys = snap !== undefined && holdsKeys(dataDir, snap);
@@ -176,7 +176,7 @@ function withV2Keys(
 }
 
 /** Whether members may be those of this cluster: one of them is known here, or none is on either side. */
-function isOfCluster({ report, configurations }: MemberReading, members: readonly MemberId[]): boolean {
+function mayBelongToCluster({ report, configurations }: MemberReading, members: readonly MemberId[]): boolean {
   const known = new Set([
     report.memberId,
     ...configurations.flatMap(({ voters, learners }) => [...voters, ...learners]),
@@ -192,4 +192,20 @@ const KEPT = 'Keys of the v2 API are taken over';
 function holdsKeys(dataDir: string, { file }: SnapFile): boolean {
   using source = FileSource.open(path.join(dataDir, file), file);
   return holdsV2Keys(source);
+}
+
+const WRITES = new Set(['v2 PUT', 'v2 POST', 'v2 DELETE']);
+
+/**
+ * First entry in the range that writes a key, user or role of the v2 API; null when none does. The cluster's own writes
+ * do not count.
+ */
+function firstV2Write(reading: MemberReading, from: LogIndex, to: LogIndex): LogIndex | null {
+  if (from > to) return null;
+  for (const record of reading.records({ from, to })) {
+    if (record.type !== 'entry' || record.kind !== 'command' || !isV2(record.data, 0, record.data.length)) continue;
+    const { op, key } = decodeEtcdEntry(record);
+    if (WRITES.has(op) && key !== null && !key.startsWith('/0')) return record.index;
+  }
+  return null;
 }

@@ -1,17 +1,49 @@
-import type { PlannedOutcome } from '../../../model/plan.ts';
-import { readParts } from '../disk/reader.ts';
+import fs from 'node:fs';
+import path from 'node:path';
+import type { PlannedOutcome, FileChange } from '../../../model/plan.ts';
+import { readParts, etcdReader } from '../disk/reader.ts';
 import type { MemberParts } from '../disk/member-parts.ts';
-import type { Decision, RecoveryTarget, SourceDirectory, TargetDraft } from '../../../disk/recovery-target.ts';
-import { bumpLines, kubernetesFacts, planBump } from './bump.ts';
+import type {
+  Decision,
+  RecoveryTarget,
+  SourceDirectory,
+  TargetDraft,
+  BuildRequest,
+} from '../../../disk/recovery-target.ts';
+import { bumpLines, kubernetesFacts, planBump, buildDb, bumpEdits, entryRewriter } from './bump.ts';
 import { checkEtcd } from './check.ts';
-import { fencesFor, isHousekeeping, joinsFor, refuseBadAddress, START_HINTS } from './growth.ts';
-import { layoutOf, type EtcdLayout } from './layout.ts';
-import { memberWords } from './membership.ts';
-import { keptAlarms } from './notes.ts';
-import { tailEffect, type TailEffect } from './prediction.ts';
-import { buildRebuild } from './rebuild-build.ts';
-import { rebuildChanges } from './rebuild-changes.ts';
-import { planRebuild, type RebuildPlan } from './rebuild-plan.ts';
+import {
+  fencesFor,
+  isHousekeeping,
+  joinsFor,
+  refuseBadAddress,
+  START_HINTS,
+  keptAlarms,
+  predictTailEffect,
+  type TailEffect,
+} from './outcome.ts';
+import { requireLayout, type EtcdLayout, filesIn, isPreallocatedSegment, joinPath } from './data-directory.ts';
+import { memberWords, membershipAt, minorAt, type EtcdMembership } from './membership.ts';
+import type { LogIndex, LogPosition, MemberId, Term } from '../../../raft/core/types.ts';
+import { RefusedError, CorruptDataError } from '../../../errors.ts';
+import type { MemberReport } from '../../../model/member-report.ts';
+import { mayBeOutdated } from '../disk/rolled-back.ts';
+import type { StoreMember } from '../disk/v2-store.ts';
+import { SERVER_MAX_RECORD_BYTES } from '../disk/wal-frame.ts';
+import { lastOversized } from './source-faults.ts';
+import { rebuildBase, type RebuildBase } from './rebuild-base.ts';
+import { snapName } from '../disk/snap-file.ts';
+import { segmentName } from '../disk/wal-segments.ts';
+import type { RebuildParameters } from './parameters.ts';
+import { syncDirectory } from '../../../system/new-file.ts';
+import type { MemberReading } from '../../../model/reading.ts';
+import { FileSource } from '../../../system/file-source.ts';
+import { editBolt, type BucketEdit } from '../../../formats/bbolt/write/edit.ts';
+import { writeFreshBolt } from '../../../formats/bbolt/write/fresh-file.ts';
+import { replaceClusterPart, v2ClusterJson, v2StoreJson } from '../write/v2-store.ts';
+import { confStateJson, memberJson, encodeNormalEntry } from '../write/raft-messages.ts';
+import { writeSnapFile } from '../write/snap-file.ts';
+import { writeSegment } from '../write/wal.ts';
 
 /**
  * For logs that cannot be continued, and for new cluster ids: log and snapshot are written anew around the db, with the
@@ -25,7 +57,7 @@ export const etcdRebuildTarget: RecoveryTarget = {
     return draftRebuild(
       source,
       parts,
-      layoutOf(parts.directory, source.reading.report.log.entries > 0),
+      requireLayout(parts.directory, source.reading.report.log.entries > 0),
       decision,
       null,
     );
@@ -50,7 +82,7 @@ export function draftRebuild(
   const { report } = source.reading;
   const { base, membership, keepTo, snapshot, clusterId, term, self } = plan;
   const effect =
-    base.content === null ? UNKNOWN_EFFECT : tailEffect(source.reading, base.content, base.applied + 1, keepTo);
+    base.content === null ? UNKNOWN_EFFECT : predictTailEffect(source.reading, base.content, base.applied + 1, keepTo);
   const kubernetes = kubernetesFacts(source, { ...base, keepTo }, decision);
   const bump = planBump(layout.db, base, decision, kubernetes);
   const raisedBy = bump === null ? 0 : bump.revision - (bump.before?.revision ?? 0);
@@ -85,7 +117,7 @@ export function draftRebuild(
   return {
     kind: 'etcd-rebuild',
     keepTo,
-    changes: rebuildChanges(source.dataDir, parameters, linesOf(plan, bumpLines(source, bump, keepTo))),
+    changes: rebuildChanges(source.dataDir, parameters, describeRebuild(plan, bumpLines(source, bump, keepTo))),
     swap: { kind: 'directory', path: layout.common },
     parameters,
     outcome,
@@ -106,7 +138,7 @@ export function draftRebuild(
 /** What the server makes of the whole log is known once it has. */
 const UNKNOWN_EFFECT: TailEffect = { revision: null, stateHash: null };
 
-function linesOf(
+function describeRebuild(
   plan: RebuildPlan,
   bump: { wal: string[]; db: string[] },
 ): { wal: string[]; snap: string[]; db: string[] } {
@@ -137,4 +169,340 @@ function linesOf(
       ...bump.db,
     ],
   };
+}
+
+/** Releases before 3.5.5 end at a record of their limit or more; of 3.5, the release is not told by the data. */
+const FIRST_MINOR_WITHOUT_LIMIT = 5;
+/** At most so much stands around the payload in its record. */
+const RECORD_OVERHEAD = 64;
+
+export interface RebuildPlan {
+  base: RebuildBase;
+  membership: EtcdMembership;
+  self: StoreMember;
+  clusterId: string;
+  /** Where the new log begins: what lies behind it is taken over. */
+  snapshot: LogPosition;
+  keepTo: LogIndex;
+  last: LogPosition;
+  term: Term;
+  removed: MemberId[];
+  /** Membership changes among the entries taken over: they are emptied. */
+  dropped: LogIndex[];
+  notes: string[];
+}
+
+/**
+ * Works out a log and a snapshot around the db of a member, or around an empty one that the log fills.
+ * @throws {RefusedError} `db-unusable` where there is neither; `record-too-large` when the server could not read what
+ * it has still to apply; `identity-unknown`, `address-unknown` where neither the files nor the operator tell them.
+ */
+function planRebuild(source: SourceDirectory, read: MemberParts, decision: Decision): RebuildPlan {
+  const { report } = source.reading;
+  const parts = includeEntriesAfterDamage(read, report);
+  const { run, confChanges, memberWrites } = parts.log.survey;
+  const id = requireMemberId(decision, report.memberId);
+  const minor = minorAt(parts);
+  const base = rebuildBase(source, parts, minor, lastOversized(parts, minor));
+  refuseCutBelowFloor(parts, decision);
+  const keepTo = Math.max(base.applied, run.isEmpty ? 0 : Math.min(decision.keepTo, run.last));
+  refuseOversized(source, base.index + 1, keepTo, minor);
+  const snapshot = { term: termAt(parts, base), index: base.index };
+  const membership = membershipAt(parts, keepTo, id);
+  const self = resolveOwnMember(membership, decision);
+  const lastTerm =
+    keepTo > snapshot.index
+      ? (run.termRuns.find(({ first, last }) => keepTo >= first && keepTo <= last)?.term ?? run.lastTerm)
+      : snapshot.term;
+  const changes = confChanges.filter(({ index }) => index > snapshot.index);
+  const dropped = changes.filter(({ index }) => index <= keepTo).map(({ index }) => index);
+  // Ids that entries taken over still speak of: etcd panics on attributes of a member that is neither there nor
+  // removed.
+  const mentioned = [
+    ...membership.others.map((member) => member.id),
+    ...changes.flatMap(({ change }) => (change ? [change.id] : [])),
+    ...memberWrites.flatMap(({ index, write }) =>
+      index > snapshot.index && write.type === 'attributes' ? [write.id] : [],
+    ),
+    ...membership.removed,
+  ];
+  const { id: clusterId, note } = clusterIdFor(report.clusterId, decision);
+  return {
+    base,
+    membership,
+    self,
+    clusterId,
+    snapshot,
+    keepTo,
+    last: { term: lastTerm, index: keepTo },
+    term: Math.max(report.hardState.currentTerm, lastTerm),
+    removed: [...new Set(mentioned)].filter((text) => text !== self.id).sort(),
+    dropped,
+    notes: [...note, ...base.notes],
+  };
+}
+
+/** What is whole behind damage is kept, where db and log join over it. */
+function includeEntriesAfterDamage(parts: MemberParts, { heldTo }: MemberReport): MemberParts {
+  return heldTo === undefined || parts.across === null
+    ? parts
+    : { ...parts, log: { ...parts.log, survey: parts.across } };
+}
+
+/** @throws {RefusedError} `record-too-large`: what is taken over would end the server as it ends now. */
+function refuseOversized({ reading }: SourceDirectory, from: LogIndex, to: LogIndex, minor: number): void {
+  if (minor >= FIRST_MINOR_WITHOUT_LIMIT || from > to) return;
+  for (const record of reading.records({ from, to })) {
+    if (record.type !== 'entry' || record.bytes + RECORD_OVERHEAD < SERVER_MAX_RECORD_BYTES) continue;
+    throw new RefusedError(
+      'record-too-large',
+      `entry ${record.index} has ${record.bytes} bytes, is not in the db yet, and etcd 3.${minor} cannot read it again`,
+      'Start this directory once with etcd 3.5.5 or later, which can. Or leave the ' +
+        'entry out, where it is not known committed: --in-doubt drop',
+    );
+  }
+}
+
+/**
+ * Nothing that is known committed is ever dropped, as far as the log still holds it.
+ * @throws {RefusedError} `below-floor`
+ */
+export function refuseCutBelowFloor(
+  { log: { survey } }: MemberParts,
+  { keepTo, floor }: Pick<Decision, 'keepTo' | 'floor'>,
+): void {
+  const least = Math.min(Math.max(floor, survey.provenCommit), survey.run.last);
+  if (keepTo >= least || survey.run.isEmpty) return;
+  throw new RefusedError(
+    'below-floor',
+    `the log cannot end at ${keepTo}: entries up to ${least} are known committed`,
+    'Keep them: --in-doubt drop leaves out only what comes after them',
+  );
+}
+
+/**
+ * Term of the entry that the new log begins behind: from the log, the db (3.5 and later), a snapshot; else the lowest
+ * that fits the entries behind it, or the highest known where there are none.
+ */
+function termAt({ log, usable, snaps }: MemberParts, { index, applied, content }: RebuildBase): Term {
+  const { run, hardState, provenTerm } = log.survey;
+  const inLog = run.termRuns.find(({ first, last }) => index >= first && index <= last)?.term;
+  const sound = [...usable, ...snaps].filter(({ problem }) => problem === null);
+  const inSnap = sound.find(({ position }) => position.index === index)?.position.term;
+  const inDb = index === applied && content !== null && !mayBeOutdated(content) ? content.term : null;
+  const next = !run.isEmpty && run.first > index ? run.termRuns[0]?.term : undefined;
+  const before = sound.flatMap(({ position }) => (position.index < index ? [position.term] : []));
+  return inLog ?? inDb ?? inSnap ?? next ?? Math.max(hardState?.term ?? 0, provenTerm, run.lastTerm, ...before, 1);
+}
+
+function requireMemberId({ serverId }: Decision, stored: MemberId | null): MemberId {
+  const id = stored ?? serverId;
+  if (id !== null) return id;
+  throw new RefusedError(
+    'identity-unknown',
+    'no log is left that says which member this is',
+    'Name it: recover pick --id <label>=<hex id>; etcdctl member list or the other disks show it',
+  );
+}
+
+function resolveOwnMember({ self }: EtcdMembership, decision: Decision): StoreMember {
+  const planned = decision.members.find((member) => member.id === self.id);
+  const peerUrls =
+    decision.selfAddress !== null
+      ? [decision.selfAddress]
+      : self.peerUrls.length > 0
+        ? self.peerUrls
+        : (planned?.addresses ?? []);
+  if (peerUrls.length === 0)
+    throw new RefusedError(
+      'address-unknown',
+      'the files do not say the peer address of this member',
+      'Give it with --self-address, such as https://10.0.0.11:2380',
+    );
+  return { ...self, name: self.name ?? planned?.name ?? null, peerUrls, isLearner: false };
+}
+
+function clusterIdFor(
+  stored: string | null,
+  { newClusterId, clusterId, randomHex }: Decision,
+): { id: string; note: string[] } {
+  const kept = stored ?? clusterId;
+  if (newClusterId !== 'new' && kept !== null) return { id: kept, note: [] };
+  // The first digit is never zero: ids are spelled without leading zeros.
+  const fresh = `${'89abcdef'[Number.parseInt(randomHex(1), 16) % 8]}${randomHex(15)}`;
+  return {
+    id: fresh,
+    note: newClusterId === 'new' ? [] : ['The cluster id is new: no log is left that holds the old one.'],
+  };
+}
+
+/**
+ * A log that replaces a db keeps its first entry, so that it can do so again. After a bump it must not: replayed into an
+ * empty db, its transactions would meet other revisions than they name.
+ */
+function firstKeptEntry({ dbFrom, bump, snapshot }: RebuildParameters): number {
+  return dbFrom === null && bump === null ? 1 : snapshot.index + 1;
+}
+
+/** Places of the files that a rebuild writes, below the data directory. */
+function rebuiltFiles(parameters: RebuildParameters): {
+  wal: string;
+  snap: string;
+  db: string;
+} {
+  const { walDir, snapDir, db, snapshot } = parameters;
+  return {
+    wal: joinPath(walDir, segmentName(0, firstKeptEntry(parameters) - 1)),
+    snap: joinPath(snapDir, snapName(snapshot)),
+    db,
+  };
+}
+
+/**
+ * What a rebuild does to each file: one segment, one snapshot and the db are written, all other segments, snapshots and
+ * half-made files of the server go; what is none of the server's stays.
+ */
+function rebuildChanges(
+  dataDir: string,
+  parameters: RebuildParameters,
+  lines: { wal: string[]; snap: string[]; db: string[] },
+): FileChange[] {
+  const made = rebuiltFiles(parameters);
+  const there = [
+    ...filesIn(dataDir, parameters.walDir).filter(({ name }) => isWalFile(name)),
+    ...filesIn(dataDir, parameters.snapDir).filter(({ name }) => isSnapFile(name)),
+  ];
+  const written = (
+    [
+      ['wal', made.wal],
+      ['snap', made.snap],
+      ['db', made.db],
+    ] as const
+  ).map(([part, path]): FileChange => {
+    const before = there.find((file) => file.path === path);
+    return {
+      path,
+      kind: before ? 'replace' : 'create',
+      bytesBefore: before?.bytes ?? null,
+      bytesAfter: null,
+      lines: lines[part],
+    };
+  });
+  const names = new Set<string>(written.map(({ path }) => path));
+  const gone = there
+    .filter(({ path }) => !names.has(path))
+    .map(({ path, bytes }): FileChange => ({ path, kind: 'remove', bytesBefore: bytes, bytesAfter: null, lines: [] }));
+  return [...written, ...gone];
+}
+
+function isWalFile(name: string): boolean {
+  return name.endsWith('.wal') || isPreallocatedSegment(name);
+}
+
+function isSnapFile(name: string): boolean {
+  return (
+    name === 'db' ||
+    name.endsWith('.snap') ||
+    name.endsWith('.snap.db') ||
+    name.startsWith('db.tmp') ||
+    name.startsWith('tmp')
+  );
+}
+
+/** `meta/confState` and the configuration in the log's snapshot record exist since 3.5. */
+const FIRST_MINOR_WITH_CONF_STATE = 5;
+
+async function buildRebuild({ dataDir, into, parameters: given, progress }: BuildRequest): Promise<void> {
+  const parameters = (await import('./parameters.ts')).rebuildSchema.parse(given);
+  const { member, snapshot, clusterId, keepTo, term, minor, bump } = parameters;
+  const reading = etcdReader.read(dataDir, { depth: 'log', ...(progress ? { progress } : {}) });
+  const { wal, snap, db } = rebuiltFiles(parameters);
+  for (const directory of [parameters.walDir, parameters.snapDir])
+    fs.mkdirSync(path.join(into, directory), { recursive: true, mode: 0o700 });
+  const confState = { voters: [member.id], learners: [] };
+  writeStore(dataDir, path.join(into, snap), parameters);
+  writeSegment(path.join(into, wal), {
+    memberId: member.id,
+    clusterId,
+    snapshots: [{ position: snapshot, confState: minor >= FIRST_MINOR_WITH_CONF_STATE ? confState : null }],
+    entries: encodeKeptEntries(reading, parameters),
+    hardState: { term, vote: member.id, commit: keepTo },
+  });
+  const edits = [...memberEdits(parameters), ...(bump ? bumpEdits(bump.revision) : [])];
+  if (parameters.dbFrom === null) buildEmptyDb(path.join(into, db), parameters, edits);
+  else await buildDb(path.join(dataDir, parameters.dbFrom), path.join(into, db), edits);
+  for (const directory of [parameters.walDir, parameters.snapDir]) syncDirectory(path.join(into, directory));
+}
+
+/** The `.snap`: its v2 store is the old one with this member alone in it, or a new one. */
+function writeStore(dataDir: string, file: string, parameters: RebuildParameters): void {
+  const { member, removed, version, snapshot, storeFrom } = parameters;
+  const confState = { voters: [member.id], learners: [] };
+  if (storeFrom === null) return writeSnapFile(file, snapshot, confState, v2StoreJson(member, removed, version));
+  using source = FileSource.open(path.join(dataDir, storeFrom), storeFrom);
+  writeSnapFile(file, snapshot, confState, replaceClusterPart(source, v2ClusterJson(member, removed, version)));
+}
+
+/**
+ * A db that has applied the first entry and holds no key: the server applies all that follow, and makes the buckets
+ * that are missing.
+ */
+function buildEmptyDb(file: string, { snapshot, minor }: RebuildParameters, edits: readonly BucketEdit[]): void {
+  const counter = (value: number): Buffer => {
+    const bytes = Buffer.alloc(8);
+    bytes.writeBigUInt64BE(BigInt(value));
+    return bytes;
+  };
+  writeFreshBolt(
+    file,
+    [
+      { name: 'key', items: [] },
+      {
+        name: 'meta',
+        items: [
+          [Buffer.from('consistent_index'), counter(snapshot.index)],
+          ...(minor >= FIRST_MINOR_WITH_CONF_STATE ? [[Buffer.from('term'), counter(snapshot.term)] as const] : []),
+        ],
+      },
+    ],
+    { freelist: 'none' },
+  );
+  editBolt(file, edits);
+}
+
+/** The entries that are kept, fitted to a bump; membership changes become empty ones of the same term and index. */
+function* encodeKeptEntries(reading: MemberReading, parameters: RebuildParameters): Generator<Buffer> {
+  const [from, to] = [firstKeptEntry(parameters), parameters.keepTo];
+  const rewrite = entryRewriter(parameters.bump);
+  let next = from;
+  if (from > to) return;
+  for (const record of reading.records({ from, to })) {
+    if (record.type === 'damage') continue; // around the range; a hole in it shows in the next line
+    if (record.index !== next)
+      throw new CorruptDataError(
+        record.file,
+        record.byteOffset,
+        `entry ${next} was expected`,
+        'Make a new plan: the directory has changed since',
+      );
+    next++;
+    yield encodeNormalEntry(record, record.kind === 'confChange' ? Buffer.alloc(0) : (rewrite(record) ?? record.data));
+  }
+  if (next <= to)
+    throw new CorruptDataError(
+      'the write-ahead log',
+      0,
+      `it ends before entry ${next}`,
+      'Make a new plan: the directory has changed since',
+    );
+}
+
+function memberEdits({ member, removed, minor }: RebuildParameters): BucketEdit[] {
+  const edits: BucketEdit[] = [
+    { bucket: 'members', kind: 'replace', items: [[member.id, memberJson(member)]] },
+    { bucket: 'members_removed', kind: 'replace', items: removed.map((id) => [id, 'removed'] as const) },
+  ];
+  if (minor >= FIRST_MINOR_WITH_CONF_STATE)
+    edits.push({ bucket: 'meta', kind: 'set', items: [['confState', confStateJson(member.id)]] });
+  return edits;
 }

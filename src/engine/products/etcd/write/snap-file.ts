@@ -2,11 +2,11 @@ import type { LogPosition } from '../../../raft/core/types.ts';
 import { crc32c } from '../../../raft/native/crc32c.ts';
 import type { StoredConfState } from '../disk/raft-messages.ts';
 import { writeFile } from './new-file.ts';
-import { bytesField, varint, varintField } from './protobuf.ts';
+import { bytesField, varint, varintField } from '../../../formats/protobuf-writer.ts';
 import { encodeSnapshotMetadata } from './raft-messages.ts';
 
 /** Content that may be larger than memory: it is read twice, for the checksum and for the file. */
-export interface LongBytes {
+export interface ChunkedContent {
   readonly bytes: number;
   /** A chunk is only used until the next one is asked for. */
   chunks(): Iterable<Uint8Array>;
@@ -20,10 +20,10 @@ export function writeSnapFile(
   file: string,
   position: LogPosition,
   confState: StoredConfState,
-  store: string | LongBytes,
+  store: string | ChunkedContent,
 ): void {
   const content = typeof store === 'string' ? shortBytes(store) : store;
-  const before = lengthOf(1, content.bytes);
+  const before = bytesFieldHeader(1, content.bytes);
   const after = bytesField(2, encodeSnapshotMetadata(confState, position));
   const data = function* (): Generator<Uint8Array> {
     yield before;
@@ -33,17 +33,19 @@ export function writeSnapFile(
   let crc = 0;
   for (const chunk of data()) crc = crc32c(chunk, crc);
   writeFile(file, (writer) => {
-    writer.write(Buffer.concat([varintField(1, crc), lengthOf(2, before.length + content.bytes + after.length)]));
+    writer.write(
+      Buffer.concat([varintField(1, crc), bytesFieldHeader(2, before.length + content.bytes + after.length)]),
+    );
     for (const chunk of data()) writer.write(Buffer.from(chunk));
   });
 }
 
-function shortBytes(text: string): LongBytes {
+function shortBytes(text: string): ChunkedContent {
   const bytes = Buffer.from(text);
   return { bytes: bytes.length, chunks: () => [bytes] };
 }
 
 /** What stands before the content of a field of bytes. */
-function lengthOf(field: number, bytes: number): Buffer {
+function bytesFieldHeader(field: number, bytes: number): Buffer {
   return Buffer.concat([varint(field * 8 + 2), varint(bytes)]);
 }

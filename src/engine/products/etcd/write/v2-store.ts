@@ -1,5 +1,8 @@
 import type { MemberId } from '../../../raft/core/types.ts';
-import type { MemberToWrite } from './member-json.ts';
+import type { MemberToWrite } from './raft-messages.ts';
+import { CorruptDataError } from '../../../errors.ts';
+import type { FileSource } from '../../../system/file-source.ts';
+import type { ChunkedContent } from './snap-file.ts';
 
 interface Node {
   Path: string;
@@ -55,4 +58,135 @@ function clusterNode(member: MemberToWrite, removed: readonly MemberId[], versio
   );
   if (version !== null) cluster['version'] = leaf('/0/version', version);
   return directory('/0', cluster);
+}
+
+const CLUSTER = 'Root/Children/0';
+/** Keys of users, and users and roles, of the v2 API. */
+const USED = ['Root/Children/1/Children', 'Root/Children/2/Children'];
+const HEAD_BYTES = 64;
+
+/** Whether the v2 store of a `.snap` file holds more than the cluster's own part. */
+export function holdsV2Keys(source: FileSource): boolean {
+  const store = storeSpan(source);
+  const spans = findSpans(source.chunks(store.from, store.to), USED);
+  // Shorter is `{}` or `null`.
+  return [...spans.values()].some(({ from, to }) => to - from > 'null'.length);
+}
+
+/**
+ * The v2 store of a `.snap` file with another part about the cluster; all else, the history that watchers ask for
+ * included, is taken over byte by byte, whatever its size.
+ * @throws {CorruptDataError} When the file is not built as etcd builds it.
+ */
+export function replaceClusterPart(source: FileSource, clusterJson: string): ChunkedContent {
+  const store = storeSpan(source);
+  const cluster = findSpans(source.chunks(store.from, store.to), [CLUSTER]).get(CLUSTER);
+  if (cluster === undefined || cluster.to < 0)
+    throw new CorruptDataError(source.name, store.from, 'its v2 store has no part about the cluster');
+  const own = Buffer.from(clusterJson);
+  const [from, to] = [store.from + cluster.from, store.from + cluster.to];
+  return {
+    bytes: from - store.from + own.length + store.to - to,
+    *chunks() {
+      yield* source.chunks(store.from, from);
+      yield own;
+      yield* source.chunks(to, store.to);
+    },
+  };
+}
+
+/**
+ * snappb.snapshot {1 V crc, 2 L data} around raftpb.Snapshot {1 L data, ...}: etcd writes fields in order, so all
+ * stands in the first bytes.
+ */
+function storeSpan(source: FileSource): Span {
+  const head = source.read(0, Math.min(HEAD_BYTES, source.size));
+  let at = 0;
+  const number = (): number => {
+    let value = 0;
+    for (let scale = 1; at < head.length; scale *= 128) {
+      const byte = head[at++] as number;
+      value += (byte & 0x7f) * scale;
+      if (byte < 0x80) return value;
+    }
+    return Number.NaN;
+  };
+  const expect = (tag: number): number => (number() === tag ? number() : Number.NaN);
+  expect(0x08);
+  expect(0x12);
+  const bytes = expect(0x0a);
+  if (!(at + bytes <= source.size)) throw new CorruptDataError(source.name, 0, 'begins like no snapshot of etcd');
+  return { from: at, to: at + bytes };
+}
+
+/** Where a value lies: `[from, to)` in bytes. */
+export interface Span {
+  from: number;
+  to: number;
+}
+
+const [QUOTE, BACKSLASH, COMMA, COLON] = [0x22, 0x5c, 0x2c, 0x3a];
+const [OPEN_OBJECT, CLOSE_OBJECT, OPEN_ARRAY, CLOSE_ARRAY] = [0x7b, 0x7d, 0x5b, 0x5d];
+/** Deeper than any path that is asked for. */
+const MAX_DEPTH = 8;
+const MAX_KEY_BYTES = 200;
+
+/**
+ * Finds values of a JSON document of any size by their path of keys (`Root/Children/0`), reading it once in chunks and
+ * holding none of it. The document is taken for well-formed; keys on the way must need no escapes. A path that is not
+ * there is missing in the answer.
+ */
+export function findSpans(chunks: Iterable<Uint8Array>, paths: readonly string[]): Map<string, Span> {
+  const wanted = new Set(paths);
+  const found = new Map<string, Span>();
+  /** Key last read at each depth, and the path of a wanted value that is open there. */
+  const keys: string[] = [];
+  const open: (string | null)[] = [];
+  const isObject: boolean[] = [];
+  let [depth, offset] = [0, 0];
+  let [inText, isEscaped, isKey] = [false, false, false];
+  let text: number[] = [];
+  const close = (at: number): void => {
+    const path = open[depth];
+    if (path != null) found.set(path, { from: (found.get(path) as Span).from, to: at });
+    open[depth] = null;
+  };
+  for (const chunk of chunks) {
+    for (let i = 0; i < chunk.length; i++) {
+      const byte = chunk[i] as number;
+      if (inText) {
+        if (isEscaped) isEscaped = false;
+        else if (byte === BACKSLASH) isEscaped = true;
+        else if (byte === QUOTE) {
+          inText = false;
+          if (isKey) keys[depth] = Buffer.from(text).toString();
+        } else if (isKey && text.length < MAX_KEY_BYTES) text.push(byte);
+        continue;
+      }
+      if (byte === QUOTE) {
+        inText = true;
+        // Until its colon is seen, every text of an object may be a key; a value that is a text ends with the next
+        // comma or brace.
+        isKey = depth <= MAX_DEPTH && isObject[depth] === true;
+        if (isKey) text = [];
+      } else if (byte === OPEN_OBJECT || byte === OPEN_ARRAY) {
+        depth++;
+        if (depth > MAX_DEPTH) continue;
+        isObject[depth] = byte === OPEN_OBJECT;
+        open[depth] = null;
+      } else if (byte === CLOSE_OBJECT || byte === CLOSE_ARRAY) {
+        if (depth <= MAX_DEPTH) close(offset + i);
+        depth--;
+      } else if (depth > MAX_DEPTH) continue;
+      else if (byte === COMMA) close(offset + i);
+      else if (byte === COLON) {
+        const path = keys.slice(1, depth + 1).join('/');
+        if (!wanted.has(path) || !isObject.slice(1, depth + 1).every(Boolean)) continue;
+        open[depth] = path;
+        found.set(path, { from: offset + i + 1, to: -1 });
+      }
+    }
+    offset += chunk.length;
+  }
+  return found;
 }

@@ -46,13 +46,13 @@ export function hashLog(reading: MemberReading, from: LogIndex, to: LogIndex, bu
   let entries = 0;
   for (const record of reading.records({ from, to })) {
     if (record.type !== 'entry') continue;
-    feed(hash, record.kind === but ? { ...record, data: new Uint8Array(0) } : record);
+    hashEntry(hash, record.kind === but ? { ...record, data: new Uint8Array(0) } : record);
     entries++;
   }
   return { from, entries, sha256: hash.digest('hex') };
 }
 
-function feed(hash: crypto.Hash, entry: LogEntry): void {
+function hashEntry(hash: crypto.Hash, entry: LogEntry): void {
   hash.update(`${entry.index} ${entry.term} ${entry.kind} ${entry.data.length} ${entry.extensions?.length ?? 0}\n`);
   hash.update(entry.data);
   if (entry.extensions !== undefined) hash.update(entry.extensions);
@@ -111,7 +111,7 @@ function walk(reading: MemberReading, keepTo: LogIndex, base: LogPosition): Kept
       leftBehind = record.index;
       continue;
     }
-    feed(hash, record);
+    hashEntry(hash, record);
     entries++;
     if (record.index <= base.index) continue;
     if (record.index !== at.index + 1) throw incomplete(`entries ${at.index + 1}..${record.index - 1} are missing`);

@@ -1,4 +1,5 @@
 import path from 'node:path';
+import { z } from 'zod';
 import type { LogIndex, Term } from '../../../raft/core/types.ts';
 import { InspectorError } from '../../../errors.ts';
 import type { FileChange } from '../../../model/plan.ts';
@@ -9,8 +10,56 @@ import { rewriteBoltStore } from '../write/bolt-store.ts';
 import { encodeMsgpackLog, type AppendedAtForm } from '../write/msgpack-bytes.ts';
 import { encodeBinaryLog, writeSegment } from '../write/wal-segment.ts';
 import { planEmptyWal, planWalChange, readWalList, rewriteWalMeta } from '../write/wal-store.ts';
-import type { LogEdit } from './log-edit-parameters.ts';
 import { movedBinaryEntry, movedEntry, type Moves } from './moved-servers.ts';
+
+export const counter = z.number().int().nonnegative().max(Number.MAX_SAFE_INTEGER);
+
+/** A path below the data directory that cannot lead out of it. */
+export const insidePath = z
+  .string()
+  .min(1)
+  .max(4096)
+  .refine((name) => !name.startsWith('/') && !name.split('/').includes('..'), 'leads out of the data directory');
+
+export const serverSchema = z.strictObject({
+  id: z.string().min(1),
+  address: z.string().min(1),
+  suffrage: z.literal(0),
+});
+export const keptLogSchema = z.strictObject({ from: counter, entries: counter, sha256: z.string().length(64) });
+export const positionSchema = z.strictObject({ term: counter, index: counter });
+
+const walChangeSchema = z.strictObject({
+  segment: z.strictObject({
+    file: insidePath,
+    baseIndex: counter,
+    id: counter,
+    codec: counter,
+    sizeLimit: counter,
+    keepTo: counter.nullable(),
+  }),
+  list: z.strictObject({ NextSegmentID: counter, Segments: z.array(z.record(z.string(), z.unknown())) }).nullable(),
+  removed: z.array(insidePath),
+  firstKept: counter,
+});
+
+/**
+ * Where the log and the stable store lie, below the data directory; `*Lost`: the file is missing or cannot be read and
+ * is made new.
+ */
+const storeFilesSchema = z.strictObject({
+  log: insidePath,
+  stable: insidePath,
+  logLost: z.boolean(),
+  stableLost: z.boolean(),
+});
+
+/** All that a rewritten log needs, whichever store it lies in. */
+export const logEditSchema = z.discriminatedUnion('store', [
+  z.strictObject({ store: z.literal('raft-boltdb'), files: storeFilesSchema }),
+  z.strictObject({ store: z.literal('raft-wal'), directory: insidePath, meta: insidePath, change: walChangeSchema }),
+]);
+export type LogEdit = z.output<typeof logEditSchema>;
 
 /** How the log is cut and written to: which files, of what store. */
 export interface LogCut {
@@ -28,7 +77,7 @@ export function planLogEdit(layout: RaftLayout, cut: LogCut): LogEdit {
     const { root, log, stable } = layout;
     return {
       store: 'raft-boltdb',
-      files: { log, stable, logLost: !opens(root, log), stableLost: !opens(root, stable) },
+      files: { log, stable, logLost: !isReadableBoltFile(root, log), stableLost: !isReadableBoltFile(root, stable) },
     };
   }
   const list = readWalList(path.join(layout.root, layout.stable), layout.stable);
@@ -40,7 +89,7 @@ export function planLogEdit(layout: RaftLayout, cut: LogCut): LogEdit {
   return { store: 'raft-wal', directory: layout.log, meta: layout.stable, change };
 }
 
-function opens(root: string, name: string): boolean {
+function isReadableBoltFile(root: string, name: string): boolean {
   try {
     using source = FileSource.open(path.join(root, name), name);
     return BoltFile.open(source).bucketNames().length > 0;
@@ -88,7 +137,7 @@ function walChanges(
 }
 
 /** A segment's path below the data directory. */
-export function inDirectory(directory: string, name: string): string {
+function inDirectory(directory: string, name: string): string {
   return directory === '.' ? name : `${directory}/${name}`;
 }
 
@@ -184,7 +233,7 @@ function buildWal(
  * The form of `AppendedAt` in the newest entry of a bolt log; `absent` where there is none, which every version reads.
  */
 export function storedTimeForm(layout: RaftLayout, form: (value: Uint8Array) => AppendedAtForm): AppendedAtForm {
-  if (layout.store !== 'raft-boltdb' || !opens(layout.root, layout.log)) return 'absent';
+  if (layout.store !== 'raft-boltdb' || !isReadableBoltFile(layout.root, layout.log)) return 'absent';
   try {
     using source = FileSource.open(path.join(layout.root, layout.log), layout.log);
     const logs = BoltFile.open(source).bucket('logs');

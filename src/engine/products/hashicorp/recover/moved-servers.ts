@@ -8,8 +8,7 @@ import { encodeConfiguration, encodePeers, withLogData } from '../write/msgpack-
 import { decodeBinaryLog } from '../disk/raft-wal/codec.ts';
 import { withBinaryData } from '../write/wal-segment.ts';
 import type { Decision } from '../../../disk/recovery-target.ts';
-import { addressProblem } from './own-server.ts';
-import { givesUuids } from './server-ids.ts';
+import { addressProblem, usesUuids } from './own-server.ts';
 
 /** New address of each server by the id it has in the configuration. */
 export type Moves = Readonly<Record<string, string>>;
@@ -18,7 +17,7 @@ export type Moves = Readonly<Record<string, string>>;
  * A server at its new address. Where its id is its address, as with raft protocol 2 and rqlite's default, the id
  * follows.
  */
-export function moved(server: RaftServer, moves: Moves): RaftServer {
+export function moveServer(server: RaftServer, moves: Moves): RaftServer {
   const address = Object.hasOwn(moves, server.id) ? (moves[server.id] as string) : server.address;
   return { ...server, id: server.id === server.address ? address : server.id, address };
 }
@@ -27,11 +26,11 @@ export function moved(server: RaftServer, moves: Moves): RaftServer {
  * The addresses as the operator gave them, checked against the configuration in force.
  * @throws {RefusedError} `addresses-incomplete`, `address-invalid`, `raft-protocol-unknown`.
  */
-export function movesOf(layout: RaftLayout, { confState }: MemberReport, decision: Decision): Moves {
+export function resolveMoves(layout: RaftLayout, { confState }: MemberReport, decision: Decision): Moves {
   const members = confState?.members ?? [];
   const given = Object.entries(decision.newAddresses ?? {});
   const idOf = (word: string): string | undefined =>
-    members.find(({ id }) => (givesUuids(layout) ? id.toLowerCase() === word.toLowerCase() : id === word))?.id;
+    members.find(({ id }) => (usesUuids(layout) ? id.toLowerCase() === word.toLowerCase() : id === word))?.id;
   const names = members.map(({ id, addresses }) => `${id} (now ${addresses[0] ?? 'no address'})`).join(', ');
   const refuse = (rule: RuleId, message: string): never => {
     throw new RefusedError(rule, message, `Give host:port of the Raft port for each voter: ${names}`);
@@ -50,7 +49,7 @@ export function movesOf(layout: RaftLayout, { confState }: MemberReport, decisio
   const twice = after.find((address, at) => after.indexOf(address) < at);
   if (twice !== undefined) refuse('address-invalid', `two servers would have the address ${twice}`);
   const areAddresses = members.every(({ id, addresses }) => id === addresses[0]);
-  if (givesUuids(layout) && areAddresses && decision.raftProtocol !== 2)
+  if (usesUuids(layout) && areAddresses && decision.raftProtocol !== 2)
     throw new RefusedError(
       'raft-protocol-unknown',
       'the ids are addresses, as with raft protocol 2; with protocol 3 each server has another id, which this data does not hold',
@@ -81,7 +80,7 @@ export function movedBinaryEntry(payload: Uint8Array, moves: Moves): Uint8Array 
 function movedData(type: number, data: Uint8Array, moves: Moves): Buffer | null {
   const isOld = type === LOG_TYPE.addPeer || type === LOG_TYPE.removePeer;
   if (type !== LOG_TYPE.configuration && !isOld) return null;
-  const servers = decodeServers(data)?.map((server) => moved(server, moves)) ?? null;
+  const servers = decodeServers(data)?.map((server) => moveServer(server, moves)) ?? null;
   if (servers === null) return null;
   return isOld ? encodePeers(servers) : encodeConfiguration(servers);
 }

@@ -1,9 +1,10 @@
+import path from 'node:path';
 import { RefusedError } from '../../../errors.ts';
 import { idChoices, type MemberInfo, type MemberReport } from '../../../model/member-report.ts';
 import type { RaftServer } from '../disk/configuration.ts';
 import type { RaftLayout } from '../disk/layout.ts';
 import type { Decision } from '../../../disk/recovery-target.ts';
-import { givesUuids, isUuid, newUuid, protocolOf, storedNodeId } from './server-ids.ts';
+import { FileSource, isFile } from '../../../system/file-source.ts';
 
 type Voter = RaftServer & { suffrage: 0 };
 
@@ -17,7 +18,7 @@ export interface OwnServer {
   notes: string[];
 }
 
-type Asked = Pick<Decision, 'serverId' | 'selfAddress' | 'raftProtocol' | 'randomHex'>;
+type StatedIdentity = Pick<Decision, 'serverId' | 'selfAddress' | 'raftProtocol' | 'randomHex'>;
 
 /**
  * Which server the source is. No store of the family says it: the id comes from the program's `node-id` file or from
@@ -25,8 +26,8 @@ type Asked = Pick<Decision, 'serverId' | 'selfAddress' | 'raftProtocol' | 'rando
  * in the configuration waits forever.
  * @throws {RefusedError} `server-id-unknown`; `server-id-not-in-configuration`; `address-invalid`.
  */
-export function ownServer(layout: RaftLayout, report: MemberReport, asked: Asked): OwnServer {
-  const member = memberOf(layout, report, asked);
+export function ownServer(layout: RaftLayout, report: MemberReport, asked: StatedIdentity): OwnServer {
+  const member = findOwnMember(layout, report, asked);
   const address = asked.selfAddress ?? member.addresses[0] ?? '';
   const problem = addressProblem(address);
   if (problem !== null)
@@ -38,12 +39,12 @@ export function ownServer(layout: RaftLayout, report: MemberReport, asked: Asked
   const old: Voter = { id: member.id, address: member.addresses[0] ?? address, suffrage: 0 };
   const id = idFor(layout, report, { old, address, asked });
   // A file that is missing or says another id would make the server another one at its next start.
-  const isNodeIdRight = !givesUuids(layout) || !isUuid(id) || storedNodeId(layout) === id;
+  const isNodeIdRight = !usesUuids(layout) || !isUuid(id) || storedNodeId(layout) === id;
   return {
     old,
     server: { id, address, suffrage: 0 },
     nodeId: isNodeIdRight ? null : id,
-    notes: notesOn(layout, report, { id, old, role: member.role }),
+    notes: identityNotes(layout, report, { id, old, role: member.role }),
   };
 }
 
@@ -52,7 +53,7 @@ function sameId(value: string | null, other: string): boolean {
   return value?.toLowerCase() === other.toLowerCase();
 }
 
-function memberOf(layout: RaftLayout, report: MemberReport, asked: Asked): MemberInfo {
+function findOwnMember(layout: RaftLayout, report: MemberReport, asked: StatedIdentity): MemberInfo {
   const members = report.confState?.members ?? [];
   const hint =
     `Add --id ${report.label}=<server id>. ` +
@@ -60,7 +61,7 @@ function memberOf(layout: RaftLayout, report: MemberReport, asked: Asked): Membe
   const id = asked.serverId ?? report.memberId;
   if (id === null)
     throw new RefusedError('server-id-unknown', `${report.path} does not say which server it belongs to`, hint);
-  const isSame = givesUuids(layout)
+  const isSame = usesUuids(layout)
     ? (member: MemberInfo) => sameId(member.id, id)
     : (member: MemberInfo) => member.id === id;
   const member = members.find(isSame) ?? byAddress(layout, members, asked.selfAddress);
@@ -81,36 +82,36 @@ function byAddress(
   members: readonly MemberInfo[],
   selfAddress: string | null,
 ): MemberInfo | undefined {
-  if (!givesUuids(layout) || !members.every(({ id, addresses }) => id === addresses[0])) return undefined;
+  if (!usesUuids(layout) || !members.every(({ id, addresses }) => id === addresses[0])) return undefined;
   return members.length === 1 ? members[0] : members.find(({ id }) => id === selfAddress);
 }
 
 function idFor(
   layout: RaftLayout,
   report: MemberReport,
-  { old, address, asked }: { old: Voter; address: string; asked: Asked },
+  { old, address, asked }: { old: Voter; address: string; asked: StatedIdentity },
 ): string {
-  if (!givesUuids(layout)) return old.id;
-  if (protocolOf(layout, report, asked.raftProtocol) < 3) return address;
+  if (!usesUuids(layout)) return old.id;
+  if (detectRaftProtocol(layout, report, asked.raftProtocol) < 3) return address;
   const stated = [asked.serverId, old.id, storedNodeId(layout)].find((value) => isUuid(value ?? ''));
   if (stated) return stated.toLowerCase();
   // A server has run with any other id that stands in a configuration.
   return old.id === old.address ? newUuid(asked.randomHex) : old.id;
 }
 
-function notesOn(
+function identityNotes(
   layout: RaftLayout,
   report: MemberReport,
   { id, old, role }: { id: string; old: Voter; role: 'voter' | 'learner' },
 ): string[] {
   const notes: string[] = [];
-  if (!givesUuids(layout) && report.memberId !== null && report.memberId !== id) {
+  if (!usesUuids(layout) && report.memberId !== null && report.memberId !== id) {
     notes.push(
       `The data names the server ${report.memberId}, --id names it ${id}. Start it with the id ` +
         `${id}: with any other it waits forever.`,
     );
   }
-  if (givesUuids(layout) && old.id === old.address)
+  if (usesUuids(layout) && old.id === old.address)
     notes.push(
       isUuid(id)
         ? `The data was written with raft protocol 2. The plan is for protocol 3, today's default, ` +
@@ -132,4 +133,60 @@ export function addressProblem(address: string): string | null {
   if (match === null) return 'it is not host:port';
   const port = Number(match[1]);
   return port >= 1 && port <= 65_535 ? null : `${port} is not a valid port`;
+}
+
+const FIRST_PROTOCOL_WITH_IDS = 3;
+const UUID = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
+
+/**
+ * Programs whose servers are named by a UUID from raft protocol 3 on, which they keep in `node-id`, lower-case and
+ * refuse when it is none (Consul and Nomad, `setupNodeID` of their agents).
+ */
+export function usesUuids({ program }: Pick<RaftLayout, 'program'>): boolean {
+  return program === 'consul' || program === 'nomad';
+}
+
+export function isUuid(id: string): boolean {
+  return UUID.test(id);
+}
+
+const MAX_ID_BYTES = 256;
+
+/**
+ * What the program's `node-id` file says, spelled as the program reads it; null where there is none that can be read.
+ */
+function storedNodeId({ root, nodeId }: Pick<RaftLayout, 'root' | 'nodeId'>): string | null {
+  if (nodeId === null || !isFile(path.join(root, nodeId))) return null;
+  using source = FileSource.open(path.join(root, nodeId), nodeId);
+  return source.read(0, MAX_ID_BYTES).toString('utf8').trim().toLowerCase();
+}
+
+/** A random UUID (RFC 9562, version 4) of the given source of chance. */
+function newUuid(hex: (chars: number) => string): string {
+  const digits = hex(32);
+  return [
+    digits.slice(0, 8),
+    digits.slice(8, 12),
+    `4${digits.slice(13, 16)}`,
+    `8${digits.slice(17, 20)}`,
+    digits.slice(20),
+  ].join('-');
+}
+
+/**
+ * The raft protocol that the server will run with: a setting of the server, which its data does not hold. The
+ * operator's word wins; Nomad writes the one it ran with beside its store; Consul's default has been 3 since 1.0.
+ */
+export function detectRaftProtocol(layout: RaftLayout, report: MemberReport, asked: 2 | 3 | null): number {
+  if (asked !== null) return asked;
+  if (layout.program !== 'nomad') return FIRST_PROTOCOL_WITH_IDS;
+  const name = layout.raft === '' ? 'version' : `${layout.raft}/version`;
+  if (isFile(path.join(layout.root, name))) {
+    using source = FileSource.open(path.join(layout.root, name), name);
+    const stored = Number.parseInt(source.read(0, 16).toString('latin1'), 10);
+    if (stored > 0) return stored;
+  }
+  const members = report.confState?.members ?? [];
+  const isOld = members.length > 0 && members.every(({ id, addresses }) => id === addresses[0]);
+  return isOld ? FIRST_PROTOCOL_WITH_IDS - 1 : FIRST_PROTOCOL_WITH_IDS;
 }

@@ -1,13 +1,12 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
-import { RefusedError } from '../../../errors.ts';
+import { RefusedError, InspectorError } from '../../../errors.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import type { FileChange } from '../../../model/plan.ts';
 import { FileSource, isFile } from '../../../system/file-source.ts';
 import type { RaftLayout } from '../disk/layout.ts';
-import { PEERS_INFO, peersJson, type PeersFormat } from '../write/peers-file.ts';
 import { writeSynced } from '../write/snapshot-files.ts';
 import type {
   BuildRequest,
@@ -16,17 +15,37 @@ import type {
   SourceDirectory,
   TargetDraft,
 } from '../../../disk/recovery-target.ts';
-import { layoutOf, neededLayout, refuseImpossible } from './common-rules.ts';
-import { clusterOfOne, productOf } from './grow-back.ts';
-import { hashLog, keptPart, lostTailNotes, refuseLeftBehind, type KeptPart } from './kept-log.ts';
-import { buildLogEdit, fileChanges, planLogEdit } from './log-edit.ts';
-import { ownServer } from './own-server.ts';
+import {
+  findSourceLayout,
+  requireLayout,
+  refuseImpossible,
+  buildNodeId,
+  nodeIdFile,
+  nodeIdSchema,
+  refuseObstacles,
+  sideChanges,
+} from './layout-rules.ts';
+import { clusterOfOne, identifyProgram } from './outcome.ts';
+import { hashLog, keptPart, lostTailNotes, refuseLeftBehind, type KeptPart, baseSnapshot } from './kept-log.ts';
+import {
+  buildLogEdit,
+  fileChanges,
+  planLogEdit,
+  insidePath,
+  keptLogSchema,
+  logEditSchema,
+  positionSchema,
+  serverSchema,
+} from './log-edit.ts';
+import { ownServer, detectRaftProtocol } from './own-server.ts';
 import { draftAddresses } from './raft-addresses.ts';
-import { insidePath, keptLogSchema, logEditSchema, positionSchema, serverSchema } from './log-edit-parameters.ts';
-import { peersRule, recoversItself, type PeersRule } from './peers-rules.ts';
-import { protocolOf } from './server-ids.ts';
-import { buildNodeId, nodeIdFile, nodeIdSchema, refuseObstacles, sideChanges } from './side-files.ts';
 import { keptLogLine, lastEntryLine, pageLines, tryReadResult } from './result-checks.ts';
+import type { LogIndex } from '../../../raft/core/types.ts';
+import type { MemberReading } from '../../../model/reading.ts';
+import { BoltFile } from '../../../formats/bbolt/file.ts';
+import { chunkOf } from '../disk/chunk.ts';
+import { isStateLost } from './vault-rebuild.ts';
+import type { RaftServer } from '../disk/configuration.ts';
 
 const MAX_PEERS_BYTES = 1 << 16;
 
@@ -53,7 +72,7 @@ type PeersJsonParameters = z.output<typeof peersJsonSchema>;
  */
 export const peersJsonTarget: RecoveryTarget = {
   serves(source) {
-    const layout = layoutOf(source);
+    const layout = findSourceLayout(source);
     return layout !== null && recoversItself(source, layout);
   },
   async draft(source, decision) {
@@ -78,7 +97,7 @@ export const peersJsonTarget: RecoveryTarget = {
 };
 
 function draftPeers(source: SourceDirectory, decision: Decision): TargetDraft {
-  const layout = neededLayout(source);
+  const layout = requireLayout(source);
   const { report } = source.reading;
   refuseImpossible(layout, decision);
   refuseUnready(source, layout);
@@ -86,16 +105,16 @@ function draftPeers(source: SourceDirectory, decision: Decision): TargetDraft {
   const rule = peersRule(layout);
   if (rule === null) throw new Error(`${layout.program} reads no peers.json`);
   refuseObstacles(source.dataDir, layout);
-  const format = isOldForm(layout, report, decision) ? 'addresses' : 'servers';
+  const format = needsAddressList(layout, report, decision) ? 'addresses' : 'servers';
   const part = keptPart(source.reading, decision.keepTo);
   refuseLeftBehind(part, decision.inDoubt);
-  const parameters = parametersOf(source, { layout, rule, format, part, decision, server, nodeId });
-  const product = productOf(layout);
+  const parameters = peersParameters(source, { layout, rule, format, part, decision, server, nodeId });
+  const product = identifyProgram(layout);
   return {
     kind: 'peers-json',
     changes: [
       ...sideChanges(source.dataDir, layout, report, parameters.nodeId),
-      ...changesOf(source, parameters, part),
+      ...peersChanges(source, parameters, part),
     ],
     swap: { kind: 'files' },
     keepTo: part.last.index,
@@ -103,7 +122,7 @@ function draftPeers(source: SourceDirectory, decision: Decision): TargetDraft {
     notes: [
       ...lostTailNotes(part),
       ...notes,
-      ...notesOf(layout, rule, parameters, decision, report.hardState.currentTerm),
+      ...peersNotes(layout, rule, parameters, decision, report.hardState.currentTerm),
     ],
     ...clusterOfOne({
       product,
@@ -118,8 +137,8 @@ function draftPeers(source: SourceDirectory, decision: Decision): TargetDraft {
 }
 
 /** Nomad alone takes its form from the raft protocol; the others know the newer one only. */
-function isOldForm(layout: RaftLayout, report: MemberReport, { raftProtocol }: Decision): boolean {
-  return layout.program === 'nomad' && protocolOf(layout, report, raftProtocol) < 3;
+function needsAddressList(layout: RaftLayout, report: MemberReport, { raftProtocol }: Decision): boolean {
+  return layout.program === 'nomad' && detectRaftProtocol(layout, report, raftProtocol) < 3;
 }
 
 /** @throws {RefusedError} `not-startable`, `migration-in-progress`. */
@@ -151,7 +170,7 @@ interface Facts {
   nodeId: string | null;
 }
 
-function parametersOf(
+function peersParameters(
   source: SourceDirectory,
   { layout, rule, format, part, decision, server, nodeId }: Facts,
 ): PeersJsonParameters {
@@ -182,7 +201,7 @@ function parametersOf(
 }
 
 /** First the log, where it is cut; then the sentinel, without which peers.json would be deleted; peers.json last. */
-function changesOf({ dataDir }: SourceDirectory, planned: PeersJsonParameters, part: KeptPart): FileChange[] {
+function peersChanges({ dataDir }: SourceDirectory, planned: PeersJsonParameters, part: KeptPart): FileChange[] {
   const { server, kept, sentinel, makesSentinel, text, cut } = planned;
   const cutChanges =
     cut === null
@@ -214,7 +233,7 @@ function changesOf({ dataDir }: SourceDirectory, planned: PeersJsonParameters, p
   ];
 }
 
-function notesOf(
+function peersNotes(
   layout: RaftLayout,
   rule: PeersRule,
   { cut, kept }: PeersJsonParameters,
@@ -280,3 +299,89 @@ function textOf(file: string, name: string): string {
   using source = FileSource.open(file, name);
   return source.read(0, MAX_PEERS_BYTES).toString('utf8');
 }
+
+/** How one program takes a `peers.json`. Paths are below the data directory. */
+export interface PeersRule {
+  file: string;
+  /** Without this file, the program deletes peers.json unread; null: it has no such rule. */
+  sentinel: string | null;
+  /** What becomes of peers.json once it was read. */
+  afterwards: string;
+  /** Whether the log may be cut beside it. Vault's state machine lies in a file of its own that moves with the log. */
+  mayCut: boolean;
+}
+
+/**
+ * Each program's own rules: Nomad nomad/server.go `setupRaft`, Vault physical/raft/raft.go, rqlite store/store.go. Null
+ * for one that reads no such file, and for Consul, which recovers by it with a state machine that cannot put commands
+ * in chunks together and panics on the first one (agent/consul/server.go `setupRaft`, 1.8.7).
+ */
+function peersRule(layout: RaftLayout): PeersRule | null {
+  const at = (name: string): string => (layout.raft === '' ? name : `${layout.raft}/${name}`);
+  switch (layout.program) {
+    case 'nomad':
+      return {
+        file: at('peers.json'),
+        sentinel: at('peers.info'),
+        afterwards: 'deleted',
+        mayCut: true,
+      };
+    case 'vault':
+      return { file: at('peers.json'), sentinel: null, afterwards: 'deleted', mayCut: false };
+    case 'rqlite':
+      return { file: at('peers.json'), sentinel: null, afterwards: 'renamed to raft/peers.info', mayCut: true };
+    default:
+      return null;
+  }
+}
+
+/**
+ * Whether the program's own recovery gets through these files. It opens the log for writing before it reads peers.json,
+ * which ends in a panic where the file's pages are damaged; it goes on in the term that is stored, however old; and
+ * like Consul's, Vault's cannot read commands in chunks. Vault never gets that far without a sound vault.db.
+ */
+function recoversItself({ dataDir, reading }: SourceDirectory, layout: RaftLayout): boolean {
+  const { hardState, lastEntry, startable } = reading.report;
+  if (peersRule(layout) === null || hardState.currentTerm < lastEntry.term || isStateLost(reading)) return false;
+  // It would read the part of the log that a recovery from the snapshot has to cut off.
+  if (!startable.ok) return false;
+  if (layout.store === 'raft-boltdb' && !isIntactBoltFile(path.join(dataDir, layout.log), layout.log)) return false;
+  return layout.program !== 'vault' || !hasChunksAfter(reading, baseSnapshot(reading.report)?.index ?? 0);
+}
+
+function isIntactBoltFile(file: string, name: string): boolean {
+  try {
+    using source = FileSource.open(file, name);
+    return BoltFile.open(source).check().length === 0;
+  } catch (error) {
+    if (error instanceof InspectorError) return false;
+    throw error;
+  }
+}
+
+function hasChunksAfter(reading: MemberReading, base: LogIndex): boolean {
+  for (const record of reading.records({ from: base + 1 }))
+    if (record.type === 'entry' && record.kind === 'command' && chunkOf(record) !== null) return true;
+  return false;
+}
+
+/** Which `peers.json` a server reads: below raft protocol 3 a list of addresses, from 3 on a list of servers. */
+export type PeersFormat = 'addresses' | 'servers';
+
+/**
+ * The content of `peers.json` (hashicorp/raft peersjson.go `ReadPeersJSON`, `ReadConfigJSON`). The wrong of the two
+ * forms, or an object in place of the list, keeps the server from starting.
+ */
+function peersJson(format: PeersFormat, servers: readonly RaftServer[]): string {
+  const rows =
+    format === 'addresses'
+      ? servers.map(({ address }) => address)
+      : servers.map(({ id, address, suffrage }) => ({ id, address, non_voter: suffrage !== 0 }));
+  return `${JSON.stringify(rows, null, 2)}\n`;
+}
+
+/** What stands in a `peers.info` that we make. Consul and Nomad look at whether it is there, not at what it says. */
+const PEERS_INFO =
+  'This file tells the server that it may read peers.json at its next start. ' +
+  'Without it, the server deletes peers.json unread.\n' +
+  'Made by raft-inspector for a recovery; the server keeps it.\n';

@@ -1,9 +1,11 @@
+import fs from 'node:fs';
+import path from 'node:path';
 import { z } from 'zod';
 import { RefusedError } from '../../../errors.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import type { FileChange } from '../../../model/plan.ts';
 import type { MemberReading } from '../../../model/reading.ts';
-import type { RaftServer } from '../disk/configuration.ts';
+import { type RaftServer, decodeServers, type Suffrage } from '../disk/configuration.ts';
 import type { RaftLayout } from '../disk/layout.ts';
 import type {
   BuildRequest,
@@ -12,16 +14,29 @@ import type {
   SourceDirectory,
   TargetDraft,
 } from '../../../disk/recovery-target.ts';
-import { neededLayout, refuseImpossible } from './common-rules.ts';
-import { productOf } from './grow-back.ts';
+import { requireLayout, refuseImpossible, refuseObstacles } from './layout-rules.ts';
+import { identifyProgram, type KnownProgram } from './outcome.ts';
 import { hashLog, keptPart, refuseLeftBehind, type KeptPart } from './kept-log.ts';
-import { buildLogEdit, change, fileChanges, planLogEdit } from './log-edit.ts';
-import { counter, insidePath, keptLogSchema, logEditSchema, type LogEdit } from './log-edit-parameters.ts';
-import { buildMeta, buildVault, metasToMove, vaultMoves } from './moved-snapshots.ts';
-import { moved, movesOf, type Moves } from './moved-servers.ts';
+import {
+  buildLogEdit,
+  change,
+  fileChanges,
+  planLogEdit,
+  counter,
+  insidePath,
+  keptLogSchema,
+  logEditSchema,
+  type LogEdit,
+} from './log-edit.ts';
+import { moveServer, resolveMoves, type Moves } from './moved-servers.ts';
 import { keptLogLine, lastEntryLine, pageLines, termLine, tryReadResult } from './result-checks.ts';
-import { refuseObstacles } from './side-files.ts';
-import { movedHints } from './start-moved.ts';
+import { FileSource, isFile, listDirectory } from '../../../system/file-source.ts';
+import { snapshotMetaSchema } from '../disk/snapshot-meta.ts';
+import { readVaultState } from '../disk/vault-state.ts';
+import { rewriteBolt, withKey } from '../../../formats/bbolt/write/fresh-file-from.ts';
+import { encodePeers } from '../write/msgpack-bytes.ts';
+import { writeSynced } from '../write/snapshot-files.ts';
+import { encodeVaultConfiguration } from '../write/vault-config.ts';
 
 const schema = z.strictObject({
   moves: z.record(z.string().min(1), z.string().min(1)),
@@ -74,7 +89,7 @@ export const raftAddressesTarget: RecoveryTarget = {
 };
 
 export function draftAddresses(source: SourceDirectory, decision: Decision): TargetDraft {
-  const layout = neededLayout(source);
+  const layout = requireLayout(source);
   refuseImpossible(layout, decision);
   refuseObstacles(source.dataDir, layout);
   const { report } = source.reading;
@@ -84,14 +99,14 @@ export function draftAddresses(source: SourceDirectory, decision: Decision): Tar
       `no server can start from this data: ${report.startable.reason}`,
       'Recover from the other members: then set the data of this one aside and let it join them again',
     );
-  const moves = movesOf(layout, report, decision);
+  const moves = resolveMoves(layout, report, decision);
   const part = keptPart(source.reading, report.lastEntry.index);
   refuseLeftBehind(part, 'keep');
-  const parameters = parametersOf(source, layout, { moves, part, now: decision.now });
+  const parameters = addressParameters(source, layout, { moves, part, now: decision.now });
   const { servers } = parameters;
   return {
     kind: 'raft-addresses',
-    changes: changesOf(source, parameters),
+    changes: addressChanges(source, parameters),
     swap: { kind: 'files' },
     keepTo: report.lastEntry.index,
     parameters,
@@ -114,18 +129,18 @@ export function draftAddresses(source: SourceDirectory, decision: Decision): Tar
         'starts. The order does not matter; one that is left out cannot find the others.',
       'No entry is added or cut: which of them are committed, the members agree on themselves when a majority is up.',
     ],
-    startHints: movedHints(productOf(layout), servers),
+    startHints: movedHints(identifyProgram(layout), servers),
   };
 }
 
-function parametersOf(
+function addressParameters(
   source: SourceDirectory,
   layout: RaftLayout,
   { moves, part, now }: { moves: Moves; part: KeptPart; now: Date },
 ): Parameters {
   const { report } = source.reading;
   const servers = (report.confState?.members ?? []).map(({ id, addresses, role }): RaftServer =>
-    moved({ id, address: addresses[0] ?? '', suffrage: role === 'voter' ? 0 : 1 }, moves),
+    moveServer({ id, address: addresses[0] ?? '', suffrage: role === 'voter' ? 0 : 1 }, moves),
   );
   return {
     moves,
@@ -170,7 +185,7 @@ function ownId(
   return found?.id ?? null;
 }
 
-function changesOf({ dataDir }: SourceDirectory, { moves, edit, metas, vault }: Parameters): FileChange[] {
+function addressChanges({ dataDir }: SourceDirectory, { moves, edit, metas, vault }: Parameters): FileChange[] {
   const lines = Object.entries(moves).map(([id, address]) => `~ ${id} is at ${address}`);
   return [
     ...(vault === null ? [] : [change(dataDir, vault, lines)]),
@@ -197,4 +212,99 @@ function serversLine({ report }: MemberReading, planned: readonly RaftServer[]):
     ok,
     detail: ok ? found.join(', ') : `found ${found.join(', ')}, planned ${wanted.join(', ')}`,
   };
+}
+
+const MAX_META_BYTES = 4 << 20;
+
+interface StoredServer {
+  Suffrage: Suffrage;
+  ID: string;
+  Address: string;
+}
+
+/** The `meta.json` files that name a server which moves, below the data directory. The state beside them names none. */
+function metasToMove({ root, snapshots }: RaftLayout, moves: Moves): string[] {
+  if (snapshots.directory.startsWith('..')) return [];
+  return listDirectory(path.join(root, snapshots.directory))
+    .map((id) => `${snapshots.directory}/${id}/meta.json`)
+    .filter((name) => isFile(path.join(root, name)) && movedMeta(textOf(path.join(root, name), name), moves) !== null);
+}
+
+function buildMeta(dataDir: string, into: string, name: string, moves: Moves): void {
+  const text = movedMeta(textOf(path.join(dataDir, name), name), moves);
+  fs.mkdirSync(path.dirname(path.join(into, name)), { recursive: true });
+  writeSynced(path.join(into, name), text ?? '', 0o644);
+}
+
+function textOf(file: string, name: string): string {
+  using source = FileSource.open(file, name);
+  return source.read(0, MAX_META_BYTES).toString('utf8');
+}
+
+/** Null where no server moves, or where raft itself could not read it. Fields we do not know stay, in their order. */
+function movedMeta(text: string, moves: Moves): string | null {
+  let stored: Record<string, unknown>;
+  try {
+    stored = JSON.parse(text) as Record<string, unknown>;
+  } catch {
+    return null; // raft skips a snapshot whose meta.json it cannot read
+  }
+  const meta = snapshotMetaSchema.safeParse(stored);
+  if (!meta.success) return null;
+  const { Configuration, Peers } = meta.data;
+  const servers = (Configuration?.Servers ?? []).map(({ Suffrage, ID, Address }): RaftServer => ({
+    id: ID,
+    address: Address,
+    suffrage: Suffrage,
+  }));
+  const old = servers.length > 0 ? servers : Peers ? (decodeServers(Buffer.from(Peers, 'base64')) ?? []) : [];
+  const now = old.map((server) => moveServer(server, moves));
+  if (now.every(({ address }, at) => address === old[at]?.address)) return null;
+  const toStored = ({ id, address, suffrage }: RaftServer): StoredServer => ({
+    Suffrage: suffrage,
+    ID: id,
+    Address: address,
+  });
+  return `${JSON.stringify({
+    ...stored,
+    ...(Peers ? { Peers: encodePeers(now).toString('base64') } : {}),
+    ...(servers.length > 0 ? { Configuration: { ...Configuration, Servers: now.map(toStored) } } : {}),
+  })}\n`;
+}
+
+/**
+ * vault.db stands in for Vault's snapshots, configuration included (physical/raft/types.proto `ConfigurationValue`).
+ */
+function buildVault(dataDir: string, into: string, name: string, moves: Moves): void {
+  const state = readVaultState(dataDir, name);
+  const servers = (state?.servers ?? []).map((server) => moveServer(server, moves));
+  const value = encodeVaultConfiguration(state?.configurationIndex ?? 0, servers);
+  rewriteBolt(path.join(dataDir, name), path.join(into, name), name, {
+    config: { edit: (items) => withKey(items, 'latest_config', value) },
+  });
+}
+
+/** Whether vault.db names a server that moves. */
+function vaultMoves({ root, vault }: RaftLayout, moves: Moves): boolean {
+  const servers = vault === null ? null : (readVaultState(root, vault)?.servers ?? null);
+  return (servers ?? []).some((server) => moveServer(server, moves).address !== server.address);
+}
+
+/** How members that only moved are started: as usual, at their new addresses; and what else knows the old ones. */
+function movedHints(product: KnownProgram, servers: readonly RaftServer[]): string[] {
+  const hosts = servers.map(({ address }) => address.slice(0, address.lastIndexOf(':')));
+  const where = servers.map(({ id, address }) => `${id} at ${address}`).join(', ');
+  const all = `Start all ${servers.length} members, ${where}`;
+  switch (product) {
+    case 'consul':
+      return [all, `Their retry_join has to name the new hosts: ${JSON.stringify(hosts)}`];
+    case 'nomad':
+      return [all, `Their server_join { retry_join } has to name the new hosts: ${JSON.stringify(hosts)}`];
+    case 'vault':
+      return [all, 'Their cluster_addr has to be the new one; then unseal each of them'];
+    case 'rqlite':
+      return [all, 'Each needs its -raft-addr or -raft-adv-addr to be the new one, and the -node-id that stands here'];
+    default:
+      return [all, 'Do not let any of them bootstrap: there is a cluster already'];
+  }
 }

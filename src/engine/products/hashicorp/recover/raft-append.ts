@@ -1,3 +1,4 @@
+import { z } from 'zod';
 import { RefusedError } from '../../../errors.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import type { FileChange } from '../../../model/plan.ts';
@@ -10,15 +11,33 @@ import type {
   SourceDirectory,
   TargetDraft,
 } from '../../../disk/recovery-target.ts';
-import { neededLayout, layoutOf, refuseImpossible, termAboveAll } from './common-rules.ts';
-import { clusterOfOne, productOf } from './grow-back.ts';
+import {
+  requireLayout,
+  findSourceLayout,
+  refuseImpossible,
+  termAboveAll,
+  buildNodeId,
+  nodeIdFile,
+  refuseObstacles,
+  sideChanges,
+  nodeIdSchema,
+} from './layout-rules.ts';
+import { clusterOfOne, identifyProgram } from './outcome.ts';
 import { baseSnapshot, hashLog, keptPart, lostTailNotes, refuseLeftBehind, type KeptPart } from './kept-log.ts';
-import { buildLogEdit, fileChanges, planLogEdit, storedTimeForm } from './log-edit.ts';
+import {
+  buildLogEdit,
+  fileChanges,
+  planLogEdit,
+  storedTimeForm,
+  type LogEdit,
+  counter,
+  keptLogSchema,
+  logEditSchema,
+  positionSchema,
+  serverSchema,
+} from './log-edit.ts';
 import { ownServer } from './own-server.ts';
 import { draftAddresses } from './raft-addresses.ts';
-import type { LogEdit } from './log-edit-parameters.ts';
-import { raftAppendSchema, type RaftAppendParameters } from './raft-append-schema.ts';
-import { buildNodeId, nodeIdFile, refuseObstacles, sideChanges } from './side-files.ts';
 import {
   configurationLine,
   keptLogLine,
@@ -34,7 +53,24 @@ import {
   refuseLostState,
   vaultRebuildChange,
   vaultRebuildLine,
+  vaultRebuildSchema,
 } from './vault-rebuild.ts';
+
+const raftAppendSchema = z.strictObject({
+  server: serverSchema,
+  /** The last entry that is kept. */
+  kept: positionSchema,
+  keptLog: keptLogSchema,
+  coveredTo: counter,
+  /** Of the configuration entry; becomes the current term as well. */
+  term: counter,
+  appendedAt: z.enum(['absent', 'binary', 'timestamp', 'timestamp-ext', 'nil']),
+  unixMs: counter,
+  edit: logEditSchema,
+  nodeId: nodeIdSchema,
+  vault: vaultRebuildSchema.optional(),
+});
+export type RaftAppendParameters = z.output<typeof raftAppendSchema>;
 
 /**
  * A cluster of one by one more log entry: a configuration with the single voter behind the last entry kept, in a term
@@ -45,7 +81,7 @@ import {
  */
 export const raftAppendTarget: RecoveryTarget = {
   serves(source) {
-    return layoutOf(source) !== null;
+    return findSourceLayout(source) !== null;
   },
   async draft(source, decision) {
     if (decision.newAddresses === null) return draftAppend(source, decision);
@@ -72,7 +108,7 @@ export const raftAppendTarget: RecoveryTarget = {
 };
 
 function draftAppend(source: SourceDirectory, decision: Decision): TargetDraft {
-  const layout = neededLayout(source);
+  const layout = requireLayout(source);
   refuseImpossible(layout, decision);
   refuseObstacles(source.dataDir, layout);
   const { report } = source.reading;
@@ -91,7 +127,7 @@ function draftAppend(source: SourceDirectory, decision: Decision): TargetDraft {
   const parameters: RaftAppendParameters = {
     server,
     kept: part.last,
-    keptLog: keptLogOf(source, part, edit),
+    keptLog: hashKeptLog(source, part, edit),
     coveredTo: part.base,
     term,
     appendedAt: storedTimeForm(layout, appendedAtForm),
@@ -100,19 +136,19 @@ function draftAppend(source: SourceDirectory, decision: Decision): TargetDraft {
     nodeId: nodeIdFile(layout, nodeId),
     ...(vault && { vault }),
   };
-  const product = productOf(layout);
+  const product = identifyProgram(layout);
   return {
     kind: 'raft-append',
     changes: [
       ...sideChanges(source.dataDir, layout, report, parameters.nodeId),
-      ...changesOf(source, parameters, part),
+      ...appendChanges(source, parameters, part),
       // Last, so that Vault cannot start with the old configuration and a state that includes the entries in doubt.
       ...(vault ? [vaultRebuildChange(source.dataDir, vault, part.last)] : []),
     ],
     swap: { kind: 'files' },
     keepTo: part.last.index,
     parameters,
-    notes: [...lostTailNotes(part), ...lostLogNotes(edit, part), ...notes, ...notesOf(edit)],
+    notes: [...lostTailNotes(part), ...lostLogNotes(edit, part), ...notes, ...appendNotes(edit)],
     ...clusterOfOne({
       product,
       own: old,
@@ -143,12 +179,12 @@ function refuseUnstartable(report: MemberReport, { inDoubt, keepTo }: Decision):
 }
 
 /** A raft-wal log that begins anew has none of the old entries: the snapshot holds them. */
-function keptLogOf(source: SourceDirectory, part: KeptPart, edit: LogEdit): RaftAppendParameters['keptLog'] {
+function hashKeptLog(source: SourceDirectory, part: KeptPart, edit: LogEdit): RaftAppendParameters['keptLog'] {
   if (edit.store !== 'raft-wal' || edit.change.firstKept <= 1) return part.log;
   return hashLog(source.reading, edit.change.firstKept, part.last.index);
 }
 
-function changesOf(
+function appendChanges(
   { dataDir, reading }: SourceDirectory,
   { server, kept, term, edit }: RaftAppendParameters,
   part: KeptPart,
@@ -174,7 +210,7 @@ function lostLogNotes(edit: LogEdit, { base }: KeptPart): string[] {
     : [];
 }
 
-function notesOf(edit: LogEdit): string[] {
+function appendNotes(edit: LogEdit): string[] {
   const notes = ['The store keeps no commit index: at its start the server commits every entry that is kept.'];
   if (edit.store === 'raft-boltdb') {
     const { files } = edit;

@@ -16,13 +16,20 @@ import type {
   SourceDirectory,
   TargetDraft,
 } from '../../../disk/recovery-target.ts';
-import { layoutOf, neededLayout, refuseImpossible } from './common-rules.ts';
-import { clusterOfOne, productOf } from './grow-back.ts';
+import { findSourceLayout, requireLayout, refuseImpossible } from './layout-rules.ts';
+import { clusterOfOne, identifyProgram } from './outcome.ts';
 import { baseSnapshot, keptPart, refuseLeftBehind, type KeptPart } from './kept-log.ts';
-import { buildLogEdit, fileChanges, planLogEdit } from './log-edit.ts';
+import {
+  buildLogEdit,
+  fileChanges,
+  planLogEdit,
+  insidePath,
+  logEditSchema,
+  positionSchema,
+  serverSchema,
+} from './log-edit.ts';
 import { ownServer } from './own-server.ts';
 import { draftAddresses } from './raft-addresses.ts';
-import { insidePath, logEditSchema, positionSchema, serverSchema } from './log-edit-parameters.ts';
 import { configurationLine, lastEntryLine, pageLines, tryReadResult } from './result-checks.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import type { MemberReading } from '../../../model/reading.ts';
@@ -56,7 +63,7 @@ type RaftSnapshotParameters = z.output<typeof raftSnapshotSchema>;
  */
 export const raftSnapshotTarget: RecoveryTarget = {
   serves(source) {
-    const layout = layoutOf(source);
+    const layout = findSourceLayout(source);
     if (
       layout === null ||
       layout.program !== 'hashicorp/raft' ||
@@ -95,7 +102,7 @@ function keepsOwnCodec(layout: RaftLayout): boolean {
 }
 
 function draftSnapshot(source: SourceDirectory, decision: Decision): TargetDraft {
-  const layout = neededLayout(source);
+  const layout = requireLayout(source);
   refuseImpossible(layout, decision);
   const { report } = source.reading;
   const { server, notes } = ownServer(layout, report, decision);
@@ -117,15 +124,15 @@ function draftSnapshot(source: SourceDirectory, decision: Decision): TargetDraft
     from,
     into: `${layout.snapshots.directory}/${snapshotId(part.last, unixMs)}`,
     bytes: snapshot.bytes,
-    crc: checksumOf(layout, from),
+    crc: readSnapshotCrc(layout, from),
     currentTerm: termAfter > report.hardState.currentTerm ? termAfter : null,
     termAfter,
     edit,
   };
-  const product = productOf(layout);
+  const product = identifyProgram(layout);
   return {
     kind: 'raft-snapshot',
-    changes: changesOf(source, parameters, snapshot.index),
+    changes: snapshotChanges(source, parameters, snapshot.index),
     swap: { kind: 'files' },
     keepTo: part.last.index,
     parameters,
@@ -183,7 +190,7 @@ function usableSnapshot(
 }
 
 /** The CRC that the snapshot's meta.json gives, as text. */
-function checksumOf(layout: RaftLayout, snapshot: string): string {
+function readSnapshotCrc(layout: RaftLayout, snapshot: string): string {
   using source = FileSource.open(path.join(layout.root, snapshot, 'meta.json'), `${snapshot}/meta.json`);
   return snapshotMetaSchema.parse(JSON.parse(source.read(0, MAX_META_BYTES).toString('utf8'))).CRC ?? '';
 }
@@ -197,7 +204,7 @@ function newestMs(layout: RaftLayout): number {
 }
 
 /** State before meta: a server skips a directory without meta.json. With both there the log may go. */
-function changesOf(
+function snapshotChanges(
   { dataDir, reading }: SourceDirectory,
   planned: RaftSnapshotParameters,
   oldIndex: number,

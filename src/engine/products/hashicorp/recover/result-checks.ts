@@ -12,7 +12,7 @@ import { findLayout } from '../disk/layout.ts';
 import { raftBoltdbReader } from '../disk/raft-boltdb/reader.ts';
 import { raftWalReader } from '../disk/raft-wal/reader.ts';
 import { hashLog, type KeptLog } from './kept-log.ts';
-import type { LogEdit } from './log-edit-parameters.ts';
+import type { LogEdit } from './log-edit.ts';
 
 /**
  * Reads a finished directory as inspect does. @throws {InspectorError} When it is not a store of the family any more.

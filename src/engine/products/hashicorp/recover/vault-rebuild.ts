@@ -14,8 +14,7 @@ import { DATA_BUCKET } from '../disk/vault-pages.ts';
 import { replayVaultLog, VaultCommands, type LastWrite } from '../disk/vault-replay.ts';
 import { writeFreshBolt, type BoltPair } from '../../../formats/bbolt/write/fresh-file.ts';
 import { encodeVaultConfiguration, encodeVaultPosition } from '../write/vault-config.ts';
-import { change } from './log-edit.ts';
-import { counter, insidePath } from './log-edit-parameters.ts';
+import { change, counter, insidePath } from './log-edit.ts';
 
 /** The values of this many bytes are collected in one pass over the log. */
 const BATCH_BYTES = 64 << 20;
@@ -77,7 +76,7 @@ export function buildVaultState(source: MemberReading, into: string, { file }: V
   fs.mkdirSync(into, { recursive: true });
   const buckets = [
     { name: 'config', items: config },
-    { name: DATA_BUCKET, items: pairsOf(source, liveKeys(writes), kept) },
+    { name: DATA_BUCKET, items: readPairsInBatches(source, liveKeys(writes), kept) },
   ];
   writeFreshBolt(path.join(into, file), buckets, { freelist: 'none' });
 }
@@ -97,7 +96,11 @@ function liveKeys(writes: ReadonlyMap<string, LastWrite>): [string, LastWrite][]
   return [...writes].filter(([, { crc }]) => crc !== null).sort(([a], [b]) => (a < b ? -1 : 1));
 }
 
-function* pairsOf(source: MemberReading, keys: readonly [string, LastWrite][], kept: LogPosition): Generator<BoltPair> {
+function* readPairsInBatches(
+  source: MemberReading,
+  keys: readonly [string, LastWrite][],
+  kept: LogPosition,
+): Generator<BoltPair> {
   let batch = new Map<string, LastWrite>();
   let bytes = 0;
   for (const [key, write] of keys) {

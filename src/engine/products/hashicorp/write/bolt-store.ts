@@ -27,7 +27,7 @@ export function boltCounter(value: number): Buffer {
   return bytes;
 }
 
-function counterOf(key: Uint8Array): number {
+function decodeCounter(key: Uint8Array): number {
   return key.length === 8 ? Number(Buffer.from(key).readBigUInt64BE()) : Number.POSITIVE_INFINITY;
 }
 
@@ -55,7 +55,7 @@ function logEdit({ keepTo, coveredTo, append, rewrite }: BoltStoreEdits): Bucket
       if (append !== null) yield [boltCounter(append.index), append.value];
     },
     isSpare: (last, after) =>
-      (last !== null && counterOf(last) >= keepTo) || (after !== null && counterOf(after) - 1 <= coveredTo),
+      (last !== null && decodeCounter(last) >= keepTo) || (after !== null && decodeCounter(after) - 1 <= coveredTo),
   };
 }
 

@@ -5,7 +5,7 @@ import { crc32c } from '../../../raft/native/crc32c.ts';
 import { FileSource } from '../../../system/file-source.ts';
 import type { RaftLog } from '../disk/raft-log.ts';
 import { FILE_HEADER_BYTES, FRAME, FRAME_HEADER_BYTES, FrameWalker, SEGMENT_MAGIC } from '../disk/raft-wal/frames.ts';
-import { goBinaryTime } from './go-time-bytes.ts';
+import { goBinaryTime } from './msgpack-bytes.ts';
 
 const BATCH_BYTES = 1 << 20;
 const ALIGNMENT = 8;

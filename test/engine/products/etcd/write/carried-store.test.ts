@@ -3,10 +3,14 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { FileSource } from '../../../../../src/engine/system/file-source.ts';
 import { readSnapFile } from '../../../../../src/engine/products/etcd/disk/snap-file.ts';
-import { carriedStore, holdsV2Keys } from '../../../../../src/engine/products/etcd/write/carried-store.ts';
-import { findSpans } from '../../../../../src/engine/products/etcd/write/json-spans.ts';
+import {
+  replaceClusterPart,
+  holdsV2Keys,
+  findSpans,
+  v2ClusterJson,
+  v2StoreJson,
+} from '../../../../../src/engine/products/etcd/write/v2-store.ts';
 import { writeSnapFile } from '../../../../../src/engine/products/etcd/write/snap-file.ts';
-import { v2ClusterJson, v2StoreJson } from '../../../../../src/engine/products/etcd/write/v2-store.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 const MEMBER = { id: 'a1', name: 'n1', peerUrls: ['http://h1:2380'], clientUrls: [] };
@@ -57,7 +61,7 @@ describe('a v2 store that is taken over', () => {
     using source = FileSource.open(old);
     assert.equal(holdsV2Keys(source), true);
     const cluster = v2ClusterJson(MEMBER, ['b2'], '3.4.0');
-    writeSnapFile(made, POSITION, CONF_STATE, carriedStore(source, cluster));
+    writeSnapFile(made, POSITION, CONF_STATE, replaceClusterPart(source, cluster));
     const read = readSnapFile(made, 'made.snap', { store: true });
     assert.deepEqual([read.problem, read.position, read.confState], [null, POSITION, CONF_STATE]);
     assert.deepEqual(

@@ -7,8 +7,9 @@ import {
   decodeWalSnapshot,
 } from '../../../../../src/engine/products/etcd/disk/raft-messages.ts';
 import { RECORD } from '../../../../../src/engine/products/etcd/disk/wal-frame.ts';
-import { memberJson, promoteJson } from '../../../../../src/engine/products/etcd/write/member-json.ts';
 import {
+  memberJson,
+  promoteJson,
   encodeConfChange,
   encodeConfChangeEntry,
   encodeHardState,
@@ -16,7 +17,7 @@ import {
   encodeSnapshotMetadata,
   encodeWalSnapshot,
 } from '../../../../../src/engine/products/etcd/write/raft-messages.ts';
-import { WalEncoder } from '../../../../../src/engine/products/etcd/write/wal-encoder.ts';
+import { WalEncoder } from '../../../../../src/engine/products/etcd/write/wal.ts';
 
 const SELF = 'fe9c64eaf3991d47';
 

@@ -5,7 +5,7 @@ import { BoltFile } from '../../../../../src/engine/formats/bbolt/file.ts';
 import { FileSource } from '../../../../../src/engine/system/file-source.ts';
 import { VaultCommands } from '../../../../../src/engine/products/hashicorp/disk/vault-replay.ts';
 import { raftBoltdbReader } from '../../../../../src/engine/products/hashicorp/disk/raft-boltdb/reader.ts';
-import { bytesField, varintField } from '../../../../../src/engine/products/etcd/write/protobuf.ts';
+import { bytesField, varintField } from '../../../../../src/engine/formats/protobuf-writer.ts';
 import type { PickReport } from '../../../../../src/engine/model/pick-report.ts';
 import type { LogEntry, MemberReading } from '../../../../../src/engine/model/reading.ts';
 import { peersJsonTarget } from '../../../../../src/engine/products/hashicorp/recover/peers-json.ts';

@@ -3,7 +3,7 @@ import path from 'node:path';
 import { BoltFile } from '../../../../../src/engine/formats/bbolt/file.ts';
 import { FileSource } from '../../../../../src/engine/system/file-source.ts';
 import { writeFreshBolt } from '../../../../../src/engine/formats/bbolt/write/fresh-file.ts';
-import { bytesField, varintField } from '../../../../../src/engine/products/etcd/write/protobuf.ts';
+import { bytesField, varintField } from '../../../../../src/engine/formats/protobuf-writer.ts';
 import type { Decision } from '../../../../../src/engine/disk/recovery-target.ts';
 import { writeRaftWal } from '../../../../helpers/raft-wal-writer.ts';
 import { withVaultState } from '../../../../helpers/vault-disks.ts';

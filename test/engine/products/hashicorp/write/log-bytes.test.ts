@@ -6,8 +6,9 @@ import { decodeServers } from '../../../../../src/engine/products/hashicorp/disk
 import { goTimeToRfc3339 } from '../../../../../src/engine/products/hashicorp/disk/raft-log.ts';
 import { decodeMsgpackLog } from '../../../../../src/engine/products/hashicorp/disk/msgpack-log.ts';
 import { decodeBinaryLog } from '../../../../../src/engine/products/hashicorp/disk/raft-wal/codec.ts';
-import { goBinaryTime, msgpackTimestamp } from '../../../../../src/engine/products/hashicorp/write/go-time-bytes.ts';
 import {
+  goBinaryTime,
+  msgpackTimestamp,
   type AppendedAtForm,
   appendedAtForm,
   encodeConfiguration,

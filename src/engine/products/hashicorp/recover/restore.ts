@@ -15,8 +15,7 @@ import { raftBoltdbReader } from '../disk/raft-boltdb/reader.ts';
 import { rewriteBoltStore } from '../write/bolt-store.ts';
 import { snapshotId, writeSnapshot, writeSynced } from '../write/snapshot-files.ts';
 import { hostAdviceFor } from './host-advice.ts';
-import { addressProblem } from './own-server.ts';
-import { isUuid } from './server-ids.ts';
+import { addressProblem, isUuid } from './own-server.ts';
 import { commandText } from '../../../model/command.ts';
 
 /** The one server of the restored cluster. */
@@ -117,7 +116,7 @@ export function buildConsul(
   writeSnapshot(path.join(raft, 'snapshots', snapshotId(position, now.getTime())), position, servers, {
     file: state,
     name: file,
-    crc: crcOf(state),
+    crc: computeCrc(state),
   });
   fs.rmSync(state);
   rewriteBoltStore(null, path.join(raft, 'raft.db'), 'raft.db', {
@@ -183,7 +182,7 @@ function unpackState(file: string, into: string, shown: string): void {
   }
 }
 
-function crcOf(file: string): string {
+function computeCrc(file: string): string {
   using source = FileSource.open(file);
   const crc = new Crc64();
   for (const chunk of source.chunks()) crc.update(chunk);

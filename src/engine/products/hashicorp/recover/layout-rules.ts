@@ -1,17 +1,68 @@
-import fs from 'node:fs';
 import path from 'node:path';
+import fs from 'node:fs';
 import { z } from 'zod';
 import { RefusedError } from '../../../errors.ts';
+import { findLayout, type RaftLayout } from '../disk/layout.ts';
+import type { Decision, SourceDirectory } from '../../../disk/recovery-target.ts';
 import type { FileChange } from '../../../model/plan.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import { isFile, listDirectory } from '../../../system/file-source.ts';
 import { gossipFiles } from '../disk/gossip-files.ts';
 import { keystoreFiles } from '../disk/keystore-files.ts';
-import type { RaftLayout } from '../disk/layout.ts';
 import { writeSynced } from '../write/snapshot-files.ts';
 import { baseSnapshot } from './kept-log.ts';
-import { change } from './log-edit.ts';
-import { insidePath } from './log-edit-parameters.ts';
+import { change, insidePath } from './log-edit.ts';
+
+/** The layout of a directory that a reader of this family accepted; null for any other. */
+export function findSourceLayout(source: SourceDirectory): RaftLayout | null {
+  const { store } = source.reading.report;
+  if (store !== 'raft-boltdb' && store !== 'raft-wal') return null;
+  const layout = findLayout(source.dataDir);
+  return layout !== null && path.resolve(layout.root) === path.resolve(source.dataDir) ? layout : null;
+}
+
+/** @throws {RefusedError} `no-target` when the directory is not the member's outermost one. */
+export function requireLayout(source: SourceDirectory): RaftLayout {
+  const layout = findSourceLayout(source);
+  if (layout !== null) return layout;
+  throw new RefusedError(
+    'no-target',
+    `${source.dataDir} is not the directory of a whole member`,
+    'Name the data directory of the server itself',
+  );
+}
+
+/**
+ * What no store of this family can do, and what no recovery may begin with.
+ * @throws {RefusedError} `no-cluster-id`, `no-revision`, `two-stores`.
+ */
+export function refuseImpossible(layout: RaftLayout, decision: Decision): void {
+  if (decision.newClusterId === 'new') {
+    throw new RefusedError(
+      'no-cluster-id',
+      'stores of hashicorp/raft keep no cluster id, so there is none to change',
+      'Leave out --new-cluster-id; keep the old members from starting, and set their data aside',
+    );
+  }
+  if (decision.bumpRevision !== null) {
+    throw new RefusedError('no-revision', 'this store counts no revisions', 'Leave out --bump-revision');
+  }
+  if (layout.other?.kind === 'refuses') {
+    throw new RefusedError(
+      'two-stores',
+      `${layout.program} does not start while both ${layout.log} and ${layout.other.file} are there`,
+      `Find out which one it last ran with, and move the other away`,
+    );
+  }
+}
+
+/**
+ * A term above every one that any disk has shown: what is written in it meets no other entry of the same index and
+ * term.
+ */
+export function termAboveAll(...terms: readonly number[]): number {
+  return Math.max(0, ...terms) + 1;
+}
 
 /** The program's `node-id` file where it is written; null: it stays as it is. */
 export const nodeIdSchema = z
@@ -32,7 +83,7 @@ export function nodeIdFile({ nodeId }: RaftLayout, id: string | null): NodeIdFil
  */
 export function sideChanges(dataDir: string, layout: RaftLayout, report: MemberReport, node: NodeIdFile): FileChange[] {
   const id = node === null ? [] : [change(dataDir, node.file, [`+ ${node.id}`])];
-  return [...id, ...hidingSnapshots(layout, report).flatMap((name) => removals(dataDir, name))];
+  return [...id, ...blockingSnapshots(layout, report).flatMap((name) => removals(dataDir, name))];
 }
 
 export function buildNodeId(into: string, node: NodeIdFile): void {
@@ -43,7 +94,7 @@ export function buildNodeId(into: string, node: NodeIdFile): void {
 }
 
 /** A directory without meta.json hides nothing: no server lists it. */
-function hidingSnapshots(layout: RaftLayout, report: MemberReport): string[] {
+function blockingSnapshots(layout: RaftLayout, report: MemberReport): string[] {
   const base = baseSnapshot(report);
   const { directory, style } = layout.snapshots;
   if (base === null || style !== 'checked' || directory.startsWith('..')) return [];

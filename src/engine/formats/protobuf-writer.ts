@@ -16,8 +16,3 @@ export function bytesField(field: number, value: Uint8Array | string): Buffer {
   const bytes = typeof value === 'string' ? Buffer.from(value) : value;
   return Buffer.concat([varint(field * 8 + 2), varint(bytes.length), bytes]);
 }
-
-/** An identity as tools print it (lower-case hex) as the number that is stored. */
-export function idNumber(hex: string): bigint {
-  return BigInt(`0x${hex}`);
-}

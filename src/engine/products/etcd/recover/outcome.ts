@@ -5,6 +5,11 @@ import { shellQuote } from '../../../model/shell-quote.ts';
 import type { Fence, Join, PlannedMember } from '../../../model/plan.ts';
 import { readMemberWrite } from '../disk/member-writes.ts';
 import type { StoreMember } from '../disk/v2-store.ts';
+import type { EtcdDb } from '../disk/db/index.ts';
+import { memberWords, type EtcdMembership } from './membership.ts';
+import type { LogIndex } from '../../../raft/core/types.ts';
+import type { MemberReading } from '../../../model/reading.ts';
+import { decodeEtcdEntry, putsWithLease } from '../disk/requests.ts';
 
 /** What keeps the members that are left behind from coming back. */
 export function fencesFor(others: readonly StoreMember[], hasNewId: boolean): Fence[] {
@@ -68,4 +73,63 @@ export function refuseBadAddress(selfAddress: string | null): void {
     `${selfAddress} is not an etcd peer URL`,
     'Give it with its scheme and port, such as --self-address https://10.0.0.11:2380',
   );
+}
+
+/** From this minor on the db decides who is a member. */
+const FIRST_MINOR_OF_DB = 6;
+
+/** What stays in the db and shows later. */
+export function dbNotes(db: EtcdDb | null, membership: EtcdMembership): string[] {
+  if (db === null || membership.minor >= FIRST_MINOR_OF_DB) return [];
+  const known = new Set([membership.self.id, ...membership.others.map(({ id }) => id)]);
+  return db.members
+    .filter(({ id }) => !known.has(id))
+    .map(
+      (member) =>
+        `The db still lists ${memberWords(member)}, which is not a member: nothing to do here, ` +
+        'but after an upgrade to etcd 3.6 it would be one again; remove it there.',
+    );
+}
+
+/**
+ * The alarms that the recovered member starts with, those of removed members included. They cannot be cleared in the
+ * db: entries that it has still to apply were refused because of them, and would now succeed.
+ */
+export function keptAlarms(db: EtcdDb | null): string[] {
+  return [...new Set(db?.alarms.map(({ alarm }) => alarm))];
+}
+
+/** What the entries that the db has not applied yet will do to it at the next start. */
+export interface TailEffect {
+  /** Revision after them; null where it depends on what transactions and deletions find. */
+  revision: number | null;
+  /** HashKV there; null unless they leave the keys as they are. */
+  stateHash: number | string | null;
+}
+
+/** Operations that change keys or what is kept of them, other than a put. */
+const UNCLEAR = new Set(['delete-range', 'txn', 'lease-revoke', 'compaction', 'undecodable', 'v2 request']);
+
+/**
+ * Walks the entries from `from` to `to`. Reads all of them, holds none. A put that is answered with an error (no space,
+ * no such lease, no permission any more) makes no revision, so with leases, alarms or users in play the sum is an upper
+ * bound, and none is told.
+ */
+export function predictTailEffect(reading: MemberReading, db: EtcdDb | null, from: LogIndex, to: LogIndex): TailEffect {
+  const { state } = reading.report;
+  let [puts, unclear] = [0, 0];
+  if (from <= to) {
+    for (const record of reading.records({ from, to })) {
+      if (record.type !== 'entry' || record.kind !== 'command') continue;
+      const { op } = decodeEtcdEntry(record);
+      if (op === 'put' && !putsWithLease(record.data)) puts++;
+      else if (op === 'put' || UNCLEAR.has(op)) unclear++;
+    }
+  }
+  const revision = state?.revision ?? null;
+  const mayFail = db !== null && (db.authEnabled || db.alarms.length > 0);
+  return {
+    revision: revision === null || unclear > 0 || (mayFail && puts > 0) ? null : revision + puts,
+    stateHash: puts + unclear === 0 ? (state?.hash ?? null) : null,
+  };
 }

@@ -13,16 +13,16 @@ const VAULT_API_PORT = 8200;
 const RQLITE_HTTP_PORT = 4001;
 
 /** What runs on the layout; the two-file one is what service registries of the Sider kind keep. */
-export type Product = Program | 'sider';
+export type KnownProgram = Program | 'sider';
 
-export function productOf(layout: Pick<RaftLayout, 'program' | 'log' | 'stable'>): Product {
+export function identifyProgram(layout: Pick<RaftLayout, 'program' | 'log' | 'stable'>): KnownProgram {
   return layout.program === 'hashicorp/raft' && layout.log !== layout.stable && layout.log.endsWith('.db')
     ? 'sider'
     : layout.program;
 }
 
 /** Every other member of the newest configuration: nothing in the store keeps them out, so their data has to be set aside. */
-function fencesFor(product: Product, own: RaftServer, members: readonly PlannedMember[]): Fence[] {
+function fencesFor(product: KnownProgram, own: RaftServer, members: readonly PlannedMember[]): Fence[] {
   return others(own, members).map(({ id, name, addresses }) => ({
     member: name ?? id,
     id,
@@ -36,7 +36,11 @@ function others(own: RaftServer, members: readonly PlannedMember[]): PlannedMemb
 }
 
 /** Start settings for as many members as are missing: those of the old configuration first, then new ones. */
-function joinsFor(product: Product, own: RaftServer, decision: Pick<Decision, 'members' | 'targetMembers'>): Join[] {
+function joinsFor(
+  product: KnownProgram,
+  own: RaftServer,
+  decision: Pick<Decision, 'members' | 'targetMembers'>,
+): Join[] {
   const wanted = Math.max(0, decision.targetMembers - 1);
   const known = others(own, decision.members)
     .slice(0, wanted)
@@ -44,14 +48,14 @@ function joinsFor(product: Product, own: RaftServer, decision: Pick<Decision, 'm
   const fresh = Array.from({ length: wanted - known.length }, (_, at) => ({ member: `new-${at + 1}`, address: null }));
   return [...known, ...fresh].map(({ member, address }) => ({
     member,
-    settings: settingsOf(product, own, member, address),
+    settings: joinSettings(product, own, member, address),
   }));
 }
 
 const EMPTY = 'an empty data directory';
 
-function settingsOf(product: Product, own: RaftServer, member: string, address: string | null): string[] {
-  const host = hostOf(own.address);
+function joinSettings(product: KnownProgram, own: RaftServer, member: string, address: string | null): string[] {
+  const host = stripPort(own.address);
   const bind = address ?? '<host:port>';
   switch (product) {
     case 'consul':
@@ -103,7 +107,7 @@ function settingsOf(product: Product, own: RaftServer, member: string, address: 
 }
 
 /** What starts the recovered server, and what must not be given. */
-function startHintsFor(product: Product, own: RaftServer): string[] {
+function startHintsFor(product: KnownProgram, own: RaftServer): string[] {
   switch (product) {
     case 'consul':
       return [
@@ -145,13 +149,13 @@ function identityWords(what: string, { id, address }: RaftServer): string {
     : `It must run as ${what} ${id} and be reached at ${address}`;
 }
 
-function hostOf(address: string): string {
+function stripPort(address: string): string {
   return address.slice(0, address.lastIndexOf(':'));
 }
 
 /** What every plan of this family says of the cluster of one that it makes, and of how that grows. */
 export function clusterOfOne(of: {
-  readonly product: Product;
+  readonly product: KnownProgram;
   /** As the old configuration names it. */
   readonly own: RaftServer;
   /** As the new one does. */

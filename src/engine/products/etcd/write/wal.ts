@@ -1,0 +1,92 @@
+import type { LogPosition, MemberId } from '../../../raft/core/types.ts';
+import type { StoredConfState, StoredHardState } from '../disk/raft-messages.ts';
+import { RECORD } from '../disk/wal-frame.ts';
+import { writeFile } from './new-file.ts';
+import { encodeHardState, encodeMetadata, encodeWalSnapshot } from './raft-messages.ts';
+import type { FileSource } from '../../../system/file-source.ts';
+import { crc32c } from '../../../raft/native/crc32c.ts';
+import { bytesField, varintField } from '../../../formats/protobuf-writer.ts';
+
+/** A log in one segment, from its snapshot on. */
+export interface SegmentToWrite {
+  memberId: MemberId;
+  clusterId: string;
+  /** Snapshot records, oldest first: the server loads the newest one that it has a file of. */
+  snapshots: readonly { position: LogPosition; confState: StoredConfState | null }[];
+  /** Encoded raftpb.Entry messages, in order. Taken one at a time, so a log of any size will do. */
+  entries: Iterable<Uint8Array>;
+  hardState: StoredHardState;
+}
+
+/**
+ * Writes a log of one segment, exactly as long as its records: etcd needs no preallocation (measured on 3.4 to 3.6).
+ * @see etcd v3.6.14, server/storage/wal/wal.go (Create)
+ */
+export function writeSegment(file: string, segment: SegmentToWrite): void {
+  const encoder = new WalEncoder();
+  writeFile(file, (writer) => {
+    writer.write(encoder.seed());
+    writer.write(encoder.record(RECORD.metadata, encodeMetadata(segment.memberId, segment.clusterId)));
+    for (const { position, confState } of segment.snapshots)
+      writer.write(encoder.record(RECORD.snapshot, encodeWalSnapshot(position, confState)));
+    for (const entry of segment.entries) writer.write(encoder.record(RECORD.entry, entry));
+    writer.write(encoder.record(RECORD.state, encodeHardState(segment.hardState)));
+  });
+}
+
+/** Where a segment's whole records end, and the running checksum there. */
+export interface WalEnd {
+  byteOffset: number;
+  crc: number;
+}
+
+/**
+ * Writes a copy of the newest segment to `file` with `records` behind its whole ones: an unfinished record, and
+ * anything else behind `end`, is not taken over. The copy is as long as the original, or longer where the records need
+ * it; the rest reads as zeros, as the server's preallocation does.
+ */
+export function appendToSegment(
+  source: FileSource,
+  end: WalEnd,
+  records: readonly { type: number; data: Buffer }[],
+  file: string,
+): void {
+  const encoder = new WalEncoder(end.crc);
+  writeFile(file, (writer) => {
+    for (const chunk of source.chunks(0, end.byteOffset)) writer.write(Buffer.from(chunk)); // its buffer is filled anew
+    for (const { type, data } of records) writer.write(encoder.record(type, data));
+    return source.size;
+  });
+}
+
+const ALIGNMENT = 8;
+
+/**
+ * Makes frames of a write-ahead log: a length field of 8 bytes, a walpb.Record {1 V type, 2 V crc, 3 L data}, zeros up
+ * to the next multiple of 8. Each record's checksum continues the one before it.
+ * @see etcd v3.6.14, server/storage/wal/encoder.go
+ */
+export class WalEncoder {
+  /** @param crc Running checksum of the records before; 0 for a new log. */
+  constructor(private crc = 0) {}
+
+  /** The record that begins a segment: the checksum so far. */
+  seed(): Buffer {
+    return frame(Buffer.concat([varintField(1, RECORD.crc), varintField(2, this.crc)]));
+  }
+
+  record(type: number, data: Uint8Array): Buffer {
+    this.crc = crc32c(data, this.crc);
+    return frame(Buffer.concat([varintField(1, type), varintField(2, this.crc), bytesField(3, data)]));
+  }
+}
+
+function frame(record: Buffer): Buffer {
+  const padding = (ALIGNMENT - (record.length % ALIGNMENT)) % ALIGNMENT;
+  const bytes = Buffer.alloc(ALIGNMENT + record.length + padding);
+  bytes.writeUInt32LE(record.length, 0);
+  // The count of padding bytes lies in the uppermost byte, marked by its upper bit.
+  if (padding > 0) bytes[ALIGNMENT - 1] = 0x80 | padding;
+  record.copy(bytes, ALIGNMENT);
+  return bytes;
+}
