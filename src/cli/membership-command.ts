@@ -2,15 +2,18 @@ import path from 'node:path';
 import { Flags, type Interfaces } from '@oclif/core';
 import { EXIT, InspectorError, RefusedError } from '../engine/errors.ts';
 import { hostOf, isLoopback } from '../engine/workflows/doctor/cluster/host-commands.ts';
-import { waitForMember } from '../engine/workflows/membership/wait-for-member.ts';
+import { waitForMember, runMembership, type RunReport, type StepReport } from '../engine/workflows/membership/run.ts';
 import type { ClusterKind, LiveCluster } from '../engine/live/cluster.ts';
 import { productNamed } from '../engine/products/index.ts';
 import type { Reached } from '../engine/live/membership-rules.ts';
 import { joinSettings, startCommand } from '../engine/workflows/membership/join-settings.ts';
 import { memberNamed, type MemberList } from '../engine/live/member-list.ts';
-import type { MemberDiff } from '../engine/workflows/membership/effect.ts';
-import { type MembershipPlan, type MembershipRequest, planMembership } from '../engine/workflows/membership/plan.ts';
-import { runMembership, type RunReport, type StepReport } from '../engine/workflows/membership/run.ts';
+import {
+  type MemberDiff,
+  type MembershipPlan,
+  type MembershipRequest,
+  planMembership,
+} from '../engine/workflows/membership/plan.ts';
 import { NO_JOURNAL, StepJournalFile } from '../engine/workflows/membership/step-journal.ts';
 import { type Finding, finding } from '../engine/model/finding.ts';
 import { caseDirectory } from '../engine/workflows/recover/case/case-directory.ts';

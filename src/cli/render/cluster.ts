@@ -6,8 +6,7 @@ import {
   type MemberList,
   nameOf,
 } from '../../engine/live/member-list.ts';
-import type { MemberDiff } from '../../engine/workflows/membership/effect.ts';
-import type { MembershipPlan } from '../../engine/workflows/membership/plan.ts';
+import type { MemberDiff, MembershipPlan } from '../../engine/workflows/membership/plan.ts';
 import type { RunReport } from '../../engine/workflows/membership/run.ts';
 import { showUnread, UNREAD_FIX } from '../../engine/live/unread-endpoints.ts';
 import type { Finding } from '../../engine/model/finding.ts';

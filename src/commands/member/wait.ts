@@ -5,7 +5,7 @@ import { liveFlags } from '../../cli/live-flags.ts';
 import { showDuration } from '../../cli/measure.ts';
 import { memberIdArg } from '../../cli/member-args.ts';
 import { escapeControl } from '../../cli/escape.ts';
-import { waitForMember } from '../../engine/workflows/membership/wait-for-member.ts';
+import { waitForMember } from '../../engine/workflows/membership/run.ts';
 import { productNamed } from '../../engine/products/index.ts';
 import { type LiveMember, memberNamed, nameOf } from '../../engine/live/member-list.ts';
 import { command } from '../../engine/model/command.ts';

@@ -10,7 +10,7 @@ import { RefusedError } from '../../engine/errors.ts';
 import { releaseCluster } from '../../engine/workflows/upgrade/claim.ts';
 import { UpgradeJournal } from '../../engine/workflows/upgrade/upgrade-journal.ts';
 import type { UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
-import { reportOf, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
+import { upgradeReport, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
 import { command, type ConnectionFlags } from '../../engine/model/command.ts';
 
 const TIMEOUT_MS = 10_000;
@@ -39,7 +39,7 @@ is touched: it says which members run which version, and how the old one comes b
           journal.close();
         }
       }
-      const report = reportOf(plan, list, UpgradeJournal.read(args.plan, plan.planId));
+      const report = upgradeReport(plan, list, UpgradeJournal.read(args.plan, plan.planId));
       return {
         data: report,
         findings: [],

@@ -6,7 +6,7 @@ import { REAL_TIME, withCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { head } from '../../cli/render/screen.ts';
 import type { Style } from '../../cli/render/style.ts';
-import { versionInUse } from '../../engine/workflows/upgrade/all-features.ts';
+import { versionInUse } from '../../engine/workflows/upgrade/waits.ts';
 import { command, withFlags } from '../../engine/model/command.ts';
 
 interface UpgradeEnableReport {

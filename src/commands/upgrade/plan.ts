@@ -11,8 +11,8 @@ import { snapshotOfPlan } from '../../cli/upgrade-snapshot.ts';
 import { EXIT, RefusedError, UsageError } from '../../engine/errors.ts';
 import { unreadChecks, unreadFindings } from '../../engine/live/unread-endpoints.ts';
 import type { CheckLine } from '../../engine/model/check-line.ts';
-import { withOtherEndpoints } from '../../engine/workflows/upgrade/more-endpoints.ts';
 import {
+  withOtherEndpoints,
   compareData,
   planUpgrade,
   preflight,

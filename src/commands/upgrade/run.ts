@@ -17,10 +17,10 @@ import { EXIT, InspectorError, RefusedError } from '../../engine/errors.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { releaseCluster } from '../../engine/workflows/upgrade/claim.ts';
 import { runUpgrade } from '../../engine/workflows/upgrade/run-upgrade.ts';
-import { firstLook, lastLook } from '../../engine/workflows/upgrade/settled.ts';
+import { readMembersAtStart, readMembersAtEnd } from '../../engine/workflows/upgrade/waits.ts';
 import { UpgradeJournal } from '../../engine/workflows/upgrade/upgrade-journal.ts';
 import type { UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
-import { reportOf, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
+import { upgradeReport, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
 import { watchPresence } from '../../engine/workflows/upgrade/watch-presence.ts';
 import { command, commandText, withFlags } from '../../engine/model/command.ts';
 
@@ -67,9 +67,9 @@ repeats nothing. With fewer than three voters every restart is an outage, and yo
     const again = withFlags(onward, { members: flags.members });
     return withCluster(connectionOf(plan, flags), async ({ cluster, endpoints, isLab, through, connection }) => {
       const events = UpgradeJournal.read(args.plan, plan.planId);
-      const list = await firstLook(cluster, events, REAL_TIME);
+      const list = await readMembersAtStart(cluster, events, REAL_TIME);
       refuseOther(plan, list, cluster);
-      const shown = reportOf(plan, list, events);
+      const shown = upgradeReport(plan, list, events);
       if (shown.state === 'aborted')
         throw new RefusedError('aborted', 'this upgrade was aborted', `Plan again: ${commandText('upgrade plan')}`);
       // Servers of Consul that left, or have just joined, have no vote for a moment: that is waited for.
@@ -131,9 +131,9 @@ repeats nothing. With fewer than three voters every restart is an outage, and yo
         journal.close();
       }
       const after = await (failure === null
-        ? lastLook(cluster, REAL_TIME)
+        ? readMembersAtEnd(cluster, REAL_TIME)
         : cluster.memberList({ timeoutMs: ASK_MS }).catch(() => null));
-      const report = reportOf(plan, after ?? list, journal.events);
+      const report = upgradeReport(plan, after ?? list, journal.events);
       if (failure === null) {
         const next = isOver(report) ? command('member list', [], connection) : onward;
         const answer = upgradeAnswer(report, plan, after, [next]);

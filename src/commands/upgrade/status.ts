@@ -6,7 +6,7 @@ import { liveFlags } from '../../cli/live-flags.ts';
 import { upgradeAnswer } from '../../cli/upgrade-answer.ts';
 import { connectionOf, readUpgradePlan, refuseOther } from '../../cli/upgrade-file.ts';
 import { UpgradeJournal } from '../../engine/workflows/upgrade/upgrade-journal.ts';
-import { reportOf, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
+import { upgradeReport, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
 import { command } from '../../engine/model/command.ts';
 
 const TIMEOUT_MS = 10_000;
@@ -25,7 +25,7 @@ whether the old version can still come back. Exit 11 when no member is left to d
     return withCluster(connectionOf(plan, flags), async ({ cluster }) => {
       const list = await cluster.memberList({ timeoutMs: this.globals.timeout ?? TIMEOUT_MS });
       refuseOther(plan, list, cluster);
-      const report = reportOf(plan, list, UpgradeJournal.read(args.plan, plan.planId));
+      const report = upgradeReport(plan, list, UpgradeJournal.read(args.plan, plan.planId));
       const isOver = ['done', 'unverified', 'aborted'].includes(report.state);
       return upgradeAnswer(report, plan, list, isOver ? [] : [command('upgrade run', [args.plan], { execute: true })]);
     });

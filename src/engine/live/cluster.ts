@@ -8,8 +8,6 @@ import type { LeaderView, LiveMember, MemberList } from './member-list.ts';
 /** The name of a product in the registry, as `--cluster-kind` takes it. */
 export type ClusterKind = string;
 
-export const JOINS_BY_ITSELF: ReadonlySet<ClusterKind> = new Set(['consul', 'nomad', 'vault']);
-
 /** Every call ends within its timeout, whatever the cluster does. */
 export interface CallOptions {
   readonly timeoutMs: number;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { RefusedError, UsageError } from '../../../src/engine/errors.ts';
-import { changeIdOf, planMembership } from '../../../src/engine/workflows/membership/plan.ts';
+import { makeChangeId, planMembership } from '../../../src/engine/workflows/membership/plan.ts';
 import { down, listOf, member } from '../../helpers/fake-live-cluster.ts';
 
 const three = listOf([member('n1'), member('n2'), member('n3')]);
@@ -171,9 +171,9 @@ describe('plans of membership changes', () => {
 
   it('names a change by its arguments alone, so that a retry is the same change', () => {
     const add = { kind: 'add-learner', id: 'n4', name: 'n4', address: 'a:1' } as const;
-    assert.equal(changeIdOf('c', add), changeIdOf('c', { ...add, name: 'other' }));
-    assert.notEqual(changeIdOf('c', add), changeIdOf('c', { ...add, address: 'b:1' }));
-    assert.notEqual(changeIdOf('c', { kind: 'promote', id: 'n4' }), changeIdOf('c', { kind: 'remove', id: 'n4' }));
-    assert.notEqual(changeIdOf('c', { kind: 'promote', id: 'n4' }), changeIdOf('d', { kind: 'promote', id: 'n4' }));
+    assert.equal(makeChangeId('c', add), makeChangeId('c', { ...add, name: 'other' }));
+    assert.notEqual(makeChangeId('c', add), makeChangeId('c', { ...add, address: 'b:1' }));
+    assert.notEqual(makeChangeId('c', { kind: 'promote', id: 'n4' }), makeChangeId('c', { kind: 'remove', id: 'n4' }));
+    assert.notEqual(makeChangeId('c', { kind: 'promote', id: 'n4' }), makeChangeId('d', { kind: 'promote', id: 'n4' }));
   });
 });

@@ -3,9 +3,8 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { RefusedError, UnreachableError } from '../../../src/engine/errors.ts';
 import { OutcomeUnknownError } from '../../../src/engine/live/failures.ts';
-import { waitForMember } from '../../../src/engine/workflows/membership/wait-for-member.ts';
+import { waitForMember, runMembership, type RunReport } from '../../../src/engine/workflows/membership/run.ts';
 import { type MembershipRequest, planMembership } from '../../../src/engine/workflows/membership/plan.ts';
-import { runMembership, type RunReport } from '../../../src/engine/workflows/membership/run.ts';
 import { NO_JOURNAL, StepJournalFile } from '../../../src/engine/workflows/membership/step-journal.ts';
 import { FakeCluster, listOf, member } from '../../helpers/fake-live-cluster.ts';
 import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
@@ -201,7 +200,7 @@ describe('waiting for a member', () => {
     );
     await assert.rejects(
       waitForMember(cluster, 'n4', { timeoutMs: 1000, ...cluster.time }),
-      (error) => error instanceof UnreachableError && /up to 7, and 100 is to be reached/.test(error.message),
+      (error) => error instanceof UnreachableError && /up to 7, and has to reach 100/.test(error.message),
     );
     await assert.rejects(
       waitForMember(cluster, 'n9', { timeoutMs: 1000, ...cluster.time }),

@@ -4,27 +4,20 @@ import { RefusedError, UsageError } from '../../errors.ts';
 import type { ClusterKind } from '../../live/cluster.ts';
 import { DEFAULT_KIND, productNamed } from '../../products/index.ts';
 import {
-  applyChange,
-  type ConfigurationView,
-  diffOf,
-  type MemberDiff,
-  type PlannedStep,
-  refuseWhatCannotBe,
-  severityOf,
-  titleOfChange,
-  viewOf,
-} from './effect.ts';
-import {
   type LiveMember,
+  listMembers,
   memberNamed,
+  unknownMember,
   memberOf,
   OTHER_MACHINE_FIX,
   type MemberList,
   nameOf,
+  toleranceOf,
 } from '../../live/member-list.ts';
 import { commandText, placeholder } from '../../model/command.ts';
+import { hintOf } from '../../live/failures.ts';
 
-/** What a membership command would do, worked out from what the cluster says now. Pure. */
+/** The steps of a membership command, computed from the current member list without side effects. */
 export interface MembershipPlan {
   readonly clusterId: string;
   readonly title: string;
@@ -32,12 +25,12 @@ export interface MembershipPlan {
   readonly before: ConfigurationView;
   readonly after: ConfigurationView;
   readonly members: readonly MemberDiff[];
-  /** Why the operator has to confirm with the cluster id; null when that is not needed. */
+  /** Why the operator has to confirm with the cluster id, or null if that is not needed. */
   readonly severe: string | null;
   readonly configurationIndex: number;
 }
 
-/** The command in the operator's words. */
+/** The change that the operator asked for. */
 export type MembershipRequest =
   | { readonly kind: 'add'; readonly id: MemberId; readonly name: string; readonly address: string }
   | { readonly kind: 'promote'; readonly id: MemberId }
@@ -52,7 +45,7 @@ export type MembershipRequest =
     };
 
 /**
- * Works out the steps: which are done, and what the configuration will be.
+ * Computes the steps, which of them are already done, and the resulting configuration.
  * @throws {RefusedError} With the rule that the cluster itself would name: `id-reused`, `unknown-member`,
  * `address-in-use`, `last-voter`, `margin-lost`.
  */
@@ -65,67 +58,64 @@ export function planMembership(
   if (asked.kind === 'update' && joinsByItself)
     throw new RefusedError(
       'not-supported',
-      `servers of ${kind} tell their new address by themselves`,
+      `servers of ${kind} announce a new address by themselves`,
       'Start the server at its new address, with the same data',
     );
   const request = assignsIds ? withKnownIds(asked, list) : asked;
-  const steps = stepsOf(request, list, assignsIds);
+  const steps = planSteps(request, list, assignsIds);
   const after = steps
     .filter((step) => !step.isDone)
     .reduce((members, step) => (step.change === null ? members : applyChange(members, step.change)), list.members);
-  refuseWhatCannotBe(list.members, steps);
-  const before = viewOf(list.members);
-  const resulting = viewOf(after);
+  refuseUnsafeSteps(list.members, steps);
+  const before = toConfigurationView(list.members);
+  const resulting = toConfigurationView(after);
   return {
     clusterId: list.clusterId,
-    title: titleOf(asked),
-    steps: joinsByItself ? byThemselves(steps, list) : steps,
+    title: describeRequest(asked),
+    steps: joinsByItself ? waitInsteadOfJoining(steps, list) : steps,
     before,
     after: resulting,
-    members: diffOf(list.members, after),
-    severe: severityOf(list.members, steps),
+    members: diffMembers(list.members, after),
+    severe: explainRisk(list.members, steps),
     configurationIndex: list.configurationIndex,
   };
 }
 
-/** Equal for every attempt of the same command, so that a retry after a lost answer never does a thing twice. */
-export function changeIdOf(clusterId: string, change: MembershipChange): string {
+/** The id is the same for every attempt, so that a retry after a lost answer does not repeat the change. */
+export function makeChangeId(clusterId: string, change: MembershipChange): string {
   return change.kind === 'add-learner' || change.kind === 'change-address'
     ? `${change.kind}:${change.id}@${change.address}:${clusterId}`
     : `${change.kind}:${change.id}:${clusterId}`;
 }
 
-/**
- * Where the cluster gives the ids, operators name members by name or id: the ids in their place. A newcomer keeps its
- * name until it has one.
- */
+/** Replaces names by the ids that the cluster assigned. A new member keeps its name until it has an id. */
 function withKnownIds(request: MembershipRequest, list: MemberList): MembershipRequest {
-  const idOf = (word: string): MemberId => memberNamed(list, word)?.id ?? word;
+  const resolve = (word: string): MemberId => memberNamed(list, word)?.id ?? word;
   const newcomer = (joining: { id: MemberId; address: string }): MemberId =>
     list.members.find((member) => member.addresses.includes(joining.address))?.id ?? joining.id;
   switch (request.kind) {
     case 'add':
       return { ...request, id: newcomer(request) };
     case 'replace':
-      return { ...request, old: idOf(request.old), id: newcomer(request) };
+      return { ...request, old: resolve(request.old), id: newcomer(request) };
     default:
-      return { ...request, id: idOf(request.id) };
+      return { ...request, id: resolve(request.id) };
   }
 }
 
-function stepsOf(request: MembershipRequest, list: MemberList, assignsIds: boolean): PlannedStep[] {
+function planSteps(request: MembershipRequest, list: MemberList, assignsIds: boolean): PlannedStep[] {
   const step = (change: MembershipChange, isDone: boolean): PlannedStep => ({
     id: `${change.kind} ${change.id}`,
     title: titleOfChange(change, list.members),
     kind: change.kind,
     target: change.id,
     change,
-    changeId: changeIdOf(list.clusterId, change),
+    changeId: makeChangeId(list.clusterId, change),
     isDone,
   });
   const add = (joining: { id: MemberId; name: string; address: string }): PlannedStep => {
     const known = memberOf(list, joining.id);
-    // The joining that is replaced leaves first when it is down: its name is free then.
+    // A replaced member that is down is removed first, which frees its name.
     const leaving = request.kind === 'replace' && memberOf(list, request.old)?.healthy === false ? request.old : null;
     const namesake = assignsIds
       ? list.members.find((member) => member.id !== joining.id && member.id !== leaving && member.name === joining.name)
@@ -143,7 +133,7 @@ function stepsOf(request: MembershipRequest, list: MemberList, assignsIds: boole
         `Take another id, or check the address: ${commandText('member list')}`,
       );
     }
-    refuseAddressOf(joining.address, joining.id, list);
+    refuseAddressInUse(joining.address, joining.id, list);
     if (request.kind === 'add' && assignsIds) refuseLostDisk(request, known);
     if (known === undefined && list.removedIds.includes(joining.id)) {
       throw new RefusedError(
@@ -163,8 +153,7 @@ function stepsOf(request: MembershipRequest, list: MemberList, assignsIds: boole
   };
   const remove = (id: MemberId): PlannedStep => {
     const isGone = memberOf(list, id) === undefined;
-    if (isGone && !list.removedIds.includes(id))
-      throw new RefusedError('unknown-member', `${id} is not a member of this cluster`, membersAre(list));
+    if (isGone && !list.removedIds.includes(id)) throw unknownMember(list, id);
     return step({ kind: 'remove', id }, isGone);
   };
   switch (request.kind) {
@@ -180,38 +169,37 @@ function stepsOf(request: MembershipRequest, list: MemberList, assignsIds: boole
     case 'update': {
       const { id, address } = request;
       const member = memberOf(list, id);
-      if (member === undefined)
-        throw new RefusedError('unknown-member', `${id} is not a member of this cluster`, membersAre(list));
-      refuseAddressOf(address, id, list);
+      if (member === undefined) throw unknownMember(list, id);
+      refuseAddressInUse(address, id, list);
       return [step({ kind: 'change-address', id, address }, member.addresses.join() === address)];
     }
     case 'replace': {
       const { old, id, name, address } = request;
       const isInPlace = assignsIds && old === id;
       const there = isInPlace ? memberOf(list, id) : undefined;
-      // A member that was made anew on its host, with its name and address: its new id is the cluster's to give. What
-      // is up there, or has not voted yet, came with an earlier run. And the old one may have left by now: in such a
-      // run, or because the cluster itself takes out who is down, as Consul does.
+      // A replacement in place keeps the name and address, and gets a new id from the cluster. If the member at that
+      // address is healthy or not yet a voter, an earlier run added it. The old member may be gone already, removed by
+      // such a run or by the cluster itself, as Consul does with servers that are down.
       const isNew = there === undefined || there.healthy || there.role === 'learner' || there.hasStarted === false;
       if (isInPlace && isNew) {
         const isVoter = there?.role === 'voter' && there.healthy;
-        return [add({ id, name, address }), waitFor(id, list, isVoter), promote(id)];
+        return [add({ id, name, address }), waitStep(id, list, isVoter), promote(id)];
       }
       if (there !== undefined)
         return [
           remove(old),
           step({ kind: 'add-learner', id: name, name, address }, false),
-          waitFor(name, list, false),
+          waitStep(name, list, false),
           step({ kind: 'promote', id: name }, false),
         ];
       if (old === id)
         throw new UsageError(
-          'a member is not replaced by itself',
+          'a member cannot be replaced by itself',
           'The new member needs an id of its own: an id is never used twice',
         );
-      const wait = waitFor(id, list, memberOf(list, id)?.role === 'voter');
+      const wait = waitStep(id, list, memberOf(list, id)?.role === 'voter');
       const grow = [add({ id, name, address }), wait, promote(id)];
-      // A member that is alive stays until its successor counts; one that is dead only weighs on the majority.
+      // A running member stays until its successor is a voter. One that is down only makes the quorum harder to reach.
       const isAlive = memberOf(list, old)?.healthy === true;
       return isAlive ? [...grow, remove(old)] : [remove(old), ...grow];
     }
@@ -219,19 +207,19 @@ function stepsOf(request: MembershipRequest, list: MemberList, assignsIds: boole
 }
 
 /** @throws {RefusedError} `address-in-use`. */
-function refuseAddressOf(address: string, id: MemberId, list: MemberList): void {
+function refuseAddressInUse(address: string, id: MemberId, list: MemberList): void {
   const other = list.members.find((member) => member.id !== id && member.addresses.includes(address));
   if (other !== undefined)
     throw new RefusedError(
       'address-in-use',
       `${address} is the address of ${nameOf(list, other.id)}`,
-      'Every member has an address of its own',
+      'Every member needs its own address',
     );
 }
 
 /**
- * A voter that is down and ran before is no newcomer: started with an empty disk it would lack what it voted for, and
- * etcd panics.
+ * A voter that has run before must not be added again. With an empty disk it would lack what it voted for, and etcd
+ * would panic.
  * @throws {RefusedError} `ran-before`.
  */
 function refuseLostDisk({ name, address }: { name: string; address: string }, known: LiveMember | undefined): void {
@@ -243,30 +231,21 @@ function refuseLostDisk({ name, address }: { name: string; address: string }, kn
   );
 }
 
-/** What servers do by themselves is only waited for, once for each of them. */
-function byThemselves(steps: readonly PlannedStep[], list: MemberList): PlannedStep[] {
+/** For servers that join by themselves, replaces the steps that add and promote each of them by a single wait. */
+function waitInsteadOfJoining(steps: readonly PlannedStep[], list: MemberList): PlannedStep[] {
   const isJoining = (step: PlannedStep, id: MemberId): boolean => step.kind !== 'remove' && step.target === id;
   return steps.flatMap((step, at) => {
     const { target } = step;
     if (step.kind === 'remove') return [step];
     if (steps.findIndex((other) => isJoining(other, target)) !== at) return [];
-    return [
-      waitFor(
-        target,
-        list,
-        steps.every((other) => !isJoining(other, target) || other.isDone),
-      ),
-    ];
+    const isDone = steps.every((other) => !isJoining(other, target) || other.isDone);
+    return [waitStep(target, list, isDone)];
   });
 }
 
-function waitFor(target: MemberId, list: MemberList, isDone: boolean): PlannedStep {
+function waitStep(target: MemberId, list: MemberList, isDone: boolean): PlannedStep {
   const title = `wait for ${nameOf(list, target)}`;
   return { id: `wait ${target}`, title, kind: 'wait', target, change: null, changeId: null, isDone };
-}
-
-function membersAre(list: MemberList): string {
-  return `The members are ${list.members.map((member) => nameOf(list, member.id)).join(', ')}`;
 }
 
 /**
@@ -280,7 +259,7 @@ function refuseUnstarted(id: MemberId, list: MemberList, assignsIds: boolean): v
     throw new RefusedError(
       'unknown-member',
       `${id} is not a member of this cluster`,
-      `${membersAre(list)}. To add it: ${commandText('member add', [id, placeholder(assignsIds ? 'peer URL' : 'host:port')])}`,
+      `${listMembers(list)}. To add it: ${commandText('member add', [id, placeholder(assignsIds ? 'peer URL' : 'host:port')])}`,
     );
   if (member.hasStarted !== false) return;
   const [address = placeholder('peer URL')] = member.addresses;
@@ -293,7 +272,7 @@ function refuseUnstarted(id: MemberId, list: MemberList, assignsIds: boolean): v
   );
 }
 
-function titleOf(request: MembershipRequest): string {
+function describeRequest(request: MembershipRequest): string {
   switch (request.kind) {
     case 'add':
       return `add ${request.id} as learner`;
@@ -308,4 +287,141 @@ function titleOf(request: MembershipRequest): string {
         ? `replace ${request.old} in its place`
         : `replace ${request.old} by ${request.id}`;
   }
+}
+
+/** The parts of a configuration that a preview shows. */
+export interface ConfigurationView {
+  readonly voters: readonly MemberId[];
+  readonly learners: readonly MemberId[];
+  readonly quorum: number;
+  readonly failuresTolerated: number;
+}
+
+/** One line of a preview: how a member changes. */
+export interface MemberDiff {
+  readonly id: MemberId;
+  readonly name: string;
+  readonly sign: '+' | '-' | '~' | ' ';
+  readonly before: LiveMember['role'] | null;
+  readonly after: LiveMember['role'] | null;
+  readonly addresses: readonly string[];
+  readonly healthy: boolean;
+}
+
+/** One step of a change. The cluster remembers it by its `changeId`. */
+export interface PlannedStep {
+  readonly id: string;
+  /** Like `id`, but with the name of the member. */
+  readonly title: string;
+  readonly kind: MembershipChange['kind'] | 'wait';
+  readonly target: MemberId;
+  /** Null for a step that only waits. */
+  readonly change: MembershipChange | null;
+  readonly changeId: string | null;
+  /** Whether the cluster shows it as done already. */
+  readonly isDone: boolean;
+}
+
+/** Checks the configuration after every step, and not only the final one. */
+export function refuseUnsafeSteps(members: readonly LiveMember[], steps: readonly PlannedStep[]): void {
+  let now = members;
+  for (const { change, isDone } of steps) {
+    if (change === null || isDone) continue;
+    const next = applyChange(now, change);
+    const voters = next.filter((member) => member.role === 'voter');
+    const { quorum } = toleranceOf(next);
+    if (voters.length === 0)
+      throw new RefusedError('last-voter', `${nameOf({ members }, change.id)} is the only voter`, hintOf('last-voter'));
+    const up = voters.filter((voter) => voter.healthy).length;
+    if ((change.kind === 'promote' || change.kind === 'remove') && up < quorum) {
+      throw new RefusedError(
+        'margin-lost',
+        `after ${titleOfChange(change, members)} ${quorum} of ${voters.length} voters ` +
+          `must be up, and only ${up} would be`,
+        `Start the members that are down first: ${voters
+          .filter((voter) => !voter.healthy)
+          .map((voter) => nameOf({ members }, voter.id))
+          .join(', ')}`,
+      );
+    }
+    now = next;
+  }
+}
+
+/**
+ * Explains why one more failure would stop the cluster after one of the steps, or returns null. Such a change must be
+ * confirmed with the cluster id, which cannot be typed out of habit.
+ */
+export function explainRisk(members: readonly LiveMember[], steps: readonly PlannedStep[]): string | null {
+  let now = members;
+  for (const { change, isDone } of steps) {
+    if (change === null || isDone) continue;
+    now = applyChange(now, change);
+    const { voters, quorum, failuresTolerated } = toleranceOf(now);
+    if ((change.kind === 'promote' || change.kind === 'remove') && failuresTolerated === 0) {
+      if (voters === 1) return 'with 1 voter, the cluster stops when that member does';
+      if (voters === 2) return 'with 2 voters, both must stay up until you add a third';
+      return `with ${voters} voters, ${quorum} must be up, and no more than that are`;
+    }
+  }
+  return null;
+}
+
+export function applyChange(members: readonly LiveMember[], change: MembershipChange): readonly LiveMember[] {
+  switch (change.kind) {
+    case 'add-learner': {
+      const { id, name, address } = change;
+      // It is assumed to be healthy. That can be checked only once it is a member, and matters only once it is a voter.
+      return [
+        ...members,
+        {
+          id,
+          name,
+          addresses: [address],
+          role: 'learner',
+          isLeader: false,
+          matchIndex: null,
+          lag: null,
+          version: null,
+          healthy: true,
+          lastContactMs: null,
+          problem: null,
+        },
+      ];
+    }
+    case 'promote':
+      return members.map((member) => (member.id === change.id ? { ...member, role: 'voter' as const } : member));
+    case 'remove':
+      return members.filter((member) => member.id !== change.id);
+    case 'change-address':
+      return members.map((member) => (member.id === change.id ? { ...member, addresses: [change.address] } : member));
+  }
+}
+
+export function toConfigurationView(members: readonly LiveMember[]): ConfigurationView {
+  const { quorum, failuresTolerated } = toleranceOf(members);
+  const ids = (role: LiveMember['role']): MemberId[] =>
+    members.filter((member) => member.role === role).map((member) => member.id);
+  return { voters: ids('voter'), learners: ids('learner'), quorum, failuresTolerated };
+}
+
+export function diffMembers(before: readonly LiveMember[], after: readonly LiveMember[]): MemberDiff[] {
+  const ids = [...new Set([...before, ...after].map((member) => member.id))];
+  return ids.map((id) => {
+    const [old, now] = [memberOf({ members: before }, id), memberOf({ members: after }, id)];
+    const sign = old === undefined ? '+' : now === undefined ? '-' : old.role !== now.role ? '~' : ' ';
+    return {
+      id,
+      name: nameOf({ members: old === undefined ? after : before }, id),
+      sign,
+      before: old?.role ?? null,
+      after: now?.role ?? null,
+      addresses: (now ?? old)?.addresses ?? [],
+      healthy: (old ?? now)?.healthy ?? false,
+    };
+  });
+}
+
+export function titleOfChange(change: MembershipChange, members: readonly LiveMember[]): string {
+  return `${change.kind} ${nameOf({ members }, change.id)}`;
 }

@@ -1,58 +1,64 @@
-import type { MemberId } from '../../raft/core/types.ts';
+import type { MemberId, LogIndex } from '../../raft/core/types.ts';
 import { RefusedError, UnreachableError } from '../../errors.ts';
-import { waitForMember } from './wait-for-member.ts';
 import type { Finding } from '../../model/finding.ts';
 import type { ChangeOutcome, LiveCluster } from '../../live/cluster.ts';
-import { OutcomeUnknownError } from '../../live/failures.ts';
-import { memberOf } from '../../live/member-list.ts';
-import type { PlannedStep } from './effect.ts';
-import type { MembershipPlan } from './plan.ts';
+import { mayPass, unlessUnreachable } from '../../live/failures.ts';
+import {
+  memberOf,
+  type LiveMember,
+  memberNamed,
+  nameOf,
+  type MemberList,
+  unknownMember,
+} from '../../live/member-list.ts';
+import type { PlannedStep, MembershipPlan } from './plan.ts';
+import { type Clock, waitUntil } from '../../system/wait.ts';
+import { productNamed } from '../../products/index.ts';
+import { commandText } from '../../model/command.ts';
 
-/** What became of a step. */
+/** The result of a step. */
 export interface StepReport {
   readonly id: string;
-  /** The same with what operators call the member; left out where that is no different. */
+  /** Like `id`, but with the name of the member. Absent if both are equal. */
   readonly title?: string;
   readonly status: 'done' | 'already' | 'failed' | 'not-started';
-  /** The entry that holds the change; null for steps that only wait, and for those that were done before. */
+  /** The index of the change in the log. Null for steps that only wait, and for those that were already done. */
   readonly index: number | null;
   readonly durationMs: number;
 }
 
-/** Told before and after every step. What it does is done before the run goes on. */
+/** Called before and after every step. The run continues only when the call has returned. */
 export interface StepJournal {
   started(step: PlannedStep): void;
   ended(step: PlannedStep, report: StepReport): void;
 }
 
-interface RunOptions {
+interface RunOptions extends Clock {
   /** For the whole run, in milliseconds. */
   readonly timeoutMs: number;
   readonly journal: StepJournal;
-  readonly nowMs: () => number;
-  readonly pause: (ms: number) => Promise<void>;
   readonly progress?: (text: string) => void;
 }
 
 export interface RunReport {
   readonly steps: readonly StepReport[];
-  /** Why the run ended before its last step; null when it did not. */
+  /** Why the run ended before its last step, or null if it completed. */
   readonly failure: Error | null;
-  /** Ids that the cluster gave to newcomers, by the name they were asked for with. */
+  /** The ids that the cluster assigned to new members, by the names under which they were added. */
   readonly given: ReadonlyMap<MemberId, MemberId>;
-  /** What the changes leave behind that the operator should know. */
+  /** Side effects that the operator should know about. */
   readonly warnings: readonly Finding[];
 }
 
 const RETRY_MS = 100;
 const LONGEST_RETRY_MS = 1000;
-const BELIEVED_MS = 5000;
-/** A learner this close is waited for; one further behind is refused as the cluster says. */
+const TRUST_MS = 5000;
+/** The promotion of a learner that is this close is retried. For one further behind, the cluster's refusal stands. */
 const CLOSE_ENTRIES = 1000;
 
 /**
- * Takes the steps of a plan in order. Each is asked for under a change id made of its arguments alone, so that a step
- * whose answer was lost is never taken twice, and a run that was cut off goes on where it stopped.
+ * Runs the steps of a plan in order. Each change id depends only on the step's arguments, so a step whose answer was
+ * lost is never repeated, and an interrupted run continues where it stopped.
  */
 export async function runMembership(
   cluster: LiveCluster,
@@ -62,18 +68,19 @@ export async function runMembership(
   const endsAt = options.nowMs() + options.timeoutMs;
   const reports: StepReport[] = [];
   let failure: Error | null = null;
-  // Where the cluster gives ids, the later steps are about the member that it made of the newcomer's name.
+  // If the cluster assigns ids, the later steps use the id that it gave to the new member.
   const given = new Map<MemberId, MemberId>();
   const warnings: Finding[] = [];
   let caughtUpAt = Number.NEGATIVE_INFINITY;
   for (const planned of plan.steps) {
-    const step = renamed(planned, given);
-    if (failure !== null) {
-      reports.push({ ...named(step), status: 'not-started', index: null, durationMs: 0 });
-      continue;
-    }
-    if (step.isDone) {
-      reports.push({ ...named(step), status: 'already', index: null, durationMs: 0 });
+    const step = withAssignedId(planned, given);
+    if (failure !== null || step.isDone) {
+      reports.push({
+        ...stepLabel(step),
+        status: failure === null ? 'already' : 'not-started',
+        index: null,
+        durationMs: 0,
+      });
       continue;
     }
     const startedAt = options.nowMs();
@@ -81,15 +88,20 @@ export async function runMembership(
     options.progress?.(step.title);
     let report: StepReport;
     try {
-      const until = { endsAt, believedUntil: caughtUpAt + BELIEVED_MS };
+      const until = { endsAt, trustedUntil: caughtUpAt + TRUST_MS };
       const { index, id, warning } = await takeStep(cluster, step, until, options);
       if (warning !== undefined) warnings.push(warning);
       if (step.kind === 'wait') caughtUpAt = options.nowMs();
       if (id !== undefined) given.set(planned.target, id);
-      report = { ...named(step), status: 'done', index, durationMs: Math.round(options.nowMs() - startedAt) };
+      report = { ...stepLabel(step), status: 'done', index, durationMs: Math.round(options.nowMs() - startedAt) };
     } catch (error) {
       failure = error instanceof Error ? error : new Error(String(error));
-      report = { ...named(step), status: 'failed', index: null, durationMs: Math.round(options.nowMs() - startedAt) };
+      report = {
+        ...stepLabel(step),
+        status: 'failed',
+        index: null,
+        durationMs: Math.round(options.nowMs() - startedAt),
+      };
     }
     options.journal.ended(step, report);
     reports.push(report);
@@ -97,11 +109,11 @@ export async function runMembership(
   return { steps: reports, failure, given, warnings };
 }
 
-function named({ id, title }: PlannedStep): Pick<StepReport, 'id' | 'title'> {
+function stepLabel({ id, title }: PlannedStep): Pick<StepReport, 'id' | 'title'> {
   return title === id ? { id } : { id, title };
 }
 
-function renamed(step: PlannedStep, given: ReadonlyMap<MemberId, MemberId>): PlannedStep {
+function withAssignedId(step: PlannedStep, given: ReadonlyMap<MemberId, MemberId>): PlannedStep {
   const id = given.get(step.target);
   return id === undefined
     ? step
@@ -111,16 +123,16 @@ function renamed(step: PlannedStep, given: ReadonlyMap<MemberId, MemberId>): Pla
 interface Until {
   readonly endsAt: number;
   /**
-   * Up to here what was just seen to have caught up is not called lagging: a leader that is new has to ask every member
-   * first.
+   * Until this time, `learner-lagging` is retried for a member that was just seen to have caught up. A new leader has
+   * to contact every member before it knows that.
    */
-  readonly believedUntil: number;
+  readonly trustedUntil: number;
 }
 
 async function takeStep(
   cluster: LiveCluster,
   step: PlannedStep,
-  { endsAt, believedUntil }: Until,
+  { endsAt, trustedUntil }: Until,
   options: RunOptions,
 ): Promise<Omit<ChangeOutcome, 'term'>> {
   if (step.change === null || step.changeId === null) {
@@ -133,33 +145,88 @@ async function takeStep(
     try {
       return await cluster.changeMembership(change, { changeId, expectedIndex: null, timeoutMs: Math.max(1, leftMs) });
     } catch (error) {
-      // A lost answer is asked for again under the same id. A leader that is new, hands over first because it is the
-      // one that leaves, or is just not there, is one that did nothing. What was refused permanently is the caller's.
-      const isPassing = error instanceof OutcomeUnknownError || error instanceof UnreachableError;
-      const goesOn =
-        isPassing ||
-        (error instanceof RefusedError &&
-          ((error.rule === 'learner-lagging' && options.nowMs() < believedUntil) ||
-            (await isAlmostThere(cluster, error, step.target, options))));
-      if (!goesOn || options.nowMs() + pauseMs >= endsAt) throw error;
+      // After a lost answer, the request is repeated with the same change id. It is also repeated if the leader is new,
+      // missing, or handing over because it is being removed. A permanent refusal goes to the caller.
+      const isLagging = error instanceof RefusedError && error.rule === 'learner-lagging';
+      const mayRetry = isLagging
+        ? options.nowMs() < trustedUntil || (await isNearlyCaughtUp(cluster, step.target, options))
+        : mayPass(error);
+      if (!mayRetry || options.nowMs() + pauseMs >= endsAt) throw error;
       await options.pause(pauseMs);
     }
   }
 }
 
-/** Under load a learner's disk is a few entries behind at any moment: refused one moment, good the next. */
-async function isAlmostThere(
+/**
+ * Under load a learner is always a few entries behind, so a promotion may be refused once and accepted the next time.
+ */
+async function isNearlyCaughtUp(cluster: LiveCluster, id: MemberId, { timeoutMs }: RunOptions): Promise<boolean> {
+  const list = await unlessUnreachable(cluster.memberList({ timeoutMs: Math.min(2000, timeoutMs) }));
+  const member = list === null ? undefined : memberOf(list, id);
+  return member?.healthy === true && member.lag !== null && member.lag < CLOSE_ENTRIES;
+}
+
+interface MemberWait extends Clock {
+  readonly timeoutMs: number;
+  readonly progress?: (text: string) => void;
+}
+
+const ASK_MS = 2000;
+
+/**
+ * Waits until a member is healthy and has every entry that was committed when the wait began. The target is fixed,
+ * because under load the end of the log keeps moving. A server that becomes a voter by itself must also have its vote,
+ * because no other server may leave before that.
+ * @throws {RefusedError} `unknown-member`.
+ * @throws {UnreachableError} After the timeout, with the member's progress and the reason.
+ */
+export async function waitForMember(
   cluster: LiveCluster,
-  error: RefusedError,
   id: MemberId,
-  options: RunOptions,
-): Promise<boolean> {
-  if (error.rule !== 'learner-lagging') return false;
-  try {
-    const member = memberOf(await cluster.memberList({ timeoutMs: Math.min(2000, options.timeoutMs) }), id);
-    return member?.healthy === true && member.lag !== null && member.lag < CLOSE_ENTRIES;
-  } catch (cause) {
-    if (cause instanceof UnreachableError) return false;
-    throw cause;
-  }
+  options: MemberWait,
+): Promise<{ list: MemberList; member: LiveMember; waitedMs: number }> {
+  const { joinsByItself } = productNamed(cluster.kind).membership;
+  const startedAt = options.nowMs();
+  let mark: LogIndex | null = null;
+  let seen = 'no member of the cluster answered';
+  let name = id;
+  const check = async (leftMs: number): Promise<{ list: MemberList; member: LiveMember } | null> => {
+    const list = await unlessUnreachable(cluster.memberList({ timeoutMs: Math.min(ASK_MS, leftMs) }));
+    if (list === null) return null;
+    const member = memberNamed(list, id);
+    if (member === undefined) {
+      // An etcd member publishes its name when it starts, so it cannot be found by name until then.
+      const isNameless = list.members.some(({ hasStarted }) => hasStarted === false);
+      if (!joinsByItself && !isNameless) throw unknownMember(list, id);
+      seen = isNameless ? 'it has not started yet' : 'it has not joined';
+      return null;
+    }
+    if (list.leader !== null) mark ??= list.commitIndex;
+    const hasVote = member.role === 'voter' || !joinsByItself;
+    if (mark !== null && member.healthy && member.matchIndex !== null && member.matchIndex >= mark && hasVote)
+      return { list, member };
+    seen = describeProgress(list, member, mark);
+    name = nameOf(list, member.id);
+    options.progress?.(seen);
+    return null;
+  };
+  const found = await waitUntil(check, {
+    timeoutMs: options.timeoutMs,
+    intervalMs: 100,
+    clock: options,
+    endsEarly: true,
+  });
+  const waitedMs = Math.round(options.nowMs() - startedAt);
+  if (found !== null) return { ...found, waitedMs };
+  throw new UnreachableError(
+    `${name} is not healthy and caught up after ${Math.round(waitedMs / 100) / 10} s: ${seen}`,
+    `Check that it runs and can be reached, then wait longer: ${commandText('member wait', [name], { timeout: '5m' })}`,
+  );
+}
+
+function describeProgress(list: MemberList, member: LiveMember, mark: LogIndex | null): string {
+  if (list.leader === null) return 'there is no leader';
+  if (!member.healthy) return member.problem ?? 'it does not answer';
+  if (mark !== null && member.matchIndex !== null && member.matchIndex >= mark) return 'it has no vote yet';
+  return `it holds entries up to ${member.matchIndex ?? 'an unknown one'}, and has to reach ${mark}`;
 }

@@ -3,7 +3,7 @@ import path from 'node:path';
 import { UsageError } from '../../errors.ts';
 import { AppendLog } from '../../system/append-log.ts';
 import { REAL_FILES } from '../../system/file-ops.ts';
-import type { PlannedStep } from './effect.ts';
+import type { PlannedStep } from './plan.ts';
 import type { StepJournal, StepReport } from './run.ts';
 
 /** A journal that keeps nothing: for changes of one step, which the cluster itself remembers by their id. */

@@ -6,17 +6,16 @@ const KEY = 'raft-inspector/upgrade';
 const ASK_MS = 5000;
 const ON = ' on ';
 
-function noteOf(planId: string, place?: string): Buffer {
+function claimValue(planId: string, place?: string): Buffer {
   return Buffer.from(place === undefined ? planId : `${planId}${ON}${place}`);
 }
 
 /**
- * Notes in the cluster itself who upgrades it: two people with a plan each, or a copy each of the same one, would stop
- * two members at once. Asked again before each member, since somebody may have deleted the note. A run that was killed
- * leaves it, and the next one from the same place takes it up again. Clusters without keys, or with none for this user,
- * do without.
- * @param place Where the journal of the run lies; left out: there is none.
- * @throws {RefusedError} `upgrade-running`; `not-authorized` when the caller could not finish the upgrade.
+ * Records in the cluster which run is upgrading it, because two concurrent runs would stop two members at once. It is
+ * called before each member, in case the key was deleted. A killed run leaves the key behind, and the next run from the
+ * same place takes it over. Clusters without keys that this user can write go without this protection.
+ * @param place The location of the run's journal, if it has one.
+ * @throws {RefusedError} `upgrade-running`, or `not-authorized` when the caller could not finish the upgrade.
  */
 export async function claimCluster(
   cluster: LiveCluster,
@@ -25,37 +24,37 @@ export async function claimCluster(
   limitMs = ASK_MS,
 ): Promise<void> {
   const timeoutMs = Math.min(limitMs, ASK_MS);
-  const [key, note] = [Buffer.from(KEY), noteOf(planId, place)];
+  const [key, own] = [Buffer.from(KEY), claimValue(planId, place)];
   await cluster.checkMayOperate?.({ timeoutMs });
   try {
-    const claim = await cluster.kv().cas(key, { kind: 'absent' }, note, { timeoutMs });
-    const holder = claim.swapped ? note : Buffer.from(claim.found?.value ?? note);
+    const claim = await cluster.kv().cas(key, { kind: 'absent' }, own, { timeoutMs });
+    const holder = claim.swapped ? own : Buffer.from(claim.found?.value ?? own);
     const [plan, elsewhere] = holder.toString().split(ON);
-    if (!note.equals(holder) && plan === planId && elsewhere !== undefined)
+    if (!own.equals(holder) && plan === planId && elsewhere !== undefined)
       throw new RefusedError(
         'upgrade-running',
         `this upgrade is already run with a copy of its plan: ${elsewhere}`,
-        `Go on there. If that run is over: ${commandText('kv delete', [KEY])}`,
+        `Continue there. If that run is over: ${commandText('kv delete', [KEY])}`,
       );
-    if (!note.equals(holder))
+    if (!own.equals(holder))
       throw new RefusedError(
         'upgrade-running',
         `another upgrade of this cluster is under way: plan ${holder.toString()}`,
-        `Wait for it, or end it with upgrade abort. If nobody has that plan any more: ${commandText('kv delete', [KEY])}`,
+        `Wait for it, or end it with upgrade abort. If that plan is lost: ${commandText('kv delete', [KEY])}`,
       );
   } catch (error) {
-    if (!isWithoutKeys(error)) throw error;
+    if (!isKvUnavailable(error)) throw error;
   }
 }
 
-/** Where a run writes to see whether it arrives. */
+/** The key that a run writes to check replication. */
 export function trialKey(planId: string): Uint8Array {
   return Buffer.from(`${KEY}/${planId}`);
 }
 
 /**
- * Takes the note back, if it is that of this run, and what a killed run left of its trials. It is in nobody's way when
- * that fails: the same plan may go on.
+ * Deletes the claim if it belongs to this run, and the trial key that a killed run may have left. A failure is ignored,
+ * because the same plan can still continue.
  */
 export async function releaseCluster(
   cluster: LiveCluster,
@@ -67,15 +66,15 @@ export async function releaseCluster(
   try {
     const kv = cluster.kv();
     const { found } = await kv.get(Buffer.from(KEY), { level: { kind: 'stale' }, timeoutMs });
-    if (found !== null && noteOf(planId, place).equals(found.value))
+    if (found !== null && claimValue(planId, place).equals(found.value))
       for (const key of [trialKey(planId), Buffer.from(KEY)]) await kv.delete(key, { timeoutMs });
   } catch (error) {
     if (!(error instanceof InspectorError)) throw error;
   }
 }
 
-/** The plan of an upgrade that is under way, or was killed; null: none, or nobody can tell. */
-export async function claimOf(cluster: LiveCluster, timeoutMs: number): Promise<string | null> {
+/** Returns the claim of a running or killed upgrade, or null if there is none or it cannot be read. */
+export async function readClaim(cluster: LiveCluster, timeoutMs: number): Promise<string | null> {
   try {
     const { found } = await cluster.kv().get(Buffer.from(KEY), { level: { kind: 'stale' }, timeoutMs });
     return found === null ? null : Buffer.from(found.value).toString();
@@ -85,6 +84,6 @@ export async function claimOf(cluster: LiveCluster, timeoutMs: number): Promise<
   }
 }
 
-function isWithoutKeys(error: unknown): boolean {
+function isKvUnavailable(error: unknown): boolean {
   return error instanceof UsageError || (error instanceof RefusedError && error.rule === 'not-authorized');
 }

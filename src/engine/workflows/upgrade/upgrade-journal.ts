@@ -6,19 +6,18 @@ import { standingOf } from '../steps/command-once.ts';
 import { readRunEvents, type RunEvent, RunJournal } from '../steps/run-journal.ts';
 import type { UpgradePlan } from './upgrade-plan.ts';
 
-/** One thing that happened in a run. */
 export interface UpgradeEvent extends RunEvent {
   readonly event: 'run' | 'restart' | 'upgraded' | 'hand-over' | 'failed' | 'aborted';
   readonly member?: string;
   readonly gapMs?: number;
-  /** `upgraded`: whether a new process was observed. Left out by earlier versions. */
+  /** For `upgraded`: whether a new process was observed. Earlier versions did not write it. */
   readonly isObserved?: boolean;
   readonly detail?: string;
 }
 
 /**
- * The event that says that a member was restarted. Earlier versions skipped the restart command of a member whose id
- * began like that of one before it, and still recorded it as done: such an event does not count.
+ * Finds the event that records a member's restart. Earlier versions skipped the restart command of a member whose id
+ * began like that of a previous one, and still recorded it as done. Such an event does not count.
  */
 export function restartRecord(
   { hookRestart }: Pick<UpgradePlan, 'hookRestart'>,
@@ -36,7 +35,7 @@ function firstWithCutName(id: string, events: readonly UpgradeEvent[]): string {
   return events.find(({ event, member = '' }) => event === 'restart' && cutHexNameFor(member) === name)?.member ?? id;
 }
 
-/** What became of an upgrade so far. */
+/** The progress of an upgrade. */
 export class UpgradeJournal extends RunJournal<UpgradeEvent> {
   static read(planFile: string, planId: string): UpgradeEvent[] {
     return readRunEvents(planFile, planId);
@@ -56,7 +55,7 @@ export class UpgradeJournal extends RunJournal<UpgradeEvent> {
     );
   }
 
-  /** A restart command that is at work: it outlives the run that started it. */
+  /** Finds a restart command that is still running. Such a command outlives the run that started it. */
   restartUnderWay(members: UpgradePlan['members']): { name: string; pid: string } | null {
     for (const { id, name } of members) {
       const standing = standingOf(this.restartFile(id));
@@ -65,7 +64,7 @@ export class UpgradeJournal extends RunJournal<UpgradeEvent> {
     return null;
   }
 
-  /** Where the restart command of a member notes how it stands. */
+  /** The file in which the restart command of a member records its state. */
   restartFile(member: string): string {
     const file = (name: string): string => path.join(this.directory, `restart-${this.planId.slice(0, 8)}-${name}`);
     const earlier = file(cutHexNameFor(member));

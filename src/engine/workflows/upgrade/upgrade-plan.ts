@@ -1,18 +1,17 @@
 import { z } from 'zod';
 import { InspectorError, UsageError } from '../../errors.ts';
 import type { ClusterKind, LiveCluster } from '../../live/cluster.ts';
-import { clusterChecks } from '../../live/cluster-checks.ts';
-import { compareStates } from '../../live/compare-states.ts';
-import { type LiveMember, type MemberList, nameOf } from '../../live/member-list.ts';
+import { clusterChecks, compareStates } from '../../live/cluster-checks.ts';
+import { type LiveMember, type MemberList, nameOf, memberOf } from '../../live/member-list.ts';
 import type { Obstacle, Preflight } from '../../live/upgrade-rules.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import { commandText, helpText } from '../../model/command.ts';
 import { compareVersions, FULL_VERSION, parseVersion } from '../../model/version.ts';
 import { CLUSTER_KINDS } from '../../products/index.ts';
-import { claimOf } from './claim.ts';
+import { readClaim } from './claim.ts';
 import { judgeStep, judgeWayBack, upgradeRules } from './version-rules.ts';
 
-export const UPGRADE_FORMAT = 'raft-inspector/upgrade/v1';
+const UPGRADE_FORMAT = 'raft-inspector/upgrade/v1';
 
 const member = z.object({
   id: z.string(),
@@ -22,7 +21,7 @@ const member = z.object({
   address: z.string(),
 });
 
-/** A rolling upgrade as it was planned. What is true when it runs is read from the cluster again. */
+/** The plan of a rolling upgrade. A run reads the current state from the cluster again. */
 export const UPGRADE_PLAN = z.object({
   format: z.literal(UPGRADE_FORMAT),
   planId: z.uuid(),
@@ -32,46 +31,44 @@ export const UPGRADE_PLAN = z.object({
   clusterId: z.string(),
   from: z.string(),
   to: z.string().regex(FULL_VERSION, 'not a version'),
-  /** In the order in which they are restarted; whoever leads then comes last. */
+  /** In the order of their restarts. The member that leads during the run is moved to the end. */
   members: z.array(member).min(1),
-  /** Runs once for each member, through `sh -c`; null: people restart them. */
+  /** Runs once for each member through `sh -c`. If null, the operator restarts the members. */
   hookRestart: z
     .string()
     .regex(/^[^\0]*$/, 'not a command')
     .nullable(),
   wayBack: z.string(),
-  /** Taken before the upgrade: what brings the old version back when nothing else does. */
+  /** A snapshot from before the upgrade, as the last resort for going back. */
   snapshot: z
     .object({ file: z.string(), bytes: z.number(), sha256: z.string(), takenAt: z.string().nullable() })
     .nullable()
     .default(null),
   /** Rules that the operator lifted. */
   overrides: z.array(z.string()).default([]),
-  /** How the cluster is reached: flags of the command line; places of keys, never what they hold. */
+  /** The flags that connect to the cluster. They hold the paths of keys, never the keys. */
   connection: z.record(z.string(), z.union([z.string(), z.array(z.string())])),
 });
 
 export type UpgradePlan = z.output<typeof UPGRADE_PLAN>;
 
-/** Followers before the leader, learners first of all: the fewer people notice, the earlier. */
-export function orderOf(list: MemberList): LiveMember[] {
+/** Learners first, then followers, then the leader, so that the least disruptive restarts come first. */
+export function restartOrder(list: MemberList): LiveMember[] {
   const rank = ({ role, isLeader }: LiveMember): number => (isLeader ? 2 : role === 'voter' ? 1 : 0);
   return list.members.toSorted((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));
 }
 
-/** The oldest version that runs: what the step is judged from. */
-export function oldestOf(list: MemberList): string | null {
-  return list.members.flatMap(({ version }) => version ?? []).toSorted(compareVersions)[0] ?? null;
+/** The versions that the members report, oldest first. */
+export function sortedVersions({ members }: MemberList): string[] {
+  return members.flatMap(({ version }) => version ?? []).toSorted(compareVersions);
 }
 
 /**
- * The version that `--to` means: `0.1.0` is also what a build calls `0.1.0+5f2c91d0`.
- * @throws {UsageError} When members run several builds of it.
+ * Resolves `--to`. For example, `0.1.0` also matches a build that reports `0.1.0+5f2c91d0`.
+ * @throws {UsageError} When members run several builds of that version.
  */
-export function wantedVersion({ members }: MemberList, to: string): string {
-  const alike = [...new Set(members.flatMap(({ version }) => version ?? []))].filter(
-    (version) => compareVersions(version, to) === 0,
-  );
+export function wantedVersion(list: MemberList, to: string): string {
+  const alike = [...new Set(sortedVersions(list))].filter((version) => compareVersions(version, to) === 0);
   if (alike.includes(to) || to.includes('+') || alike.length === 0) return to;
   const [only = to, ...others] = alike;
   if (others.length > 0)
@@ -79,17 +76,17 @@ export function wantedVersion({ members }: MemberList, to: string): string {
   return only;
 }
 
-/** What a failed check of the cluster means for an upgrade. */
+/** The refusal for each failed check of the cluster. */
 const OBSTACLES: Readonly<Record<string, Omit<Obstacle, 'message' | 'canLift'>>> = {
   leader: { rule: 'no-leader', hint: `Bring up a majority of the voters first: ${commandText('member list')}` },
   members: {
     rule: 'member-down',
-    hint: 'An upgrade takes one member away at a time: bring the others back, or replace them, first',
+    hint: 'An upgrade stops one member at a time, so first start or replace the members that are down',
   },
   alarms: { rule: 'alarm', hint: `End the alarm first: ${commandText('doctor')}` },
 };
 
-/** Whether the cluster is fit to lose one member after the other for a moment. */
+/** Checks that the cluster can do without each of its members in turn. */
 export async function preflight(
   cluster: LiveCluster,
   list: MemberList,
@@ -99,26 +96,35 @@ export async function preflight(
   const { checkCluster } = upgradeRules(cluster.kind);
   const checks: CheckLine[] = [];
   const obstacles: Obstacle[] = [];
-  const look = (name: string, ok: boolean | null, detail: string, obstacle?: Omit<Obstacle, 'message' | 'canLift'>) => {
+  const addCheck = (
+    name: string,
+    ok: boolean | null,
+    detail: string,
+    obstacle?: Omit<Obstacle, 'message' | 'canLift'>,
+  ) => {
     checks.push({ name, ok, detail });
     if (ok === false && obstacle !== undefined) obstacles.push({ ...obstacle, message: detail, canLift: false });
   };
-  const from = oldestOf(list) ?? to;
+  const from = sortedVersions(list)[0] ?? to;
   const worksAs = compareVersions(to, from) < 0 ? await newestInUse(cluster, list, timeoutMs) : null;
   const steps = judgeStep(cluster.kind, from, to, worksAs);
   obstacles.push(...steps);
-  look('versions', steps.length === 0, steps[0]?.message ?? wordsOf(list, from, to));
-  for (const { name, ok, detail } of clusterChecks(list)) look(name, ok, detail, OBSTACLES[name]);
-  const claim = await claimOf(cluster, timeoutMs);
+  addCheck('versions', steps.length === 0, steps[0]?.message ?? describeStep(list, from, to));
+  for (const { name, ok, detail } of clusterChecks(list)) addCheck(name, ok, detail, OBSTACLES[name]);
+  const claim = await readClaim(cluster, timeoutMs);
   if (claim !== null)
-    look('others', null, `plan ${claim} is not ended here: go on with it, or upgrade abort it, before this one runs`);
+    addCheck(
+      'others',
+      null,
+      `plan ${claim} is still in progress: finish it, or end it with upgrade abort, before this one runs`,
+    );
   // A cluster without a leader cannot answer, and is refused anyway.
   if (checkCluster === null || list.leader === null) return { checks, obstacles };
   const more = await checkCluster(cluster, { from, to }, timeoutMs);
   return { checks: [...checks, ...more.checks], obstacles: [...obstacles, ...more.obstacles] };
 }
 
-/** The newest version that any member works as; null unless all of them tell. */
+/** The newest version that any member operates at, or null unless all of them report it. */
 async function newestInUse(cluster: LiveCluster, list: MemberList, timeoutMs: number): Promise<string | null> {
   const levels = (await cluster.features?.({ timeoutMs })) ?? [];
   const versions = levels.flatMap((level) => level.versions);
@@ -127,8 +133,9 @@ async function newestInUse(cluster: LiveCluster, list: MemberList, timeoutMs: nu
 }
 
 /**
- * A member with other data goes on unnoticed until it is restarted: then it may not come up, or serve what it has. Asked
- * once, when the plan is made, since large databases are slow to read. Versions may count differently.
+ * A member with diverged data can go unnoticed until its restart, and may then fail to start or serve that data. The
+ * hashes are compared only when the plan is made, because large databases are slow to read, and only between equal
+ * versions, because versions may hash differently.
  */
 export async function compareData(cluster: LiveCluster, list: MemberList, timeoutMs: number): Promise<Preflight> {
   const isMixed = new Set(list.members.map(({ version }) => version)).size > 1;
@@ -149,7 +156,7 @@ export async function compareData(cluster: LiveCluster, list: MemberList, timeou
   };
 }
 
-function wordsOf({ members }: MemberList, from: string, to: string): string {
+function describeStep({ members }: MemberList, from: string, to: string): string {
   if (compareVersions(from, to) !== 0) return `${from} to ${to} is one step`;
   const isSame = members.every(({ version }) => version === null || version === to);
   return isSame ? `all run ${to} already, and are restarted in it` : `some still run ${to}: the others go back to it`;
@@ -163,8 +170,8 @@ export interface PlanFacts extends Pick<
 }
 
 export function planUpgrade(list: MemberList, { planId, createdAt, tool, kind, to, ...facts }: PlanFacts): UpgradePlan {
-  const versions = list.members.flatMap(({ version }) => version ?? []).toSorted(compareVersions);
-  // A half-done upgrade that is taken back begins with what is newer.
+  const versions = sortedVersions(list);
+  // When a half-finished upgrade is reverted, `from` is the newer version.
   const from =
     versions.find((version) => compareVersions(version, to) !== 0) ?? versions.find((version) => version !== to) ?? to;
   return {
@@ -176,7 +183,7 @@ export function planUpgrade(list: MemberList, { planId, createdAt, tool, kind, t
     clusterId: list.clusterId,
     from,
     to,
-    members: orderOf(list).map(({ id, version, role, addresses }) => ({
+    members: restartOrder(list).map(({ id, version, role, addresses }) => ({
       id,
       name: nameOf(list, id),
       version,
@@ -186,4 +193,43 @@ export function planUpgrade(list: MemberList, { planId, createdAt, tool, kind, t
     wayBack: judgeWayBack(kind, from, to, 0, list.members.length).explanation,
     ...facts,
   };
+}
+
+const IDENTIFY_MS = 2000;
+
+/**
+ * Adds the endpoints of the other members that are reachable from here, because a single endpoint is useless while its
+ * member restarts. An address such as localhost may lead to another cluster, so the identity of each is checked.
+ */
+export async function withOtherEndpoints(
+  given: readonly string[],
+  list: MemberList,
+  through: (endpoints: readonly string[]) => Promise<LiveCluster>,
+): Promise<string[]> {
+  const plain = (url: string): string => url.replace(/^https?:\/\/|\/$/g, '');
+  const known = new Set(given.map(plain));
+  const others = list.members.filter(
+    ({ healthy, clientUrls = [] }) => healthy && !clientUrls.some((url) => known.has(plain(url))),
+  );
+  const found = await Promise.all(others.map((member) => findReachableUrl(member, list.clusterId, through)));
+  return [...given, ...found.flatMap((url) => url ?? [])];
+}
+
+async function findReachableUrl(
+  { id, clientUrls = [] }: LiveMember,
+  clusterId: string,
+  through: (endpoints: readonly string[]) => Promise<LiveCluster>,
+): Promise<string | null> {
+  for (const url of clientUrls) {
+    const own = await through([url]);
+    try {
+      const seen = await own.memberList({ timeoutMs: IDENTIFY_MS });
+      if (seen.clusterId === clusterId && memberOf(seen, id)?.healthy === true) return url;
+    } catch (error) {
+      if (!(error instanceof InspectorError)) throw error;
+    } finally {
+      await own.close();
+    }
+  }
+  return null;
 }

@@ -1,47 +1,47 @@
 import { type MemberList, memberOf, nameOf, toleranceOf } from '../../live/member-list.ts';
 import { isUpgraded } from './run-upgrade.ts';
-import { isAllWell } from './settled.ts';
+import { isAllWell } from './waits.ts';
 import { restartRecord, type UpgradeEvent } from './upgrade-journal.ts';
-import { orderOf, type UpgradePlan } from './upgrade-plan.ts';
+import { restartOrder, type UpgradePlan } from './upgrade-plan.ts';
 import { judgeWayBack } from './version-rules.ts';
 
 export interface UpgradedMember {
   readonly name: string;
-  /** What it ran when the upgrade was planned, and what it is to run. */
+  /** Its version when the upgrade was planned, and the target version. */
   readonly from: string | null;
   readonly to: string;
-  /** What it runs now; null when it does not answer. */
+  /** Its current version, or null if it does not answer. */
   readonly version: string | null;
-  /** Longest time without an answer of the cluster around its restart; null where that was not measured. */
+  /** The longest time that the cluster did not answer during its restart, or null if that was not measured. */
   readonly gapMs: number | null;
   readonly isDone: boolean;
-  /** Set where it is done and nothing showed that its process is a new one. */
+  /** Set if it is done, but nothing showed that its process is a new one. */
   readonly isUnverified?: true;
   /** Whether it is restarted next. */
   readonly isNext: boolean;
-  /** False: it left the cluster, or was removed, after the plan was made. */
+  /** False if it left the cluster or was removed after the plan was made. */
   readonly isMember: boolean;
 }
 
-/** Where an upgrade stands: read from the cluster; the journal only adds what cannot be seen there. */
+/** The state of an upgrade. It is read from the cluster, and the journal only adds what the cluster cannot show. */
 export interface UpgradeReport {
   /** `unverified`: no member is left to do, but a restart was not observed, or something does not answer. */
   readonly state: 'preview' | 'done' | 'unverified' | 'partial' | 'aborted' | 'running';
   readonly members: readonly UpgradedMember[];
   readonly longestGapMs: number | null;
   readonly wayBack: string;
-  /** Whether the upgrade can rest as it is, in words. */
+  /** A sentence that says whether the upgrade can be paused now. */
   readonly safeToStop: string;
   readonly isSafeToStop: boolean;
 }
 
-export function reportOf(
+export function upgradeReport(
   plan: UpgradePlan,
   list: MemberList,
   events: readonly UpgradeEvent[],
   state?: UpgradeReport['state'],
 ): UpgradeReport {
-  const next = orderOf(list).find((member) => !isUpgraded(plan, member, events));
+  const next = restartOrder(list).find((member) => !isUpgraded(plan, member, events));
   const members = plan.members.map((planned): UpgradedMember => {
     const member = list.members.find(({ id }) => id === planned.id);
     const ended = restartRecord(plan, planned.id, events);
@@ -88,6 +88,6 @@ function judgeStopping(
   const safeToStop =
     done === 0 || done === members.length || from === to
       ? `safe, ${margin}`
-      : `safe for some hours, ${margin}; two versions at once are for the time of an upgrade`;
+      : `safe for some hours, ${margin}; mixed versions are only meant for the duration of an upgrade`;
   return { safeToStop, isSafeToStop: true };
 }

@@ -3,18 +3,18 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { LiveCluster } from '../../live/cluster.ts';
 import type { LiveMember, MemberList } from '../../live/member-list.ts';
 
-/** What became of the process of a member. `unknown`: there is no evidence either way. */
+/** Whether a member's process was replaced. `unknown` means that there is no evidence either way. */
 export type ProcessSign = 'restarted' | 'same' | 'unknown';
 
 /** Watches the process of a member. Only the process itself counts: its uptime, or a refused connection. */
 export interface Presence {
   readonly sign: () => Promise<ProcessSign>;
-  /** Whether a process is there again: Nomad calls a server that is gone healthy for a while. */
+  /** Whether a process is running again. Nomad reports a stopped server as healthy for a while. */
   readonly isBack: () => Promise<boolean>;
   readonly close: () => void;
 }
 
-/** A moment before the watching began, from which on a restart counts. */
+/** A moment before the watch began. A restart counts from then on. */
 export interface EarlierMoment {
   readonly agoMs: number;
   /** The member had been running for at least this long by then. */
@@ -50,7 +50,7 @@ export async function watchPresence(
     (await cluster.uptimeMs?.(member, { timeoutMs: ASK_MS })) ?? null;
   const uptimeMs = await readUptime();
   if (uptimeMs !== null) return watchUptime(readUptime, earlier ?? { agoMs: 0, uptimeMs });
-  return watchConnections(addressesOf(member, list, endpoints), earlier !== null);
+  return watchConnections(addressesToWatch(member, list, endpoints), earlier !== null);
 }
 
 /** A process that has kept running is older by the time that has passed. A new one is younger than that time. */
@@ -107,12 +107,18 @@ async function watchConnections(addresses: readonly Address[], isLate: boolean):
   };
 }
 
-/** One address for clients, else the one for peers, and the named endpoints on a host that no other member shares. */
-function addressesOf(member: LiveMember, { members }: WatchedCluster['list'], endpoints: readonly string[]): Address[] {
-  const hostsOf = ({ addresses }: LiveMember): string[] => addresses.flatMap(parseAddress).map(({ host }) => host);
+/**
+ * Returns one client address (or else the peer address), and the named endpoints on a host that only this member uses.
+ */
+function addressesToWatch(
+  member: LiveMember,
+  { members }: WatchedCluster['list'],
+  endpoints: readonly string[],
+): Address[] {
+  const peerHosts = ({ addresses }: LiveMember): string[] => addresses.flatMap(parseAddress).map(({ host }) => host);
   const others = members.filter(({ id }) => id !== member.id);
   const isOwnHost = ({ host }: Address): boolean =>
-    hostsOf(member).includes(host) && !others.flatMap(hostsOf).includes(host);
+    peerHosts(member).includes(host) && !others.flatMap(peerHosts).includes(host);
   const ownUrl = member.clientUrls?.find((url) => !others.some(({ clientUrls = [] }) => clientUrls.includes(url)));
   const all = [
     ...parseAddress(ownUrl ?? member.addresses[0] ?? ''),

@@ -1,12 +1,11 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { waitForMember } from '../../../../src/engine/workflows/membership/wait-for-member.ts';
+import { waitForMember, runMembership } from '../../../../src/engine/workflows/membership/run.ts';
 import { openEtcdCluster } from '../../../../src/engine/products/etcd/live/etcd-cluster.ts';
 import { isTurnedAway } from '../../../../src/engine/products/etcd/live/http-api.ts';
 import { joinSettings } from '../../../../src/engine/workflows/membership/join-settings.ts';
 import { type MembershipRequest, planMembership } from '../../../../src/engine/workflows/membership/plan.ts';
-import { runMembership } from '../../../../src/engine/workflows/membership/run.ts';
 import { NO_JOURNAL } from '../../../../src/engine/workflows/membership/step-journal.ts';
 import type { RecoveryPlan } from '../../../../src/engine/model/plan.ts';
 import { applyPlan } from '../../../../src/engine/workflows/recover/apply/apply.ts';

@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { LiveCluster } from '../../../../src/engine/live/cluster.ts';
 import { openEtcdCluster } from '../../../../src/engine/products/etcd/live/etcd-cluster.ts';
-import { versionInUse } from '../../../../src/engine/workflows/upgrade/all-features.ts';
+import { versionInUse } from '../../../../src/engine/workflows/upgrade/waits.ts';
 import { runUpgrade } from '../../../../src/engine/workflows/upgrade/run-upgrade.ts';
 import { UpgradeJournal } from '../../../../src/engine/workflows/upgrade/upgrade-journal.ts';
 import { planUpgrade, preflight } from '../../../../src/engine/workflows/upgrade/upgrade-plan.ts';

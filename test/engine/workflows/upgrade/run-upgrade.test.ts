@@ -7,7 +7,7 @@ import { OutcomeUnknownError } from '../../../../src/engine/live/failures.ts';
 import type { MemberList } from '../../../../src/engine/live/member-list.ts';
 import type { KvExpectation, KvFound } from '../../../../src/engine/raft/native/kv-command.ts';
 import { runUpgrade } from '../../../../src/engine/workflows/upgrade/run-upgrade.ts';
-import { firstLook } from '../../../../src/engine/workflows/upgrade/settled.ts';
+import { readMembersAtStart } from '../../../../src/engine/workflows/upgrade/waits.ts';
 import type { UpgradeRun } from '../../../../src/engine/workflows/upgrade/upgrade-run.ts';
 import { UpgradeJournal } from '../../../../src/engine/workflows/upgrade/upgrade-journal.ts';
 import {
@@ -16,7 +16,7 @@ import {
   type UpgradePlan,
   wantedVersion,
 } from '../../../../src/engine/workflows/upgrade/upgrade-plan.ts';
-import { reportOf } from '../../../../src/engine/workflows/upgrade/upgrade-report.ts';
+import { upgradeReport } from '../../../../src/engine/workflows/upgrade/upgrade-report.ts';
 import type { ProcessSign } from '../../../../src/engine/workflows/upgrade/watch-presence.ts';
 import { down, FakeCluster, listOf, member } from '../../../helpers/fake-live-cluster.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
@@ -125,9 +125,15 @@ describe('a rolling upgrade', () => {
       if (cluster.nowMs < 5000) throw new UnreachableError('refuses connections', '');
       return list;
     };
-    await assert.rejects(firstLook(cluster, [], cluster.time), /refuses/);
-    await assert.rejects(firstLook(cluster, [event, { ...event, event: 'upgraded' }], cluster.time), /refuses/);
-    assert.equal((await firstLook(cluster, [event, { ...event, event: 'run' }], cluster.time)).members.length, 3);
+    await assert.rejects(readMembersAtStart(cluster, [], cluster.time), /refuses/);
+    await assert.rejects(
+      readMembersAtStart(cluster, [event, { ...event, event: 'upgraded' }], cluster.time),
+      /refuses/,
+    );
+    assert.equal(
+      (await readMembersAtStart(cluster, [event, { ...event, event: 'run' }], cluster.time)).members.length,
+      3,
+    );
   });
 
   it('is not planned for members with different data, where these can be compared', async () => {
@@ -180,7 +186,7 @@ describe('a rolling upgrade', () => {
     }
   });
 
-  const stateOf = (plan: UpgradePlan): string => reportOf(plan, cluster.list, journal?.events ?? []).state;
+  const stateOf = (plan: UpgradePlan): string => upgradeReport(plan, cluster.list, journal?.events ?? []).state;
 
   it('goes on when people say that they restarted a member, and reports that as unverified', async () => {
     const plan = planned({ from: OLD, to: OLD });

@@ -1,7 +1,6 @@
 import { InspectorError, RefusedError } from '../../../errors.ts';
 import { type MemberSpace, type StateHash, type ClusterKind } from '../../../live/cluster.ts';
-import { clusterChecks } from '../../../live/cluster-checks.ts';
-import { compareStates } from '../../../live/compare-states.ts';
+import { clusterChecks, compareStates } from '../../../live/cluster-checks.ts';
 import {
   type LiveMember,
   type MemberList,

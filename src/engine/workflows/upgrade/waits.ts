@@ -1,0 +1,283 @@
+import crypto from 'node:crypto';
+import { RefusedError, UnreachableError, CheckFailedError, UsageError } from '../../errors.ts';
+import type { LiveCluster, KvAccess } from '../../live/cluster.ts';
+import { productNamed } from '../../products/index.ts';
+import { type MemberList, memberOf, type LiveMember, nameOf } from '../../live/member-list.ts';
+import { type UpgradePlan, sortedVersions } from './upgrade-plan.ts';
+import type { UpgradeEvent } from './upgrade-journal.ts';
+import type { UpgradeRun } from './upgrade-run.ts';
+import { upgradeRules, isTargetVersion } from './version-rules.ts';
+import { commandText } from '../../model/command.ts';
+import { type Clock, retry, waitUntil } from '../../system/wait.ts';
+import { findTrouble } from '../../live/cluster-checks.ts';
+import { forgetCommand } from '../steps/command-once.ts';
+import type { Presence, ProcessSign } from './watch-presence.ts';
+import { mayPass } from '../../live/failures.ts';
+import { trialKey } from './claim.ts';
+import { majorMinor } from '../../model/version.ts';
+
+const ASK_MS = 5000;
+const LIST_MS = 10_000;
+const RESTART_MS = 60_000;
+const RESTART_POLL_MS = 300;
+const FEATURE_POLL_MS = 500;
+/** A restart may happen some time after its command has ended, as with a static pod. */
+const LATE_RESTART_MS = 30_000;
+
+export interface Restarting {
+  readonly name: string;
+  /** The last entry that was committed before the restart. */
+  readonly mark: number;
+  /** Null in an upgrade, where the new version proves the restart. */
+  readonly presence: Presence | null;
+  /** Whether the operator has said that the member was restarted. */
+  readonly isConfirmed: () => boolean;
+}
+
+/**
+ * Waits until a member is healthy in a new process and has every entry that was committed before it stopped.
+ * @returns False if it is healthy, but nothing shows that its process is a new one.
+ */
+export async function waitUntilRestarted(
+  cluster: LiveCluster,
+  plan: UpgradePlan,
+  { id }: LiveMember,
+  { name, mark, presence, isConfirmed }: Restarting,
+  run: UpgradeRun,
+): Promise<boolean> {
+  const startedAt = run.nowMs();
+  let wasDown = false;
+  for (;;) {
+    const list = await cluster.memberList({ timeoutMs: ASK_MS }).catch(() => null);
+    const member = list === null ? undefined : memberOf(list, id);
+    const isHealthy = member?.healthy === true;
+    wasDown ||= list !== null && list.leader !== null && !isHealthy;
+    const sign = isHealthy ? await (presence?.sign() ?? judgeByVersion(member, plan)) : null;
+    const waitedMs = run.nowMs() - startedAt;
+    const isOverdue = plan.hookRestart !== null && waitedMs > Math.min(LATE_RESTART_MS, run.restartMs);
+    const isTakenOnTrust = isConfirmed() || (sign === 'unknown' && (plan.hookRestart === null ? wasDown : isOverdue));
+    const isOver = isHealthy && (sign === 'restarted' || isTakenOnTrust);
+    const isSilent = isOver && (await presence?.isBack()) === false;
+    if (isOver && !isSilent && (member.matchIndex ?? 0) >= mark) return sign === 'restarted';
+    if (sign === 'same' && isOverdue && waitedMs > LATE_RESTART_MS) {
+      forgetCommand(run.journal.restartFile(id));
+      throw presence === null
+        ? new CheckFailedError(
+            `${name} runs ${member?.version ?? 'its old version'} after its restart command, not ${plan.to}`,
+            'The restart command has to install the new version first: RAFT_INSPECTOR_TO_VERSION',
+          )
+        : new CheckFailedError(
+            `the restart command has ended, and ${name} was not restarted`,
+            'The command has to restart the member that RAFT_INSPECTOR_MEMBER names',
+          );
+    }
+    if (waitedMs > run.restartMs) {
+      const unchanged =
+        presence === null ? `it runs ${member?.version ?? 'an unknown version'}` : 'it was not seen to stop';
+      const reason = isSilent ? 'nothing listens at its address' : isOver ? 'it has not caught up' : unchanged;
+      throw new UnreachableError(
+        `${name} did not come back in ${plan.to} within ${Math.round(run.restartMs / 1000)} s: ` +
+          (member === undefined ? 'the cluster does not report on it' : (member.problem ?? reason)),
+        'Read its log. When it is up, run the same command again',
+      );
+    }
+    const still = presence === null ? `still ${member?.version ?? 'the old version'}` : 'not restarted yet';
+    run.progress(`waiting for ${name}: ${isHealthy ? still : 'it is restarting'}`);
+    await run.pause(RESTART_POLL_MS);
+  }
+}
+
+function judgeByVersion({ version }: LiveMember, plan: UpgradePlan): ProcessSign {
+  return version !== null && isTargetVersion(version, plan) ? 'restarted' : 'same';
+}
+
+/**
+ * Waits until it is safe to stop a member.
+ * @param after The last thing that the upgrade did.
+ * @throws {RefusedError} `not-settled`, after the timeout.
+ */
+export async function waitUntilStable(
+  cluster: LiveCluster,
+  plan: UpgradePlan,
+  run: UpgradeRun,
+  after: 'restart' | 'hand-over' = 'restart',
+): Promise<MemberList> {
+  const rules = upgradeRules(plan.kind);
+  const stableMs = after === 'hand-over' && rules.stopsAfterHandover ? 0 : rules.stableMs;
+  let since = run.nowMs();
+  let term: number | null = null;
+  let trouble: string | null = null;
+  const readIfStable = async (): Promise<MemberList | null> => {
+    try {
+      const list = await cluster.memberList({ timeoutMs: ASK_MS });
+      trouble = findMissingMember(list, plan) ?? findTrouble(list);
+      if (trouble !== null || list.term !== (term ?? list.term)) since = run.nowMs();
+      term = list.term;
+      if (trouble === null && run.nowMs() - since >= stableMs) return list;
+    } catch (error) {
+      if (!(error instanceof UnreachableError)) throw error;
+      [trouble, since] = [error.message, run.nowMs()];
+    }
+    run.progress(trouble ?? 'checking that all members stay healthy');
+    return null;
+  };
+  const list = await waitUntil(readIfStable, { timeoutMs: run.settleMs, clock: run });
+  if (list !== null) return list;
+  throw new RefusedError(
+    'not-settled',
+    `no member is stopped now: ${trouble ?? 'the leader keeps changing'}`,
+    'Fix that, then run the same command again',
+  );
+}
+
+/**
+ * Reads the member list at the start of a run. If an earlier run was interrupted during a restart, the only endpoint may
+ * be that of the restarting member, so this waits for it.
+ * @throws {UnreachableError}
+ */
+export function readMembersAtStart(
+  cluster: LiveCluster,
+  events: readonly UpgradeEvent[],
+  clock: Clock,
+): Promise<MemberList> {
+  const isMidway = events.findLast(({ event }) => event !== 'run')?.event === 'restart';
+  const retryOn = (error: unknown): boolean => error instanceof UnreachableError;
+  return retry(() => cluster.memberList({ timeoutMs: LIST_MS }), {
+    timeoutMs: isMidway ? RESTART_MS : 0,
+    clock,
+    retryOn,
+  });
+}
+
+/** Reads the member list at the end of a run, giving the last member a moment to answer. Returns null if none answers. */
+export async function readMembersAtEnd(cluster: LiveCluster, clock: Clock): Promise<MemberList | null> {
+  let list: MemberList | null = null;
+  const isHealthy = async (): Promise<boolean> => {
+    list = await cluster.memberList({ timeoutMs: LIST_MS }).catch(() => null);
+    return list !== null && isAllWell(list);
+  };
+  await waitUntil(isHealthy, { timeoutMs: LIST_MS, clock });
+  return list;
+}
+
+/** Whether every member is healthy and every named endpoint could be read. */
+export function isAllWell({ members, unreadEndpoints }: MemberList): boolean {
+  return members.every(({ healthy }) => healthy) && unreadEndpoints === undefined;
+}
+
+/**
+ * Describes a member of the plan that is expected to return. Consul and Nomad remove a server that is away for long,
+ * and restore its vote some time after it is back.
+ * @throws {RefusedError} `membership-moved`, for any other difference from the plan.
+ */
+function findMissingMember(list: MemberList, plan: UpgradePlan): string | null {
+  const { joinsByItself } = productNamed(plan.kind).membership;
+  const moved = plan.members.find(({ id, role }) => {
+    const now = memberOf(list, id)?.role;
+    // A server that had just joined when the plan was made may have become a voter since.
+    return now !== role && !(joinsByItself && now === 'voter');
+  });
+  const isStranger = list.members.some(({ id }) => !plan.members.some((planned) => planned.id === id));
+  if (moved === undefined && !isStranger) return null;
+  const present = moved === undefined ? undefined : memberOf(list, moved.id);
+  const mayReturn = joinsByItself && !isStranger && moved !== undefined;
+  if (mayReturn && list.members.length > 0)
+    return `${moved.name} ${present === undefined ? 'is not a member now' : 'has no vote yet'}`;
+  throw new RefusedError(
+    'membership-moved',
+    'the members have changed since the plan was made',
+    `Compare ${commandText('member list')} with the plan, and find out who changed them. Then plan again`,
+  );
+}
+
+/**
+ * A member can be reported as healthy too early, so this checks that a new write reaches it. The write is retried for
+ * `restartMs`, because requests fail during an election.
+ * @throws {CheckFailedError} When it does not arrive.
+ */
+export async function waitForReplication(
+  cluster: LiveCluster,
+  planId: string,
+  [member, name]: readonly [member: LiveMember, name: string],
+  run: UpgradeRun,
+): Promise<void> {
+  const own = await run.through([member]);
+  const pair = [trialKey(planId), Buffer.from(crypto.randomUUID())] as const;
+  const wait = { timeoutMs: run.restartMs, clock: run, retryOn: mayPass };
+  try {
+    if ((await waitUntil(() => writeAndReadBack(cluster, own, pair, member), wait)) === null)
+      throw new CheckFailedError(`a new write does not arrive at ${name}`, 'Read its log before you go on');
+  } finally {
+    await own?.close();
+  }
+}
+
+async function writeAndReadBack(
+  cluster: LiveCluster,
+  own: LiveCluster | null,
+  [key, value]: readonly [key: Uint8Array, value: Uint8Array],
+  { id }: LiveMember,
+): Promise<boolean> {
+  let kv: KvAccess;
+  try {
+    kv = cluster.kv();
+    await kv.put(key, value, { timeoutMs: ASK_MS });
+  } catch (error) {
+    // The product has no keys, or this user may not write them. All that can be checked is that the leader answers.
+    const isDenied = error instanceof RefusedError && error.rule === 'not-authorized';
+    if (!(error instanceof UsageError) && !isDenied) throw error;
+    await cluster.probe({ timeoutMs: ASK_MS });
+    return true;
+  }
+  const { commitIndex } = await cluster.memberList({ timeoutMs: ASK_MS });
+  const hasArrived = await (own?.kv() ?? kv)
+    .get(key, { level: { kind: 'stale' }, timeoutMs: ASK_MS })
+    .then(({ found }) => found !== null && Buffer.from(value).equals(found.value))
+    .catch(async (error: unknown) => {
+      if (own === null || !(error instanceof UnreachableError)) throw error;
+      // The member's client address is not reachable from here, so the leader's view of it has to do.
+      const member = memberOf(await cluster.memberList({ timeoutMs: ASK_MS }), id);
+      return member?.healthy === true && (member.matchIndex ?? 0) >= commitIndex;
+    });
+  if (hasArrived) await kv.delete(key, { timeoutMs: ASK_MS });
+  return hasArrived;
+}
+
+/**
+ * Returns the version that every member runs, once its features are enabled. An etcd leader enables them a few seconds
+ * after the last restart, so this waits.
+ * @throws {RefusedError} `member-down`, `version-mixed`.
+ */
+export async function versionInUse(cluster: LiveCluster, timeoutMs: number, time: Clock): Promise<string> {
+  const endsAt = time.nowMs() + timeoutMs;
+  const list = await cluster.memberList({ timeoutMs });
+  const silent = list.members.filter(({ version }) => version === null).map(({ id }) => nameOf(list, id));
+  if (silent.length > 0 || list.members.length === 0)
+    throw new RefusedError(
+      'member-down',
+      `${silent.join(', ') || 'every member'} does not report its version`,
+      `Start what is down first: ${commandText('member list')}`,
+    );
+  const newest = sortedVersions(list).at(-1) ?? '';
+  const behind = list.members.filter(({ version }) => version !== newest);
+  if (behind.length > 0)
+    throw new RefusedError(
+      'version-mixed',
+      behind.map(({ id, version }) => `${nameOf(list, id)} runs ${version}, not ${newest}`).join('; '),
+      `Upgrade every member first: ${commandText('upgrade plan')}`,
+    );
+  for (;;) {
+    const levels = (await cluster.features?.({ timeoutMs: Math.max(1, endsAt - time.nowMs()) })) ?? [];
+    const old = levels.find(({ versions: own }) => own.some((version) => majorMinor(version) !== majorMinor(newest)));
+    if (old === undefined) return newest;
+    const still = old.versions.find((version) => majorMinor(version) !== majorMinor(newest)) ?? '';
+    if (time.nowMs() + FEATURE_POLL_MS >= endsAt)
+      throw new RefusedError(
+        'version-mixed',
+        `${nameOf(list, old.member)} runs ${newest} and works as ${still}`,
+        'The leader raises it when every member has the new version; its log says why not. ' +
+          'If a downgrade of etcd was begun, end it: etcdctl downgrade cancel',
+      );
+    await time.pause(FEATURE_POLL_MS);
+  }
+}
