@@ -1,4 +1,4 @@
-# A bad day of the network, on five members: slow links, lost messages, a leader that is cut off,
+# Several network faults on five members: slow links, lost messages, a leader that is cut off,
 # and a follower that comes and goes.
 version: 1
 scenario: faults

@@ -12,9 +12,9 @@ load:
   rate: 300
   valueBytes: 64
   warmupMs: 2000
-# The majority dies one by one (each loss is survived until the last), or at-once.
+# How the majority is lost: one-by-one (the cluster keeps working until the last loss) or at-once.
 kill: one-by-one
-# Clients are let back in after-check (once the rebuilt cluster is verified), or after-grow (at full strength).
+# When clients return: after-check (once the recovered member is verified) or after-grow (once all members are back).
 reopen: after-check
 checks: []
 objectives:

@@ -4,12 +4,12 @@ version: 1
 scenario: leader-stop
 title: The leader of staging stops
 load:
-  # Operations a second, all clients together, beside what else your cluster does.
+  # Operations per second for all clients together, on top of your cluster's own load.
   rate: 100
   minRate: 20
 objectives:
   rpoLost: 0
   rpoDuplicated: 0
-  # From the last write before to the first one after the change of leaders.
+  # The time between the last write before the leader change and the first write after it.
   electionMs: 5000
 environment: staging

@@ -1,5 +1,5 @@
 # A rolling upgrade of etcd: ansible-playbook ansible-upgrade.yml -e version=3.5.16
-# The tool decides when the next member may stop; restart.sh brings one member to the new version, for instance
+# The tool decides when the next member may stop. restart.sh upgrades and restarts one member, for example:
 #   ssh "$RAFT_INSPECTOR_MEMBER" "apt-get install -y etcd-server='$RAFT_INSPECTOR_TO_VERSION*' && systemctl restart etcd"
 - hosts: localhost
   gather_facts: false
@@ -13,6 +13,6 @@
     - name: Plan
       ansible.builtin.command: raft-inspector upgrade plan --to {{ version }} --endpoint {{ cluster }} --hook-restart ./restart.sh -o {{ plan }}
       args: { creates: '{{ plan }}' }
-    # Run again after a failure: it goes on where it stopped.
+    # After a failure, run it again, and it continues where it stopped.
     - name: Upgrade one member after the other
       ansible.builtin.command: raft-inspector upgrade run {{ plan }} --execute --json

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Saves a snapshot of a running cluster, verifies it, and keeps the newest KEEP good ones (default 14).
-# The cluster is named as for every command: --profile, or the variables of its own client, such as ETCDCTL_ENDPOINTS.
+# Name the cluster with --profile, or with the variables of its own client, such as ETCDCTL_ENDPOINTS.
 #
 #   backup.sh /var/backups/etcd --profile prod
 set -eu
@@ -16,7 +16,7 @@ new=$directory/new-$$.snap
 trap 'rm -f -- "$new"' EXIT
 trap 'exit 143' HUP INT TERM
 
-# Only what was verified gets the name of a backup. A failure ends the script here, and every old backup stays.
+# A snapshot gets its final name only after it was verified. A failure ends the script here, and every old backup stays.
 raft-inspector snapshot save -o "$new" --quiet "$@"
 raft-inspector snapshot verify "$new" --quiet
 mv -- "$new" "$directory/$(date -u +%Y-%m-%dT%H%M%SZ).snap"

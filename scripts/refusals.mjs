@@ -17,7 +17,7 @@ function section({ title, note, rules }) {
     `## ${title}`,
     '',
     ...(note === undefined ? [] : [note, '']),
-    row('rule', 'what stands in the way', 'what to do', 'lifted by `--override`'),
+    row('rule', 'cause', 'what to do', 'lifted by `--override`'),
     '|---|---|---|---|',
     ...Object.entries(rules).map(([id, { cause, remedy, isDrift, overrideNote }]) =>
       row(`\`${id}\``, `${isDrift ? '*(exit 7)* ' : ''}${cause}`, remedy, liftedBy(id, overrideNote)),
@@ -35,7 +35,7 @@ const page = [
   "*(exit 7)*. The message begins with the rule's id. No data was changed unless the rule's row says otherwise.",
   '',
   'With `--json`, the id is in `error.rule`. A preview of `recover apply`, `recover undo` or `recover bootstrap` lists',
-  'every rule that stands in the way in `refusals`.',
+  'all rules that would refuse the change in `refusals`.',
   '',
   '`--override <rule>` lifts a rule only for the commands in the last column. A plan records the rules that it lifted,',
   'and apply and undo record them in their journal. Apply, undo and `leader stepdown` then ask you to confirm the',

@@ -18,7 +18,7 @@ data:
     initialMembers: { dns: { service: raft, name: raft, port: 7000, replicas: 3 } }
     tls: { ca: /raft/secret/ca.crt, cert: /raft/own/member.crt, key: /raft/own/member.key }
     timing: calm
-    metrics: { listen: 0.0.0.0:7001 }
+    metrics: { listen: 0.0.0.0:7100 }
 ---
 apiVersion: v1
 kind: Service
@@ -30,7 +30,7 @@ spec:
   selector: { app: raft }
   ports:
     - { name: raft, port: 7000 }
-    - { name: metrics, port: 7001 }
+    - { name: metrics, port: 7100 }
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -60,12 +60,12 @@ spec:
             - { topologyKey: kubernetes.io/hostname, labelSelector: { matchLabels: { app: raft } } }
       containers:
         - name: member
-          image: raft-inspector:0.1.0
+          image: raft-inspector:0.2.0
           command:
             - sh
             - -ec
             - |
-              # Links, since a subPath mount would never see a renewed certificate.
+              # Use links, because a subPath mount would never see a renewed certificate.
               for ending in crt key; do ln -sf "/raft/secret/$POD.$ending" "/raft/own/member.$ending"; done
               if [ "$FIRST_START" = yes ] && [ ! -e /raft/volume/data ]; then
                 raft-inspector node init --config /raft/config/member.yaml
@@ -76,7 +76,7 @@ spec:
             - { name: FIRST_START, valueFrom: { configMapKeyRef: { name: raft-first-start, key: allowed, optional: true } } }
           ports:
             - { name: raft, containerPort: 7000 }
-            - { name: metrics, containerPort: 7001 }
+            - { name: metrics, containerPort: 7100 }
           startupProbe: { tcpSocket: { port: raft }, periodSeconds: 5, failureThreshold: 120 }
           livenessProbe: { httpGet: { path: /livez, port: metrics }, timeoutSeconds: 5, failureThreshold: 6 }
           readinessProbe: { httpGet: { path: /readyz, port: metrics }, periodSeconds: 2 }

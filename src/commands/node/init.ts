@@ -43,7 +43,7 @@ Optional:
 
   auth: {keys: jwks.json, issuer: https://login.example.org}
   encryption: {keyFile: data.keys}  # or: {keyCommand: <command>}
-  metrics: {listen: 0.0.0.0:7001}
+  metrics: {listen: 0.0.0.0:7100}
   tracing: {otlp: http://127.0.0.1:4318/v1/traces}
 
 In Kubernetes, initialMembers can be {dns: {service: shop.default.svc, name: shop, port: 7000, replicas: 3}}. timing

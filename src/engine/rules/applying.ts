@@ -9,7 +9,7 @@ export const APPLYING = {
       isDrift: true,
     },
     'data-moved-on': {
-      cause: 'The data was written to during or after an apply or undo, which may be half done.',
+      cause: 'Something wrote to the data during or after an apply or undo. That apply or undo may be unfinished.',
       remedy:
         'Run `recover status` and find out what wrote to it. If you started the member on purpose, run `recover ' +
         'verify`.',
@@ -36,7 +36,7 @@ export const APPLYING = {
     },
     'other-member': {
       cause:
-        "The directory belongs to a different member than the plan, or a lab directory holds another member's data.",
+        "The directory belongs to a different member than the plan, or a practice cluster holds another member's data.",
       remedy: 'Name the right directory, or plan again.',
     },
     'apply-running': {
@@ -65,7 +65,7 @@ export const APPLYING = {
       remedy: 'Choose another `--backup-dir`.',
     },
     'other-filesystem': {
-      cause: 'A single file is mounted, or the system does not list a mount point.',
+      cause: 'A file of the data is a mount point by itself, or is on a mount that the system does not list.',
       remedy: 'Run the command where the whole directory is mounted, or use `--into`.',
     },
     'no-space': {
@@ -93,7 +93,7 @@ export const RESTORING = {
       remedy: 'Run `snapshot verify`, and use another snapshot.',
     },
     'unverified-snapshot': {
-      cause: 'The file contains nothing by which it could be verified.',
+      cause: 'The file cannot be verified, for example because it has no checksum or its key is missing.',
       remedy: 'Use a snapshot that can be verified, if you have one.',
       overrideNote: 'not recorded',
     },
@@ -122,7 +122,7 @@ export const FENCING = {
       remedy: 'Name a member that will not return.',
     },
     fenced: {
-      cause: 'The directory has a fence, so `node start` and planning refuse it.',
+      cause: 'The directory is fenced, so `node start` and planning refuse it.',
       remedy:
         'Move its contents aside and join with a new id. To remove the fence, run `recover fence --lift` or ' +
         'delete the file.',

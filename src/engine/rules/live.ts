@@ -1,7 +1,7 @@
 import type { Section } from './section.ts';
 
 export const MEMBERSHIP = {
-  title: 'Live membership',
+  title: 'Changing the membership',
   note: "These are the cluster's own rules, so none of them can be lifted.",
   rules: {
     'no-leader': {
@@ -33,7 +33,7 @@ export const MEMBERSHIP = {
       remedy: 'Check `member list`, then decide again.',
     },
     'already-voter': {
-      cause: 'The member already is a voter.',
+      cause: 'The member is already a voter.',
       remedy: 'There is nothing to do.',
     },
     'other-machine': {
@@ -72,7 +72,7 @@ export const MEMBERSHIP = {
 } satisfies Section;
 
 export const LEADERSHIP = {
-  title: 'Live leadership',
+  title: 'Transferring the leadership',
   rules: {
     'transfer-target': {
       cause: 'The target is a learner, is down or is not a voter, or no other voter is up.',
@@ -116,7 +116,7 @@ export const REQUESTS = {
     },
     'ran-before': {
       cause: '`member add` names an etcd voter that is down, which could not start with an empty directory.',
-      remedy: 'Start it with its data, or replace it by itself with `member replace`.',
+      remedy: 'Start it with its data, or replace it under the same name with `member replace`.',
     },
     'member-down': {
       cause: 'etcd accepts no new member while another member is down.',
@@ -151,11 +151,11 @@ export const REQUESTS = {
       remedy: 'Upgrade every member, then run `upgrade enable`.',
     },
     'behind-token': {
-      cause: 'The member is behind what this session has already seen.',
+      cause: 'The member has older data than this session has already seen.',
       remedy: 'Use another member.',
     },
     compacted: {
-      cause: 'History that old is no longer kept.',
+      cause: 'The history at that revision is no longer kept.',
       remedy: 'Read the current values, then watch without `--from-revision`.',
     },
     'future-revision': {

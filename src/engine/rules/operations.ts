@@ -82,7 +82,7 @@ export const RUNBOOKS = {
       remedy: 'Undo the edit. You can still change later steps.',
     },
     'cut-off': {
-      cause: 'A command was killed, and it is unknown how far it got.',
+      cause: 'A command was killed, and the tool cannot tell how far it got.',
       remedy: 'Run `runbook run` with `--repeat <step>` or `--skip <step>`.',
     },
   },
@@ -104,12 +104,6 @@ export const DRILLS = {
       cause: 'The cluster has raised an alarm.',
       remedy: 'Run `doctor` to see how to clear it.',
     },
-    'not-supported': {
-      cause: 'Nomad and Vault have no keys that a drill could write.',
-      remedy:
-        'Use `upgrade plan` with the current version. That upgrade restarts the members in turn and measures the ' +
-        'gaps.',
-    },
     'drill-running': {
       cause: 'Another drill is using the same `--history`.',
       remedy: 'Wait for it, or end it with Ctrl-C.',
@@ -118,7 +112,7 @@ export const DRILLS = {
 } satisfies Section;
 
 export const NODES = {
-  title: 'Nodes and labs',
+  title: 'Members of the embedded engine, and practice clusters',
   rules: {
     'unknown-machine': {
       cause: 'The data directory belongs to a service that has its own state machine.',
@@ -153,8 +147,8 @@ export const NODES = {
         'the message names.',
     },
     'not-a-file': {
-      cause: 'A path where a running member keeps a file holds something else.',
-      remedy: 'Remove what was put there.',
+      cause: 'Something other than a file is at a path where the member keeps a file.',
+      remedy: 'Remove it.',
     },
     'path-outside': {
       cause: 'A file name points outside the data directory, which is a bug in this program.',
@@ -169,7 +163,7 @@ export const NODES = {
       remedy: 'Run `lab down`, then `lab up`.',
     },
     'lab-only': {
-      cause: 'The configuration belongs to a practice cluster, but the lab did not start this member.',
+      cause: 'The configuration belongs to a practice cluster, but this member was started without `lab start`.',
       remedy: 'Run `lab start <id>`.',
     },
     'address-elsewhere': {

@@ -84,7 +84,7 @@ export const PLANNING = {
       remedy: 'Name the whole data directory.',
     },
     'too-many-files': {
-      cause: 'The directory has more files than a plan can list (20000) or a scan can visit (100000).',
+      cause: 'The directory has more files than a plan can list (20,000) or a scan can visit (100,000).',
       remedy: 'Name the data directory of a single member.',
     },
     'no-target': {
@@ -96,7 +96,7 @@ export const PLANNING = {
       remedy: 'Give `--id <label>=<server id>`.',
     },
     'not-startable': {
-      cause: 'No server would start from these files. The message says why.',
+      cause: 'The server would not start on these files. The message says why.',
       remedy: 'Use another source.',
     },
     'unverified-source': {

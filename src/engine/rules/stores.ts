@@ -4,7 +4,7 @@ export const ETCD = {
   title: 'Planning for etcd',
   rules: {
     'already-alone': {
-      cause: 'The member already is a cluster of one.',
+      cause: 'The member is already a cluster of one.',
       remedy: 'Start it, or plan with `--new-cluster-id new` or `--bump-revision`.',
     },
     'wal-apart': {
@@ -12,21 +12,21 @@ export const ETCD = {
       remedy: 'Copy the data, copy the log into its `member/wal`, and plan on that copy.',
     },
     'db-unusable': {
-      cause: 'There is no intact db, and the log does not reach back to entry 1.',
+      cause: 'There is no intact database, and the log does not reach back to entry 1.',
       remedy: 'Use another source, or `snapshot restore`.',
     },
     'record-too-large': {
-      cause: 'An entry that the db has not applied is too large for etcd 3.4 and older to read back.',
+      cause: 'An entry that the database has not applied is too large for etcd 3.4 and older to read back.',
       remedy: 'Start the member once with etcd 3.5.5 or later, or use `--in-doubt drop`.',
     },
     'db-layout': {
       cause:
-        "The db's root bucket, or a bucket that must be written, is larger than etcd makes it. `snapshot restore` " +
+        "The database's root bucket, or a bucket that must be written, is larger than etcd makes it. `snapshot restore` " +
         'checks this too.',
       remedy: 'Use another source or snapshot.',
     },
     'identity-unknown': {
-      cause: 'No log is left that shows which member this is.',
+      cause: 'The log is missing, and nothing else shows which member this is.',
       remedy: 'Give `--id <label>=<hex id>`.',
     },
     'address-unknown': {
@@ -38,7 +38,7 @@ export const ETCD = {
       remedy: 'Include the scheme and the port.',
     },
     'bump-without-revision': {
-      cause: "The revision must be raised, but the db's current revision is unknown.",
+      cause: 'The revision must be raised, but the current revision is unknown.',
       remedy: 'Give `--bump-revision 0`, and restart every client afterwards.',
     },
     'bump-out-of-range': {
@@ -88,7 +88,7 @@ export const HASHICORP = {
       remedy: 'Move away the store that the server did not use last.',
     },
     'peers-json-present': {
-      cause: 'The directory has a recovery file, so another recovery was started.',
+      cause: 'The directory has a recovery file, so another recovery has been started.',
       remedy: 'Find out who put it there, then move it away.',
     },
     'gossip-files-refused': {
@@ -126,7 +126,7 @@ export const HASHICORP = {
       remedy: 'Use another source. `recover compare` shows which entries each member has.',
     },
     'keep-to-outside': {
-      cause: 'The log does not reach the entry that should become its last.',
+      cause: 'The log does not contain the last entry that the plan would keep.',
       remedy: 'Use `--in-doubt keep`, or another source.',
     },
     'nothing-kept': {

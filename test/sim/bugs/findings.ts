@@ -71,13 +71,13 @@ export function renderFindings(findings: Findings): string {
   const lines = [
     '# Planted bugs',
     '',
-    'Does the [simulator](simulator.md) see what goes wrong? Each of these bugs is planted in the engine, alone, and seeds are run until a checker',
-    'objects. The sources stay as they are: the change is made while they are bundled for the run. `npm run sim:bugs` runs them and writes this page.',
-    '`steps` counts the events of that run up to the objection. Any change of engine or simulator moves both: `--anew` looks at each bug again, beginning with',
+    'These bugs measure how much the [simulator](simulator.md) detects. Each one is planted in the engine by itself, and seeds are run until a checker',
+    'fails. The source files are not changed, because the edit is made while they are bundled for the run. `npm run sim:bugs` runs them and writes this page.',
+    '`steps` counts the events of that run up to the failure. Seeds and steps change with the engine and the simulator, so `--anew` runs each bug again, beginning with',
     'the seed that is named here.',
     '',
-    `${all.length} bugs: ${caught} caught, ${harmless} harmless because something else stands behind them, ${open} not caught${unknown > 0 ? `, ${unknown} not run yet` : ''}.`,
-    'A harmless one is planted once more together with another that takes its second guard away, and then it must be caught.',
+    `${all.length} bugs: ${caught} caught, ${harmless} harmless because a second safeguard covers them, ${open} not caught${unknown > 0 ? `, ${unknown} not run yet` : ''}.`,
+    'A harmless bug is planted again together with another one that removes this safeguard, and must then be caught.',
     'The ids I1 to I24 are explained in [CONTRIBUTING.md](../CONTRIBUTING.md#invariants-of-the-embedded-engine).',
   ];
   for (const [mechanism, bugs] of Object.entries(BUGS_BY_MECHANISM)) {
