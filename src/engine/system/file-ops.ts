@@ -1,6 +1,6 @@
-import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import { KnownDigests } from './known-digests.ts';
+import { runSync } from './process.ts';
 import type { FileFacts } from './file-facts.ts';
 
 /**
@@ -102,9 +102,7 @@ const SYSTEM: FileOps = {
     if (fs.statSync(file, { bigint: true }).mtimeNs === mtimeNs) return;
     const sign = mtimeNs < 0n ? '-' : '';
     const digits = String(mtimeNs < 0n ? -mtimeNs : mtimeNs).padStart(10, '0');
-    spawnSync('touch', ['-m', '-d', `@${sign}${digits.slice(0, -9)}.${digits.slice(-9)}`, '--', file], {
-      stdio: 'ignore',
-    });
+    runSync('touch', ['-m', '-d', `@${sign}${digits.slice(0, -9)}.${digits.slice(-9)}`, '--', file]);
   },
   clone(from, to) {
     try {

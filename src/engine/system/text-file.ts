@@ -3,10 +3,10 @@ import { isUtf8 } from 'node:buffer';
 import { UnreachableError, UnreadableError } from '../errors.ts';
 import { permissionError } from './permission.ts';
 import { isTimeUp } from './time-limit.ts';
+import { waitUntilSync } from './wait.ts';
 
 /** How long a pipe may be silent before it is given up, in milliseconds. */
 const SILENCE_MS = 10_000;
-const POLL_MS = 5;
 const CHUNK_BYTES = 64 * 1024;
 
 /** Quotes a byte of the file: not to be shown where that is a secret. */
@@ -108,25 +108,21 @@ function readAll(fd: number, maxBytes: number, shown: string): Buffer {
   }
 }
 
-const pause = new Int32Array(new SharedArrayBuffer(4));
-
 function readSome(fd: number, chunk: Buffer, shown: string): number {
-  for (let waited = 0; ; waited += POLL_MS) {
+  const tryRead = (): number | null => {
     try {
       return fs.readSync(fd, chunk);
     } catch (cause) {
       const { code } = cause as NodeJS.ErrnoException;
       if (code === 'EOF') return 0;
       if (code !== 'EAGAIN') throw new UnreadableError(shown, openProblem(cause), undefined, { cause });
-      if (isTimeUp())
-        throw new UnreachableError(`${shown} is a pipe that did not end within --timeout`, 'Name a file', { cause });
-      if (waited >= SILENCE_MS)
-        throw new UnreadableError(shown, `is a pipe that was silent for ${SILENCE_MS / 1000} s`, 'Name a file', {
-          cause,
-        });
-      Atomics.wait(pause, 0, 0, POLL_MS);
+      if (!isTimeUp()) return null;
+      throw new UnreachableError(`${shown} is a pipe that did not end within --timeout`, 'Name a file', { cause });
     }
-  }
+  };
+  const bytes = waitUntilSync(tryRead, { timeoutMs: SILENCE_MS, intervalMs: 5 });
+  if (bytes !== null) return bytes;
+  throw new UnreadableError(shown, `is a pipe that was silent for ${SILENCE_MS / 1000} s`, 'Name a file');
 }
 
 function tooLong(shown: string, maxBytes: number, fact: string): UnreadableError {

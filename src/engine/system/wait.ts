@@ -53,6 +53,19 @@ export async function waitUntil<T>(
   }
 }
 
+/** Like `waitUntil`, but blocks this process. */
+export function waitUntilSync<T>(
+  check: () => T | null,
+  { timeoutMs, intervalMs = POLL_MS }: Pick<WaitOptions, 'timeoutMs' | 'intervalMs'>,
+): T | null {
+  const endsAt = performance.now() + timeoutMs;
+  for (;;) {
+    const result = check();
+    if (result !== null || performance.now() >= endsAt) return result;
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, intervalMs);
+  }
+}
+
 /** Calls `attempt` until it succeeds. After the timeout, the error of the last attempt is thrown. */
 export async function retry<T>(
   attempt: (leftMs: number) => Promise<T>,

@@ -1,9 +1,9 @@
-import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import type { DrillRecord } from '../../model/drill-record.ts';
+import { runSync } from '../../system/process.ts';
 import type { ToolPlace } from './stage/stage.ts';
 
 const PIPELINES = ['GITHUB_RUN_ID', 'CI_PIPELINE_URL', 'CI_PIPELINE_ID', 'BUILD_URL', 'BUILDKITE_BUILD_URL'] as const;
@@ -62,15 +62,8 @@ function buildDigest(tool: ToolPlace): string | null {
 function commit(): string | null {
   const named = process.env['GITHUB_SHA'] ?? process.env['CI_COMMIT_SHA'];
   if (named !== undefined) return named;
-  try {
-    return execFileSync('git', ['rev-parse', '--short=12', 'HEAD'], {
-      encoding: 'utf8',
-      stdio: ['ignore', 'pipe', 'ignore'],
-      timeout: 2000,
-    }).trim();
-  } catch {
-    return null; // no repository here
-  }
+  const { code, stdout } = runSync('git', ['rev-parse', '--short=12', 'HEAD'], { timeoutMs: 2000 });
+  return code === 0 ? stdout.trim() : null;
 }
 
 function userName(): string {

@@ -1,8 +1,8 @@
-import { spawnSync } from 'node:child_process';
 import { UsageError } from '../../errors.ts';
 import type { MemberReport } from '../../model/member-report.ts';
 import type { DecodedEntry, EntryDecoder, LogEntry } from '../../model/reading.ts';
 import { STORES, storeNamed } from '../../products/index.ts';
+import { runSync } from '../../system/process.ts';
 
 type Decodable = Pick<MemberReport, 'store' | 'software' | 'machine' | 'encryption'>;
 
@@ -26,19 +26,19 @@ export function commandDecoder(command: string, hint = 'Name a program'): EntryD
       RAFT_TERM: String(entry.term),
       RAFT_KIND: entry.kind,
     };
-    const done = spawnSync(program, args, {
+    const done = runSync(program, args, {
       input: entry.data,
       env,
-      timeout: COMMAND_MS,
-      maxBuffer: MAX_ANSWER_BYTES,
-      stdio: ['pipe', 'pipe', 'ignore'],
-      killSignal: 'SIGKILL',
+      timeoutMs: COMMAND_MS,
+      maxBytes: MAX_ANSWER_BYTES,
+      ignoresStderr: true,
     });
-    if ((done.error as NodeJS.ErrnoException | undefined)?.code === 'ENOENT')
+    if (done.startError?.code === 'ENOENT')
       throw new UsageError(`--decode: there is no program called ${program}`, hint);
-    if (done.status !== 0)
-      return undecoded(entry, done.error ? 'the decoder was stopped' : `the decoder ended with ${done.status}`);
-    return answered(entry, done.stdout.toString('utf8'));
+    const wasStopped = done.startError !== null || done.exceeded !== null;
+    if (done.code !== 0)
+      return undecoded(entry, wasStopped ? 'the decoder was stopped' : `the decoder ended with ${done.code}`);
+    return answered(entry, done.stdout);
   };
 }
 

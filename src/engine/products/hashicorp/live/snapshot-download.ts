@@ -2,14 +2,15 @@ import { RefusedError, UnreachableError } from '../../../errors.ts';
 import { toHttpFailure, toNoAnswerFailure } from './failures.ts';
 import { readAnswer, type HttpClient } from '../../../system/http.ts';
 import type { HashicorpApi } from './api.ts';
-import { sleep } from '../../../system/wait.ts';
+import { waitUntil } from '../../../system/wait.ts';
 
 const WHAT = 'download a snapshot';
 /**
  * hashicorp/raft takes no snapshot between a membership change and the next entry. An idle Nomad writes one a minute.
  */
 const NOT_YET = /cannot take snapshot now/i;
-const RETRY_MS = 1000;
+/** Another attempt, at the same endpoint or the next, is made only if this much time is left. */
+const ATTEMPT_MS = 1000;
 
 interface Servers {
   readonly client: HttpClient;
@@ -31,17 +32,27 @@ async function begin(servers: Servers, endsAt: number): Promise<{ endpoint: stri
   let failure: UnreachableError | undefined;
   for (const endpoint of servers.endpoints) {
     try {
-      return { endpoint, body: await open(servers, `${endpoint}${servers.product.snapshot}`, endsAt) };
+      const body = await waitUntil(() => open(servers, `${endpoint}${servers.product.snapshot}`, endsAt), {
+        timeoutMs: endsAt - performance.now(),
+        intervalMs: ATTEMPT_MS,
+        endsEarly: true,
+      });
+      if (body !== null) return { endpoint, body };
+      throw new UnreachableError(
+        `${WHAT}: the members have just changed, and the server takes no snapshot before its next write`,
+        'Run it again in a minute, or with a longer --timeout',
+      );
     } catch (error) {
       if (!(error instanceof UnreachableError)) throw error;
       failure = error;
-      if (performance.now() + RETRY_MS >= endsAt) break;
+      if (performance.now() + ATTEMPT_MS >= endsAt) break;
     }
   }
   throw failure;
 }
 
-async function open(servers: Servers, url: string, endsAt: number): Promise<AsyncIterable<Buffer>> {
+/** Returns null if the server cannot take a snapshot yet. */
+async function open(servers: Servers, url: string, endsAt: number): Promise<AsyncIterable<Buffer> | null> {
   const silent = (error: unknown): never => {
     throw toNoAnswerFailure(error, WHAT, url, 'none');
   };
@@ -60,11 +71,5 @@ async function open(servers: Servers, url: string, endsAt: number): Promise<Asyn
       `Name the active one: --endpoint ${new URL(location).origin}`,
     );
   if (!NOT_YET.test(answer.body)) throw toHttpFailure(answer, WHAT, servers.product);
-  if (performance.now() + RETRY_MS >= endsAt)
-    throw new UnreachableError(
-      `${WHAT}: the members have just changed, and the server takes no snapshot before its next write`,
-      'Run it again in a minute, or with a longer --timeout',
-    );
-  await sleep(RETRY_MS);
-  return await open(servers, url, endsAt);
+  return null;
 }

@@ -1,4 +1,3 @@
-import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { PartialError, UsageError } from '../../../errors.ts';
@@ -10,6 +9,7 @@ import { isNotData } from '../../../system/not-data.ts';
 import { homesOf, namesIn, settle, waitingIn } from '../../../system/settle.ts';
 import { differences, fingerprintTree } from '../../../system/tree.ts';
 import type { ApplyReport } from '../../../model/apply-report.ts';
+import { runSync } from '../../../system/process.ts';
 import { buildResult, resultOf } from './build.ts';
 import { asOnlyRun, type Found, type OnStep, Run, systemFailure } from './run-steps.ts';
 import { unlessDenied } from './volumes.ts';
@@ -131,14 +131,17 @@ function pack(directory: string, file: string): void {
   try {
     // Only its owner may read what is in it: tar alone would go by the umask.
     fs.closeSync(fs.openSync(part, 'wx', 0o600));
-    const done = spawnSync(
+    const done = runSync(
       'tar',
       ['--create', '--gzip', '--sparse', '--numeric-owner', '--file', part, '--directory', directory, '.'],
-      { encoding: 'utf8', env: { PATH: process.env['PATH'] ?? '/usr/bin:/bin', LC_ALL: 'C' } },
+      { env: { PATH: process.env['PATH'] ?? '/usr/bin:/bin', LC_ALL: 'C' } },
     );
-    if (done.error !== undefined)
-      throw new PartialError(`tar cannot be run: ${done.error.message}`, 'Install tar, or give --into a directory');
-    if (done.status !== 0)
+    if (done.startError !== null)
+      throw new PartialError(
+        `tar cannot be run: ${done.startError.message}`,
+        'Install tar, or give --into a directory',
+      );
+    if (done.code !== 0)
       throw new PartialError(
         `tar failed: ${done.stderr.split('\n')[0] ?? ''}`,
         'Nothing was left behind. Is there room? Or give --into a directory',
