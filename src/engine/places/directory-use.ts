@@ -2,7 +2,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { isNotData } from '../system/not-data.ts';
 import { inodeOf } from '../system/file-source.ts';
-import { heldLock } from '../system/process-locks.ts';
+import { heldLock } from '../system/proc.ts';
 
 /** A process that has something open below a data directory. */
 export interface DirectoryUser {

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
 import { FileSource } from '../../../src/engine/system/file-source.ts';
-import { heldLock } from '../../../src/engine/system/process-locks.ts';
+import { heldLock } from '../../../src/engine/system/proc.ts';
 import { programMissing, skipSaying, skipWithout } from '../../helpers/skip-without.ts';
 import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 

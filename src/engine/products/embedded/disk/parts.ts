@@ -5,7 +5,7 @@ import { InspectorError, UnreadableError } from '../../../errors.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { ReadOptions } from '../../../model/reading.ts';
 import { type Keyring, NO_KEYS } from '../../../raft/native/keyring.ts';
-import { type HeldLock, heldLock } from '../../../system/process-locks.ts';
+import { type HeldLock, heldLock } from '../../../system/proc.ts';
 import { findNativeDir, type NativeDir } from './data-dir.ts';
 import { fitFindings, logFindings } from './findings.ts';
 import { readLog, type LogReading } from './log-reading.ts';

@@ -3,7 +3,7 @@ import type { Finding } from '../../../model/finding.ts';
 import type { Health, MemberReport, StateReport, ConfState } from '../../../model/member-report.ts';
 import type { MemberReading } from '../../../model/reading.ts';
 import { memberReport } from '../../../disk/member-report.ts';
-import { heldLock } from '../../../system/process-locks.ts';
+import { heldLock } from '../../../system/proc.ts';
 import type { Backend } from './backend.ts';
 import type { EtcdDb } from './db/index.ts';
 import type { MemberParts } from './member-parts.ts';

@@ -5,7 +5,7 @@ import { emptyLog, type Health, type MemberReport } from '../../../model/member-
 import type { MemberReading, ReadOptions } from '../../../model/reading.ts';
 import { toChanges, toConfState } from '../../../disk/configurations.ts';
 import { damageReport, memberReport } from '../../../disk/member-report.ts';
-import { heldLock } from '../../../system/process-locks.ts';
+import { heldLock } from '../../../system/proc.ts';
 import { grownFinding } from './bolt-findings.ts';
 import { idsAreAddresses, toStored } from './configuration.ts';
 import {

@@ -21,7 +21,7 @@ import {
 import { bootstrapWarning, findServer, type HostServer, type ServerSelector, tryLocate } from './find-server.ts';
 import { type ExpectedOwner, judgeOwnership, NEEDS_ROOT, readOwnership } from './ownership.ts';
 import { judgePorts, listenersOn, memberPorts } from './ports.ts';
-import { numberAfter, readProcFile } from './proc.ts';
+import { numberAfter, readProcFile } from '../../../system/proc.ts';
 import { readFileLimit, judgeFileLimit, judgeResources, readHostResources } from './resources.ts';
 
 /** The result of `doctor host`. */

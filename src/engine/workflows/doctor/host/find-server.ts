@@ -8,7 +8,7 @@ import { readProcessSettings, readSettings, type ServerSettings } from '../../..
 import { findSetting, HOST_RULES, processProgram, SERVER_PROFILES } from '../../../places/from/launch.ts';
 import { FAMILIES } from '../../../products/index.ts';
 import { detectReader } from '../../../products/readers.ts';
-import { listProcesses } from './proc.ts';
+import { listProcesses } from '../../../system/proc.ts';
 
 /** A member on this host, as far as its data, its process and its configuration describe it. */
 export interface HostServer {

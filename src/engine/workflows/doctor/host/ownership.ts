@@ -5,7 +5,7 @@ import { ownerName } from '../../../system/permission.ts';
 import type { ServerProfile } from '../../../model/host-rules.ts';
 import { shellQuote } from '../../../model/shell-quote.ts';
 import { type DoctorCheck, good, notKnown, unread, warning, wrong, type FixCommand, shellFix } from '../check.ts';
-import { tryListing } from './proc.ts';
+import { tryListing } from '../../../system/proc.ts';
 import { formatCommand } from '../../../model/command.ts';
 
 /** The owners and permissions of the files in a data directory. */

@@ -4,7 +4,7 @@ import path from 'node:path';
 import type { ServerProfile } from '../../../model/host-rules.ts';
 import { findSetting } from '../../../places/from/launch.ts';
 import { type DoctorCheck, good, notKnown, warning, wrong } from '../check.ts';
-import { listProcesses, readProcFile, tryListing } from './proc.ts';
+import { listProcesses, readProcFile, tryListing } from '../../../system/proc.ts';
 
 /** Where a member listens. */
 export interface MemberPort {
