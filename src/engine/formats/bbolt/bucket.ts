@@ -1,7 +1,6 @@
 import { u64 } from './bytes.ts';
-import { LeafCells } from './cells.ts';
+import { LeafCells, branchElement, inlinePage, leafElement, type Page, type PageReader } from './page.ts';
 import { CorruptDataError } from '../../errors.ts';
-import { branchElement, inlinePage, leafElement, type Page, type PageReader } from './page.ts';
 import type { BoltBucket, BoltItem, BoltWalk } from './types.ts';
 import { cells, elements, leaves, MAX_DEPTH, type CellVisit, type TreeRoot } from './walk.ts';
 

@@ -1,8 +1,8 @@
 import { CorruptDataError } from '../../errors.ts';
 import { bucketLabel, bucketRoot } from './bucket.ts';
 import { compareRange, PageSet, u64 } from './bytes.ts';
-import { LeafCells } from './cells.ts';
 import {
+  LeafCells,
   branchElement,
   FREELIST_FLAG,
   heldPage,

@@ -1,9 +1,8 @@
 import zlib from 'node:zlib';
 import type { Progress } from '../../../model/reading.ts';
-import type { LeafCells } from '../../../formats/bbolt/cells.ts';
+import type { LeafCells, Page } from '../../../formats/bbolt/page.ts';
 import type { BoltProblem, ContentVisitor } from '../../../formats/bbolt/check.ts';
 import type { BoltFile } from '../../../formats/bbolt/file.ts';
-import type { Page } from '../../../formats/bbolt/page.ts';
 import { isEncryptedValue } from './vault-operations.ts';
 
 export const DATA_BUCKET = 'data';

@@ -1,9 +1,8 @@
 import { CorruptDataError } from '../../../../errors.ts';
 import { crc32c } from '../../../../raft/native/crc32c.ts';
-import type { LeafCells } from '../../../../formats/bbolt/cells.ts';
+import type { LeafCells, Page } from '../../../../formats/bbolt/page.ts';
 import type { ContentVisitor } from '../../../../formats/bbolt/check.ts';
 import type { BoltFile } from '../../../../formats/bbolt/file.ts';
-import type { Page } from '../../../../formats/bbolt/page.ts';
 import type { Progress } from '../../../../model/reading.ts';
 import { Generations, MAX_ORDINAL } from './generations.ts';
 import { findUserKey, type KeySpan } from './key-value.ts';
