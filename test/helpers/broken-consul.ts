@@ -4,7 +4,7 @@ import path from 'node:path';
 import { BoltFile } from '../../src/engine/formats/bbolt/file.ts';
 import { FileSource } from '../../src/engine/system/file-source.ts';
 import { boltCounter } from '../../src/engine/products/hashicorp/write/bolt-store.ts';
-import { rewriteBolt } from '../../src/engine/formats/bbolt/write/fresh-file-from.ts';
+import { rewriteBolt } from '../../src/engine/formats/bbolt/write/fresh-file.ts';
 import { ROOT } from './cli.ts';
 
 const INPUT = path.join(ROOT, 'fixtures/cases/hashicorp-recover/consul-one-server/input.tar.gz');

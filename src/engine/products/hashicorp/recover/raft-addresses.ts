@@ -33,7 +33,7 @@ import { keptLogLine, lastEntryLine, pageLines, termLine, tryReadResult } from '
 import { FileSource, isFile, listDirectory } from '../../../system/file-source.ts';
 import { snapshotMetaSchema } from '../disk/snapshot-meta.ts';
 import { readVaultState } from '../disk/vault-state.ts';
-import { rewriteBolt, withKey } from '../../../formats/bbolt/write/fresh-file-from.ts';
+import { rewriteBolt, withKey } from '../../../formats/bbolt/write/fresh-file.ts';
 import { encodePeers } from '../write/msgpack-bytes.ts';
 import { writeSynced } from '../write/snapshot-files.ts';
 import { encodeVaultConfiguration } from '../write/vault-config.ts';

@@ -1,6 +1,5 @@
 import type { LogIndex, Term } from '../../../raft/core/types.ts';
-import { rewriteBolt, withKey, type BucketEdit } from '../../../formats/bbolt/write/fresh-file-from.ts';
-import type { BoltPair } from '../../../formats/bbolt/write/fresh-file.ts';
+import { rewriteBolt, withKey, type BucketEdit, type BoltPair } from '../../../formats/bbolt/write/fresh-file.ts';
 
 const LOGS = 'logs';
 const CONF = 'conf';

@@ -4,7 +4,7 @@ import { BoltFile } from '../../../formats/bbolt/file.ts';
 import { FileSource } from '../../../system/file-source.ts';
 import { BINARY_CODEC } from '../disk/raft-wal/codec.ts';
 import { readSegmentList, segmentFileName, type SegmentInfo } from '../disk/raft-wal/meta.ts';
-import { rewriteBolt, withKey } from '../../../formats/bbolt/write/fresh-file-from.ts';
+import { rewriteBolt, withKey } from '../../../formats/bbolt/write/fresh-file.ts';
 
 const META_BUCKET = 'wal-meta';
 const META_KEY = 'm';

@@ -3,8 +3,9 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { BoltFile } from '../../../../../src/engine/formats/bbolt/file.ts';
 import { FileSource } from '../../../../../src/engine/system/file-source.ts';
-import { rewriteBolt, withKey } from '../../../../../src/engine/formats/bbolt/write/fresh-file-from.ts';
 import {
+  rewriteBolt,
+  withKey,
   type BoltPair,
   type FreshBucket,
   type FreshFileOptions,
