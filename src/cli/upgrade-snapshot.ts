@@ -3,12 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { InspectorError, RefusedError } from '../engine/errors.ts';
 import { verifySnapshotPath } from '../engine/workflows/snapshot/index.ts';
-import {
-  compareVaultMarks,
-  readVaultMarks,
-  type Sameness,
-  type SnapshotOrigin,
-} from '../engine/disk/snapshots/origin.ts';
+import { type Sameness, type SnapshotOrigin } from '../engine/disk/snapshots/origin.ts';
 import type { LiveCluster } from '../engine/live/cluster.ts';
 import type { MemberList } from '../engine/live/member-list.ts';
 import type { CheckLine } from '../engine/model/check-line.ts';
@@ -88,7 +83,7 @@ async function checkOrigin(
   });
   if (sameness === 'other') return other('member ids match, but its content is that of another cluster');
   if (sameness === 'same') return { ok: true, detail: 'its members and its content are those of this cluster' };
-  if (origin.vaultMarks === undefined) return { ok: true, detail: 'its members are those of this cluster' };
+  if (origin.contentProof === undefined) return { ok: true, detail: 'its members are those of this cluster' };
   // Operators name the nodes of a Vault themselves, often alike in every cluster.
   return shared.length === ids.length && ids.length === list.members.length
     ? { ok: null, detail: 'its cluster was not checked, which needs the active node and the right to read a snapshot' }
@@ -97,11 +92,11 @@ async function checkOrigin(
 
 async function compareContent(
   { state }: SnapshotFileReport,
-  { vaultMarks, compactRevision }: SnapshotOrigin,
+  { contentProof, compactRevision }: SnapshotOrigin,
   { cluster, timeoutMs }: Upgraded,
 ): Promise<Sameness> {
-  if (vaultMarks !== undefined)
-    return compareVaultMarks(vaultMarks, await readVaultMarks((await cluster.takeSnapshot({ timeoutMs })).chunks()));
+  if (contentProof !== undefined)
+    return contentProof.compareWithSnapshot((await cluster.takeSnapshot({ timeoutMs })).chunks());
   if (compactRevision === undefined || state?.revision == null) return null;
   const { revision, hash } = state;
   const hashes = (await cluster.stateHashes?.(revision, { timeoutMs })) ?? [];

@@ -2,10 +2,10 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { OpenedMember } from '../engine/places/open.ts';
 import { isNotData } from '../engine/system/not-data.ts';
-import { detectReader } from '../engine/products/readers.ts';
 import { isBackupFile } from '../engine/workflows/snapshot/backups.ts';
 import { type InspectorError, UnknownStoreError } from '../engine/errors.ts';
 import { command, type Command } from '../engine/model/command.ts';
+import { loadReaders, type Readers } from '../engine/products/index.ts';
 
 const MAX_ENTRIES = 1000;
 
@@ -13,10 +13,15 @@ const MAX_ENTRIES = 1000;
  * Places without Raft data that are next to the right ones: their errors then name those, and the one command to type.
  * @param id The command to suggest with the right directories.
  */
-export function withWaysOut(opened: readonly OpenedMember[], id: 'inspect member' | 'recover pick'): OpenedMember[] {
-  const isLost = (member: OpenedMember): boolean =>
-    member.kind === 'unreadable' && member.error instanceof UnknownStoreError && !isBackupFile(member.path);
-  const below = new Map(opened.filter(isLost).map((member) => [member, membersIn(member.path)]));
+export async function withWaysOut(
+  opened: readonly OpenedMember[],
+  id: 'inspect member' | 'recover pick',
+): Promise<OpenedMember[]> {
+  const below = new Map<OpenedMember, string[]>();
+  for (const member of opened) {
+    const isUnknown = member.kind === 'unreadable' && member.error instanceof UnknownStoreError;
+    if (isUnknown && !(await isBackupFile(member.path))) below.set(member, membersIn(member.path, await loadReaders()));
+  }
   const all = opened.flatMap((member) => below.get(member) ?? [member.path]);
   const next = [command(id, all)];
   return opened.map((member) => {
@@ -43,7 +48,7 @@ function areBelow(place: string, members: readonly string[], next: Command[]): I
 }
 
 /** The members' directories directly below a directory. */
-function membersIn(directory: string): string[] {
+function membersIn(directory: string, { detectReader }: Readers): string[] {
   try {
     return fs
       .readdirSync(directory, { withFileTypes: true })

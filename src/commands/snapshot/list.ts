@@ -14,7 +14,7 @@ import { scratchRoom } from '../../engine/places/unpack-room.ts';
 import { isBackupFile, judgeRows, listBackups } from '../../engine/workflows/snapshot/backups.ts';
 import { cadenceFindings, snapshotRows, type SnapshotRow } from '../../engine/workflows/snapshot/cadence.ts';
 import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
-import type { VerifyOptions } from '../../engine/disk/snapshots/options.ts';
+import type { VerifyOptions } from '../../engine/disk/snapshots/reader.ts';
 import { command } from '../../engine/model/command.ts';
 
 export interface SnapshotListData {
@@ -44,7 +44,8 @@ A data directory can be read over ssh ([user@]host:path). Backups must be on thi
     const rows: SnapshotRow[] = [];
     const findings: Finding[] = [];
     const words = argv as string[];
-    const backups = words.filter((word) => isBackupFile(pathOf(word)));
+    const backups: string[] = [];
+    for (const word of words) if (await isBackupFile(pathOf(word))) backups.push(word);
     const others = words.filter((word) => !backups.includes(word));
     const members =
       others.length === 0

@@ -7,10 +7,9 @@ import { withCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { showSize } from '../../cli/measure.ts';
 import { CorruptDataError, UsageError } from '../../engine/errors.ts';
-import { saveStream } from '../../engine/workflows/snapshot/save.ts';
+import { saveStream, withTime } from '../../engine/workflows/snapshot/save.ts';
 import { verifySnapshotPath } from '../../engine/workflows/snapshot/index.ts';
 import { isWholeCopy } from '../../engine/disk/snapshots/check-list.ts';
-import { withStamp } from '../../engine/products/etcd/snapshot/stamp.ts';
 import { command, commandText } from '../../engine/model/command.ts';
 
 interface SnapshotSaveReport {
@@ -65,7 +64,7 @@ etcd snapshot, in bytes that etcd does not use, so that its age is known after i
         const taken = async (aside: string): Promise<void> => {
           covered = await check(aside, file, offer);
         };
-        const saved = await saveStream(file, withStamp(offer.chunks(), new Date()), taken, (bytes) =>
+        const saved = await saveStream(file, await withTime(offer.chunks(), new Date()), taken, (bytes) =>
           this.progress(0, 0, `${showSize(bytes)} of snapshot ${id}`),
         );
         const { index, term } = covered;

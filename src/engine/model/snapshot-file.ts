@@ -4,18 +4,8 @@ import type { CheckLine } from './check-line.ts';
 /** A snapshot file or directory as verified (`snapshot verify --json`). */
 export interface SnapshotFileReport {
   path: string;
-  format:
-    | 'etcd-db'
-    | 'etcd-snap'
-    | 'consul-archive'
-    | 'nomad-archive'
-    | 'vault-archive'
-    | 'file-snapshot'
-    | 'raft-archive'
-    | 'native'
-    | 'vault-state'
-    | 'rqlite-snapshot'
-    | 'unknown';
+  /** One of the snapshot formats in the registry of products, or `unknown`. */
+  format: string;
   verdict: 'verified' | 'unverifiable' | 'bad';
   term: Term | null;
   index: LogIndex | null;

@@ -8,8 +8,8 @@ import { type Packing, unpack, type UnpackRoom } from '../formats/archives/unpac
 import { FileSource, isFile } from '../system/file-source.ts';
 import { isNotData } from '../system/not-data.ts';
 import type { ReadOptions } from '../model/reading.ts';
-import { detectReader } from '../products/readers.ts';
 import { dataDirectoryRoom, RefusedEntryError } from './unpack-room.ts';
+import { loadReaders } from '../products/index.ts';
 
 const MAX_DEPTH = 8;
 const MAX_DIRECTORIES = 5000;
@@ -68,7 +68,7 @@ export async function openInsideArchive(target: string): Promise<({ path: string
   try {
     let found = path.join(room.directory, inner);
     if (!fs.existsSync(found)) {
-      const member = findMember(room.directory, archive, {});
+      const member = await findMember(room.directory, archive, {});
       found = path.join(isFile(member) ? path.dirname(member) : member, inner);
     }
     if (!fs.existsSync(found)) throw new UnreadableError(target, `${archive} has no such file`, 'Check the path');
@@ -84,7 +84,8 @@ export async function openInsideArchive(target: string): Promise<({ path: string
  * @throws {UsageError} If there are several.
  * @throws {UnknownStoreError} If there is none.
  */
-export function findMember(root: string, shown: string, options: ReadOptions): string {
+export async function findMember(root: string, shown: string, options: ReadOptions): Promise<string> {
+  const { detectReader } = await loadReaders();
   let level = [root];
   let seen = 0;
   for (let depth = 0; depth < MAX_DEPTH && level.length > 0; depth += 1) {

@@ -4,7 +4,6 @@ import type { Evidence } from '../model/evidence.ts';
 import { shellQuote } from '../model/shell-quote.ts';
 import type { MemberReading, ReadOptions } from '../model/reading.ts';
 import { isFile } from '../system/file-source.ts';
-import { readerFor } from '../products/readers.ts';
 import { permissionError } from '../system/permission.ts';
 import { readPermitted } from '../disk/permission.ts';
 import { findMember, isArchive, unpackArchive } from './archive.ts';
@@ -14,6 +13,7 @@ import { labelsOf } from './label.ts';
 import { localPlace, type Place, parsePlace } from './place.ts';
 import { scratchDirectory } from './scratch.ts';
 import { fetchRemote } from './ssh.ts';
+import { loadReaders } from '../products/index.ts';
 
 /** Where the files of a reading lie. */
 export interface PlaceFiles {
@@ -117,10 +117,11 @@ async function open(place: Place, walDir: string | undefined, options: OpenOptio
 
 async function openArchive(file: string, shown: string, read: ReadOptions): Promise<Content> {
   const { directory } = await unpackArchive(file, shown);
-  return readMember(findMember(directory, shown, read), shown, read);
+  return readMember(await findMember(directory, shown, read), shown, read);
 }
 
-function readMember(directory: string, shown: string, read: ReadOptions): Content {
+async function readMember(directory: string, shown: string, read: ReadOptions): Promise<Content> {
+  const { readerFor } = await loadReaders();
   let reading: MemberReading | undefined;
   try {
     reading = readPermitted(() => readerFor(directory, shown, read).read(directory, read));

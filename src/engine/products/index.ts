@@ -9,6 +9,7 @@ import type { Product, ProductFamily, Store } from './product.ts';
 export const FAMILIES: readonly ProductFamily[] = [etcd, embedded, hashicorp];
 
 export const STORES: readonly Store[] = FAMILIES.flatMap((family) => family.stores);
+export const SNAPSHOT_FORMATS = new Map(STORES.flatMap(({ snapshots }) => Object.entries(snapshots?.formats ?? {})));
 
 /** The kind that is assumed for `host:port` when no product is detected. Practice clusters are of this kind. */
 export const DEFAULT_KIND = 'native';

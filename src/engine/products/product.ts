@@ -1,3 +1,4 @@
+import type { StoreSnapshots } from '../disk/snapshots/reader.ts';
 import type { StoreReading, StoreTraits } from '../disk/store.ts';
 import type { ProductRecovery, StoreRecovery } from '../disk/recovery-description.ts';
 import type { ClientConventions } from '../live/client-conventions.ts';
@@ -18,6 +19,8 @@ export interface Store {
   readonly name: StoreName;
   readonly traits: StoreTraits;
   readonly reading: StoreReading;
+  /** Null if the store has no snapshots that `snapshot verify` can read. */
+  readonly snapshots: StoreSnapshots | null;
   readonly recovery: StoreRecovery;
 }
 

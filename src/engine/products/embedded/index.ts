@@ -6,12 +6,14 @@ import { upgrade } from './upgrade.ts';
 import { health } from './health.ts';
 import { productRecovery, storeRecovery } from './recovery.ts';
 import { host } from './host.ts';
+import { snapshots } from './snapshot-formats.ts';
 import { reading, traits } from './store.ts';
 
 const store: Store = {
   name: 'native',
   traits,
   reading,
+  snapshots,
   recovery: storeRecovery,
 };
 

@@ -7,10 +7,15 @@ import { isBuiltIn } from '../../raft/native/machine-names.ts';
 import { KvStateHash } from '../../raft/native/kv-state-hash.ts';
 import { readKvStream } from '../../raft/native/kv-stream.ts';
 import { chunkOffset, PART_SUFFIX, SNAPSHOT_SUFFIX } from '../../raft/native/snapshot-layout.ts';
-import type { FileSource } from '../../system/file-source.ts';
-import { checkSnapshotFile, readSnapshotContent } from './disk/snapshot-check.ts';
+import { type FileSource, isFile, listDirectory } from '../../system/file-source.ts';
+import { checkSnapshotFile, readSnapshotContent, isNativeSnapshot } from './disk/snapshot-check.ts';
 import { blankReport, CheckList, concluded, ENCRYPTED_CHECK, type Verified } from '../../disk/snapshots/check-list.ts';
-import type { VerifyOptions } from '../../disk/snapshots/options.ts';
+import {
+  MAX_SNAPSHOTS,
+  type SnapshotLocation,
+  type SnapshotReader,
+  type VerifyOptions,
+} from '../../disk/snapshots/reader.ts';
 import { commandText } from '../../model/command.ts';
 
 type Part = Verified['report']['parts'][number];
@@ -19,6 +24,35 @@ type Part = Verified['report']['parts'][number];
 const MAX_PARTS = 32;
 const FIX_KEY = 'Give the key with --encryption-key-file or --encryption-key-command';
 const FIX_BASE = `Copy the whole snapshots directory of the member. ${commandText('snapshot save')} writes one file that needs no other`;
+
+/** `<term>-<index>-<random>.snap`. */
+const SNAPSHOT_FILE = /(?:^|\/)\d{1,16}-(\d{1,16})-[0-9a-f]{16}\.snap$/;
+
+export const nativeSnapshotReader: SnapshotReader = {
+  files: [
+    {
+      format: 'native',
+      matchContent: (source) => (isNativeSnapshot(source) ? 'certain' : null),
+      matchName: (name) => (SNAPSHOT_FILE.test(name) ? 'certain' : null),
+      isBackup: () => true,
+      verify: verifyNativeSnapshot,
+    },
+  ],
+  folders: ['snapshots'],
+  find: (directory) =>
+    ['.', 'snapshots'].map((folder) => listSnapshots(directory, folder)).find((found) => found.length > 0) ?? [],
+  verifyArchive: null,
+  addTime: null,
+};
+
+function listSnapshots(directory: string, folder: string): SnapshotLocation[] {
+  const index = ({ name }: SnapshotLocation): number => Number(SNAPSHOT_FILE.exec(name)?.[1]);
+  return listDirectory(path.join(directory, folder))
+    .slice(0, MAX_SNAPSHOTS)
+    .map((name) => ({ path: path.join(directory, folder, name), name: path.join(folder, name) }))
+    .filter((location) => SNAPSHOT_FILE.test(location.name) && isFile(location.path))
+    .sort((a, b) => index(b) - index(a));
+}
 
 /**
  * A snapshot file of the embedded engine: trailer, manifest, the checksum of each chunk and SHA-256 over all; the kv content

@@ -6,6 +6,7 @@ import { upgrade } from './upgrade.ts';
 import { healthRules } from './health.ts';
 import { productRecovery, storeRecovery } from './recovery.ts';
 import { host } from './host.ts';
+import { snapshots } from './snapshot-formats.ts';
 import { boltdbReading, traits, walReading } from './store.ts';
 import type { HashicorpKind } from './live/api.ts';
 
@@ -14,6 +15,7 @@ function store(name: 'raft-boltdb' | 'raft-wal', reading: Store['reading']): Sto
     name,
     traits,
     reading,
+    snapshots,
     recovery: storeRecovery,
   };
 }

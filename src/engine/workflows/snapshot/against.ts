@@ -3,24 +3,14 @@ import type { MemberReport } from '../../model/member-report.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import type { MemberReading } from '../../model/reading.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
-import { compareWithState, type Sameness, type SnapshotOrigin } from '../../disk/snapshots/origin.ts';
+import type { Sameness, SnapshotOrigin } from '../../disk/snapshots/origin.ts';
+import { PRODUCTS, SNAPSHOT_FORMATS, storeNamed } from '../../products/index.ts';
 
 /** A member that snapshots are compared with, and where its files are on this machine. */
 export interface ComparedMember {
   readonly reading: MemberReading;
   readonly directory: string;
 }
-
-/** The program that writes each format, where it is only one. */
-const PROGRAMS: Partial<Record<SnapshotFileReport['format'], string>> = {
-  'etcd-db': 'etcd',
-  'etcd-snap': 'etcd',
-  'consul-archive': 'consul',
-  'nomad-archive': 'nomad',
-  'vault-archive': 'vault',
-  'vault-state': 'vault',
-  native: 'native',
-};
 
 /** Entries of the member past the snapshot: what its log holds and the snapshot does not. */
 export function entriesPast(index: LogIndex | null, member: MemberReport): number | null {
@@ -52,7 +42,7 @@ export function checkAgainst(
       detail: `index ${index} has term ${known} in ${member.label}, term ${term} in the snapshot: another history`,
     };
   }
-  const sameness = compareChain(origin, index, reading) ?? compareWithState(origin, directory);
+  const sameness = compareChain(origin, index, reading) ?? origin.compareWithMember?.(directory) ?? null;
   if (sameness === 'other')
     return {
       name,
@@ -71,12 +61,11 @@ export function checkAgainst(
         `${index + 1}-${firstIndex - 1} would be missing`,
     };
   }
-  // Operators name the nodes of a Vault themselves, often alike in every cluster.
-  if (origin.vaultMarks !== undefined && sameness === null)
+  if (origin.contentProof !== undefined && sameness === null)
     return {
       name,
       ok: null,
-      detail: `the vault.db of ${member.label} does not show whether the snapshot is of its cluster`,
+      detail: `the ${origin.contentProof.stateFile} of ${member.label} does not show whether the snapshot is of its cluster`,
     };
   if (index > member.lastEntry.index) {
     return {
@@ -99,9 +88,9 @@ function termAt(member: MemberReport, index: LogIndex): Term | null {
 }
 
 function otherProgram({ format }: SnapshotFileReport, { store, software, label }: MemberReport): string | null {
-  const own = PROGRAMS[format];
-  const other = [store, software?.name].find((name) => Object.values(PROGRAMS).includes(name ?? ''));
-  return own === undefined || other === undefined || own === other
+  const own = SNAPSHOT_FORMATS.get(format)?.product ?? null;
+  const other = [store, software?.name].find((name) => PRODUCTS.some((product) => product.name === name));
+  return own === null || other === undefined || own === other
     ? null
     : `it is a snapshot of ${own}, and ${label} holds data of ${other}: they belong to different clusters`;
 }
@@ -121,8 +110,7 @@ function otherMembers(
   index: LogIndex,
   { report, configurations }: MemberReading,
 ): string | null {
-  // The database of etcd may still list members that were removed.
-  if (confState === null || report.store === 'etcd') return null;
+  if (confState === null || !storeNamed(report.store).traits.hasExactSnapshotMembers) return null;
   const then = configurations.findLast((change) => change.effective && change.index <= index);
   // Each Vault node writes its own entry 1, and a change before the start of the log may be missing.
   if (then === undefined || then.index <= 1 || then.index < report.log.firstIndex) return null;

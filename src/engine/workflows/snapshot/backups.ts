@@ -5,28 +5,25 @@ import type { MemberReport } from '../../model/member-report.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { FileSource, isFile } from '../../system/file-source.ts';
 import { ageOf } from './age.ts';
-import { boltOwner } from './bolt-owner.ts';
 import type { SnapshotRow } from './cadence.ts';
 import { verifySnapshotPath, type Verification } from './index.ts';
-import type { VerifyOptions } from '../../disk/snapshots/options.ts';
-import { packingOf } from '../../formats/archives/packing.ts';
-import { detectFormat } from '../../formats/archives/signature.ts';
+import type { VerifyOptions } from '../../disk/snapshots/reader.ts';
 import { readZipDirectory } from '../../formats/archives/zip.ts';
+import { SnapshotFinder } from './find.ts';
 
 /**
  * Whether a file is a backup by itself. A member's own `db` or log is not, and neither is an archive, which may hold a
  * whole member.
  */
-export function isBackupFile(file: string): boolean {
+export async function isBackupFile(file: string): Promise<boolean> {
   if (!isFile(file)) return false;
+  const finder = await SnapshotFinder.load();
   try {
     using source = FileSource.open(file);
-    const format = detectFormat(source);
-    const packing = packingOf(source, format)?.packing;
-    if (packing === 'zip') return !holdsSeveralFiles(source);
-    if (packing !== undefined) return packing !== 'tar' && packing !== 'tar.gz';
-    if (format === 'bolt') return path.basename(file) !== 'db' && boltOwner(source) === 'etcd';
-    return format === 'native' || format === 'etcd-snap';
+    const { type, packed } = finder.identify(source);
+    if (packed?.packing === 'zip') return !holdsSeveralFiles(source);
+    if (packed !== null) return packed.packing !== 'tar' && packed.packing !== 'tar.gz';
+    return type?.isBackup(path.basename(file)) ?? false;
   } catch (error) {
     if (error instanceof InspectorError) return false; // whoever opens it as a member says why it cannot be read
     throw error;

@@ -4,7 +4,7 @@ import { finding, type Finding } from '../../model/finding.ts';
 import type { MemberReport, SnapshotReport } from '../../model/member-report.ts';
 import { entriesPast } from './against.ts';
 import { ageOf } from './age.ts';
-import { takenAtOf } from '../../products/hashicorp/snapshot/snapshot-meta.ts';
+import { storeNamed } from '../../products/index.ts';
 
 /** One snapshot of a member as `snapshot list` shows it. */
 export interface SnapshotRow {
@@ -27,15 +27,6 @@ export interface SnapshotRow {
   intervalMs: number | null;
 }
 
-/** Stores keep the last two at least, so that one bad file is not the end. */
-const GOOD_WANTED = 2;
-/** These keep one: Vault a state file in its place, rqlite one full copy and what changed since. */
-const KEEP_ONE = ['vault', 'rqlite'];
-/**
- * Entries after which a server takes a snapshot by default: hashicorp/raft `SnapshotThreshold`, etcd
- * `--snapshot-count`.
- */
-const DEFAULT_THRESHOLD = { etcd36: 10_000, etcd: 100_000, others: 8192 } as const;
 /** Times its own usual interval before a member's newest snapshot counts as late. */
 const LATE_FACTOR = 3;
 
@@ -44,7 +35,7 @@ const LATE_FACTOR = 3;
  * machine.
  */
 export function snapshotRows(member: MemberReport, root: string | null, nowMs: number): SnapshotRow[] {
-  const timed = member.snapshots.map((snapshot) => ({ snapshot, ...timesOf(snapshot, root, member.running !== null) }));
+  const timed = member.snapshots.map((snapshot) => ({ snapshot, ...timesOf(member, snapshot, root) }));
   return timed.map(({ snapshot, takenAt: taken, fileTime }, at): SnapshotRow => {
     const before = timed[at + 1];
     const ms = taken === null ? null : Date.parse(taken);
@@ -69,15 +60,15 @@ export function snapshotRows(member: MemberReport, root: string | null, nowMs: n
 
 /** The time of a file says when its snapshot was taken only while the server that wrote it runs there. */
 function timesOf(
+  { store, running }: MemberReport,
   snapshot: SnapshotReport,
   root: string | null,
-  isRunning: boolean,
 ): Pick<SnapshotRow, 'takenAt' | 'fileTime'> {
-  const takenAt = snapshot.takenAt ?? takenAtOf(path.basename(snapshot.file));
+  const takenAt = snapshot.takenAt ?? storeNamed(store).snapshots?.timeInName(path.basename(snapshot.file)) ?? null;
   if (takenAt !== null || root === null) return { takenAt };
   try {
     const fileTime = fs.statSync(path.join(root, snapshot.file)).mtime.toISOString();
-    return isRunning ? { takenAt: fileTime } : { takenAt, fileTime };
+    return running !== null ? { takenAt: fileTime } : { takenAt, fileTime };
   } catch {
     return { takenAt }; // named by the log, held by no file
   }
@@ -85,15 +76,17 @@ function timesOf(
 
 /** Too few good snapshots, or one that should have come by now. */
 export function cadenceFindings(member: MemberReport, rows: readonly SnapshotRow[]): Finding[] {
+  const schedule = storeNamed(member.store).snapshots?.schedule(member.software);
+  if (schedule === undefined) return [];
   const findings: Finding[] = [];
   const good = rows.filter((row) => row.verdict !== 'bad');
-  const wanted = KEEP_ONE.includes(member.software?.name ?? '') ? 1 : GOOD_WANTED;
+  const wanted = schedule.kept;
   if (good.length < wanted) {
     const message =
       good.length === 0
         ? `${member.label} has no good snapshot, ${wanted} ${wanted === 1 ? 'is' : 'are'} ` +
           `usual: its log alone carries its state`
-        : `${member.label} has one good snapshot, ${GOOD_WANTED} are usual: one bad file would leave it without`;
+        : `${member.label} has one good snapshot, ${wanted} are usual: one bad file would leave it without`;
     findings.push(
       finding('snapshot-few', 'warn', message, {
         member: member.label,
@@ -102,7 +95,7 @@ export function cadenceFindings(member: MemberReport, rows: readonly SnapshotRow
     );
   }
   const past = good[0]?.entriesPast ?? null;
-  const limit = lateLimit(member, good);
+  const limit = lateLimit(schedule.entries, good);
   if (past !== null && past > limit) {
     const message =
       `${member.label} holds ${past} entries past its newest good snapshot, more than ` +
@@ -118,18 +111,10 @@ export function cadenceFindings(member: MemberReport, rows: readonly SnapshotRow
   return findings;
 }
 
-function lateLimit(member: MemberReport, good: readonly SnapshotRow[]): number {
-  const threshold = defaultThreshold(member);
+function lateLimit(threshold: number, good: readonly SnapshotRow[]): number {
   const usual = good.map((row) => row.intervalEntries ?? 0).filter((entries) => entries > 0);
   if (usual.length < 2) return threshold;
   const own = Math.max(...usual);
   // Longer intervals than the default's are a setting of the operator's.
   return own > threshold ? LATE_FACTOR * own : Math.min(threshold, LATE_FACTOR * own);
-}
-
-/** etcd 3.6 lowered its default; an operator's own `--snapshot-count` is not in the data. */
-function defaultThreshold({ store, software }: MemberReport): number {
-  if (store !== 'etcd') return DEFAULT_THRESHOLD.others;
-  const [major = 0, minor = 0] = (software?.version ?? '').split('.').map(Number);
-  return major > 3 || (major === 3 && minor >= 6) ? DEFAULT_THRESHOLD.etcd36 : DEFAULT_THRESHOLD.etcd;
 }

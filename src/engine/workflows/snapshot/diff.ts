@@ -2,10 +2,11 @@ import { createHash } from 'node:crypto';
 import { UnreadableError, UsageError } from '../../errors.ts';
 import type { Finding } from '../../model/finding.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
-import { verifySnapshotPath, type VerifyOptions } from './index.ts';
-import type { RecordSink } from '../../disk/snapshots/record-sink.ts';
+import { verifySnapshotPath } from './index.ts';
+import type { RecordSink } from '../../disk/snapshots/reader.ts';
 import { ENCRYPTED_CHECK } from '../../disk/snapshots/check-list.ts';
 import { commandText } from '../../model/command.ts';
+import type { VerifyOptions } from '../../disk/snapshots/reader.ts';
 
 /** Records held at a time, of each snapshot; with more, both are read several times, a share of the keys each time. */
 const MAX_RECORDS = 500_000;

@@ -1,54 +1,51 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { InspectorError, UnknownStoreError, UnreadableError } from '../../errors.ts';
+import { blankReport, CheckList, concluded, type Verified } from '../../disk/snapshots/check-list.ts';
+import type { SnapshotOrigin } from '../../disk/snapshots/origin.ts';
+import type { SnapshotLocation, VerifyOptions } from '../../disk/snapshots/reader.ts';
+import { CorruptDataError, UnknownStoreError, UnreadableError } from '../../errors.ts';
+import { type Packing, unpack, type UnpackRoom } from '../../formats/archives/unpack.ts';
 import type { Finding } from '../../model/finding.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
-import { FileSource, isDirectory, isFile } from '../../system/file-source.ts';
 import { openInsideArchive } from '../../places/archive.ts';
+import { FileSource, isDirectory, isFile } from '../../system/file-source.ts';
 import { permissionError } from '../../system/permission.ts';
 import { readPermitted } from '../../disk/permission.ts';
-import type { VerifyOptions } from '../../disk/snapshots/options.ts';
-import { verifyArchive } from '../../products/hashicorp/snapshot/archive.ts';
-import { blankReport, CheckList, concluded, type Verified } from '../../disk/snapshots/check-list.ts';
-import { verifyEtcdDbFile } from '../../products/etcd/snapshot/db-file.ts';
-import { verifyEtcdSnap } from '../../products/etcd/snapshot/snap.ts';
-import { verifyFileSnapshot } from '../../products/hashicorp/snapshot/file-snapshot.ts';
-import { verifyNativeSnapshot } from '../../products/embedded/snapshot.ts';
-import { findSnapshots, type Place } from './places.ts';
-import { boltOwner } from './bolt-owner.ts';
-import type { SnapshotOrigin } from '../../disk/snapshots/origin.ts';
-import { verifyPacked } from './packed.ts';
-import { packingOf } from '../../formats/archives/packing.ts';
-import { verifyRqliteSnapshot } from '../../products/hashicorp/snapshot/rqlite.ts';
-import { detectFormat, formatByName, type Signature } from '../../formats/archives/signature.ts';
+import { SnapshotFinder } from './find.ts';
 import { describeStranger } from './stranger.ts';
-import { verifyVaultState } from '../../products/hashicorp/snapshot/vault-state.ts';
-import { commandText } from '../../model/command.ts';
 
-export type { VerifyOptions } from '../../disk/snapshots/options.ts';
+/** It is common for a backup to be packed by one program and again by another. More layers suggest a bomb. */
+export const MAX_LAYERS = 3;
 
 export interface Verification {
   reports: SnapshotFileReport[];
   findings: Finding[];
-  /** By the path of the report; complete only with `readsOrigin`. */
+  /** By the path of the report. Complete only with `readsOrigin`. */
   origins?: ReadonlyMap<string, SnapshotOrigin>;
 }
 
+type Context = VerifyOptions & {
+  readonly finder: SnapshotFinder;
+  /** The number of archives around the file. */
+  readonly layer: number;
+};
+
 /**
- * Verifies a snapshot file, a snapshot directory, or all snapshots a directory holds (a data directory, its
- * `snapshots`, a folder of files). What a file is, its content says, not its name. Nothing is written or unpacked.
+ * Verifies a snapshot file, a snapshot directory, or all snapshots in a directory (a data directory, its `snapshots`,
+ * or a folder of backups). The format of a file is told from its content. Nothing is written, except with `makeRoom`.
  * @throws {UnreadableError} When the path does not exist or cannot be opened.
  * @throws {UnknownStoreError} When a directory holds no snapshot.
  */
 export async function verifySnapshotPath(target: string, options: VerifyOptions = {}): Promise<Verification> {
   using unpacked = options.makeRoom === undefined ? null : await openInsideArchive(target);
   if (unpacked !== null) return withPaths(await verifySnapshotPath(unpacked.path, options), unpacked.path, target);
+  const finder = await SnapshotFinder.load();
   const findings: Finding[] = [];
   checkReadable(target);
-  const places = isDirectory(target)
-    ? readPermitted(() => findSnapshots(target, findings))
-    : [{ kind: 'file', path: target, name: path.basename(target) } as Place];
-  if (places.length === 0 && findings.length === 0) {
+  const locations = isDirectory(target)
+    ? readPermitted(() => finder.findInDirectory(target, findings))
+    : [{ path: target, name: path.basename(target) }];
+  if (locations.length === 0 && findings.length === 0) {
     throw new UnknownStoreError(
       `${target}: holds no snapshot`,
       'Name a snapshot file, a snapshots directory, or a data directory; etcd takes one with `etcdctl snapshot save`',
@@ -56,10 +53,9 @@ export async function verifySnapshotPath(target: string, options: VerifyOptions 
   }
   const reports: SnapshotFileReport[] = [];
   const origins = new Map<string, SnapshotOrigin>();
-  for (const place of places) {
-    const verified = await verifyPlace(place, places.length > 1, options);
-    for (const snapshot of verified) {
-      reports.push(withFileTime(snapshot.report, place));
+  for (const location of locations) {
+    for (const snapshot of await verifyLocation(location, locations.length > 1, { ...options, finder, layer: 0 })) {
+      reports.push(withFileTime(snapshot.report, location.path));
       origins.set(snapshot.report.path, snapshot.origin ?? {});
       findings.push(...snapshot.findings);
     }
@@ -81,9 +77,9 @@ function withPaths(
   };
 }
 
-function withFileTime(report: SnapshotFileReport, place: Place): SnapshotFileReport {
+function withFileTime(report: SnapshotFileReport, file: string): SnapshotFileReport {
   if (report.takenAt !== null || report.verdict === 'bad') return report;
-  const fileTime = fs.statSync(place.path, { throwIfNoEntry: false })?.mtime.toISOString();
+  const fileTime = fs.statSync(file, { throwIfNoEntry: false })?.mtime.toISOString();
   return fileTime === undefined ? report : { ...report, fileTime };
 }
 
@@ -97,81 +93,116 @@ function checkReadable(target: string): void {
   }
 }
 
-async function verifyPlace(place: Place, isOneOfMany: boolean, options: VerifyOptions, layer = 0): Promise<Verified[]> {
-  if (place.kind === 'directory') return [verifyFileSnapshot(place.path, place.name, options)];
-  if (place.kind === 'rqlite') return [verifyRqliteSnapshot(place.path, place.name)];
+async function verifyLocation(location: SnapshotLocation, isOneOfMany: boolean, context: Context): Promise<Verified[]> {
+  const { path: file, name, verifyDirectory } = location;
+  if (verifyDirectory !== undefined) return [verifyDirectory(file, name, context)];
   try {
-    using source = FileSource.open(place.path, place.name);
-    const format = detectFormat(source);
-    const packing = packingOf(source, format)?.packing ?? null;
-    if (packing === null) return [await verifyFile(source, place.path, format, options)];
-    if (packing === 'raft-archive' || (packing === 'tar.gz' && options.makeRoom === undefined))
-      return [await verifyArchive(source, place.path, options)];
-    const inside = await verifyPacked(source, place.path, packing, layer, options.makeRoom, (place, next) =>
-      verifyPlace(place, true, options, next),
-    );
-    // An archive of files that are not snapshots may be a snapshot's own that was tampered with: its rules say what
-    // is wrong.
-    const isOwn = packing === 'tar.gz' && inside.every((verified) => isNoSnapshot(verified.report));
-    return isOwn ? [await verifyArchive(source, place.path, options)] : inside;
+    using source = FileSource.open(file, name);
+    return await verifyFile(source, file, context);
   } catch (error) {
-    // One unreadable file of a directory must not hide the others.
-    if (!(error instanceof UnreadableError) || !(isOneOfMany || isFile(place.path))) throw error;
-    return [unreadable(place, error)];
+    // One unreadable file in a directory must not hide the others.
+    if (!(error instanceof UnreadableError) || !(isOneOfMany || isFile(file))) throw error;
+    const list = new CheckList(name);
+    list.fail('readable', error.problem, null, { fix: error.hint });
+    return [concluded(blankReport(file, context.finder.formatByName(name), 0), list)];
   }
+}
+
+async function verifyFile(source: FileSource, file: string, context: Context): Promise<Verified[]> {
+  const { signature, type, packed } = context.finder.identify(source);
+  if (type !== null) return [await type.verify(source, file, context)];
+  if (packed === null) return [await verifyUnrecognised(source, file, signature === 'bolt', context)];
+  const { packing } = packed;
+  const inside = packing === 'raft-archive' ? [] : await verifyPacked(source, file, packing, context);
+  // A tar.gz without a snapshot in it may be a snapshot archive that was tampered with. Its checks say what is wrong.
+  const isSnapshotItself =
+    packing === 'raft-archive' ||
+    (packing === 'tar.gz' && (context.makeRoom === undefined || inside.every(({ report }) => isNoSnapshot(report))));
+  const [verifyArchive] = context.finder.readers.flatMap((reader) => reader.verifyArchive ?? []);
+  return isSnapshotItself && verifyArchive !== undefined ? [await verifyArchive(source, file, context)] : inside;
 }
 
 function isNoSnapshot({ checks }: SnapshotFileReport): boolean {
   return checks.some(({ name, ok }) => ok === false && ['packed', 'format'].includes(name));
 }
 
-async function verifyFile(
+async function verifyUnrecognised(
   source: FileSource,
-  target: string,
-  format: Signature,
-  options: VerifyOptions,
+  file: string,
+  isBolt: boolean,
+  context: Context,
 ): Promise<Verified> {
-  switch (format) {
-    case 'bolt':
-      return verifyBolt(source, target, options);
-    case 'etcd-snap':
-      return verifyEtcdSnap(source, target, options);
-    case 'native':
-      return verifyNativeSnapshot(source, target, options);
-    default:
-      return unknownFile(source, target, options);
-  }
-}
-
-function verifyBolt(source: FileSource, target: string, options: VerifyOptions): Verified {
-  const owner = boltOwner(source);
-  if (owner === 'etcd') return verifyEtcdDbFile(source, target, options);
-  if (owner === 'vault') return verifyVaultState(source, target);
   const list = new CheckList(source.name);
-  if (owner === 'raft-log')
-    list.unknown('format', "is a server's Raft log, not a snapshot", `Read it with: ${commandText('inspect member')}`);
-  else list.unknown('format', 'is a bbolt database of another program', 'Name the file that the backup wrote');
-  return concluded(blankReport(target, 'unknown', source.size), list);
-}
-
-function unknownFile(source: FileSource, target: string, options: VerifyOptions): Verified | Promise<Verified> {
-  const byName = formatByName(source.name);
-  const list = new CheckList(source.name);
-  if (source.size === 0) {
-    list.fail('format', 'is empty, 0 bytes: the backup wrote nothing', 0);
-    return concluded(blankReport(target, byName, 0), list);
+  if (isBolt) {
+    list.unknown('format', 'is a bbolt database of another program', 'Name the file that the backup wrote');
+    return concluded(blankReport(file, 'unknown', source.size), list);
   }
-  const stranger = describeStranger(source);
-  if (stranger === null && byName === 'native') return verifyNativeSnapshot(source, target, options);
-  if (stranger === null && byName === 'etcd-snap') return verifyEtcdSnap(source, target, options);
-  if (stranger === null) list.fail('format', 'begins like no snapshot this tool knows', 0);
-  else if (stranger.isWrong) list.fail('format', stranger.detail, 0, { fix: stranger.fix });
-  else list.unknown('format', stranger.detail, stranger.fix);
-  return concluded(blankReport(target, byName, source.size), list);
+  const named = context.finder.matchName(source.name);
+  const other = source.size === 0 ? null : describeStranger(source);
+  if (source.size === 0) list.fail('format', 'is empty, 0 bytes: the backup wrote nothing', 0);
+  else if (other?.isWrong === true) list.fail('format', other.detail, 0, { fix: other.fix });
+  else if (other !== null) list.unknown('format', other.detail, other.fix);
+  else if (named?.match === 'certain') return named.type.verify(source, file, context);
+  else list.fail('format', 'begins like no snapshot this tool knows', 0);
+  return concluded(blankReport(file, named?.type.format ?? 'unknown', source.size), list);
 }
 
-function unreadable(place: Place, error: InspectorError): Verified {
-  const list = new CheckList(place.name);
-  list.fail('readable', error instanceof UnreadableError ? error.problem : error.message, null, { fix: error.hint });
-  return concluded(blankReport(place.path, formatByName(place.name), 0), list);
+/** Unpacks a file and verifies each snapshot in it. */
+async function verifyPacked(source: FileSource, file: string, packing: Packing, context: Context): Promise<Verified[]> {
+  const { finder, layer, makeRoom } = context;
+  const list = new CheckList(source.name);
+  const conclude = (format = 'unknown'): Verified[] => [concluded(blankReport(file, format, source.size), list)];
+  if (makeRoom === undefined) {
+    list.unknown('packed', `is packed (${packing})`, 'Unpack it first');
+    return conclude();
+  }
+  if (layer >= MAX_LAYERS) {
+    list.fail('packed', `is packed more than ${MAX_LAYERS} times`, 0);
+    return conclude();
+  }
+  let room: UnpackRoom;
+  try {
+    room = await unpack(source, packing, makeRoom);
+  } catch (error) {
+    if (error instanceof CorruptDataError) list.fail('packed', error.problem, error.byteOffset);
+    else if (error instanceof UnreadableError) list.unknown('packed', error.problem, error.hint);
+    else throw error;
+    return conclude(finder.formatByName(source.name.replace(/\.(?:gz|gzip|zip)$/i, '')));
+  }
+  using unpacked = room;
+  const findings: Finding[] = [];
+  const locations = finder.findInArchive(unpacked, findings);
+  if (locations.length === 0) {
+    const names = unpacked.files.slice(0, 5).map((name) => JSON.stringify(name.slice(0, 80)));
+    list.fail('packed', names.length === 0 ? 'holds no file' : `holds no snapshot, but ${names.join(', ')}`, 0);
+    return conclude();
+  }
+  const isOnly = unpacked.files.length === 1;
+  const detail = `${packing}: ${source.size} bytes, ${unpacked.bytes} unpacked`;
+  const all: Verified[] = [];
+  for (const location of locations) {
+    const name = isOnly ? source.name : `${source.name}/${location.name}`;
+    const shown = isOnly ? { path: file, bytes: source.size } : { path: path.join(file, location.name) };
+    for (const verified of await verifyLocation({ ...location, name }, true, { ...context, layer: layer + 1 }))
+      all.push(markAsPacked(verified, shown, detail));
+  }
+  all[0]?.findings.push(...findings.map((finding) => ({ ...finding, file: source.name })));
+  return all;
+}
+
+/** Makes a result refer to the archive that the operator named, and not to the unpacked copy. */
+function markAsPacked(
+  { report, findings, ...rest }: Verified,
+  shown: Partial<SnapshotFileReport>,
+  detail: string,
+): Verified {
+  return {
+    ...rest,
+    report: { ...report, ...shown, checks: [{ name: 'packed', ok: true, detail }, ...report.checks] },
+    findings: findings.map((finding) =>
+      finding.byteOffset === null
+        ? finding
+        : { ...finding, message: `${finding.message} (byte ${finding.byteOffset} of what it unpacks to)` },
+    ),
+  };
 }

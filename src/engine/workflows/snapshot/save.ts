@@ -2,6 +2,7 @@ import crypto from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { cannotWrite, linkNew, syncDirectory } from '../../system/new-file.ts';
+import { SnapshotFinder } from './find.ts';
 
 interface SavedFile {
   readonly path: string;
@@ -48,4 +49,10 @@ export async function saveStream(
   } finally {
     fs.rmSync(aside, { force: true });
   }
+}
+
+/** Records the time in a snapshot that is being downloaded, if its format has no time of its own. */
+export async function withTime(chunks: AsyncIterable<Uint8Array>, takenAt: Date): Promise<AsyncIterable<Uint8Array>> {
+  const { readers } = await SnapshotFinder.load();
+  return readers.reduce((stream, { addTime }) => addTime?.(stream, takenAt) ?? stream, chunks);
 }

@@ -6,20 +6,14 @@ import type { MemberReading } from '../../model/reading.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { checkAgainst, type ComparedMember, entriesPast } from './against.ts';
 import { judgeAge } from './age.ts';
-import { memberBeside } from './beside.ts';
 import { verdictOf } from '../../disk/snapshots/check-list.ts';
-import { verifySnapshotPath, type Verification, type VerifyOptions } from './index.ts';
+import { verifySnapshotPath, type Verification } from './index.ts';
 import type { SnapshotOrigin } from '../../disk/snapshots/origin.ts';
 import { commandText } from '../../model/command.ts';
+import { loadReaders, SNAPSHOT_FORMATS } from '../../products/index.ts';
+import type { VerifyOptions } from '../../disk/snapshots/reader.ts';
 
 export const MEMBER_NOT_WHOLE = 'snapshot-member-not-whole';
-const BESIDE_A_LOG: readonly SnapshotFileReport['format'][] = [
-  'file-snapshot',
-  'etcd-snap',
-  'native',
-  'vault-state',
-  'rqlite-snapshot',
-];
 
 export interface VerifyAllOptions extends VerifyOptions {
   /** A member whose log the snapshots are held against. */
@@ -45,7 +39,7 @@ export async function verifyAll(paths: readonly string[], options: VerifyAllOpti
     });
     const placed =
       against === undefined
-        ? place(reports, target, findings)
+        ? await place(reports, target, findings)
         : reports.map((report) => heldAgainst(report, origins?.get(report.path) ?? {}, against, findings));
     const aged = maxAgeMs === undefined ? null : judgeAge(placed, target, maxAgeMs, nowMs);
     all.reports.push(...(aged?.reports ?? placed));
@@ -68,8 +62,14 @@ async function verifyOne(target: string, paths: number, options: VerifyAllOption
   }
 }
 
-function place(reports: SnapshotFileReport[], target: string, findings: Finding[]): SnapshotFileReport[] {
-  const member = reports.some((report) => BESIDE_A_LOG.includes(report.format)) ? memberBeside(target) : null;
+async function place(
+  reports: SnapshotFileReport[],
+  target: string,
+  findings: Finding[],
+): Promise<SnapshotFileReport[]> {
+  const member = reports.some((report) => SNAPSHOT_FORMATS.get(report.format)?.isKeptByServer)
+    ? await readEnclosingMember(target)
+    : null;
   if (member === null) return reports;
   if (path.resolve(member.report.path) === path.resolve(target)) findings.push(...notWhole(member));
   return reports.map((report) => {
@@ -124,4 +124,27 @@ function heldAgainst(
     );
   }
   return { ...report, checks, verdict: verdictOf(checks), entriesPast: entriesPast(report.index, member) };
+}
+
+/** `<data>/raft/snapshots/<id>` and `<data>/member/snap/<file>`: the member is at most this far up. */
+const LEVELS = 4;
+
+/** The member whose directory a snapshot lies in, read for its log; null when there is none, or it cannot be read. */
+async function readEnclosingMember(target: string): Promise<MemberReading | null> {
+  const { detectReader } = await loadReaders();
+  let directory = path.resolve(target);
+  for (
+    let level = 0;
+    level <= LEVELS && path.dirname(directory) !== directory;
+    level++, directory = path.dirname(directory)
+  ) {
+    try {
+      const reader = detectReader(directory);
+      if (reader !== null && path.basename(directory) !== 'snapshots') return reader.read(directory, { depth: 'log' });
+    } catch (error) {
+      if (!(error instanceof InspectorError)) throw error;
+      return null; // a snapshot is judged by itself when the log beside it cannot be read
+    }
+  }
+  return null;
 }

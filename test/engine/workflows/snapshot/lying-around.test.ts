@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import zlib from 'node:zlib';
 import { listBackups } from '../../../../src/engine/workflows/snapshot/backups.ts';
-import { openPlainSnapshot } from '../../../../src/engine/places/plain-snapshot.ts';
+import { openPlainSnapshot } from '../../../../src/engine/workflows/snapshot/unpack.ts';
 import { scratchRoom as makeRoom } from '../../../../src/engine/places/unpack-room.ts';
 import { verifySnapshotPath } from '../../../../src/engine/workflows/snapshot/index.ts';
 import { verifyAll } from '../../../../src/engine/workflows/snapshot/verify-all.ts';

@@ -167,3 +167,9 @@ function checkContent(content: SnapshotContent<FileSource>, problems: SnapshotPr
     });
   }
 }
+
+/** A snapshot file has a magic number at both ends, so it is recognised even if one end is destroyed. */
+export function isNativeSnapshot(source: FileSource): boolean {
+  const textAt = (offset: number): string => source.read(offset, 8).toString('latin1');
+  return source.size >= 8 && (textAt(0) === 'RISNAP01' || textAt(source.size - 8) === 'RISNAPND');
+}

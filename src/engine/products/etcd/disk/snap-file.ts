@@ -7,7 +7,12 @@ import { decodeSnapshotMetadata, type StoredConfState } from './raft-messages.ts
 import { V2StoreReader, type V2Store } from './v2-store.ts';
 import { UnreadableError } from '../../../errors.ts';
 import type { SnapshotReport } from '../../../model/member-report.ts';
-import type { DataDir } from './data-dir.ts';
+
+/** The `snap` directory of a member, and the prefix with which its files are shown. */
+interface SnapDirectory {
+  readonly snapDir: string | null;
+  readonly snapPrefix: string;
+}
 
 /** A `.snap` file as read: `problem` null when its checksum holds and its content is a raft snapshot. */
 export interface SnapFile {
@@ -138,7 +143,7 @@ function varintAt(source: FileSource, at: number, end: number): { value: number;
 const STORES_READ = 64;
 
 /** All `.snap` files, newest first; one that cannot be read has its problem instead of its content. */
-export function readSnapDirectory(directory: DataDir): SnapFile[] {
+export function readSnapDirectory(directory: SnapDirectory): SnapFile[] {
   const { snapDir, snapPrefix } = directory;
   if (!snapDir) return [];
   const names = listDirectory(snapDir).filter((name) => parseSnapName(name) !== null);
@@ -172,7 +177,7 @@ export function usableSnaps(snaps: readonly SnapFile[], named: readonly LogPosit
 
 /** The newest snapshot that the log names, when no file of the directory holds it. */
 export function missingSnap(
-  directory: DataDir,
+  directory: SnapDirectory,
   snaps: readonly SnapFile[],
   named: readonly LogPosition[],
   commit: number,

@@ -7,10 +7,11 @@ import { readEtcdDb, readSnapshotStatus, type EtcdDb } from '../disk/db/index.ts
 import { decodeRevision, userKeyOf } from '../disk/db/key-value.ts';
 import type { FileSource } from '../../../system/file-source.ts';
 import { readStamp } from './stamp.ts';
-import { readEtcdMarks, type SnapshotOrigin } from '../../../disk/snapshots/origin.ts';
-import type { RecordSink } from '../../../disk/snapshots/record-sink.ts';
-import type { VerifyOptions } from '../../../disk/snapshots/options.ts';
+import { readStoredSamples, sampleDigest, type Samples, type SnapshotOrigin } from '../../../disk/snapshots/origin.ts';
+import type { RecordSink } from '../../../disk/snapshots/reader.ts';
+import type { VerifyOptions } from '../../../disk/snapshots/reader.ts';
 import { blankReport, CheckList, concluded, type Verified } from '../../../disk/snapshots/check-list.ts';
+import { findDataDir } from '../disk/data-dir.ts';
 
 const HASH_BYTES = 32;
 /**
@@ -94,8 +95,7 @@ function readImage(
     if (depth === 'restore' && problem === null) tryRestore(db, list);
     if (records !== undefined && problem === null) tellKeys(BoltFile.open(source), records);
     if (readsOrigin !== true || problem !== null) return imageOf(db, list);
-    const origin = { compactRevision: db.compactRevision, etcdMarks: readEtcdMarks(db.bolt, db.revision ?? 0) };
-    return { ...imageOf(db, list), origin };
+    return { ...imageOf(db, list), origin: readOrigin(db) };
   } catch (error) {
     if (!(error instanceof CorruptDataError)) throw error;
     list.fail('pages', error.problem, error.byteOffset);
@@ -179,4 +179,28 @@ function bucketsOf(bolt: BoltFile): SnapshotFileReport['parts'] {
     parts.push(part);
   }
   return parts;
+}
+
+const SAMPLED_ROWS = 32;
+
+/** Samples the oldest and the newest revisions. A revision is never rewritten, so one difference is proof enough. */
+function readOrigin({ bolt, revision, compactRevision }: EtcdDb): SnapshotOrigin {
+  const samples: Samples = new Map();
+  const newest = Buffer.alloc(8);
+  newest.writeBigUInt64BE(BigInt(Math.max(0, (revision ?? 0) - SAMPLED_ROWS + 1)));
+  for (const from of [Buffer.alloc(8), newest]) {
+    let rows = 0;
+    for (const { key, value } of bolt.bucket('key')?.items({ from }) ?? []) {
+      samples.set(key.toString('latin1'), sampleDigest(value));
+      if (++rows === SAMPLED_ROWS) break;
+    }
+  }
+  return {
+    compactRevision,
+    compareWithMember(directory) {
+      const stored = [...readStoredSamples(findDataDir(directory)?.db?.path, 'key', samples)];
+      if (stored.length === 0) return null;
+      return stored.every(([key, digest]) => samples.get(key) === digest) ? 'same' : 'other';
+    },
+  };
 }

@@ -1,7 +1,7 @@
 import path from 'node:path';
 import type { FileSource } from '../../../system/file-source.ts';
 import { parseSnapName, readSnapFile } from '../disk/snap-file.ts';
-import type { VerifyOptions } from '../../../disk/snapshots/options.ts';
+import type { VerifyOptions } from '../../../disk/snapshots/reader.ts';
 import { blankReport, CheckList, concluded, type Verified } from '../../../disk/snapshots/check-list.ts';
 
 /**

@@ -3,14 +3,14 @@ import { CorruptDataError } from '../../../errors.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import type { FileSource } from '../../../system/file-source.ts';
 import type { SnapshotMeta } from '../disk/snapshot-meta.ts';
-import type { VerifyOptions } from '../../../disk/snapshots/options.ts';
+import type { ContentDepth, VerifyOptions } from '../../../disk/snapshots/reader.ts';
 import { blankReport, CheckList, concluded, SEALED_CHECK, type Verified } from '../../../disk/snapshots/check-list.ts';
 import { readAsItIs, readGzip } from '../../../formats/archives/gzip.ts';
-import { VaultMarkSink } from '../../../disk/snapshots/origin.ts';
 import { checkContent, formatVersionOf, MAX_META_BYTES, metaFields, parseMeta } from './snapshot-meta.ts';
-import { type ContentDepth, StateCounter } from './state-content.ts';
+import { StateCounter } from './state-content.ts';
 import type { StateContent } from './part-counter.ts';
 import { readTar, type EntrySink, type TarEntry } from '../../../formats/archives/tar.ts';
+import { vaultOrigin, VaultSampleSink } from './vault-origin.ts';
 
 const SMALL_FILES: Readonly<Record<string, number>> = {
   'meta.json': MAX_META_BYTES,
@@ -51,7 +51,7 @@ export async function verifyArchive(source: FileSource, path: string, options: V
     offsets: new Map(),
     writtenMs: null,
   };
-  const markSink = options.readsOrigin === true ? new VaultMarkSink() : undefined;
+  const sampleSink = options.readsOrigin === true ? new VaultSampleSink() : undefined;
   const isPacked = source.read(0, 1)[0] === 0x1f;
   const reading = isPacked ? readGzip(source) : readAsItIs(source);
   let trailingBytes = 0;
@@ -61,7 +61,7 @@ export async function verifyArchive(source: FileSource, path: string, options: V
         file: source.name,
         at: reading.position(),
         depth: options.depth ?? 'count',
-        records: options.records ?? markSink,
+        records: options.records ?? sampleSink,
       });
     const chunks = reported(reading.chunks, () => options.progress?.(reading.position(), source.size, source.name));
     ({ trailingBytes } = await readTar(chunks, source.name, reading.position, open));
@@ -82,7 +82,7 @@ export async function verifyArchive(source: FileSource, path: string, options: V
   checkSums(list, contents, format);
   if (contents.state !== null)
     checkContent(list, contents.state, meta, { file: source.name, byteOffset: contents.offsets.get('state.bin') ?? 0 });
-  const origin = format === 'vault-archive' && markSink !== undefined ? { vaultMarks: markSink.marks } : {};
+  const origin = format === 'vault-archive' && sampleSink !== undefined ? vaultOrigin(sampleSink.samples) : {};
   return { ...concluded(reportOf(path, format, source, contents, meta), list), origin };
 }
 

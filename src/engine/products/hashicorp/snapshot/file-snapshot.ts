@@ -3,11 +3,12 @@ import { UnreadableError } from '../../../errors.ts';
 import { Crc64 } from '../../../formats/crc64.ts';
 import { FileSource } from '../../../system/file-source.ts';
 import type { SnapshotMeta } from '../disk/snapshot-meta.ts';
-import type { VerifyOptions } from '../../../disk/snapshots/options.ts';
+import type { VerifyOptions } from '../../../disk/snapshots/reader.ts';
 import { blankReport, CheckList, concluded, type Verified } from '../../../disk/snapshots/check-list.ts';
-import { checkContent, formatVersionOf, MAX_META_BYTES, metaFields, parseMeta, takenAtOf } from './snapshot-meta.ts';
+import { checkContent, formatVersionOf, MAX_META_BYTES, metaFields, parseMeta } from './snapshot-meta.ts';
 import { StateCounter } from './state-content.ts';
 import type { StateContent } from './part-counter.ts';
+import { timeInName } from '../snapshot-formats.ts';
 
 /**
  * A snapshot directory of hashicorp/raft's FileSnapshotStore (file_snapshot.go, v1.7.3): `meta.json` with a CRC-64 of
@@ -35,7 +36,7 @@ export function verifyFileSnapshot(directory: string, name: string, options: Ver
       ...(meta === null ? {} : metaFields(meta)),
       parts: state?.content.parts ?? [],
       formatVersion: state === null ? (meta?.Version ?? null) : formatVersionOf(state.content, meta),
-      takenAt: takenAtOf(meta?.ID ?? id) ?? takenAtOf(id),
+      takenAt: timeInName(meta?.ID ?? id) ?? timeInName(id),
     },
     list,
   );

@@ -5,7 +5,8 @@ import { FileSource, isDirectory, isFile, listDirectory } from '../../../system/
 import type { SnapshotMeta } from '../disk/snapshot-meta.ts';
 import { rqliteState } from '../disk/rqlite-snapshots.ts';
 import { blankReport, CheckList, concluded, type Verified } from '../../../disk/snapshots/check-list.ts';
-import { MAX_META_BYTES, metaFields, parseMeta, takenAtOf } from './snapshot-meta.ts';
+import { MAX_META_BYTES, metaFields, parseMeta } from './snapshot-meta.ts';
+import { timeInName } from '../snapshot-formats.ts';
 
 // rqlite keeps SQLite files where hashicorp/raft has state.bin (rqlite snapshot/DESIGN.md, v10; snapshot/store.go, v8
 // and v9):
@@ -44,7 +45,7 @@ export function verifyRqliteSnapshot(directory: string, name: string): Verified 
     {
       ...blankReport(directory, 'rqlite-snapshot', bytes),
       ...(meta === null ? {} : metaFields(meta)),
-      takenAt: takenAtOf(path.basename(path.resolve(directory))),
+      takenAt: timeInName(path.basename(path.resolve(directory))),
     },
     list,
   );

@@ -3,6 +3,7 @@ import { decodeServers, learnersOf, toServers, votersOf } from '../disk/configur
 import { snapshotMetaSchema, type SnapshotMeta } from '../disk/snapshot-meta.ts';
 import type { CheckList } from '../../../disk/snapshots/check-list.ts';
 import type { TrialResult, StateContent } from './part-counter.ts';
+import { timeInName } from '../snapshot-formats.ts';
 
 export const MAX_META_BYTES = 4 << 20;
 
@@ -27,7 +28,7 @@ export function metaFields(
     index: meta.Index,
     confState: confStateOf(meta),
     formatVersion: meta.Version,
-    takenAt: takenAtOf(meta.ID),
+    takenAt: timeInName(meta.ID),
   };
 }
 
@@ -42,12 +43,6 @@ function confStateOf(meta: SnapshotMeta): SnapshotFileReport['confState'] {
   } catch {
     return null;
   }
-}
-
-/** Raft names a snapshot `<term>-<index>-<milliseconds>` (hashicorp/raft snapshot.go `snapshotName`). */
-export function takenAtOf(id: string): string | null {
-  const ms = Number(/^\d{1,16}-\d{1,16}-(\d{1,14})$/.exec(id)?.[1] ?? NaN);
-  return Number.isFinite(ms) ? new Date(ms).toISOString() : null;
 }
 
 /** Files what the content says: whole or not, its own version, and an index that cannot lie past the snapshot's. */

@@ -1,12 +1,10 @@
 import { JsonCounter } from './json-counter.ts';
 import { RecordCounter } from './record-counter.ts';
-import type { RecordSink } from '../../../disk/snapshots/record-sink.ts';
+import type { RecordSink } from '../../../disk/snapshots/reader.ts';
 import { StorageEntryCounter } from './storage-entry-counter.ts';
 import { JsonTrial, RecordTrial } from './trial-restore.ts';
 import type { StateContent, PartCounter } from './part-counter.ts';
-
-/** `count` steps over the content; `restore` decodes all of it as well. */
-export type ContentDepth = 'count' | 'restore';
+import type { ContentDepth } from '../../../disk/snapshots/reader.ts';
 
 const OPAQUE: StateContent = { kind: 'opaque', parts: [], lastIndex: null, formatVersion: null, problem: null };
 const CONSUL_HEADER = Buffer.from('\x81\xa9LastIndex', 'latin1');

@@ -1,4 +1,4 @@
-import type { RecordSink } from '../../../disk/snapshots/record-sink.ts';
+import type { RecordSink } from '../../../disk/snapshots/reader.ts';
 import type { PartCounter, StateContent } from './part-counter.ts';
 
 /** Field 1 of a StorageEntry (the key), length-delimited; every entry begins with it. */

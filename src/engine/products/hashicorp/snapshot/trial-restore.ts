@@ -1,6 +1,6 @@
 import { decode } from '@msgpack/msgpack';
 import { anyKey } from '../../../formats/msgpack-keys.ts';
-import { identityOf, type RecordSink } from '../../../disk/snapshots/record-sink.ts';
+import { type RecordSink } from '../../../disk/snapshots/reader.ts';
 import type { TrialResult, Part, StateContent } from './part-counter.ts';
 
 /** More than one record or one JSON state may take; larger ones are counted, not decoded. */
@@ -24,7 +24,7 @@ export class RecordTrial {
         keyDecoder: anyKey,
       });
       this.count++;
-      this.records?.put(name, identityOf(name, value), body);
+      this.records?.put(name, recordName(name, value), body);
       const index = (value as { ModifyIndex?: unknown } | null)?.ModifyIndex;
       if (typeof index === 'bigint' || (typeof index === 'number' && Number.isSafeInteger(index)))
         this.note(BigInt(index));
@@ -114,4 +114,30 @@ function countedParts(state: unknown): Map<string, number> {
 
 function total(parts: readonly Part[]): number {
   return parts.reduce((sum, part) => sum + part.count, 0);
+}
+
+/** Fields by which records of Consul and Nomad are told apart, the first that is there. */
+const IDENTITIES = ['Key', 'AccessorID', 'ID', 'CheckID', 'Name', 'Node', 'Address', 'Kind'];
+
+/** What a decoded record is called: stays the same while its content changes. */
+export function recordName(type: string, record: unknown): string {
+  const fields = asFields(record);
+  // A node, or a service or a check on it: all three are `Register`.
+  if (type === 'Register') {
+    const on = nonEmptyText(asFields(fields['Service'])['ID']) ?? nonEmptyText(asFields(fields['Check'])['CheckID']);
+    return [nonEmptyText(fields['Node']) ?? '', ...(on === null ? [] : [on])].join('/');
+  }
+  const entry = asFields(fields['Entry']);
+  if (nonEmptyText(entry['Name']) !== null) return [nonEmptyText(entry['Kind']), nonEmptyText(entry['Name'])].join('/');
+  const own = IDENTITIES.map((name) => nonEmptyText(fields[name])).find((text) => text !== null) ?? '';
+  const space = nonEmptyText(fields['Namespace']);
+  return space === null || space === 'default' ? own : `${space}/${own}`;
+}
+
+function asFields(value: unknown): Record<string, unknown> {
+  return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {};
+}
+
+function nonEmptyText(value: unknown): string | null {
+  return typeof value === 'string' && value !== '' ? value : null;
 }

@@ -2,8 +2,7 @@ import fs from 'node:fs';
 import { freePorts } from '../../../raft/adapters/free-ports.ts';
 import type { SnapshotManifest } from '../../../raft/ports/snapshot-files.ts';
 import { FileSource } from '../../../system/file-source.ts';
-import { checkSnapshotFile } from '../../../products/embedded/disk/snapshot-check.ts';
-import { detectFormat } from '../../../formats/archives/signature.ts';
+import { checkSnapshotFile, isNativeSnapshot } from '../../../products/embedded/disk/snapshot-check.ts';
 import { restoreNativeSnapshot } from '../../../products/embedded/recover/restore.ts';
 import { memberList } from '../membership.ts';
 import { type Outage, regrow, rescue, survey, targetOf } from '../rescue.ts';
@@ -86,7 +85,7 @@ async function fromSnapshot(stage: LabStage, archive: string, outage: Outage, ad
 function snapshotIn(backup: string): SnapshotManifest | null {
   if (fs.statSync(backup, { throwIfNoEntry: false })?.isFile() !== true) return null;
   using source = FileSource.open(backup, backup);
-  if (detectFormat(source) !== 'native') return null;
+  if (!isNativeSnapshot(source)) return null;
   const { manifest, problems } = checkSnapshotFile(source);
   if (manifest === null || problems.length > 0)
     throw new CouldNotRunError(`${backup} is a damaged snapshot: ${problems[0]?.problem ?? 'no manifest'}`);

@@ -6,7 +6,7 @@ import { keptAlarmFindings } from '../../../model/kept-alarms.ts';
 import { kubernetesFindings } from '../../../model/kubernetes.ts';
 import { type ManualStep, retireSteps } from '../../../model/old-members.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
-import { openPlainSnapshot, type PlainSnapshot } from '../../../places/plain-snapshot.ts';
+import { openPlainSnapshot, type PlainSnapshot } from '../../snapshot/unpack.ts';
 import { scratchRoom } from '../../../places/unpack-room.ts';
 import { isDirectory } from '../../../system/file-source.ts';
 import { verifySnapshotPath } from '../../snapshot/index.ts';

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { findLayout } from '../../../../../src/engine/products/hashicorp/disk/layout.ts';
-import { ownerOf } from '../../../../../src/engine/products/hashicorp/disk/owner.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 /** Files by path; a name that ends with a slash is an empty directory. */
@@ -85,58 +84,11 @@ describe('whose a hashicorp/raft directory is', () => {
       lay(tree);
       const layout = findLayout(path.join(top, place));
       assert.deepEqual([layout?.program, layout && path.relative(top, layout.root)], [program, root]);
-      assert.equal(ownerOf(path.join(top, place))?.layout.program, program);
     });
   }
 
   it('knows nothing of a directory without a log that no program marked', () => {
     lay(['s/snapshots/2-70-1797607158334/meta.json', 'client/node-id', 'client/serf/local.snapshot']);
     assert.deepEqual([findLayout(path.join(top, 's')), findLayout(path.join(top, 'client'))], [null, null]);
-  });
-
-  const parts: [tree: Tree, place: string, program: string, part: string, snapshotId: string | null][] = [
-    [['v/vault.db', 'v/raft/raft.db'], 'v/vault.db', 'vault', 'state', null],
-    [['v/vault.db', 'v/raft/raft.db'], 'v/raft/raft.db', 'vault', 'data', null],
-    [
-      ['r/raft.db', 'r/rsnapshots/2-9-1.db', 'r/rsnapshots/2-9-1/meta.json'],
-      'r/rsnapshots',
-      'rqlite',
-      'snapshots',
-      null,
-    ],
-    [
-      ['r/raft.db', 'r/rsnapshots/2-9-1.db', 'r/rsnapshots/2-9-1/meta.json'],
-      'r/rsnapshots/2-9-1',
-      'rqlite',
-      'snapshot',
-      '2-9-1',
-    ],
-    [
-      ['r/raft.db', 'r/rsnapshots/2-9-1.db', 'r/rsnapshots/2-9-1/meta.json'],
-      'r/rsnapshots/2-9-1.db',
-      'rqlite',
-      'snapshot',
-      '2-9-1',
-    ],
-    [
-      ['n/server/raft/version', `n/server/raft/${META}`],
-      `n/server/raft/${META}`,
-      'nomad',
-      'snapshot',
-      '2-70-1797607158334',
-    ],
-    [['c/serf/', `c/raft/${META}`], 'c/raft/snapshots', 'consul', 'snapshots', null],
-  ];
-  for (const [tree, place, program, part, snapshotId] of parts) {
-    it(`${place} is ${program}'s ${part}`, () => {
-      lay(tree);
-      const owned = ownerOf(path.join(top, place));
-      assert.deepEqual([owned?.layout.program, owned?.part, owned?.snapshotId], [program, part, snapshotId]);
-    });
-  }
-
-  it('belongs to nobody once it lies elsewhere', () => {
-    lay(['backup/2-70-1797607158334/meta.json']);
-    assert.equal(ownerOf(path.join(top, 'backup/2-70-1797607158334')), null);
   });
 });

@@ -1,11 +1,10 @@
-import { CorruptDataError, UnreadableError } from '../errors.ts';
-import { FileSource } from '../system/file-source.ts';
-import { MAX_LAYERS, placesIn } from '../workflows/snapshot/packed.ts';
-import { packingOf } from '../formats/archives/packing.ts';
-import type { Place } from '../workflows/snapshot/places.ts';
-import { detectFormat } from '../formats/archives/signature.ts';
-import { unpack, type UnpackRoom } from '../formats/archives/unpack.ts';
-import { scratchRoom } from './unpack-room.ts';
+import { CorruptDataError, UnreadableError } from '../../errors.ts';
+import { FileSource } from '../../system/file-source.ts';
+import { unpack, type UnpackRoom } from '../../formats/archives/unpack.ts';
+import { scratchRoom } from '../../places/unpack-room.ts';
+import type { SnapshotLocation } from '../../disk/snapshots/reader.ts';
+import { SnapshotFinder } from './find.ts';
+import { MAX_LAYERS } from './index.ts';
 
 /** A snapshot as it can be read at any place: the file itself, or what it unpacks to, until it is disposed. */
 export interface PlainSnapshot {
@@ -22,17 +21,18 @@ export interface PlainSnapshot {
  */
 export async function openPlainSnapshot(file: string, layer = 0): Promise<PlainSnapshot> {
   const original: PlainSnapshot = { path: file, isOriginal: true, [Symbol.dispose]() {} };
+  const finder = await SnapshotFinder.load();
   let unpacked: UnpackRoom;
   {
     using source = FileSource.open(file, file);
-    const packed = packingOf(source, detectFormat(source));
+    const { packed } = finder.identify(source);
     if (packed === null || packed.packing === 'raft-archive') return original;
     if (layer >= MAX_LAYERS) throw new CorruptDataError(file, 0, `is packed more than ${MAX_LAYERS} times`);
     unpacked = await unpack(source, packed.packing, scratchRoom);
   }
   let inner: PlainSnapshot;
   try {
-    inner = await openOnly(file, placesIn(unpacked, []), layer);
+    inner = await openOnly(file, finder.findInArchive(unpacked, []), layer);
   } catch (error) {
     unpacked[Symbol.dispose]();
     throw error;
@@ -47,7 +47,7 @@ export async function openPlainSnapshot(file: string, layer = 0): Promise<PlainS
   };
 }
 
-async function openOnly(file: string, places: readonly Place[], layer: number): Promise<PlainSnapshot> {
+async function openOnly(file: string, places: readonly SnapshotLocation[], layer: number): Promise<PlainSnapshot> {
   const [only] = places;
   if (only === undefined || places.length > 1)
     throw new UnreadableError(
@@ -55,6 +55,6 @@ async function openOnly(file: string, places: readonly Place[], layer: number): 
       `holds ${places.length} snapshots, one was expected`,
       'Unpack it and name one of them: snapshot verify lists them',
     );
-  if (only.kind === 'file') return openPlainSnapshot(only.path, layer + 1);
+  if (only.verifyDirectory === undefined) return openPlainSnapshot(only.path, layer + 1);
   return { path: only.path, isOriginal: false, [Symbol.dispose]() {} };
 }

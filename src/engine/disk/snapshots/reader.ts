@@ -1,0 +1,88 @@
+import type { Signature } from '../../formats/archives/signature.ts';
+import type { MakeRoom } from '../../formats/archives/unpack.ts';
+import type { Finding } from '../../model/finding.ts';
+import type { MemberReport } from '../../model/member-report.ts';
+import type { Progress } from '../../model/reading.ts';
+import type { Keyring } from '../../raft/native/keyring.ts';
+import type { FileSource } from '../../system/file-source.ts';
+import type { Verified } from './check-list.ts';
+
+/** The snapshots of a store, as far as they are described without loading their reader. */
+export interface StoreSnapshots {
+  /** The formats that its reader reports, by the name in `snapshot verify --json`. */
+  readonly formats: Readonly<Record<string, SnapshotFormat>>;
+  /** How many snapshots a server keeps, and after how many entries it takes the next one, by default. */
+  schedule(software: MemberReport['software']): { readonly kept: number; readonly entries: number };
+  /** The time that a server wrote into the name of a snapshot (RFC 3339), or null. */
+  timeInName(name: string): string | null;
+  loadReader(): Promise<SnapshotReader>;
+}
+
+interface SnapshotFormat {
+  /** The product that writes it, or null if several do. */
+  readonly product: string | null;
+  /** Servers keep it in their data directory, so there may be a log to compare it with. */
+  readonly isKeptByServer: boolean;
+}
+
+/** Finds and verifies the snapshots of a family of products. */
+export interface SnapshotReader {
+  readonly files: readonly SnapshotFileType[];
+  /** The folders below a data directory that are searched for backup files. */
+  readonly folders: readonly string[];
+  /** The snapshots that a server wrote in or below `directory`, newest first. Unfinished ones become findings. */
+  find(directory: string, findings: Finding[]): SnapshotLocation[];
+  /** Verifies a snapshot that is itself a tar archive. Null if the products write none. */
+  readonly verifyArchive: SnapshotFileType['verify'] | null;
+  /** Records the time in a snapshot while it is downloaded, and passes other formats unchanged. Null if not needed. */
+  readonly addTime: ((chunks: AsyncIterable<Uint8Array>, takenAt: Date) => AsyncIterable<Uint8Array>) | null;
+}
+
+/** `certain` if no other format can look like this, `likely` if one could, null if it does not match. */
+export type Match = 'certain' | 'likely' | null;
+
+/** A kind of snapshot that consists of one file. */
+export interface SnapshotFileType {
+  /** The format to report for a file that cannot be read. */
+  readonly format: string;
+  matchContent(source: FileSource, signature: Signature): Match;
+  /** Asked when no content matches. A file with a `certain` name is verified anyway, to locate the damage. */
+  matchName(name: string): Match;
+  /** Whether such a file is a backup, and not a file that a member runs on. */
+  isBackup(name: string): boolean;
+  verify(source: FileSource, path: string, options: VerifyOptions): Verified | Promise<Verified>;
+}
+
+export interface SnapshotLocation {
+  readonly path: string;
+  /** The path relative to what the operator named. */
+  readonly name: string;
+  /** Set if the snapshot is a directory. The format of a file is told from its content. */
+  readonly verifyDirectory?: (path: string, name: string, options: VerifyOptions) => Verified;
+}
+
+/** The most snapshots that are taken from one directory. */
+export const MAX_SNAPSHOTS = 1000;
+
+/** `count` steps over the content; `restore` also decodes all of it, as a restore would. */
+export type ContentDepth = 'count' | 'restore';
+
+/** Receives the records of a snapshot in order. A record replaces an earlier one with the same type and key. */
+export interface RecordSink {
+  put(type: string, key: string, value: Uint8Array): void;
+  delete(type: string, key: string): void;
+}
+
+export interface VerifyOptions {
+  progress?: Progress;
+  /** For encrypted snapshots of the embedded engine. */
+  keys?: Keyring;
+  /** The default is `count`. */
+  depth?: ContentDepth;
+  /** Receives every record, at depth `restore` only. */
+  records?: RecordSink | undefined;
+  /** Also collect what identifies the cluster of the snapshot, which takes longer. */
+  readsOrigin?: boolean;
+  /** Provides space for unpacking. Without it, a packed snapshot is reported as unverifiable. */
+  makeRoom?: MakeRoom;
+}

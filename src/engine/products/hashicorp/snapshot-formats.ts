@@ -1,0 +1,26 @@
+import type { StoreSnapshots } from '../../disk/snapshots/reader.ts';
+
+/** Raft names a snapshot `<term>-<index>-<milliseconds>` (hashicorp/raft snapshot.go `snapshotName`). */
+export function timeInName(id: string): string | null {
+  const ms = Number(/^\d{1,16}-\d{1,16}-(\d{1,14})$/.exec(id)?.[1] ?? NaN);
+  return Number.isFinite(ms) ? new Date(ms).toISOString() : null;
+}
+
+export const snapshots: StoreSnapshots = {
+  formats: {
+    'consul-archive': { product: 'consul', isKeptByServer: false },
+    'nomad-archive': { product: 'nomad', isKeptByServer: false },
+    'vault-archive': { product: 'vault', isKeptByServer: false },
+    'raft-archive': { product: null, isKeptByServer: false },
+    'file-snapshot': { product: null, isKeptByServer: true },
+    'vault-state': { product: 'vault', isKeptByServer: true },
+    'rqlite-snapshot': { product: null, isKeptByServer: true },
+  },
+  schedule: (software) => ({
+    // Vault keeps a state file instead of snapshots, and rqlite keeps one full copy and the changes since.
+    kept: software?.name === 'vault' || software?.name === 'rqlite' ? 1 : 2,
+    entries: 8192, // SnapshotThreshold in hashicorp/raft
+  }),
+  timeInName,
+  loadReader: async () => (await import('./snapshot/reader.ts')).hashicorpSnapshotReader,
+};
