@@ -18,7 +18,7 @@ import { factFindings } from './pick-facts.ts';
 import { presentQuorum } from './present-quorum.ts';
 import { type ProofReport, proveFrom } from './proof.ts';
 import { rankMembers, type Ranking, type SeenPosition } from './rank.ts';
-import { rankingOf } from './ranking-rows.ts';
+import { rankingOf } from './reasons.ts';
 import { discountRestored } from './restored.ts';
 import { compareStates, type StateComparison } from './states.ts';
 import { countCopiesOnce, surveyOf, type Survey } from './survey.ts';
