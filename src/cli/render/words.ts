@@ -4,7 +4,7 @@ import type { LossReport } from '../../engine/model/pick-report.ts';
 import type { Style } from './style.ts';
 
 export { nameOf } from '../../engine/model/member-report.ts';
-export { listOf } from '../../engine/workflows/recover/pick/present-quorum.ts';
+export { showList as listOf } from '../../engine/model/measure-words.ts';
 export { counted } from '../../engine/report/words.ts';
 
 /** Names longer than this together would break the line: their number stands for them. */

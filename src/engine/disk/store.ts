@@ -38,6 +38,8 @@ export interface StoreTraits {
   readonly hasEntriesInFileOrder: boolean;
   /** Member and cluster ids are hexadecimal numbers, which can be written in either case and with `0x`. */
   readonly hasHexIds: boolean;
+  /** The programs, by `software.name`, that convert a UUID to lower case when they use it as their id. */
+  readonly lowersUuidsIn: readonly string[];
   /** A membership change takes effect as soon as it is in the log, before it is committed. */
   readonly appliesMembershipOnAppend: boolean;
   /** A snapshot lists exactly the members at its index, and none that were removed before. */

@@ -9,6 +9,11 @@ export function showSize(bytes: number): string {
   return `${unit === 0 || value >= 10 ? Math.round(value) : value.toFixed(1)} ${units[unit]}`;
 }
 
+/** Returns `n1`, `n1 and n2`, or `n1, n2 and n3`. */
+export function showList(names: readonly string[], conjunction: 'and' | 'or' = 'and'): string {
+  return names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} ${conjunction} ${names.at(-1)}`;
+}
+
 /** `340 ms`, `1.9 s`, `2 min 10 s`, `3 h 5 min` for people. */
 export function showDuration(ms: number): string {
   if (ms < 1000) return `${Math.round(ms)} ms`;

@@ -7,6 +7,7 @@ export const traits: StoreTraits = {
   hasChainedChecksums: true,
   hasEntriesInFileOrder: false,
   hasHexIds: false,
+  lowersUuidsIn: [],
   appliesMembershipOnAppend: false,
   hasExactSnapshotMembers: true,
   canChangeAddresses: false,

@@ -7,6 +7,7 @@ export const traits: StoreTraits = {
   hasChainedChecksums: false,
   hasEntriesInFileOrder: true,
   hasHexIds: true,
+  lowersUuidsIn: [],
   appliesMembershipOnAppend: false,
   hasExactSnapshotMembers: false,
   canChangeAddresses: false,

@@ -8,6 +8,7 @@ export const traits: StoreTraits = {
   hasChainedChecksums: false,
   hasEntriesInFileOrder: true,
   hasHexIds: false,
+  lowersUuidsIn: ['consul', 'nomad'], // `setupNodeID` in their agents
   appliesMembershipOnAppend: true,
   hasExactSnapshotMembers: true,
   canChangeAddresses: true,

@@ -4,7 +4,7 @@ import type { OtherVoter, VoterAnswer } from '../../../model/other-voters.ts';
 import { keepsVoters } from '../targets.ts';
 import { ownApi } from '../plan-product.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
-import { listOf } from '../pick/present-quorum.ts';
+import { showList } from '../../../model/measure-words.ts';
 import type { Found } from './run-steps.ts';
 import type { ApplyWorld, Job } from './world.ts';
 import { commandText } from '../../../model/command.ts';
@@ -139,7 +139,7 @@ function describeStranger({ address, name, detail }: Asked): string {
 }
 
 function namesOf(voters: readonly Asked[]): string {
-  return listOf(voters.map(({ name }) => name).sort());
+  return showList(voters.map(({ name }) => name).sort());
 }
 
 const LOCAL = /^https?:\/\/(?:localhost|127\.|\[::1\])/i;

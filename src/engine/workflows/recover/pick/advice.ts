@@ -3,39 +3,38 @@ import { idChoices, type MemberReport, type SnapshotReport, type StoreName } fro
 import type { OperatorFacts } from './facts.ts';
 import { whichCluster } from './lineage.ts';
 import type { PickOutcome } from './pick-outcome.ts';
-import { listOf } from './present-quorum.ts';
-import type { Survey } from './survey.ts';
+import { showList } from '../../../model/measure-words.ts';
+import { storeNamed } from '../../../products/index.ts';
+import { hasCorruptAlarm, isNameless, isRunning, labels, type Survey } from './survey.ts';
+import { isSoleVoter, newestVoters } from './surveyed-member.ts';
 import { commandText, helpText, placeholder } from '../../../model/command.ts';
 
-/** What would make the answer better, the most useful first. */
+/** Returns what the operator should do next or could do to get a better answer, the most useful advice first. */
 export function adviceFor(
   outcome: Omit<PickOutcome, 'report'>,
   source: Survey | undefined,
   { loss, present }: { loss: LossReport; present: NothingToRecover | null },
   facts: OperatorFacts,
 ): string[] {
-  if (!source) return adviceWithout(outcome);
+  if (!source) return adviceWithoutSource(outcome);
   if (present !== null) return adviceToStart(present, outcome);
   if (outcome.resort !== null) return waysOut(outcome);
   const advice = isAlarmed(outcome) ? adviceAgainstCorruption(outcome) : adviceAgainstFaults(source);
-  const running = outcome.surveys
-    .filter(({ evidence }) => evidence.report.running !== null)
-    .map((survey) => survey.member.label);
+  const running = labels(outcome.surveys.filter(isRunning));
   if (running.length > 0)
     advice.push(
-      `Stop ${listOf(running)} and ask again. If the cluster still answers, it needs ` +
+      `Stop ${showList(running)} and ask again. If the cluster still answers, it needs ` +
         `no recovery: ${commandText('member list', [], { endpoint: placeholder('host:port') })}`,
     );
-  const nameless = outcome.surveys
-    .filter(({ member }) => member.barred === null && member.serverId === null)
-    .map(({ member }) => member.label);
+  const nameless = labels(outcome.surveys.filter(isNameless));
   if (nameless.length > 0) advice.push(...askForIds(nameless, source));
   const readable = outcome.unread.filter((member) => !member.dead).map((member) => member.name);
   if (loss.verdict !== 'none' && nameless.length > 0)
     advice.push("Read the dead members' disks too, even those of machines that will not boot");
   else if (loss.verdict !== 'none' && readable.length > 0) {
     const needed = outcome.proof.weakest ? outcome.proof.weakest.quorum - outcome.proof.weakest.counted : 1;
-    const count = needed <= 1 ? `one more, of ${orList(readable)}` : `${needed} more, of ${readable.join(', ')}`;
+    const count =
+      needed <= 1 ? `one more, of ${showList(readable, 'or')}` : `${needed} more, of ${readable.join(', ')}`;
     advice.push(
       `Read the dead members' disks too, even those of machines that will not boot: ` +
         `${count}, would prove what was committed`,
@@ -47,51 +46,47 @@ export function adviceFor(
     facts.seenRevision === undefined &&
     (facts.acked ?? []).length === 0
   ) {
-    const revision = source.evidence.report.store === 'etcd' ? '--seen-revision <n>, ' : '';
+    const revision = storeNamed(source.evidence.report.store).traits.hasRevisions ? '--seen-revision <n>, ' : '';
     advice.push(`Say what clients or monitoring saw last: ${revision}--seen-commit <n> or --acked <term:index>`);
   }
   if (outcome.proof.attestable && facts.noMembershipChange !== true) {
     advice.push('If you know that no membership change was started, say so: --attest no-membership-change');
   }
   for (const { member, whyNot } of outcome.surveys) {
-    if (isOnlyVoter({ member })) continue;
+    if (isSoleVoter(member)) continue;
     if (whyNot !== null && member.standing === 'missing' && member.barred === null && loss.verdict !== 'none')
       advice.push(`${member.label} does not count: ${whyNot}`);
   }
   return advice;
 }
 
-/** Whether a member raised the alarm that others hold other data. */
+/** Whether a member has raised the alarm that the members' data differs. */
 export function isAlarmed({ surveys }: Pick<PickOutcome, 'surveys'>): boolean {
-  return surveys.some(({ evidence }) => evidence.report.alarms?.includes('CORRUPT') === true);
+  return surveys.some(hasCorruptAlarm);
 }
 
-/**
- * A cluster that found out by itself that a member holds other data is alive but for its writes: what it needs is
- * another member.
- */
+/** A cluster that has detected corruption still runs and only refuses writes. It needs the corrupt member replaced. */
 function adviceAgainstCorruption({ surveys, unread, states }: Omit<PickOutcome, 'report'>): string[] {
-  const wrong = surveys.filter((survey) => survey.isApart === true).map(({ member }) => member.label);
+  const wrong = labels(surveys.filter((survey) => survey.isApart === true));
   const disarm = 'then disarm the alarm CORRUPT: etcdctl alarm disarm';
-  if (wrong.length > 0) return [`Nothing but ${listOf(wrong)} has to be replaced (member replace); ${disarm}`];
+  if (wrong.length > 0) return [`Nothing but ${showList(wrong)} has to be replaced (member replace); ${disarm}`];
   const others = unread.map((member) => member.name);
   if (states.unclear === null && others.length > 0)
-    return [`What was read is equal, so the corrupt data is that of ${orList(others)}: replace it; ${disarm}`];
+    return [`What was read is equal, so the corrupt data is that of ${showList(others, 'or')}: replace it; ${disarm}`];
   return ['The alarm CORRUPT is raised: read the other disks too, to find the member whose data is wrong'];
 }
 
 function adviceAgainstFaults({ member, assessment, evidence }: Survey): string[] {
   const { whyNotWhole, whatHelps, isStateLost } = assessment;
-  // Whose disk it is comes first: the server's own id may be all that is missing.
+  // Identify the server first, because its id may be all that is missing.
   if (whyNotWhole === null || member.serverId === null) return [];
-  // What lies beside sound files is moved away, or the file written anew: the reader that knows the fault knows the
-  // way.
+  // The reader that found the fault knows the fix, such as moving a stray file away or rewriting one.
   const planned = evidence.report.startable.ok ? 'recover plan makes a directory of it that starts' : '';
   const helps = isStateLost ? planned : whatHelps || planned;
   return [`${member.label} cannot be started as it is: ${whyNotWhole}`, ...(helps === '' ? [] : [helps])];
 }
 
-/** Why a disk cannot be started as it is, in the server's own words where they are known. Null when it can. */
+/** Returns why a member cannot be started as it is, quoting the server where possible, or null if it can be started. */
 export function faultInShort({ assessment, evidence }: Survey): string | null {
   const { whyNotWhole } = assessment;
   if (whyNotWhole === null) return null;
@@ -102,11 +97,11 @@ export function faultInShort({ assessment, evidence }: Survey): string | null {
 }
 
 /**
- * One sentence for all disks, then the ids to choose from, with the addresses by which an operator knows the machines.
+ * Asks which server each disk belongs to, and lists the ids with the addresses by which an operator knows the machines.
  */
 function askForIds(nameless: readonly string[], source: Survey): string[] {
   const infos = source.evidence.report.confState?.members ?? [];
-  const voters = source.member.configurations.at(-1)?.voters ?? [];
+  const voters = newestVoters(source.member);
   const [it, does] = nameless.length === 1 ? ['it', 'does'] : ['they', 'do'];
   const flags = nameless.map((label) => `--id ${label}=<server id>`).join(' ');
   const shown = voters
@@ -117,19 +112,14 @@ function askForIds(nameless: readonly string[], source: Survey): string[] {
   return shown.length === 0 ? [first] : [first, `The server ids are ${idChoices(shown)}${more}`];
 }
 
-/** `n2`, `n2 or n3`. */
-function orList(names: readonly string[]): string {
-  return names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} or ${names.at(-1)}`;
-}
-
-/** What helps members that are whole and cannot find each other any more. */
+/** Returns the advice for intact members that can no longer find each other. */
 export function ifMoved(store: StoreName | undefined): string {
-  return store === 'raft-boltdb' || store === 'raft-wal'
+  return store !== undefined && storeNamed(store).traits.canChangeAddresses
     ? 'If only their addresses changed: recover plan with --new-address <member>=<host:port> for each'
     : 'If only their addresses changed: let the old names lead to the new machines (DNS, /etc/hosts)';
 }
 
-/** What to do where the members only have to be started, in the order in which it is done. */
+/** Returns the steps, in order, for a cluster whose members only have to be started. */
 function adviceToStart({ start, running, replace }: NothingToRecover, outcome: Omit<PickOutcome, 'report'>): string[] {
   const advice: string[] = [];
   const surveyed = (label: string) => outcome.surveys.find((survey) => survey.member.label === label);
@@ -146,9 +136,7 @@ function adviceToStart({ start, running, replace }: NothingToRecover, outcome: O
         : 'Start them with the names and addresses they had, on other machines if need ' +
             `be. ${ifMoved(surveyed(start[0] ?? '')?.evidence.report.store)}`,
     );
-  const apart = outcome.surveys
-    .filter((survey) => survey.isApart === true && survey.member.barred !== null)
-    .map(({ member }) => member.label);
+  const apart = labels(outcome.surveys.filter((survey) => survey.isApart === true && survey.member.barred !== null));
   if (apart.length > 0) advice.push(`Do not start ${apart.join(' and ')}: its data differs from that of the others`);
   const alarms = new Set([...start, ...running].flatMap((label) => surveyed(label)?.evidence.report.alarms ?? []));
   if (alarms.size > 0)
@@ -160,13 +148,13 @@ function adviceToStart({ start, running, replace }: NothingToRecover, outcome: O
     advice.push(
       replace.length === 1
         ? `Then replace ${replace[0]}: ${helpText('member replace')}`
-        : `Then replace ${listOf(replace)}, one at a time: ${helpText('member replace')}`,
+        : `Then replace ${showList(replace)}, one at a time: ${helpText('member replace')}`,
     );
   return advice;
 }
 
-function adviceWithout(outcome: Omit<PickOutcome, 'report'>): string[] {
-  // Before the cluster is known no disk says anything of another: not what is committed, and not what is missing.
+function adviceWithoutSource(outcome: Omit<PickOutcome, 'report'>): string[] {
+  // Until the cluster is chosen, no member's data proves what another member has committed or is missing.
   if (outcome.isMixed) return [whichCluster(outcome.clusters)];
   if (outcome.histories.length > 0) {
     const sides = outcome.histories.map((history) => history.members.join(' '));
@@ -175,9 +163,7 @@ function adviceWithout(outcome: Omit<PickOutcome, 'report'>): string[] {
       'Keep the disks of the other one: copy over by hand what only they hold',
     ];
   }
-  const able = outcome.ranking.order
-    .filter((candidate) => candidate.disqualified === null)
-    .map((candidate) => candidate.member.label);
+  const able = labels(outcome.ranking.order.filter((candidate) => candidate.disqualified === null));
   if (able.length > 1)
     return [
       `Each could be the source by itself. Find out which data is right, and name only the ` +
@@ -186,9 +172,7 @@ function adviceWithout(outcome: Omit<PickOutcome, 'report'>): string[] {
     ];
   const advice = waysOut(outcome);
   const { floor, floorConflict, order } = outcome.ranking;
-  const gated = order
-    .filter((candidate) => candidate.gated && candidate.disqualified !== null)
-    .map((candidate) => candidate.member.label);
+  const gated = labels(order.filter((candidate) => candidate.gated && candidate.disqualified !== null));
   if (gated.length > 0 && !floorConflict) {
     const holder = floor.provenBy.join(', ');
     advice.push(
@@ -204,31 +188,33 @@ function isSalvageable({ evidence }: Survey): boolean {
   return evidence.report.salvage !== undefined;
 }
 
-/** A cluster of one has no other disks to read. */
-function isOnlyVoter({ member }: Pick<Survey, 'member'>): boolean {
-  const voters = member.configurations.at(-1)?.voters ?? [];
-  return voters.length === 1 && voters[0] === member.serverId;
-}
-
-/** A db that was read to its last key serves by itself, whatever became of the log. */
+/**
+ * Whether the member cannot be started but its database was read completely, so that it can be restored without the
+ * log.
+ */
 export function hasWholeDb({ startable, store, state }: MemberReport): boolean {
-  return !startable.ok && store === 'etcd' && state?.hash != null;
+  return !startable.ok && storeNamed(store).traits.lastResort === 'state-file' && state?.hash != null;
 }
 
-/** Of an embedded member that cannot be rebuilt. A file that is there and neither bad nor verified is encrypted. */
+/**
+ * Returns a snapshot file that can still be restored from a member that cannot be rebuilt. A file that is neither bad
+ * nor verified is encrypted.
+ */
 export function snapshotLeftOf({ store, startable, salvage, snapshots }: MemberReport): SnapshotReport | undefined {
-  if (store !== 'native' || startable.ok || salvage !== undefined) return undefined;
+  if (storeNamed(store).traits.lastResort !== 'snapshot-file' || startable.ok || salvage !== undefined)
+    return undefined;
   return snapshots.find(({ status, bytes }) => status !== 'bad' && bytes > 0);
 }
 
-/** Where the reader that found the fault knows what is left, such as a product's own way to restore a backup. */
+/** Returns the reader's advice for the fault that it found, such as the product's own way to restore a backup. */
 export function waysOutOfFindings({ member, assessment }: Survey): string[] {
   return assessment.wayOut === null ? [] : [`${member.label}: ${assessment.wayOut}`];
 }
 
-/** What is left when no disk qualifies: another disk, a flag, the state alone, or nothing. */
+/** Lists the options when no member qualifies: another disk, a flag, the state without the log, or nothing. */
 function waysOut({ surveys, resort }: Omit<PickOutcome, 'report'>): string[] {
-  const others = surveys.some(isOnlyVoter)
+  // A cluster of one has no other disks to read.
+  const others = surveys.some(({ member }) => isSoleVoter(member))
     ? []
     : ["Read the dead members' disks too: any other disk of this cluster may qualify"];
   const ways: string[] = [];

@@ -3,23 +3,24 @@ import type { Evidence } from '../../../model/evidence.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { PairComparison } from './divergence.ts';
 import { compareMembers, type CompareReport, type Invariant } from './invariants.ts';
-import { lineageOf } from './lineage.ts';
-import { ofOneCluster } from './pick-clusters.ts';
+import { groupByLineage, isInOneCluster } from './lineage.ts';
 import { examine } from './pick.ts';
-import { listOf } from './present-quorum.ts';
+import { showList } from '../../../model/measure-words.ts';
 import { isStateComparable, stateDifference } from './states.ts';
 
-/** Whether several disks fit together. Every command that reads more than one takes this answer. */
+/**
+ * Whether the data of several members is consistent. Every command that reads more than one member uses this result.
+ */
 export interface Agreement {
-  /** Errors: disks that belong to another cluster, or to an older generation of this one. */
+  /** Errors about members of another cluster, or of an older generation of this one. */
   strangers: Finding[];
-  /** What cannot be true of the members of one cluster. */
+  /** Differences that are impossible between the members of one cluster. */
   conflicts: Finding[];
-  /** The comparisons that these disks do not allow, each as a sentence. */
+  /** One sentence for each comparison that could not be made. */
   notChecked: string[];
 }
 
-/** The findings of `recover pick` that are about two or more disks. */
+/** The findings of `recover pick` that concern two or more members. */
 const CONFLICT_RULES = new Set([
   'states-differ',
   'two-histories',
@@ -33,16 +34,16 @@ const LOG_INVARIANTS = new Set(['log-matching', 'committed-entries-agree']);
 export function checkAgreement(all: readonly Evidence[], allPairs: readonly PairComparison[]): Agreement {
   const evidences = all.filter(({ report }) => report.health !== 'unreadable');
   if (evidences.length < 2) return { strangers: [], conflicts: [], notChecked: [] };
-  const lineage = lineageOf(evidences, {});
-  const kin = evidences.filter(({ report }) => !lineage.foreign.has(report.label));
-  const labels = new Set(kin.map(({ report }) => report.label));
+  const lineage = groupByLineage(evidences, {});
+  const inCluster = evidences.filter(({ report }) => !lineage.foreign.has(report.label));
+  const labels = new Set(inCluster.map(({ report }) => report.label));
   const pairs = allPairs.filter(
-    (pair) => labels.has(pair.a) && labels.has(pair.b) && ofOneCluster(pair, lineage.clusters),
+    (pair) => labels.has(pair.a) && labels.has(pair.b) && isInOneCluster(pair, lineage.clusters),
   );
   const { findings, ranking } = examine(evidences, {}, { pairs });
   const conflicts = findings.filter(({ rule }) => CONFLICT_RULES.has(rule));
   if (conflicts.every(({ severity }) => severity !== 'error')) {
-    const broken = compareMembers(kin, pairs).invariants.filter(
+    const broken = compareMembers(inCluster, pairs).invariants.filter(
       ({ name, holds }) => holds === false && LOG_INVARIANTS.has(name),
     );
     const messages = broken.map(({ where }) => where);
@@ -50,11 +51,11 @@ export function checkAgreement(all: readonly Evidence[], allPairs: readonly Pair
     const fix = 'Do not start these members together. recover pick says which one to trust';
     conflicts.push(...messages.slice(0, 1).map((message) => finding('logs-conflict', 'error', message, { fix })));
   }
-  const notChecked = lineage.conflict === null ? [...logsNotCompared(pairs), ...statesNotCompared(kin)] : [];
+  const notChecked = lineage.conflict === null ? [...logsNotCompared(pairs), ...statesNotCompared(inCluster)] : [];
   return { strangers: lineage.findings, conflicts, notChecked };
 }
 
-/** The report of `recover compare`, with the conflicts that none of its own invariants shows. */
+/** Adds to the report of `recover compare` the conflicts that none of its own invariants shows. */
 export function withAgreement(
   report: CompareReport,
   { strangers, conflicts }: Agreement,
@@ -81,15 +82,15 @@ function logsNotCompared(pairs: readonly PairComparison[]): string[] {
     .map(({ a, b }) => `the logs of ${a} and ${b} were not compared: they have no entry in common`);
 }
 
-/** Only the products that keep their state in a file of its own have one to compare. */
-function statesNotCompared(kin: readonly Evidence[]): string[] {
-  const reports = kin.map(({ report }) => report);
+/** Only products that keep their state in a separate file have a state to compare. */
+function statesNotCompared(inCluster: readonly Evidence[]): string[] {
+  const reports = inCluster.map(({ report }) => report);
   const unread = reports.filter((report) => comparisonRules(report).isStateUnread(report));
   const read = reports.filter((report) => report.state !== null && !unread.includes(report));
   const alone = read.filter((a) =>
     read.every((b) => a === b || (!isStateComparable(a, b) && stateDifference(a, b) === null)),
   );
-  const names = (found: typeof reports): string => listOf(found.map(({ label }) => label));
+  const names = (found: typeof reports): string => showList(found.map(({ label }) => label));
   return [
     ...(unread.length === 0 ? [] : [`the state of ${names(unread)} was not read`]),
     ...(alone.length === 0

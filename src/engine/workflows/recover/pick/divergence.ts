@@ -3,38 +3,39 @@ import { firstComparedIndex } from '../../../model/comparison-rules.ts';
 import { BLOCK_ENTRIES, type ConfigurationDigest, type Evidence, type LogBlock } from '../../../model/evidence.ts';
 import type { IndexRange } from '../../../model/pick-report.ts';
 import type { LogEntry, LogRecord, MemberReading } from '../../../model/reading.ts';
-import { entryDigest } from './fingerprint.ts';
+import { storeNamed } from '../../../products/index.ts';
+import { entryDigest } from './collect.ts';
 
-/** Equal (index, term), other content: corruption or two clusters. */
+/** Two entries with the same index and term but different content. This means corruption or two different clusters. */
 export interface ContentConflict {
   index: LogIndex;
-  /** Past `index` when only evidence files were compared: the first difference lies in [index, upTo]. */
+  /** The first difference is between `index` and `upTo`. They differ if only evidence files were compared. */
   upTo: LogIndex;
   term: Term;
-  /** What follows differs as well, as far as it can be compared: two histories, not one corrupt entry. */
+  /** Whether the following entries differ too, which indicates two histories and not one corrupt entry. */
   goesOn: boolean;
 }
 
-/** Two logs side by side. */
+/** The result of comparing two logs. */
 export interface PairComparison {
   a: string;
   b: string;
-  /** Indexes that both hold. */
+  /** The number of indexes that both logs hold. */
   common: number;
-  /** Last index both hold before they part; null when they share none. */
+  /** The last index that both hold before they diverge; null if they share none. */
   commonPrefixEnd: LogIndex | null;
-  /** First index where terms or content differ; null when they agree wherever both have entries. */
+  /** The first index at which the term or the content differs; null if there is none. */
   divergesAt: LogIndex | null;
-  /** As `divergesAt`, but servers that are only listed in another order are not a difference. */
+  /** Like `divergesAt`, but ignoring configurations that only list their servers in a different order. */
   splitsAt: LogIndex | null;
-  /** Last common index that differs. */
+  /** The last shared index at which they differ. */
   divergesTo: LogIndex | null;
   aTerm: Term | null;
   bTerm: Term | null;
   onlyInA: IndexRange | null;
   onlyInB: IndexRange | null;
   conflict: ContentConflict | null;
-  /** Configuration entries that list the same servers in another order: not a conflict. */
+  /** Configuration entries that list the same servers in a different order, which is not a conflict. */
   reordered: { index: LogIndex; term: Term }[];
 }
 
@@ -48,9 +49,9 @@ interface Stretch {
 }
 
 /**
- * Compares two logs: term runs first (equal index and term mean equal logs up to there, Raft §5.3), then digests for
- * what that property excludes. With readings the exact entry is looked up; with evidence alone it is as exact as the
- * digests.
+ * Compares two logs. It first compares the terms, because the same index and term imply identical logs up to that entry
+ * (Raft §5.3). It then compares digests to find violations of that property. With both readings it finds the exact
+ * entry, whereas evidence alone is only as precise as its digests.
  */
 export function comparePair(
   a: Evidence,
@@ -58,7 +59,7 @@ export function comparePair(
   readings: { a?: MemberReading | undefined; b?: MemberReading | undefined } = {},
 ): PairComparison {
   const stretches = commonStretches(a, b);
-  const parted = stretches.filter((stretch) => stretch.aTerm !== stretch.bTerm);
+  const diverged = stretches.filter((stretch) => stretch.aTerm !== stretch.bTerm);
   const equal = stretches.filter((stretch) => stretch.aTerm === stretch.bTerm);
   const { reordered, conflicts } = compareConfigurations(a, b, equal);
   const content =
@@ -66,26 +67,20 @@ export function comparePair(
   if (content) conflicts.push(content);
   else conflicts.push(...kindConflicts(a, b, equal), ...kindConflicts(b, a, equal));
   const first = conflicts.sort((x, y) => x.index - y.index)[0] ?? null;
-  const conflict = first === null ? null : { ...first, goesOn: differsBehind(a, b, first.upTo, equal) };
+  const conflict = first === null ? null : { ...first, goesOn: differsAfter(a, b, first.upTo, equal) };
 
-  const differing = [
-    ...parted.map((range) => range.from),
-    ...conflicts.map((conflict) => conflict.index),
-    ...reordered.map((configuration) => configuration.index),
-  ];
-  const divergesAt = differing.length > 0 ? Math.min(...differing) : null;
-  const ends = [
-    ...parted.map((range) => range.to),
-    ...conflicts.map((conflict) => conflict.index),
-    ...reordered.map((configuration) => configuration.index),
-  ];
+  const entries = [...conflicts, ...reordered].map(({ index }) => index);
+  const starts = [...diverged.map(({ from }) => from), ...entries];
+  const ends = [...diverged.map(({ to }) => to), ...entries];
+  const divergesAt = starts.length > 0 ? Math.min(...starts) : null;
   const at = stretches.find((stretch) => divergesAt !== null && divergesAt >= stretch.from && divergesAt <= stretch.to);
   const before = stretches
     .filter((stretch) => divergesAt === null || stretch.from < divergesAt)
     .map((stretch) => Math.min(stretch.to, (divergesAt ?? Infinity) - 1));
   const commonPrefixEnd = before.length > 0 ? Math.max(...before) : null;
-  // Reordered servers do not make what follows another log.
-  const split = parted.length > 0 || conflict ? divergesAtOf(parted, conflict) : null;
+  // Servers in a different order do not make the following entries a different log.
+  const split =
+    diverged.length > 0 || conflict ? Math.min(diverged[0]?.from ?? Infinity, conflict?.index ?? Infinity) : null;
   return {
     a: a.report.label,
     b: b.report.label,
@@ -103,23 +98,28 @@ export function comparePair(
   };
 }
 
-/** All pairs, in the order given. `readingOf` gives the reading where there is one. */
+/** Compares every pair, in the given order. `findReading` returns the reading of a member if there is one. */
 export function comparePairs(
   evidences: readonly Evidence[],
-  readingOf: (evidence: Evidence) => MemberReading | undefined = () => undefined,
+  findReading: (evidence: Evidence) => MemberReading | undefined = () => undefined,
 ): PairComparison[] {
   return evidences.flatMap((a, i) =>
-    evidences.slice(i + 1).map((b) => comparePair(a, b, { a: readingOf(a), b: readingOf(b) })),
+    evidences.slice(i + 1).map((b) => comparePair(a, b, { a: findReading(a), b: findReading(b) })),
   );
 }
 
-function divergesAtOf(parted: readonly Stretch[], conflict: ContentConflict | null): LogIndex {
-  return Math.min(parted[0]?.from ?? Infinity, conflict?.index ?? Infinity);
+/** Returns the comparison of two members, in whichever order it lists them. */
+export function findPair<T extends Pick<PairComparison, 'a' | 'b'>>(
+  pairs: readonly T[],
+  x: string,
+  y: string,
+): T | undefined {
+  return pairs.find(({ a, b }) => (a === x && b === y) || (a === y && b === x));
 }
 
-/** Stretches of indexes that both hold, cut where a term changes; found by walking both lists of runs once. */
+/** Returns the ranges of indexes that both logs hold, split wherever the term changes in either. */
 function commonStretches(a: Evidence, b: Evidence): Stretch[] {
-  const [left, right] = [sorted(a), sorted(b)];
+  const [left, right] = [sortedRuns(a), sortedRuns(b)];
   const stretches: Stretch[] = [];
   const start = firstComparedIndex(a.report, b.report);
   for (let i = 0, j = 0; i < left.length && j < right.length;) {
@@ -132,11 +132,11 @@ function commonStretches(a: Evidence, b: Evidence): Stretch[] {
   return stretches;
 }
 
-function sorted(evidence: Evidence): Evidence['log']['runs'] {
+function sortedRuns(evidence: Evidence): Evidence['log']['runs'] {
   return [...evidence.log.runs].sort((x, y) => x.first - y.first);
 }
 
-/** What only `a` has: from where the logs part, or past the end of `b`. */
+/** Returns the entries that only `a` has: from the point where the logs diverge, or else after the end of `b`. */
 function onlyIn(a: Evidence, b: Evidence, split: LogIndex | null, stretches: readonly Stretch[]): IndexRange | null {
   const end = (evidence: Evidence): LogIndex =>
     Math.max(evidence.report.lastEntry.index, ...evidence.log.runs.map((run) => run.last));
@@ -173,24 +173,24 @@ function sameServers(a: Evidence, b: Evidence, index: LogIndex): boolean {
   return own !== null && own === servers(b);
 }
 
-function isIn(stretches: readonly Stretch[], from: LogIndex, to: LogIndex): Stretch | undefined {
+function findStretch(stretches: readonly Stretch[], from: LogIndex, to: LogIndex): Stretch | undefined {
   return stretches.find((stretch) => from >= stretch.from && to <= stretch.to);
 }
 
-function rangeOf(block: LogBlock): { first: LogIndex; last: LogIndex; entries: number } {
+function blockRange(block: LogBlock): { first: LogIndex; last: LogIndex; entries: number } {
   const first = block.first ?? block.block * BLOCK_ENTRIES;
   return { first, last: block.last ?? first + BLOCK_ENTRIES - 1, entries: block.entries ?? BLOCK_ENTRIES };
 }
 
-/** Digest of one entry out of the tail; null where it has none. */
+/** Returns the digest of one entry, or null if it is not in the tail of the fingerprint. */
 function tailDigest(evidence: Evidence, index: LogIndex): string | null {
   const tail = evidence.log.tail;
   if (!tail || index < tail.first) return null;
   return tail.digests.slice((index - tail.first) * tail.width, (index - tail.first + 1) * tail.width) || null;
 }
 
-/** Whether most of what both hold behind `index` differs, as far as single entries have digests. */
-function differsBehind(a: Evidence, b: Evidence, index: LogIndex, stretches: readonly Stretch[]): boolean {
+/** Whether most shared entries after `index` differ, among those that have their own digest. */
+function differsAfter(a: Evidence, b: Evidence, index: LogIndex, stretches: readonly Stretch[]): boolean {
   const start = Math.max(a.log.tail?.first ?? Infinity, b.log.tail?.first ?? Infinity, index + 1);
   let [equal, other] = [0, 0];
   for (const stretch of stretches)
@@ -203,40 +203,34 @@ function differsBehind(a: Evidence, b: Evidence, index: LogIndex, stretches: rea
   return other > equal;
 }
 
-/** Tells two clusters apart whose evidence files have no other digest in common, because one log is much longer. */
+/** Distinguishes two clusters whose evidence files share no other digest because one log is much longer. */
 function firstCommandConflict(a: Evidence, b: Evidence): Difference | null {
   const [mine, theirs] = [a.log.firstCommand, b.log.firstCommand];
   if (!mine || !theirs || mine.index !== theirs.index || mine.term !== theirs.term) return null;
   return mine.digest === theirs.digest ? null : { index: mine.index, upTo: mine.index, term: mine.term };
 }
 
-/** A membership change in one log where the other holds something else in the same term. */
+/** Finds membership changes in `a` where `b` has another kind of entry of the same term. */
 function kindConflicts(a: Evidence, b: Evidence, equal: readonly Stretch[]): Difference[] {
   const theirs = new Set(b.log.configurations.map(({ index }) => index));
   return a.log.configurations
-    .filter(({ index }) => !theirs.has(index) && isIn(equal, index, index) !== undefined)
+    .filter(({ index }) => !theirs.has(index) && findStretch(equal, index, index) !== undefined)
     .map(({ index, term }) => ({ index, upTo: index, term }));
 }
 
 function digestConflict(a: Evidence, b: Evidence, equal: readonly Stretch[]): Difference | null {
   const atStart = firstCommandConflict(a, b);
   if (atStart !== null) return atStart;
-  // Two membership changes are compared by what they say; one against a command is a difference like any other.
+  // Two membership changes are compared by their servers elsewhere, but a membership change and a command differ.
   const theirs = new Set(b.log.configurations.map((configuration) => configuration.index));
   const isConfiguration = new Set(
     a.log.configurations.map((configuration) => configuration.index).filter((index) => theirs.has(index)),
   );
-  for (const { from, to } of suspectBlocks(a, b, equal, 'certain')) {
-    const [first, last] = [from, to];
-    const exact = firstTailDifference(
-      a,
-      b,
-      [{ ...(isIn(equal, first, first) as Stretch), from: first, to: last }],
-      isConfiguration,
-    );
-    return exact ?? { index: first, upTo: last, term: isIn(equal, first, first)?.aTerm ?? 0 };
-  }
-  return firstTailDifference(a, b, equal, isConfiguration);
+  const [block] = suspectBlocks(a, b, equal, 'certain');
+  if (block === undefined) return firstTailDifference(a, b, equal, isConfiguration);
+  const stretch = findStretch(equal, block.from, block.from) as Stretch;
+  const exact = firstTailDifference(a, b, [{ ...stretch, ...block }], isConfiguration);
+  return exact ?? { index: block.from, upTo: block.to, term: stretch.aTerm };
 }
 
 function firstTailDifference(
@@ -257,8 +251,8 @@ function firstTailDifference(
 }
 
 /**
- * Blocks that both share and whose digests differ (`certain`), or that cannot be compared because one of them is
- * partial (`possible` adds those), clipped to the stretches where terms agree.
+ * Returns the shared blocks whose digests differ, limited to the ranges in which the terms agree. With `possible`, it
+ * also returns the blocks that cannot be compared because one side is incomplete.
  */
 function suspectBlocks(
   a: Evidence,
@@ -268,12 +262,12 @@ function suspectBlocks(
 ): IndexRange[] {
   const theirs = new Map(b.log.blocks.map((block) => [block.block, block]));
   const suspects: IndexRange[] = [];
-  // The entries before it are configurations, which are not part of the digest of a block.
+  // The entries before this index are configurations, which are not part of a block's digest.
   const start = firstComparedIndex(a.report, b.report);
   for (const block of a.log.blocks) {
     const other = theirs.get(block.block);
     if (!other) continue;
-    const [x, y] = [rangeOf(block), rangeOf(other)];
+    const [x, y] = [blockRange(block), blockRange(other)];
     const comparable =
       x.first === y.first &&
       x.last === y.last &&
@@ -287,14 +281,14 @@ function suspectBlocks(
   return suspects.filter((range) => range.from <= range.to).sort((x, y) => x.from - y.from);
 }
 
-/** Whether stretches where terms agree cover every index of a range. */
+/** Whether the stretches cover every index of a range. */
 function coveredBy(equal: readonly Stretch[], first: LogIndex, last: LogIndex): boolean {
   let next = first;
   for (const stretch of equal) if (stretch.from <= next && stretch.to >= next) next = stretch.to + 1;
   return next > last;
 }
 
-/** Walks both logs through the blocks that may differ, and stops at the first entry that does. */
+/** Reads the blocks that may differ from both logs, and returns the first entry that does. */
 function exactConflict(
   a: Evidence,
   b: Evidence,
@@ -306,17 +300,17 @@ function exactConflict(
     return chainConflict(left, right, equal);
   for (const range of suspectBlocks(a, b, equal, 'possible')) {
     const mine = new Map<LogIndex, string>();
-    // Two membership changes are compared by what they say; one against a command is a difference like any other. The
-    // chain hash of the embedded engine is left out: it differs from the first entry on where members were set up with
-    // other display names, and nothing else does.
-    const isChained = a.report.store === 'native';
-    const markOf = (record: LogEntry): string =>
+    // Two membership changes are compared by their servers elsewhere, but a membership change and a command differ.
+    // Chain hashes are left out, because they differ from the first entry on if the members were merely set up with
+    // different display names.
+    const isChained = storeNamed(a.report.store).traits.hasChainedChecksums;
+    const signature = (record: LogEntry): string =>
       `${record.term} ${record.kind === 'confChange' ? 'membership' : entryDigest(record, !isChained)}`;
-    for (const record of left.records(range)) if (record.type === 'entry') mine.set(record.index, markOf(record));
+    for (const record of left.records(range)) if (record.type === 'entry') mine.set(record.index, signature(record));
     for (const record of right.records(range)) {
       if (record.type !== 'entry') continue;
       const own = mine.get(record.index);
-      if (own !== undefined && own.startsWith(`${record.term} `) && own !== markOf(record)) {
+      if (own !== undefined && own.startsWith(`${record.term} `) && own !== signature(record)) {
         return { index: record.index, upTo: record.index, term: record.term };
       }
     }
@@ -325,11 +319,11 @@ function exactConflict(
 }
 
 /**
- * Without the key only the chain hashes can be compared. Chains that differ from the start say nothing: display names
- * are part of them.
+ * Without the encryption key, only the chain hashes can be compared. Chains that differ from the first entry prove
+ * nothing, because they include the members' display names.
  */
 function chainConflict(left: MemberReading, right: MemberReading, equal: readonly Stretch[]): Difference | null {
-  let haveMet = false;
+  let haveMatched = false;
   for (const { from, to, aTerm } of equal) {
     const theirs = right.records({ from, to });
     try {
@@ -337,8 +331,8 @@ function chainConflict(left: MemberReading, right: MemberReading, equal: readonl
         const other: LogRecord | undefined = theirs.next().value;
         if (mine.type !== 'entry' || other?.type !== 'entry' || other.index !== mine.index) break;
         const isEqual = Buffer.from(mine.extensions ?? []).equals(Buffer.from(other.extensions ?? []));
-        if (!isEqual) return haveMet ? { index: mine.index, upTo: mine.index, term: aTerm } : null;
-        haveMet = true;
+        if (!isEqual) return haveMatched ? { index: mine.index, upTo: mine.index, term: aTerm } : null;
+        haveMatched = true;
       }
     } finally {
       theirs.return?.();

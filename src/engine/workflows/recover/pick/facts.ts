@@ -1,61 +1,64 @@
 import type { Evidence } from '../../../model/evidence.ts';
+import { storeNamed } from '../../../products/index.ts';
 import type { LogIndex, LogPosition, MemberId } from '../../../raft/core/types.ts';
 
-/** What the operator knows and the disks do not; recorded with the answer. Labels are those of the places. */
+/** What the operator knows and the data does not show. It is recorded with the result. Members are named by label. */
 export interface OperatorFacts {
   clusterId?: string | undefined;
   allowLearner?: boolean;
-  /** Lets a member be the source that its cluster had removed: what was written since is not on it. */
+  /** Allows a removed member to be the source, although it lacks everything that was written after its removal. */
   allowRemoved?: boolean;
   /** A revision that a client or a metric saw (etcd). */
   seenRevision?: number | undefined;
   /** A commit index that a metric saw. */
   seenCommit?: LogIndex | undefined;
-  /** Positions that a client was told are committed. */
+  /** Entries that were acknowledged to a client. */
   acked?: readonly LogPosition[];
-  /** Labels of old copies: perhaps a source, never a proof. */
+  /** The labels of old copies. They can be the source, but never count for the proof. */
   restored?: readonly string[];
-  /** Vouches that no membership change was started after the newest visible one. */
+  /** The operator attests that no membership change was started after the newest one that is visible. */
   noMembershipChange?: boolean;
-  /** Label to server id, for stores that do not keep their own. */
+  /** Server ids by label, for stores that do not record their own. */
   ids?: Readonly<Record<string, MemberId>>;
-  /** Number of voters, where no configuration can be read. */
+  /** The number of voters, if no configuration can be read. */
   voters?: number | undefined;
   /** Names or ids of members that are gone permanently. */
   dead?: readonly string[];
 }
 
-const UUID = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
+export const UUID = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 const HEX = /^(?:0x)?0*([0-9a-f]{1,16})$/i;
 
 /**
- * Ids as the servers themselves spell them, whatever the operator typed. Consul and Nomad lower-case theirs
- * (`setupNodeID` of their agents), whatever stands in `node-id` or in a configuration; etcd's are hex numbers, which
- * its tools print in lower case and its log with zeros or 0x. A word that is the name of a member stays as it is.
+ * Returns a function that converts an id as the operator typed it into the form that the servers use. Some servers
+ * convert UUIDs to lower case, however they are configured. Hexadecimal ids appear in logs with leading zeros or `0x`.
+ * A member's name is left unchanged.
  */
 export function idSpeller(evidences: readonly Evidence[]): (word: string) => string {
   const reports = evidences.map(({ report }) => report);
   const names = new Set(
     reports.flatMap(({ name, confState }) => [name, ...(confState?.members ?? []).map((member) => member.name)]),
   );
-  const isEtcd = reports.some(({ store }) => store === 'etcd');
-  const isLowered = reports.some(({ software }) => /^(consul|nomad)$/.test(software?.name ?? ''));
+  const hasHexIds = reports.some(({ store }) => storeNamed(store).traits.hasHexIds);
+  const isLowered = reports.some(({ store, software }) =>
+    storeNamed(store).traits.lowersUuidsIn.includes(software?.name ?? ''),
+  );
   return (word) => {
     if (names.has(word)) return word;
     if (isLowered && UUID.test(word)) return word.toLowerCase();
-    return (isEtcd && HEX.exec(word)?.[1]?.toLowerCase()) || word;
+    return (hasHexIds && HEX.exec(word)?.[1]?.toLowerCase()) || word;
   };
 }
 
-/** The same facts with ids as the servers themselves spell them. */
+/** Returns the facts with every id in the form that the servers use. */
 export function asServersSpell(facts: OperatorFacts, evidences: readonly Evidence[]): OperatorFacts {
   const { ids, dead, clusterId } = facts;
   const spell = idSpeller(evidences);
-  const isOf = (label: string): Evidence[] => evidences.filter(({ report }) => report.label === label);
+  const labelled = (label: string): Evidence[] => evidences.filter(({ report }) => report.label === label);
   return {
     ...facts,
     ...(ids && {
-      ids: Object.fromEntries(Object.entries(ids).map(([label, id]) => [label, idSpeller(isOf(label))(id)])),
+      ids: Object.fromEntries(Object.entries(ids).map(([label, id]) => [label, idSpeller(labelled(label))(id)])),
     }),
     ...(dead && { dead: dead.map(spell) }),
     ...(clusterId !== undefined && { clusterId: spell(clusterId) }),

@@ -1,39 +1,42 @@
 import { comparePositions, quorumOf, type LogIndex, type LogPosition } from '../../../raft/core/types.ts';
 import type { CommittedHistory } from '../../../model/pick-report.ts';
-import type { PairComparison } from './divergence.ts';
-import type { Survey } from './survey.ts';
-import { type SurveyedMember, termAt } from './surveyed-member.ts';
+import { counted } from '../../../report/words.ts';
+import { findPair, type PairComparison } from './divergence.ts';
+import { labels, type Survey } from './survey.ts';
+import { newestVoters, type SurveyedMember, termAt } from './surveyed-member.ts';
 
 /**
- * Two histories of one cluster that were both committed: Raft never makes them (§5.4.3). They arise when a member is
- * forced into a cluster of its own while others go on, or come back later; clients were promised what is in either.
- * Empty when there is one history only.
+ * Finds two histories of one cluster that were both committed, or returns an empty list. Raft never produces them
+ * (§5.4.3). They arise when a member is forced into a cluster of its own while the others continue or come back later.
+ * Writes in either history may have been acknowledged to clients.
  */
 export function committedHistories(
-  kin: readonly Survey[],
+  inCluster: readonly Survey[],
   pairs: readonly Pick<PairComparison, 'a' | 'b' | 'conflict'>[],
 ): CommittedHistory[] {
-  const committed = new Map(kin.map((survey) => [survey, committedBy(survey.member, kin)]));
-  for (const [at, a] of kin.entries()) {
-    for (const b of kin.slice(at + 1)) {
+  const committed = new Map(inCluster.map((survey) => [survey, committedBy(survey.member, inCluster)]));
+  for (const [at, a] of inCluster.entries()) {
+    for (const b of inCluster.slice(at + 1)) {
       const known = [committed.get(a) ?? 0, committed.get(b) ?? 0] as const;
       const rewritten = rewrittenAt(a, b, known, pairs);
-      const parts = partsAt(a.member, b.member, known) ?? rewritten;
-      // A member that is forced to be alone removes the others in the old term: they part before the terms do.
-      if (parts !== null) return describe(kin, a, b, parts, Math.min(parts, rewritten ?? parts));
+      const divergesAt = committedDivergence(a.member, b.member, known) ?? rewritten;
+      // A member that is forced to be alone removes the others in the old term, so the logs diverge before the terms
+      // do.
+      if (divergesAt !== null)
+        return splitIntoHistories(inCluster, a, b, divergesAt, Math.min(divergesAt, rewritten ?? divergesAt));
     }
   }
   return [];
 }
 
 /**
- * The last entry that a disk knows committed, or that a majority of its voters holds. The latter proves it only where
- * the store keeps no commit index: else the disk would know.
+ * Returns the last entry that a member knows to be committed, or that a majority of its voters holds. The majority
+ * counts only if the store keeps no commit index, because otherwise the member would have recorded it.
  */
-function committedBy(member: SurveyedMember, kin: readonly Survey[]): LogIndex {
-  const voters = member.configurations.at(-1)?.voters ?? [];
-  if (member.floor >= member.last.index || !isSilentOnCommits(kin)) return member.floor;
-  const holders = kin.filter(
+function committedBy(member: SurveyedMember, inCluster: readonly Survey[]): LogIndex {
+  const voters = newestVoters(member);
+  if (member.floor >= member.last.index || !lacksCommitIndex(inCluster)) return member.floor;
+  const holders = inCluster.filter(
     (survey) =>
       survey.member.serverId !== null &&
       voters.includes(survey.member.serverId) &&
@@ -43,22 +46,28 @@ function committedBy(member: SurveyedMember, kin: readonly Survey[]): LogIndex {
   return servers.size >= quorumOf(voters.length) ? member.last.index : member.floor;
 }
 
-function isSilentOnCommits(kin: readonly Survey[]): boolean {
-  return kin.every(({ evidence }) => evidence.report.hardState.commitIndex === null);
+function lacksCommitIndex(inCluster: readonly Survey[]): boolean {
+  return inCluster.every(({ evidence }) => evidence.report.hardState.commitIndex === null);
 }
 
-/** First index at which both know another entry committed; null when what they know fits together. */
-function partsAt(a: SurveyedMember, b: SurveyedMember, [ofA, ofB]: readonly [LogIndex, LogIndex]): LogIndex | null {
+/**
+ * Returns the first index at which the two members know different entries to be committed, or null if there is none.
+ */
+function committedDivergence(
+  a: SurveyedMember,
+  b: SurveyedMember,
+  [ofA, ofB]: readonly [LogIndex, LogIndex],
+): LogIndex | null {
   const upTo = Math.min(ofA, ofB);
-  for (const index of turningPoints(a, b).filter((turningPoint) => turningPoint <= upTo)) {
+  for (const index of termBoundaries(a, b).filter((boundary) => boundary <= upTo)) {
     const [mine, theirs] = [termAt(a, index), termAt(b, index)];
     if (mine !== null && theirs !== null && mine !== theirs) return index;
   }
-  return behindCompaction(a, ofA, b, ofB) ?? behindCompaction(b, ofB, a, ofA);
+  return divergenceAfterCompaction(a, ofA, b, ofB) ?? divergenceAfterCompaction(b, ofB, a, ofA);
 }
 
-/** Where the terms of either log may begin to differ. */
-function turningPoints(a: SurveyedMember, b: SurveyedMember): LogIndex[] {
+/** Returns the indexes at which the terms of the two logs could begin to differ. */
+function termBoundaries(a: SurveyedMember, b: SurveyedMember): LogIndex[] {
   const points = [a, b].flatMap((member) => [
     ...member.runs.map((run) => run.first),
     ...(member.snapshot === null ? [] : [member.snapshot.index]),
@@ -67,17 +76,17 @@ function turningPoints(a: SurveyedMember, b: SurveyedMember): LogIndex[] {
 }
 
 /**
- * Terms never fall along one history. A committed entry of a later term than what another disk knows committed behind
- * it is of another one, even where compaction left no index that both still hold.
+ * Terms never decrease within one history. So if `early` has committed an entry of a higher term than a later entry
+ * that `late` has committed, they have different histories, even if compaction has left no index that both hold.
  */
-function behindCompaction(early: SurveyedMember, known: LogIndex, late: SurveyedMember, lateKnown: LogIndex) {
+function divergenceAfterCompaction(early: SurveyedMember, known: LogIndex, late: SurveyedMember, lateKnown: LogIndex) {
   const term = termAt(early, known);
-  const next = firstBehind(late, known);
+  const next = firstEntryAfter(late, known);
   if (term === null || next === null || next.index > lateKnown || next.term >= term) return null;
   return early.runs.find((run) => run.term > next.term && run.first <= known)?.first ?? known;
 }
 
-function firstBehind({ runs, snapshot }: SurveyedMember, index: LogIndex): LogPosition | null {
+function firstEntryAfter({ runs, snapshot }: SurveyedMember, index: LogIndex): LogPosition | null {
   const places = runs
     .filter((run) => run.last > index)
     .map((run): LogPosition => ({ term: run.term, index: Math.max(run.first, index + 1) }));
@@ -86,8 +95,8 @@ function firstBehind({ runs, snapshot }: SurveyedMember, index: LogIndex): LogPo
 }
 
 /**
- * Two leaders of one term, each of a cluster of its own: terms and indexes are equal, and every entry from there on is
- * another one.
+ * Finds where two separate clusters each had a leader in the same term. The terms and indexes then match, but the
+ * content of every entry from that point on differs.
  */
 function rewrittenAt(
   a: Survey,
@@ -95,19 +104,24 @@ function rewrittenAt(
   known: readonly [LogIndex, LogIndex],
   pairs: readonly Pick<PairComparison, 'a' | 'b' | 'conflict'>[],
 ): LogIndex | null {
-  const names = [a.member.label, b.member.label];
-  const conflict = pairs.find((pair) => names.includes(pair.a) && names.includes(pair.b))?.conflict ?? null;
+  const conflict = findPair(pairs, a.member.label, b.member.label)?.conflict ?? null;
   return conflict !== null && conflict.goesOn && conflict.upTo <= Math.min(...known) ? conflict.index : null;
 }
 
-function describe(kin: readonly Survey[], a: Survey, b: Survey, parts: LogIndex, from: LogIndex): CommittedHistory[] {
+function splitIntoHistories(
+  inCluster: readonly Survey[],
+  a: Survey,
+  b: Survey,
+  divergesAt: LogIndex,
+  from: LogIndex,
+): CommittedHistory[] {
   const sides = [a, b].map((first) => {
     const other = first === a ? b : a;
     const isOn = ({ member }: Survey): boolean => {
-      const term = termAt(member, parts);
-      return term !== null && term === termAt(first.member, parts) && term !== termAt(other.member, parts);
+      const term = termAt(member, divergesAt);
+      return term !== null && term === termAt(first.member, divergesAt) && term !== termAt(other.member, divergesAt);
     };
-    return kin.filter((survey) => survey === first || (survey !== other && isOn(survey)));
+    return inCluster.filter((survey) => survey === first || (survey !== other && isOn(survey)));
   });
   return sides.map((members): CommittedHistory => {
     const last = members
@@ -116,7 +130,7 @@ function describe(kin: readonly Survey[], a: Survey, b: Survey, parts: LogIndex,
       .at(-1) as LogPosition;
     const written = members.flatMap((member) => member.evidence.report.lastWritten ?? []).sort();
     return {
-      members: members.map((member) => member.member.label),
+      members: labels(members),
       from,
       to: last.index,
       entries: Math.max(0, last.index - from + 1),
@@ -126,8 +140,8 @@ function describe(kin: readonly Survey[], a: Survey, b: Survey, parts: LogIndex,
 }
 
 /** `cp-1 and cp-2 (62-159, 98 entries, last written 2026-12-18 15:36 UTC)`. */
-export function historyWords({ members, from, to, entries, lastWritten }: CommittedHistory): string {
-  const count = `${entries} ${entries === 1 ? 'entry' : 'entries'}`;
+export function describeHistory({ members, from, to, entries, lastWritten }: CommittedHistory): string {
+  const count = counted(entries, 'entry', 'entries');
   const when = lastWritten === null ? '' : `, last written ${lastWritten.slice(0, 16).replace('T', ' ')} UTC`;
   return `${members.join(' and ')} (${from}-${to}, ${count}${when})`;
 }

@@ -1,36 +1,29 @@
 import type { LogIndex, Term } from '../../../raft/core/types.ts';
 import type { Evidence } from '../../../model/evidence.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
-import type { IndexRange } from '../../../model/pick-report.ts';
 import type { PairComparison } from './divergence.ts';
-import { describeRivals, rivalLineages } from './rival-lineages.ts';
+import { describeRivals, rivalLineages } from './lineage.ts';
 import { isStateComparable, stateDifference } from './states.ts';
 
-export interface ComparedPair {
-  a: string;
-  b: string;
-  commonPrefixEnd: LogIndex | null;
-  divergesAt: LogIndex | null;
-  aTerm: number | null;
-  bTerm: number | null;
-  onlyInA: IndexRange | null;
-  onlyInB: IndexRange | null;
-}
+export type ComparedPair = Pick<
+  PairComparison,
+  'a' | 'b' | 'commonPrefixEnd' | 'divergesAt' | 'aTerm' | 'bTerm' | 'onlyInA' | 'onlyInB'
+>;
 
-/** A property of Raft as far as the disks show it; `holds` null when they cannot. */
+/** A property that Raft guarantees. `holds` is null if the data is not enough to check it. */
 export interface Invariant {
   name: string;
   holds: boolean | null;
   where: string;
 }
 
-/** The answer of `recover compare`. */
+/** The result of `recover compare`. */
 export interface CompareReport {
   pairs: ComparedPair[];
   invariants: Invariant[];
 }
 
-/** Pairs and the properties that must hold across members of one cluster (Raft Figure 3). */
+/** Checks the properties that must hold between the members of one cluster (Raft, Figure 3). */
 export function compareMembers(evidences: readonly Evidence[], pairs: readonly PairComparison[]): CompareReport {
   return {
     pairs: pairs.map(({ a, b, commonPrefixEnd, divergesAt, aTerm, bTerm, onlyInA, onlyInB }) => ({
@@ -68,7 +61,7 @@ function oneCluster(evidences: readonly Evidence[]): Invariant {
   return verdict('one-cluster', rivals.length > 0 ? [describeRivals(rivals)] : [], `${[...ids][0]}`);
 }
 
-/** Equal index and term mean equal entries, and equal logs up to there (Raft §5.3). */
+/** The same index and term imply the same entry, and identical logs up to it (Raft §5.3). */
 function logMatching(pairs: readonly PairComparison[]): Invariant {
   const broken = pairs
     .filter((pair) => pair.conflict)
@@ -81,11 +74,7 @@ function logMatching(pairs: readonly PairComparison[]): Invariant {
       pair.onlyInA === null &&
       pair.onlyInB === null,
   );
-  broken.push(
-    ...rejoined.map(
-      (comparison) => `${comparison.a} and ${comparison.b} part at ${comparison.divergesAt} and agree later`,
-    ),
-  );
+  broken.push(...rejoined.map(({ a, b, divergesAt }) => `${a} and ${b} part at ${divergesAt} and agree later`));
   const reordered = pairs.filter((pair) => pair.reordered.length > 0);
   const note =
     reordered.length > 0
@@ -94,7 +83,7 @@ function logMatching(pairs: readonly PairComparison[]): Invariant {
   return verdict('log-matching', broken, note);
 }
 
-/** Where logs part, at most one side can know its entry committed (Raft §5.4.3). */
+/** Where two logs diverge, at most one of the two entries can be committed (Raft §5.4.3). */
 function committedAgree(evidences: readonly Evidence[], pairs: readonly PairComparison[]): Invariant {
   const reports = new Map(evidences.map(({ report }) => [report.label, report]));
   const broken = pairs
@@ -104,7 +93,7 @@ function committedAgree(evidences: readonly Evidence[], pairs: readonly PairComp
       const from = Math.max(firstOfOwnBranch(own), firstOfOwnBranch(other));
       const floor = Math.min(own.commitFloor, other.commitFloor);
       if (splitsAt >= from) return splitsAt <= floor;
-      // They part among leftover entries, so what counts is whether they agree behind those.
+      // They diverge among leftover entries, so what matters is whether they agree after those.
       return floor >= from && termAt(own, floor) !== termAt(other, floor);
     })
     .map(({ a, b, splitsAt }) => `${a} and ${b} both know different entries committed from ${splitsAt} on`);
@@ -113,7 +102,7 @@ function committedAgree(evidences: readonly Evidence[], pairs: readonly PairComp
 
 /**
  * hashicorp/raft keeps the old log when it installs a leader's snapshot. Entries before a gap, or up to a snapshot that
- * the log does not lead to, may be those of a deposed leader, and the snapshot does not prove them committed.
+ * the log does not lead to, may come from a deposed leader. The snapshot does not prove that they were committed.
  */
 function firstOfOwnBranch(report: MemberReport): LogIndex {
   if (report.hardState.commitIndex !== null) return 0;
@@ -161,10 +150,7 @@ function commitInLog(evidences: readonly Evidence[]): Invariant {
   return verdict('commit-within-log', broken, 'applied and committed entries are in the log');
 }
 
-/**
- * Two members can vote differently in a term; a member that leads it has a majority, so at most one of its name can
- * win.
- */
+/** Different members may vote differently in one term, but two copies of the same member must show the same vote. */
 function oneVotePerTerm(evidences: readonly Evidence[]): Invariant {
   const broken: string[] = [];
   const known = new Map<string, { label: string; votedFor: string }>();
@@ -179,9 +165,7 @@ function oneVotePerTerm(evidences: readonly Evidence[]): Invariant {
   return verdict('one-vote-per-term', broken, 'each member voted once in its current term');
 }
 
-/**
- * State machines that applied the same entries are equal (Raft §5.4.3), by the rule that `recover pick` judges them by.
- */
+/** State machines that applied the same entries are equal (Raft §5.4.3). `recover pick` uses the same rule. */
 function statesEqual(evidences: readonly Evidence[]): Invariant {
   const reports = evidences
     .map((evidence) => evidence.report)

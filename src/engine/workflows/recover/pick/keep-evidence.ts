@@ -8,17 +8,17 @@ import { CASE_EVIDENCE } from '../case/case-files.ts';
 const MAX_BYTES = 64 * 1024 ** 2;
 
 /**
- * Keeps what a plan was made of in its case, and returns the files written. Evidence that is there already, known by
- * its digest, is not written again, and none is ever overwritten.
+ * Saves the evidence that a plan is based on in its case directory, and returns the files written. Evidence with a
+ * digest that is already existing is skipped, and no file is overwritten.
  */
 export function keepEvidence(caseDir: string, evidences: readonly Evidence[]): string[] {
   const home = path.join(caseDir, CASE_EVIDENCE);
-  const there = listDirectory(home)
+  const existing = listDirectory(home)
     .filter((name) => name.endsWith('.json'))
-    .map((name) => textOf(path.join(home, name)));
+    .map((name) => tryReadText(path.join(home, name)));
   const written: string[] = [];
   for (const evidence of evidences) {
-    if (there.some((text) => text.includes(`"digest": "${evidence.digest}"`))) continue;
+    if (existing.some((text) => text.includes(`"digest": "${evidence.digest}"`))) continue;
     const file = freeName(home, evidence.report.label.replaceAll(/[^A-Za-z0-9._-]/g, '-'));
     writeNewFile(file, evidenceText(evidence));
     written.push(file);
@@ -33,11 +33,11 @@ function freeName(home: string, label: string): string {
   }
 }
 
-function textOf(file: string): string {
+function tryReadText(file: string): string {
   try {
     using source = FileSource.open(file);
     return source.size > MAX_BYTES ? '' : source.read(0, source.size).toString('utf8');
   } catch {
-    return ''; // not to be read, so not known to be it
+    return ''; // An unreadable file does not count as a copy of the evidence.
   }
 }

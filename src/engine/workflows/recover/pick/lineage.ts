@@ -1,21 +1,24 @@
 import type { Evidence } from '../../../model/evidence.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { OperatorFacts } from './facts.ts';
-import { describeRivals, rivalLineages } from './rival-lineages.ts';
+import type { MemberReport } from '../../../model/member-report.ts';
+import type { PairComparison } from './divergence.ts';
+import { type Ranking, rankMembers, type SeenPosition } from './rank.ts';
+import type { SurveyedMember } from './surveyed-member.ts';
 
-/** Disks that belong together. */
+/** Members that belong to one cluster. */
 export interface ClusterGroup {
   /** Null where the store has no cluster id. */
   clusterId: string | null;
   labels: string[];
-  /** Set where several groups have this cluster id: which recovery or restore these disks descend from. */
+  /** The recovery or restore that these members descend from; set if several groups have this cluster id. */
   lineage?: string;
 }
 
 export interface Lineage {
-  /** Every cluster that was read, the meant one among them. */
+  /** Every cluster that was read, including the selected one. */
   clusters: ClusterGroup[];
-  /** Labels of members of another cluster, with the reason. */
+  /** The members of other clusters by label, each with the reason. */
   foreign: Map<string, string>;
   /** Set when it is unknown which cluster is meant. */
   conflict: string | null;
@@ -24,28 +27,23 @@ export interface Lineage {
 }
 
 /**
- * Which members belong together: by cluster id, or, where the store has none, by configurations that share a server.
- * The larger group wins only when it outnumbers all others; else the operator has to say which cluster is meant.
+ * Groups the members by cluster id or, if the store has none, by configurations that share a server. A group is
+ * selected only if it is larger than all the others together. Otherwise the operator has to name the cluster.
  */
-export function lineageOf(evidences: readonly Evidence[], facts: OperatorFacts): Lineage {
+export function groupByLineage(evidences: readonly Evidence[], facts: OperatorFacts): Lineage {
   const groups = groupMembers(evidences);
-  const clusterOf = (group: readonly Evidence[]): string | null =>
+  const groupId = (group: readonly Evidence[]): string | null =>
     group.find((evidence) => evidence.report.clusterId !== null)?.report.clusterId ?? null;
-  const wanted =
-    facts.clusterId === undefined
-      ? largest(groups)
-      : groups.find((group) => matches(clusterOf(group), facts.clusterId as string));
+  const { clusterId: named } = facts;
+  const wanted = named === undefined ? majorityGroup(groups) : groups.find((group) => matches(groupId(group), named));
   const clusters = groups.map((group): ClusterGroup => ({
-    clusterId: clusterOf(group),
+    clusterId: groupId(group),
     labels: group.map((evidence) => evidence.report.label),
   }));
   const foreign = new Map<string, string>();
   const findings: Finding[] = [];
   if (!wanted) {
-    const names = groups.map(
-      (group) =>
-        `${group.map((evidence) => evidence.report.label).join(', ')}: ${clusterOf(group) ?? 'no common server'}`,
-    );
+    const names = clusters.map(({ labels, clusterId }) => `${labels.join(', ')}: ${clusterId ?? 'no common server'}`);
     const conflict =
       facts.clusterId === undefined
         ? `the disks belong to different clusters (${names.join('; ')})`
@@ -53,11 +51,11 @@ export function lineageOf(evidences: readonly Evidence[], facts: OperatorFacts):
     findings.push(finding('cluster-conflict', 'error', conflict, { fix: whichCluster(clusters) }));
     return { clusters, foreign, conflict, clusterId: null, findings };
   }
-  const clusterId = clusterOf(wanted);
+  const clusterId = groupId(wanted);
   for (const group of groups) {
     if (group === wanted) continue;
     for (const { report } of group) {
-      const other = clusterOf(group);
+      const other = groupId(group);
       const reason =
         other === null
           ? 'belongs to another cluster: its configurations share no server with the others'
@@ -78,11 +76,11 @@ export function lineageOf(evidences: readonly Evidence[], facts: OperatorFacts):
     findings.push(finding('lineage-conflict', 'error', conflict, { fix: whichCluster(sides) }));
     return { clusters: sides, foreign, conflict, clusterId: null, findings };
   }
-  noteReplaced(wanted, foreign, findings);
+  excludeOlderGenerations(wanted, foreign, findings);
   return { clusters, foreign, conflict: null, clusterId, findings };
 }
 
-/** What the operator is asked where nothing tells which cluster is meant, with the ids to choose from. */
+/** Asks the operator to choose a cluster, and lists the ids to choose from. */
 export function whichCluster(clusters: readonly ClusterGroup[]): string {
   if (clusters.some(({ lineage }) => lineage !== undefined))
     return (
@@ -102,10 +100,14 @@ export function whichCluster(clusters: readonly ClusterGroup[]): string {
 }
 
 /**
- * A forced recovery begins a new generation of the cluster: what the older one holds has been replaced, whatever its
+ * A forced recovery begins a new generation of the cluster. It replaces the data of older generations, whatever their
  * terms are.
  */
-function noteReplaced(members: readonly Evidence[], foreign: Map<string, string>, findings: Finding[]): void {
+function excludeOlderGenerations(
+  members: readonly Evidence[],
+  foreign: Map<string, string>,
+  findings: Finding[],
+): void {
   const newest = Math.max(...members.map((member) => member.report.generation ?? 0));
   for (const { report } of members) {
     const own = report.generation ?? null;
@@ -125,15 +127,15 @@ function matches(id: string | null, wanted: string): boolean {
   return id !== null && (id === wanted || (wanted.length >= 8 && id.startsWith(wanted)));
 }
 
-/** The group that is larger than all others together; the only group if there is one. */
-function largest(groups: readonly Evidence[][]): Evidence[] | undefined {
+/** Returns the group that is larger than all the others together. */
+function majorityGroup(groups: readonly Evidence[][]): Evidence[] | undefined {
   const total = groups.reduce((sum, group) => sum + group.length, 0);
   return groups.find((group) => group.length * 2 > total);
 }
 
 function groupMembers(evidences: readonly Evidence[]): Evidence[][] {
   const groups: { ids: Set<string>; servers: Set<string>; members: Evidence[] }[] = [];
-  const silent: Evidence[] = [];
+  const unidentified: Evidence[] = [];
   for (const evidence of evidences) {
     const { clusterId } = evidence.report;
     const servers = new Set(
@@ -142,7 +144,7 @@ function groupMembers(evidences: readonly Evidence[]): Evidence[][] {
         : [],
     );
     if (clusterId === null && servers.size === 0) {
-      silent.push(evidence);
+      unidentified.push(evidence);
       continue;
     }
     const related = groups.filter((group) =>
@@ -159,9 +161,88 @@ function groupMembers(evidences: readonly Evidence[]): Evidence[][] {
     if (clusterId !== null) merged.ids.add(clusterId);
     merged.members.push(evidence);
   }
-  // A disk that tells nothing of its cluster sides with whoever there is; it never counts for a proof.
-  if (groups.length === 0) return silent.length > 0 ? [silent] : [];
+  // A member whose data names no cluster joins the group if there is only one. It never counts for a proof.
+  if (groups.length === 0) return unidentified.length > 0 ? [unidentified] : [];
   const [first] = [...groups].sort((a, b) => b.members.length - a.members.length);
-  if (groups.length === 1) first?.members.push(...silent);
+  if (groups.length === 1) first?.members.push(...unidentified);
   return groups.map((group) => group.members);
+}
+
+/** The members that descend from one recovery or restore, in a store that records generations. */
+export interface LineageGroup {
+  /** For example `generation 2, lineage 1f2e3d4c`. */
+  readonly name: string;
+  readonly labels: string[];
+}
+
+interface Descent extends LineageGroup {
+  readonly generation: number;
+  readonly id: string | null;
+  readonly formerIds: Set<string>;
+}
+
+/**
+ * Returns the lineages of one cluster that no other has replaced, or an empty list if there is only one. A later
+ * generation replaces an earlier one only if it descends from it, because a backup of generation 1 can be restored
+ * after generation 3 has run. Neither the terms nor the number of members show which lineage is in service.
+ */
+export function rivalLineages(reports: readonly MemberReport[]): LineageGroup[] {
+  const byKey = new Map<string, Descent>();
+  for (const { generation = null, lineage, label, lastEntry } of reports) {
+    // A member that never received an entry does not belong to a lineage yet.
+    if (generation === null || lastEntry.index === 0) continue;
+    const { id = null, formerIds = [], unstartedPlanId = null } = lineage ?? {};
+    const key = `${generation} ${id ?? unstartedPlanId ?? ''}`;
+    const origin = id !== null ? `lineage ${id.slice(0, 8)}` : unstartedPlanId ? 'not started yet' : 'no lineage id';
+    const name = `generation ${generation}, ${origin}`;
+    const descent = byKey.get(key) ?? { name, labels: [], generation, id, formerIds: new Set() };
+    byKey.set(key, descent);
+    descent.labels.push(label);
+    for (const former of formerIds) descent.formerIds.add(former);
+  }
+  const all = [...byKey.values()];
+  const rivals = all.filter((earlier) => !all.some((later) => replaces(later, earlier)));
+  return rivals.length > 1 ? rivals.map(({ name, labels }) => ({ name, labels })) : [];
+}
+
+export function describeRivals(rivals: readonly LineageGroup[]): string {
+  const sides = rivals.map(({ labels, name }) => `${labels.join(', ')}: ${name}`);
+  return `the data directories descend from different recoveries or restores (${sides.join('; ')})`;
+}
+
+/** If the earlier one has no id, only the generations can be compared. */
+function replaces(later: Descent, earlier: Descent): boolean {
+  return later.generation > earlier.generation && (earlier.id === null || later.formerIds.has(earlier.id));
+}
+
+/**
+ * Ranks each cluster separately, for the case that it is unknown which cluster is meant. The floor belongs to one
+ * lineage, so a member is never measured against what another cluster has committed. The floor of the result comes only
+ * from what the operator saw.
+ */
+export function rankEachCluster(
+  members: readonly SurveyedMember[],
+  clusters: readonly ClusterGroup[],
+  seen: readonly SeenPosition[],
+): Ranking {
+  const groups = clusters.map(({ labels }) => members.filter((member) => labels.includes(member.label)));
+  const grouped = new Set(groups.flat());
+  const unidentified = members.filter((member) => !grouped.has(member)).map((member) => [member]);
+  const order = [...groups, ...unidentified].flatMap((group) => rankMembers(group).order);
+  order.sort((a, b) => Number(a.disqualified !== null) - Number(b.disqualified !== null));
+  return { ...rankMembers([], seen), order };
+}
+
+/** Whether two members may be compared, which they may unless they are known to belong to different clusters. */
+export function isInOneCluster({ a, b }: Pick<PairComparison, 'a' | 'b'>, clusters: readonly ClusterGroup[]): boolean {
+  const of = (label: string): ClusterGroup | undefined => clusters.find((cluster) => cluster.labels.includes(label));
+  const [first, second] = [of(a), of(b)];
+  return first === undefined || second === undefined || first === second;
+}
+
+/** Completes the phrase "a candidate, …". Returns null if the member's cluster has no id. */
+export function candidateCondition(label: string, clusters: readonly ClusterGroup[]): string | null {
+  const { clusterId = null, lineage } = clusters.find((cluster) => cluster.labels.includes(label)) ?? {};
+  if (lineage !== undefined) return `if its lineage is meant (${lineage})`;
+  return clusterId === null ? null : `if cluster ${clusterId} is meant`;
 }

@@ -2,7 +2,8 @@ import type { LogIndex } from '../../../raft/core/types.ts';
 import type { DoubtSummary, Evidence } from '../../../model/evidence.ts';
 import type { LossReport, LossVerdict } from '../../../model/pick-report.ts';
 import type { OperatorFacts } from './facts.ts';
-import { listOf } from './present-quorum.ts';
+import { showList } from '../../../model/measure-words.ts';
+import { storeNamed } from '../../../products/index.ts';
 import type { ProofReport } from './proof.ts';
 import type { Ranking } from './rank.ts';
 import type { Survey } from './survey.ts';
@@ -16,7 +17,7 @@ const VERDICTS: Record<ProofReport['proof'], LossVerdict> = {
   'best-effort': 'unknown',
 };
 
-/** Something committed that the source lacks for certain. */
+/** Committed entries that the source certainly lacks. */
 interface CertainLoss {
   from: LogIndex;
   to: LogIndex | null;
@@ -25,27 +26,27 @@ interface CertainLoss {
 
 export interface LossQuestion {
   source: Survey;
-  /** All disks of the cluster, the source among them. */
+  /** All members of the cluster that were read, including the source. */
   kin: readonly Survey[];
   ranking: Ranking;
   proof: ProofReport;
   facts: OperatorFacts;
   running: readonly string[];
-  /** Names of voters that were not read. */
+  /** The names of the voters that were not read. */
   unread: readonly string[];
-  /** How many of the disks read belong to a server that is not identified. */
+  /** The number of members whose server id is unknown. */
   nameless: number;
-  /** How a key from the data may be shown. */
+  /** Formats a key from the data for display. */
   showKey: (key: string) => string;
-  /** Set where the floor does not show how far the source's entries are the committed ones. */
+  /** The index up to which the source's entries are the committed ones, if the floor does not show that. */
   safeTo?: LogIndex;
 }
 
-/** What recovering from the source loses, in numbers and in the operator's words. */
+/** Works out what a recovery from the source would lose, both as numbers and as sentences. */
 export function assessLoss(question: LossQuestion): LossReport {
   const { source, ranking, facts, running } = question;
   const { member } = source;
-  // Never proven while a member runs: it may acknowledge more this very moment.
+  // Nothing is proven while a member is running, because it may be acknowledging more writes right now.
   const proof: ProofReport['proof'] = running.length > 0 ? 'best-effort' : question.proof.proof;
   const floor = ranking.floor.index;
   const reach = reachOf(source);
@@ -73,16 +74,16 @@ export function assessLoss(question: LossQuestion): LossReport {
   return {
     verdict: VERDICTS[proof],
     proof,
-    statement: statementOf(proof, question, base, missing),
-    why: whyOf(proof, question),
+    statement: lossStatement(proof, question, base, missing),
+    why: explainProof(proof, question),
     ...base,
     missing,
   };
 }
 
 /**
- * How far a disk reaches: what a sound state machine applied is not lost where the log ends earlier, nor are whole
- * entries behind damage that join it.
+ * Returns the highest index that a member holds. Entries that an intact state machine has applied count even if the log
+ * ends earlier, and so do intact entries after damage that connect to them.
  */
 export function reachOf({ member }: Survey): LogIndex {
   return Math.max(lastHeld(member).index, member.appliedIndex ?? 0);
@@ -116,7 +117,7 @@ function certainLoss(source: Survey, ranking: Ranking, facts: OperatorFacts): Ce
   if (floor.index <= reach && (held === null || floor.term === null || held === floor.term)) return null;
   const from = Math.min(reach + 1, floor.index);
   const lost = lostWords('Entry', from, floor.index);
-  const by = floor.provenBy.length > 0 ? `${listOf(floor.provenBy)} ${prove(floor.provenBy)}` : 'you saw';
+  const by = floor.provenBy.length > 0 ? `${showList(floor.provenBy)} ${prove(floor.provenBy)}` : 'you saw';
   const has = reach < floor.index ? `ends at ${reach}` : 'holds another entry there';
   return { from, to: floor.index, statement: lost(`${by} ${floor.index} committed, and ${label} ${has}`) };
 }
@@ -131,7 +132,7 @@ export function lostWords(what: 'Entry' | 'Revision', from: number, to: number, 
 function certainWhy({ ranking }: LossQuestion): string {
   const by = ranking.floor.provenBy;
   return by.length > 0
-    ? `no disk that can be started holds all that ${listOf(by)} ${prove(by)} committed`
+    ? `no disk that can be started holds all that ${showList(by)} ${prove(by)} committed`
     : 'no disk that was read holds all that you saw committed';
 }
 
@@ -139,7 +140,7 @@ function prove(members: readonly string[]): string {
   return members.length === 1 ? 'proves' : 'prove';
 }
 
-function counted(question: LossQuestion): string {
+function votersRead(question: LossQuestion): string {
   const weakest = question.proof.weakest;
   if (weakest?.counted === 0 && question.nameless > 0)
     return (
@@ -149,7 +150,7 @@ function counted(question: LossQuestion): string {
   return weakest ? `${weakest.counted} of ${weakest.voters} voters read` : 'no configuration could be read';
 }
 
-function aloneWords({ member }: Survey): string {
+function explainSoleVoter({ member }: Survey): string {
   const from = aloneSince(member);
   return from === null
     ? `${member.label} is the only voter its data has ever known, so everything committed is on it`
@@ -157,7 +158,7 @@ function aloneWords({ member }: Survey): string {
         'a recovery made it so, only the disks of the earlier voters show whether they held more';
 }
 
-/** Where a cluster of several became one of one; null where it always was. */
+/** Returns the index at which the cluster shrank to one voter, or null if it always had only one. */
 function aloneSince({ configurations }: SurveyedMember): LogIndex | null {
   const shared = configurations.findLast((configuration) => configuration.voters.length > 1);
   return shared === undefined
@@ -165,13 +166,13 @@ function aloneSince({ configurations }: SurveyedMember): LogIndex | null {
     : (configurations.find((configuration) => configuration.index > shared.index)?.index ?? null);
 }
 
-/** There never was another disk to read. */
+/** Whether the source is the only voter, so that there is no other disk to read. */
 function isOnlyVoter({ source, proof }: LossQuestion): boolean {
   return proof.weakest?.voters === 1 && source.member.role === 'voter' && proof.leftBehind === undefined;
 }
 
-/** Only what starts is called whole; a log can be complete on a disk that is not. */
-function logWords({ proof, kin }: LossQuestion, many: number): string {
+/** Only a member that can be started is called intact. A member that cannot may still have a complete log. */
+function describeLogs({ proof, kin }: LossQuestion, many: number): string {
   const isWhole = kin
     .filter((survey) => proof.counted.includes(survey.member.label))
     .every((survey) => survey.assessment.isWhole);
@@ -179,59 +180,53 @@ function logWords({ proof, kin }: LossQuestion, many: number): string {
   return many === 2 ? 'and it is known where both logs ended' : 'and it is known where all their logs ended';
 }
 
-function whyOf(proof: ProofReport['proof'], question: LossQuestion): string {
+function explainProof(proof: ProofReport['proof'], question: LossQuestion): string {
   const { running, source } = question;
   if (running.length > 0)
     return (
-      `${listOf(running)} ${running.length === 1 ? 'is' : 'are'} running: the data may ` +
+      `${showList(running)} ${running.length === 1 ? 'is' : 'are'} running: the data may ` +
       `have changed since it was read`
     );
-  const many = question.proof.weakest?.counted ?? 0;
+  const { label } = source.member;
+  const { weakest, unopened, outvoted, unclear, leftBehind } = question.proof;
+  const many = weakest?.counted ?? 0;
+  const read = votersRead(question);
   switch (proof) {
     case 'proven':
-      if (question.proof.weakest?.voters === 1) return aloneWords(source);
+      if (weakest?.voters === 1) return explainSoleVoter(source);
       return (
-        `${counted(question)}, ${logWords(question, many)}: no committed entry can ` +
+        `${read}, ${describeLogs(question, many)}: no committed entry can ` +
         `be missing from the ${many === 2 ? 'newer' : 'newest'} of them`
       );
     case 'proven-if-torn':
       return (
-        `${counted(question)}; this holds if the unfinished last record was never acknowledged. ` +
+        `${read}; this holds if the unfinished last record was never acknowledged. ` +
         'That is the usual case, but damage to an acknowledged record looks the same'
       );
     case 'conditional':
-      if (question.proof.unopened !== undefined)
+      if (unopened !== undefined)
         return (
-          `${counted(question)}, which is enough for the proof, but ${listOf(question.proof.unopened)} ` +
+          `${read}, which is enough for the proof, but ${showList(unopened)} ` +
           'could not be read. Fix that, or leave it out if its data is gone'
         );
-      if (question.proof.outvoted !== undefined)
-        return (
-          `${counted(question)}, so no committed entry can be missing; this holds for the ` +
-          `data if ${question.proof.outvoted}`
-        );
+      if (outvoted !== undefined)
+        return `${read}, so no committed entry can be missing; this holds for the data if ${outvoted}`;
       return (
-        `${counted(question)}, half of them, and you vouch that no membership ` +
+        `${read}, half of them, and you vouch that no membership ` +
         'change was started: every quorum includes a disk that was read'
       );
     case 'bounded':
-      return `a majority shows how far its logs went, but a damaged disk went further than ${source.member.label}`;
+      return `a majority shows how far its logs went, but a damaged disk went further than ${label}`;
     case 'best-effort':
-      if (question.proof.unclear !== undefined) return question.proof.unclear;
-      if (question.proof.leftBehind) return leftBehindWords(source, question.proof.leftBehind);
+      if (unclear !== undefined) return unclear;
+      if (leftBehind) return explainLeftBehind(source, leftBehind);
       if (isOnlyVoter(question))
-        return (
-          `${source.member.label} is the only voter, so no other disk holds ` +
-          `more${source.whyNot === null ? '' : `; ${source.whyNot}`}`
-        );
-      return (
-        `${counted(question)}, ` +
-        `${question.proof.weakest ? `${question.proof.weakest.quorum} would prove it` : 'so nothing can be proven'}: no upper bound exists`
-      );
+        return `${label} is the only voter, so no other disk holds more${source.whyNot === null ? '' : `; ${source.whyNot}`}`;
+      return `${read}, ${weakest ? `${weakest.quorum} would prove it` : 'so nothing can be proven'}: no upper bound exists`;
   }
 }
 
-function leftBehindWords({ member: { label, recoveredAt } }: Survey, others: readonly string[]): string {
+function explainLeftBehind({ member: { label, recoveredAt } }: Survey, others: readonly string[]): string {
   const hold = `${others.join(', ')} ${others.length === 1 ? 'holds' : 'hold'}`;
   return recoveredAt === 0
     ? `${label} was made a cluster of its own, and its log no longer shows whether it had all that ${hold}`
@@ -239,75 +234,55 @@ function leftBehindWords({ member: { label, recoveredAt } }: Survey, others: rea
         `whether they were committed is unknown`;
 }
 
-function statementOf(
+function lossStatement(
   proof: ProofReport['proof'],
   question: LossQuestion,
   base: Pick<LossReport, 'safeTo' | 'inDoubt'>,
   missing: LossReport['missing'],
 ): string {
-  const { label } = question.source.member;
-  const doubt = doubtWords(question.source.evidence.doubt, base.inDoubt, question.showKey);
+  const { member, evidence } = question.source;
+  const { label } = member;
+  const { weakest, unopened, outvoted, unclear } = question.proof;
+  const doubt = doubtWords(evidence.doubt, base.inDoubt, question.showKey);
+  const hasOnlyNoops = isOnlyNoops(evidence.doubt, base.inDoubt);
+  const noLoss = `No acknowledged write is missing from ${label}`;
   switch (proof) {
     case 'proven':
     case 'proven-if-torn':
-      if (question.proof.weakest?.voters === 1 && aloneSince(question.source.member) !== null)
+      if (weakest?.voters === 1 && aloneSince(member) !== null)
         return (
           `No write acknowledged since ${label} became the only voter is missing ` +
           'from it. Only the disks of the earlier voters show whether they held more.'
         );
-      return (
-        `No acknowledged write is missing from ${label}` +
-        (doubt === null ||
-        keepsNoCommit(question.source.evidence) ||
-        isOnlyNoops(question.source.evidence.doubt, base.inDoubt)
-          ? '.'
-          : `; ${doubt} is kept, though it may never have been acknowledged.`)
-      );
+      if (doubt === null || keepsNoCommit(evidence) || hasOnlyNoops) return `${noLoss}.`;
+      return `${noLoss}; ${doubt} is kept, though it may never have been acknowledged.`;
     case 'conditional':
-      if (question.proof.unopened !== undefined)
+      if (unopened !== undefined)
         return (
-          `No acknowledged write is missing from ${label}, provided that ${listOf(question.proof.unopened)} did not go on ` +
+          `${noLoss}, provided that ${showList(unopened)} did not go on ` +
           'as a cluster of its own. It could not be read: fix that, or leave it out if its data is gone.'
         );
-      if (question.proof.outvoted !== undefined)
-        return `No acknowledged write is missing from ${label}, provided that ${question.proof.outvoted}.`;
-      return (
-        `No acknowledged write is missing from ${label}, provided that no ` +
-        'membership change was started after the newest one it shows.'
-      );
+      return `${noLoss}, provided that ${outvoted ?? 'no membership change was started after the newest one it shows'}.`;
     case 'bounded':
       return `At most entries ${missing?.from}-${missing?.to} may be missing from ${label}.`;
     case 'best-effort': {
-      if (question.proof.unclear !== undefined)
-        return (
-          `All committed entries may be in ${label}, but the state it built from them may be ` +
-          `wrong: ${question.proof.unclear}.`
-        );
-      const isOnly = isOnlyVoter(question);
+      if (unclear !== undefined)
+        return `All committed entries may be in ${label}, but the state it built from them may be wrong: ${unclear}.`;
       const safe =
-        base.safeTo === 0
-          ? 'No entry is known to be committed'
-          : `${safeWords(question.source.evidence.doubt, base.safeTo)} is safe`;
-      const kept =
-        doubt === null
-          ? ''
-          : isOnlyNoops(question.source.evidence.doubt, base.inDoubt)
-            ? `; ${doubt} is kept, and holds no client data`
-            : keepsNoCommit(question.source.evidence)
-              ? `; ${doubt} is kept, and most of it was certainly committed`
-              : `; ${doubt} is kept, and may have been acknowledged`;
-      if (isOnly) return `${safe}${kept}; anything ${label} wrote after that is lost, unless a copy turns up.`;
-      return (
-        `${safe}${kept}; it is unknown what ` +
-        `${question.unread.length > 0 ? listOf(question.unread) : 'other disks'} committed after that.`
-      );
+        base.safeTo === 0 ? 'No entry is known to be committed' : `${safeWords(evidence.doubt, base.safeTo)} is safe`;
+      const likely = keepsNoCommit(evidence) ? 'most of it was certainly committed' : 'may have been acknowledged';
+      const kept = doubt === null ? '' : `; ${doubt} is kept, and ${hasOnlyNoops ? 'holds no client data' : likely}`;
+      if (isOnlyVoter(question))
+        return `${safe}${kept}; anything ${label} wrote after that is lost, unless a copy turns up.`;
+      const others = question.unread.length > 0 ? showList(question.unread) : 'other disks';
+      return `${safe}${kept}; it is unknown what ${others} committed after that.`;
     }
   }
 }
 
-/** Whether the store has no commit index at all, so that most of what is "in doubt" was surely committed. */
+/** Whether the member records no commit index, so that most of the entries "in doubt" were in fact committed. */
 export function keepsNoCommit({ report }: Evidence): boolean {
-  return report.store !== 'etcd' && report.hardState.commitIndex === null;
+  return !storeNamed(report.store).traits.alwaysSavesCommitIndex && report.hardState.commitIndex === null;
 }
 
 /** `1-554 (revision 512)`. */
@@ -327,19 +302,21 @@ export function doubtWords(
 ): string | null {
   if (!range) return null;
   const where = range.from === range.to ? `${range.from}` : `${range.from}-${range.to}`;
-  const within = doubt && summaryOf(doubt, range);
+  const within = doubt && narrowSummary(doubt, range);
   const what = within && contentWords(within, showKey);
   return what === null ? where : `${where} (${what})`;
 }
 
-/** Entries that leaders write when they begin: no client waits for them. */
+/** Whether the range holds only the empty entries with which leaders begin their terms. No client waits for those. */
 export function isOnlyNoops(doubt: DoubtSummary | null, range: { from: LogIndex; to: LogIndex } | null): boolean {
-  const within = doubt && range && summaryOf(doubt, range);
+  const within = doubt && range && narrowSummary(doubt, range);
   return within?.single === null && within.ops.length > 0 && within.ops.every(({ op }) => op === 'noop');
 }
 
-/** What a summary tells of a part of its range; null where it does not tell which of its entries are in that part. */
-function summaryOf(doubt: DoubtSummary, { from, to }: { from: LogIndex; to: LogIndex }): DoubtSummary | null {
+/**
+ * Narrows a summary to a part of its range. Returns null if the summary does not show which entries are in that part.
+ */
+function narrowSummary(doubt: DoubtSummary, { from, to }: { from: LogIndex; to: LogIndex }): DoubtSummary | null {
   if (doubt.from === from && doubt.to === to) return doubt;
   if (from < doubt.from || to > doubt.to) return null;
   const { single, ops, prefixes, entries } = doubt;
@@ -358,7 +335,7 @@ function summaryOf(doubt: DoubtSummary, { from, to }: { from: LogIndex; to: LogI
 
 const SHOWN_OPERATIONS = 3;
 
-/** What a range holds: the one entry in full, else counts per operation and the folders touched. */
+/** Describes a single entry in full, and several by their number for each operation and their key prefixes. */
 export function contentWords(doubt: DoubtSummary, showKey: (key: string) => string): string | null {
   const { single } = doubt;
   if (single) {

@@ -6,7 +6,7 @@ import { collectEvidence, type CollectOptions } from './collect.ts';
 import { comparePairs, type PairComparison } from './divergence.ts';
 import { decoderFor } from '../../inspect/decoders.ts';
 
-/** A surveyed disk: its evidence, and the reading when there is more behind it than an evidence file. */
+/** The evidence of one member, and its reading unless it came from an evidence file. */
 export interface SurveyedDisk {
   evidence: Evidence;
   reading: MemberReading | null;
@@ -14,7 +14,7 @@ export interface SurveyedDisk {
   place: PlaceFiles | null;
 }
 
-/** Evidence of every opened place, in order; a place that cannot be read becomes evidence of just that. */
+/** Collects the evidence of every opened place, in order. For an unreadable place, the evidence records the error. */
 export async function surveyDisks(
   opened: readonly OpenedMember[],
   options: Omit<CollectOptions, 'label' | 'decode'>,
@@ -37,13 +37,13 @@ export async function surveyDisks(
   return disks;
 }
 
-/** Every pair of logs, compared entry by entry where both can be read again. */
+/** Compares every pair of logs, entry by entry if both can be read again. */
 export function compareDisks(disks: readonly SurveyedDisk[]): PairComparison[] {
   const readings = new Map(disks.map((disk) => [disk.evidence, disk.reading ?? undefined]));
   return comparePairs([...readings.keys()], (evidence) => readings.get(evidence));
 }
 
-/** The same evidence under the name it has here; its digest stays that of the file. */
+/** Gives the evidence the label that it has in this run. Its digest remains that of the file. */
 function relabelled(evidence: Evidence, label: string): Evidence {
   return evidence.report.label === label ? evidence : { ...evidence, report: { ...evidence.report, label } };
 }

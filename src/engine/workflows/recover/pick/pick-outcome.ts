@@ -8,11 +8,11 @@ import type { Ranking } from './rank.ts';
 import type { StateComparison } from './states.ts';
 import type { Survey } from './survey.ts';
 
-/** The answer with everything a screen wants to know of how it was found. */
+/** The report together with the intermediate results, which screens and plans use. */
 export interface PickOutcome {
   report: PickReport;
   findings: Finding[];
-  /** Why no source is named, as a sentence; null when one is. */
+  /** The reason why no source was chosen; null if one was. */
   refused: string | null;
   surveys: Survey[];
   pairs: readonly PairComparison[];
@@ -21,13 +21,13 @@ export interface PickOutcome {
   clusterId: string | null;
   /** Every cluster that was read. */
   clusters: readonly ClusterGroup[];
-  /** It is unknown which cluster is meant: nothing of one says anything of another. */
+  /** Whether it is unknown which of several clusters is meant. */
   isMixed: boolean;
-  /** Voters of the source's configuration that no surveyed disk belongs to. */
+  /** The voters in the source's configuration whose data was not read. */
   unread: { id: string; name: string; dead: boolean }[];
   states: StateComparison;
-  /** Two, where two were committed; else none. */
+  /** The two histories if two were committed, and otherwise empty. */
   histories: CommittedHistory[];
-  /** Set where no disk qualifies and the source goes on from its snapshot alone. */
+  /** Set if the source is a damaged member, of which only a part is kept. */
   resort: LastResort | null;
 }

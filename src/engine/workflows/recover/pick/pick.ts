@@ -4,102 +4,110 @@ import { nameOf } from '../../../model/member-report.ts';
 import type { CommittedHistory, LossReport, PickReport } from '../../../model/pick-report.ts';
 import { voteFindings } from '../../inspect/votes.ts';
 import { adviceFor } from './advice.ts';
-import { comparePairs, type PairComparison } from './divergence.ts';
-import { asServersSpell, type OperatorFacts } from './facts.ts';
-import { noteForcedAlone } from './forced-alone.ts';
-import { committedHistories, historyWords } from './histories.ts';
-import { lineageOf } from './lineage.ts';
+import { comparePairs, findPair, type PairComparison } from './divergence.ts';
+import { asServersSpell, type OperatorFacts, UUID } from './facts.ts';
+import {
+  noteForcedAlone,
+  discountRestored,
+  countCopiesOnce,
+  isNameless,
+  isRunning,
+  labels,
+  surveyOf,
+  type Survey,
+} from './survey.ts';
+import { committedHistories, describeHistory } from './histories.ts';
+import { groupByLineage, isInOneCluster, rankEachCluster } from './lineage.ts';
 import type { PickOutcome } from './pick-outcome.ts';
-import { lastResortOf, lossOfResort, rankResort } from './last-resort.ts';
+import { chooseLastResort, lossOfResort, rankResort } from './last-resort.ts';
 import { assessLoss } from './loss.ts';
-import { describeMembers } from './member-notes.ts';
-import { ofOneCluster, rankApart } from './pick-clusters.ts';
 import { factFindings } from './pick-facts.ts';
-import { presentQuorum } from './present-quorum.ts';
+import { presentQuorum, isStateUnread } from './present-quorum.ts';
 import { type ProofReport, proveFrom } from './proof.ts';
 import { rankMembers, type Ranking, type SeenPosition } from './rank.ts';
-import { rankingOf } from './reasons.ts';
-import { discountRestored } from './restored.ts';
+import { rankingRows } from './reasons.ts';
 import { compareStates, type StateComparison } from './states.ts';
-import { countCopiesOnce, surveyOf, type Survey } from './survey.ts';
+import { newestVoters } from './surveyed-member.ts';
+import { quorumOf } from '../../../raft/core/types.ts';
 import { commandText, placeholder } from '../../../model/command.ts';
 
 export interface PickOptions {
-  /** Pairs compared beforehand with the readings at hand; default: from the evidence alone. */
+  /** Comparisons that were made with the full readings. By default the logs are compared from the evidence alone. */
   pairs?: readonly PairComparison[];
-  /** How a key from the data may be shown in sentences. Default: as it is. */
+  /** Formats a key from the data for display. By default keys are shown unchanged. */
   showKey?: (key: string) => string;
 }
 
-/** Chooses the recovery source and says what would be lost. Pure: evidence and the operator's word in, report out. */
+/** Chooses the source of a recovery and reports what would be lost. The result depends only on the arguments. */
 export function pick(evidences: readonly Evidence[], facts: OperatorFacts = {}, options: PickOptions = {}): PickReport {
   return examine(evidences, facts, options).report;
 }
 
-/** As `pick`, with the findings and the working. */
+/** Like `pick`, but also returns the findings and the intermediate results. */
 export function examine(
   evidences: readonly Evidence[],
   given: OperatorFacts = {},
   options: PickOptions = {},
 ): PickOutcome {
   const facts = asServersSpell(given, evidences);
-  const lineage = lineageOf(evidences, facts);
+  const lineage = groupByLineage(evidences, facts);
   const findings: Finding[] = [...evidences.flatMap((evidence) => evidence.findings), ...lineage.findings];
   const surveyed = evidences.map((evidence) => surveyOf(evidence, facts, lineage.foreign));
   findings.push(...surveyed.flatMap((disk) => disk.findings));
   const surveys = surveyed.map((disk) => disk.survey);
   findings.push(...countCopiesOnce(surveys, facts));
-  // Logs of two clusters have nothing to agree on: where they part means nothing.
-  const pairs = (options.pairs ?? comparePairs(evidences)).filter((pair) => ofOneCluster(pair, lineage.clusters));
+  // The logs of different clusters are unrelated, so it does not matter where they diverge.
+  const pairs = (options.pairs ?? comparePairs(evidences)).filter((pair) => isInOneCluster(pair, lineage.clusters));
 
-  const kin = surveys.filter((survey) => !lineage.foreign.has(survey.member.label));
+  const inCluster = surveys.filter((survey) => !lineage.foreign.has(survey.member.label));
   const seen = seenBy(facts);
   const isMixed = lineage.conflict !== null;
-  const states: StateComparison = isMixed ? { findings: [], unclear: null, outvoted: null } : compareStates(kin);
-  const votes = isMixed ? [] : voteFindings(kin.map(({ evidence }) => evidence.report));
-  // Two leaders of one term were elected by two clusters, and no proof covers both.
+  const states: StateComparison = isMixed ? { findings: [], unclear: null, outvoted: null } : compareStates(inCluster);
+  const votes = isMixed ? [] : voteFindings(inCluster.map(({ evidence }) => evidence.report));
+  // Two leaders in one term must have been elected by two separate clusters, and no proof covers both.
   states.unclear ??= votes.find(({ rule }) => rule === 'two-leaders-in-term')?.message ?? null;
   findings.push(...states.findings, ...votes);
-  if (!isMixed) discountRestored(kin);
-  noteForcedAlone(kin);
-  const members = kin.map((survey) => survey.member);
-  const usual = isMixed ? rankApart(members, lineage.clusters, seen) : rankMembers(members, seen);
-  const resort = isMixed ? null : lastResortOf(kin, usual, pairs, facts);
+  if (!isMixed) discountRestored(inCluster);
+  noteForcedAlone(inCluster);
+  const members = inCluster.map((survey) => survey.member);
+  const usual = isMixed ? rankEachCluster(members, lineage.clusters, seen) : rankMembers(members, seen);
+  const resort = isMixed ? null : chooseLastResort(inCluster, usual, pairs, facts);
   const ranking = resort === null ? usual : rankResort(usual, resort);
   const source = surveys.find((survey) => survey.member === ranking.source);
-  if (source) weighLineage(kin, source, pairs);
-  const proof = source ? proveFrom(source, kin, { ranking, states }, facts) : NO_PROOF;
-  const histories = isMixed ? [] : committedHistories(kin, pairs);
+  if (source) discountUnrelated(inCluster, source, pairs);
+  const proof = source ? proveFrom(source, inCluster, { ranking, states }, facts) : NO_PROOF;
+  const histories = isMixed ? [] : committedHistories(inCluster, pairs);
   const refused =
     lineage.conflict ??
-    refusalOfHistories(histories, findings) ??
-    refusalOf(kin, pairs, ranking, source, facts, findings);
+    refuseTwoHistories(histories, findings) ??
+    findRefusal(inCluster, pairs, ranking, source, facts, findings);
   const unread = source ? unreadVoters(source, surveys, facts) : [];
-  const running = kin.filter((survey) => survey.evidence.report.running !== null).map((survey) => survey.member.label);
-  for (const group of isMixed ? lineage.clusters : [null])
-    describeMembers(
-      group === null ? kin : kin.filter((survey) => group.labels.includes(survey.member.label)),
-      running,
-      pairs,
-      findings,
-    );
+  const running = labels(inCluster.filter(isRunning));
+  const groups = isMixed
+    ? lineage.clusters.map((group) => inCluster.filter((survey) => group.labels.includes(survey.member.label)))
+    : [inCluster];
+  findings.push(...groups.flatMap((group) => memberFindings(group, pairs)));
 
   const shown = refused === null ? source : undefined;
   const showKey = options.showKey ?? ((key: string) => key);
   const question = shown && {
     source: shown,
-    kin,
+    kin: inCluster,
     ranking,
     proof,
     facts,
     running,
     unread: unread.map((member) => member.name),
-    nameless: kin.filter((survey) => survey.member.serverId === null && survey.member.barred === null).length,
+    nameless: inCluster.filter(isNameless).length,
     showKey,
   };
-  const loss = !question ? noLoss(refused, ranking) : resort ? lossOfResort(resort, question) : assessLoss(question);
+  const loss = !question
+    ? lossWithoutSource(refused, ranking)
+    : resort
+      ? lossOfResort(resort, question)
+      : assessLoss(question);
   if (shown) findings.push(...lossFindings(shown, loss, facts));
-  findings.push(...factFindings(kin, shown, facts));
+  findings.push(...factFindings(inCluster, shown, facts));
   const outcome: Omit<PickOutcome, 'report'> = {
     findings,
     refused,
@@ -121,31 +129,31 @@ export function examine(
     loss.verdict !== 'certain' &&
     states.unclear === null &&
     (proof.leftBehind ?? []).length === 0
-      ? presentQuorum(kin, votersOf(shown))
+      ? presentQuorum(inCluster, shown)
       : null;
   const report: PickReport = {
-    ranking: rankingOf(outcome),
+    ranking: rankingRows(outcome),
     source: shown?.member.label ?? null,
     decidedBy: ranking.decidedBy,
-    quorum: quorumOf(proof, facts),
+    quorum: summariseQuorum(proof, facts),
     loss,
     preliminary: running.length > 0,
     advice: adviceFor(outcome, shown, { loss, present }, facts),
-    divergence: divergenceOf(pairs),
+    divergence: listDivergences(pairs),
     ...(present === null ? {} : { nothingToRecover: present }),
     ...(histories.length === 0 ? {} : { histories }),
   };
   return { ...outcome, report };
 }
 
-/** Where each pair of logs parts. */
-function divergenceOf(pairs: readonly PairComparison[]): PickReport['divergence'] {
+/** Lists where each pair of logs diverges. */
+function listDivergences(pairs: readonly PairComparison[]): PickReport['divergence'] {
   return pairs.flatMap(({ a, b, divergesAt, aTerm, bTerm, onlyInA, onlyInB }) =>
     divergesAt === null ? [] : [{ a, b, index: divergesAt, aTerm: aTerm ?? 0, bTerm: bTerm ?? 0, onlyInA, onlyInB }],
   );
 }
 
-/** What is lost for certain, and what the operator saw that cannot be compared with this disk. */
+/** Reports a certain loss, and a revision that the operator saw but that cannot be compared with the source. */
 function lossFindings({ member, evidence }: Survey, loss: LossReport, facts: OperatorFacts): Finding[] {
   const { label } = member;
   const found: Finding[] = [];
@@ -169,19 +177,20 @@ function seenBy(facts: OperatorFacts): SeenPosition[] {
   return seen;
 }
 
-/** Without a cluster id in the store, only equal entries at a common index show that two disks are of one cluster. */
-function weighLineage(kin: readonly Survey[], source: Survey, pairs: readonly PairComparison[]): void {
+/**
+ * Excludes members from the proof that may belong to another cluster. If the store has no cluster id, only equal
+ * entries at a shared index show that two members belong together.
+ */
+function discountUnrelated(inCluster: readonly Survey[], source: Survey, pairs: readonly PairComparison[]): void {
   if (source.evidence.report.clusterId !== null) return;
-  for (const survey of kin) {
+  for (const survey of inCluster) {
     if (survey === source || survey.evidence.report.clusterId !== null) continue;
-    const pair = pairs.find(
-      (pair) => [pair.a, pair.b].includes(survey.member.label) && [pair.a, pair.b].includes(source.member.label),
-    );
+    const pair = findPair(pairs, survey.member.label, source.member.label);
     const related = pair !== undefined && pair.commonPrefixEnd !== null;
-    // Consul's servers may order their first configuration differently; entries after it still show kinship.
+    // Consul servers may list their first configuration in different orders. The entries after it still match.
     const reordered =
       pair !== undefined && pair.reordered.length > 0 && pair.conflict === null && pair.common > pair.reordered.length;
-    if (related || reordered || nameEachOther(survey, source)) continue;
+    if (related || reordered || listEachOther(survey, source)) continue;
     survey.member.standing = 'missing';
     survey.whyNot =
       `nothing shows that it is of ${source.member.label}'s cluster: the ` +
@@ -189,54 +198,39 @@ function weighLineage(kin: readonly Survey[], source: Survey, pairs: readonly Pa
   }
 }
 
-const UUID = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
-
 /**
- * Random ids are never those of two clusters: servers that list each other are of one, even where a compaction left
- * them no common entry.
+ * Two clusters never share random ids. Servers that list each other's UUIDs therefore belong together, even if
+ * compaction has left them no entry in common.
  */
-function nameEachOther(a: Survey, b: Survey): boolean {
+function listEachOther(a: Survey, b: Survey): boolean {
   const lists = (survey: Survey, id: string | null): boolean =>
-    id !== null && UUID.test(id) && (survey.member.configurations.at(-1)?.voters.includes(id) ?? false);
+    id !== null && UUID.test(id) && newestVoters(survey.member).includes(id);
   return lists(a, b.member.serverId) && lists(b, a.member.serverId);
 }
 
-function refusalOfHistories(histories: readonly CommittedHistory[], findings: Finding[]): string | null {
+function refuseTwoHistories(histories: readonly CommittedHistory[], findings: Finding[]): string | null {
   const [first, second] = histories;
   if (first === undefined || second === undefined) return null;
   const message =
     'this cluster has two histories that were both committed, and writes in either may ' +
-    `have been acknowledged: ${historyWords(first)} and ${historyWords(second)}`;
-  findings.push(
-    finding('two-histories', 'error', message, {
-      fix:
-        'Choose one of them, and name only its disks. Keep the disks of the other: copy ' +
-        'over by hand what only they hold',
-    }),
-  );
+    `have been acknowledged: ${describeHistory(first)} and ${describeHistory(second)}`;
+  const fix =
+    'Choose one of them, and name only its disks. Keep the disks of the other: copy over by hand what only they hold';
+  findings.push(finding('two-histories', 'error', message, { fix }));
   return message;
 }
 
-/** The voters of the configuration in force, by id and name. */
-function votersOf({ evidence }: Survey): { id: string; name: string }[] {
-  const { confState } = evidence.report;
-  return (confState?.voters ?? []).map((id) => ({
-    id,
-    name: nameOf(id, confState?.members),
-  }));
-}
-
-function refusalOf(
-  kin: readonly Survey[],
+function findRefusal(
+  inCluster: readonly Survey[],
   pairs: readonly PairComparison[],
   ranking: Ranking,
   source: Survey | undefined,
   facts: OperatorFacts,
   findings: Finding[],
 ): string | null {
-  const labels = new Set(kin.map((survey) => survey.member.label));
+  const members = new Set(labels(inCluster));
   for (const { a, b, conflict } of pairs) {
-    if (!conflict || !labels.has(a) || !labels.has(b)) continue;
+    if (!conflict || !members.has(a) || !members.has(b)) continue;
     const where =
       conflict.upTo === conflict.index
         ? `entry ${conflict.index}`
@@ -256,18 +250,18 @@ function refusalOf(
       `two disks prove different entries committed at ${ranking.floor.index}: they belong to ` +
       `different clusters, or one is corrupt`
     );
-  if (!source) return kin.length === 0 ? 'no disk was read' : 'no disk can be the source: see the reason for each';
+  if (!source)
+    return inCluster.length === 0 ? 'no disk was read' : 'no disk can be the source: see the reason for each';
   if (source.member.configurations.length === 0 && facts.voters === undefined)
     return 'no configuration can be read, so the number of voters is unknown (--voters <n>)';
   return null;
 }
 
 function unreadVoters(source: Survey, surveys: readonly Survey[], facts: OperatorFacts): PickOutcome['unread'] {
-  const newest = source.member.configurations.at(-1);
-  // While a disk's server is not known, any voter may be the one.
-  if (surveys.some((survey) => survey.member.serverId === null && survey.member.barred === null)) return [];
+  // While any member is unidentified, it could be any of the voters.
+  if (surveys.some(isNameless)) return [];
   const read = new Set(surveys.map((survey) => survey.member.serverId));
-  return (newest?.voters ?? [])
+  return newestVoters(source.member)
     .filter((id) => !read.has(id))
     .map((id) => {
       const name = nameOf(id, source.evidence.report.confState?.members);
@@ -276,24 +270,14 @@ function unreadVoters(source: Survey, surveys: readonly Survey[], facts: Operato
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-function quorumOf(proof: ProofReport, facts: OperatorFacts): PickReport['quorum'] {
-  const weakest = proof.weakest;
-  if (!weakest)
-    return {
-      voters: facts.voters ?? 0,
-      quorum: facts.voters ? Math.floor(facts.voters / 2) + 1 : 0,
-      surveyed: 0,
-      needed: 0,
-    };
-  return {
-    voters: weakest.voters,
-    quorum: weakest.quorum,
-    surveyed: weakest.counted,
-    needed: Math.max(0, weakest.quorum - weakest.counted),
-  };
+function summariseQuorum({ weakest }: ProofReport, facts: OperatorFacts): PickReport['quorum'] {
+  if (weakest === null)
+    return { voters: facts.voters ?? 0, quorum: facts.voters ? quorumOf(facts.voters) : 0, surveyed: 0, needed: 0 };
+  const { voters, quorum, counted } = weakest;
+  return { voters, quorum, surveyed: counted, needed: Math.max(0, quorum - counted) };
 }
 
-function noLoss(refused: string | null, ranking: Ranking): LossReport {
+function lossWithoutSource(refused: string | null, ranking: Ranking): LossReport {
   const floor = ranking.floor.index;
   return {
     verdict: 'unknown',
@@ -305,4 +289,43 @@ function noLoss(refused: string | null, ranking: Ranking): LossReport {
     inDoubt: null,
     missing: null,
   };
+}
+
+/** Returns what an operator should know about the members of one cluster besides their ranks. */
+function memberFindings(inCluster: readonly Survey[], pairs: readonly PairComparison[]): Finding[] {
+  const findings: Finding[] = [];
+  const note = (...said: Parameters<typeof finding>): void => void findings.push(finding(...said));
+  const members = new Set(labels(inCluster));
+  for (const member of labels(inCluster.filter(isRunning)))
+    note('member-running', 'warn', `${member} is running: the answer is preliminary`, {
+      member,
+      fix: 'Stop it and ask again',
+    });
+  for (const { a, b, reordered } of pairs) {
+    if (reordered.length === 0 || !members.has(a) || !members.has(b)) continue;
+    const at = reordered.map((configuration) => configuration.index).join(', ');
+    const message = `${a} and ${b} list the same servers in another order in the configuration at ${at}`;
+    note('configuration-order', 'info', `${message}: harmless, each server wrote its own`);
+  }
+  for (const id of new Set(inCluster.map(({ member }) => member.serverId))) {
+    const copies = inCluster.filter(({ member }) => member.serverId === id);
+    if (id === null || copies.length < 2) continue;
+    const message = `${labels(copies).join(' and ')} are both disks of member ${id}`;
+    const fix = 'Leave the older copy out';
+    note('duplicate-member', 'warn', `${message}: one is an old copy, so none of them counts for the proof`, { fix });
+  }
+  for (const { member } of inCluster.filter(isStateUnread)) {
+    const message = `only the log of ${member.label} was read, not its state: damage there does not show`;
+    const fix = 'Name its data directory instead of the evidence, or collect the evidence again';
+    note('state-not-read', 'warn', message, { member: member.label, fix });
+  }
+  for (const { member, evidence } of inCluster) {
+    const { currentTerm } = evidence.report.hardState;
+    if (currentTerm <= member.last.term) continue;
+    const message =
+      `${member.label} has seen term ${currentTerm}, its last entry is of term ${member.last.term}: ` +
+      'it campaigned or heard of a later leader; this never ranks';
+    note('later-term-seen', 'info', message, { member: member.label });
+  }
+  return findings;
 }

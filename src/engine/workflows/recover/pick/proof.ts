@@ -7,11 +7,11 @@ import type { StateComparison } from './states.ts';
 import type { Survey } from './survey.ts';
 import { lastHeld, termAt, type ConfigurationView, type SurveyedMember } from './surveyed-member.ts';
 
-/** What the operator vouches for, as far as the theorem uses it. */
+/** The operator's statements that the proof can use. */
 export interface Attestation {
   /** No membership change was started after the newest one visible. */
   noMembershipChange: boolean;
-  /** Number of voters, where no configuration can be read. */
+  /** The number of voters, if no configuration can be read. */
   voters: number | null;
 }
 
@@ -19,36 +19,38 @@ export interface ProofReport {
   proof: Exclude<LossProof, 'certain-loss'>;
   /** The configuration that is hardest to satisfy; null when none is known. */
   weakest: { index: LogIndex; voters: number; quorum: number; counted: number } | null;
-  /** Whether an attestation would lift it to `conditional`. */
+  /** Whether an attestation would improve the result to `conditional`. */
   attestable: boolean;
-  /** Labels that counted. */
+  /** The labels of the members that counted. */
   counted: string[];
-  /** For `bounded`: what the source lacks at most. */
+  /** For `bounded`, the entries that the source may lack. */
   missing: IndexRange | null;
   /**
-   * Disks with entries that a recovery, whose snapshot the source begins with, left behind: its configuration proves
-   * nothing of those.
+   * Members with entries that were left later by the recovery from which the source descends. The source's
+   * configuration proves nothing about those entries.
    */
   leftBehind?: string[];
-  /** Set when the state machines differ and it is unknown which is right: then the source may be the corrupt one. */
+  /** Set if the state machines differ and it is unknown which is right, so that the source may be the corrupt one. */
   unclear?: string;
-  /** Set when most disks agree against others, which makes what is proven conditional; completes "this holds if ". */
+  /**
+   * Set if the majority of the states outvoted others, which makes the proof conditional. Completes "this holds if …".
+   */
   outvoted?: string;
-  /** Places that were named and could not be opened, which makes what is proven conditional. */
+  /** The places that were named but could not be opened, which makes the proof conditional. */
   unopened?: string[];
 }
 
 const UNOPENED_RULES = new Set(['place-unreachable', 'place-unreadable', 'place-corrupt', 'unknown-store']);
 
-/** What can be proven of one disk as the source, its state machine included. */
+/** Runs the proof for one source, and weakens the result if states differ or a place could not be opened. */
 export function proveFrom(
   source: Survey,
-  kin: readonly Survey[],
+  inCluster: readonly Survey[],
   known: { ranking: Ranking; states: StateComparison },
   facts: OperatorFacts,
 ): ProofReport {
   const proof = prove(
-    kin.map((survey) => survey.member),
+    inCluster.map((survey) => survey.member),
     source.member,
     known.ranking.floor,
     { noMembershipChange: facts.noMembershipChange === true, voters: facts.voters ?? null },
@@ -57,18 +59,18 @@ export function proveFrom(
   if (unclear !== null) return { ...proof, proof: 'best-effort', attestable: false, missing: null, unclear };
   const isProven = proof.proof === 'proven' || proof.proof === 'proven-if-torn';
   if (outvoted !== null && isProven) return { ...proof, proof: 'conditional', outvoted };
-  const unopened = kin.filter(isUnopened).map(({ member }) => member.label);
+  const unopened = inCluster.filter(isUnopened).map(({ member }) => member.label);
   return unopened.length > 0 && isProven ? { ...proof, proof: 'conditional', unopened } : proof;
 }
 
-/** Nothing is known of such a place: it may hold a member that was recovered alone and has gone on since. */
+/** A place that could not be opened may hold a member that was recovered alone and has accepted writes since. */
 function isUnopened({ evidence }: Survey): boolean {
   return evidence.findings.some(({ rule }) => UNOPENED_RULES.has(rule));
 }
 
 /**
- * Configurations of the source that a committed entry may have been counted by: the one in force at the floor and all
- * later.
+ * Returns the source's configurations under which a further entry could have been committed: the one in force at the
+ * floor, and all later ones.
  */
 export function configurationsFrom(source: SurveyedMember, floor: LogIndex): readonly ConfigurationView[] {
   const all = source.configurations;
@@ -78,12 +80,14 @@ export function configurationsFrom(source: SurveyedMember, floor: LogIndex): rea
 }
 
 /**
- * The theorem: the source holds every committed entry if a strict majority of the voters of *every* configuration
- * visible in it, from the one in force at the floor on, was surveyed whole and none of them ends later than the source.
- * Proof: a committed entry is on a quorum of one of those configurations, so on a surveyed disk v, which can have lost
- * it only to a leader that had it (Raft §5.4.3); so last(v), and with it last(source), lies at or after it, and the
- * leader that made the source's last entry had it. It needs the 2015 erratum to one-server changes and durable
- * acknowledgements.
+ * Decides whether the source holds every committed entry.
+ * Theorem: consider every configuration in the source from the one in force at the floor onwards. If in each of them a
+ * strict majority of the voters was read intact, and none of those logs ends later than the source's, then the source
+ * holds every committed entry.
+ * Proof: a committed entry was stored by a quorum of one of those configurations, and therefore by some member v that
+ * was read. v can have lost the entry only to a leader that had it (Raft §5.4.3), so v's last entry is at or after it.
+ * The source's last entry is then at or after it too, and the leader that wrote that last entry had it.
+ * This assumes the 2015 correction to single-server membership changes, and that members sync before they acknowledge.
  */
 export function prove(
   members: readonly SurveyedMember[],
@@ -92,22 +96,26 @@ export function prove(
   attested: Attestation,
 ): ProofReport {
   const views = configurationsFrom(source, floor.index);
-  const halves = views.flatMap((view) =>
-    view.outgoing ? [half(view, view.voters), half(view, view.outgoing)] : [half(view, view.voters)],
+  const sets = views.flatMap((view) =>
+    view.outgoing ? [voterSet(view, view.voters), voterSet(view, view.outgoing)] : [voterSet(view, view.voters)],
   );
-  if (halves.length === 0 && attested.voters !== null) halves.push({ index: 0, voters: null, size: attested.voters });
-  if (halves.length === 0)
-    return { proof: 'best-effort', weakest: null, attestable: false, counted: [], missing: null };
+  if (sets.length === 0 && attested.voters !== null) sets.push({ index: 0, voters: null, size: attested.voters });
+  if (sets.length === 0) return { proof: 'best-effort', weakest: null, attestable: false, counted: [], missing: null };
 
-  const standings = standingsFor(members, source, floor);
-  const counts = halves.map((half) => countHalf(half, standings));
-  // Of equally weak ones the newest: that is the one people know.
+  const weights = weighMembers(members, source, floor);
+  const counts = sets.map((set) => countVoters(set, weights));
+  // Among equally weak configurations, report the newest, because that is the one the operator knows.
   const weakest = counts.reduce((worst, count) =>
     margin(count) < margin(worst) || (margin(count) === margin(worst) && count.index > worst.index) ? count : worst,
   );
   const base = {
-    weakest: weakestOf(weakest),
-    counted: [...standings.keys()].map((member) => member.label),
+    weakest: {
+      index: weakest.index,
+      voters: weakest.size,
+      quorum: weakest.quorum,
+      counted: weakest.intact + weakest.torn,
+    },
+    counted: [...weights.keys()].map((member) => member.label),
     attestable: false,
     missing: null,
   };
@@ -118,29 +126,30 @@ export function prove(
   if (holds((count) => count.intact)) return { ...base, proof: 'proven' };
   if (holds((count) => count.intact + count.torn)) return { ...base, proof: 'proven-if-torn' };
   if (holds((count) => count.intact + count.torn + count.longer))
-    return { ...base, proof: 'bounded', missing: bound(source, standings, floor) };
-  const only = halves.length === 1 ? counts[0] : undefined;
+    return { ...base, proof: 'bounded', missing: missingAtMost(source, weights, floor) };
+  const only = sets.length === 1 ? counts[0] : undefined;
   const attestable =
     only !== undefined &&
     only.size % 2 === 0 &&
     only.intact === only.size / 2 &&
-    (halves[0] as Half).index <= floor.index;
+    (sets[0] as VoterSet).index <= floor.index;
   return { ...base, attestable, proof: attestable && attested.noMembershipChange ? 'conditional' : 'best-effort' };
 }
 
-/** Whether a disk holds an entry behind the recovery that the source begins with, and the source does not. */
+/** Whether a member holds an entry that the source lacks, after the index at which the source was recovered. */
 function holdsMore(member: SurveyedMember, source: SurveyedMember): boolean {
   const from = source.recoveredAt ?? null;
   if (from === null || member === source) return false;
-  const behind = member.runs.filter((run) => run.last > from);
-  return behind.some((run) =>
+  const later = member.runs.filter((run) => run.last > from);
+  return later.some((run) =>
     [Math.max(run.first, from + 1), run.last].some((index) => termAt(source, index) !== run.term),
   );
 }
 
-interface Half {
+/** The voters of a configuration, or of one side of a joint configuration. Each set needs its own majority. */
+interface VoterSet {
   index: LogIndex;
-  /** Null: any member counts. */
+  /** Null if only the number of voters is known, in which case every member counts. */
   voters: readonly MemberId[] | null;
   size: number;
 }
@@ -154,31 +163,38 @@ interface Count {
   longer: number;
 }
 
+/**
+ * How a member counts for the proof:
+ * - `intact`: its log is known to end no later than the source's.
+ * - `torn`: the same, provided that its unfinished last record was never acknowledged.
+ * - `longer`: its log is damaged, and is known to have ended later than the source's.
+ */
 type Weight = 'intact' | 'torn' | 'longer';
 
-function half(view: ConfigurationView, voters: readonly MemberId[]): Half {
+function voterSet(view: ConfigurationView, voters: readonly MemberId[]): VoterSet {
   return { index: view.index, voters, size: voters.length };
 }
 
-/** How each member counts against this source; members that do not count are left out. */
-function standingsFor(
+/** Returns the weight of each member against this source. Members that do not count are left out. */
+function weighMembers(
   members: readonly SurveyedMember[],
   source: SurveyedMember,
   floor: Floor,
 ): Map<SurveyedMember, Weight> {
   const seen = new Map<MemberId, number>();
   for (const { serverId } of members) if (serverId !== null) seen.set(serverId, (seen.get(serverId) ?? 0) + 1);
-  const standings = new Map<SurveyedMember, Weight>();
+  const weights = new Map<SurveyedMember, Weight>();
   for (const member of members) {
     const weight = weigh(member, source, floor);
-    // Two disks of one server: one of them is an old copy, and nothing tells which.
+    // Of two copies of one server, one is old, and it is unknown which.
     const doubled = member.serverId !== null && seen.get(member.serverId) !== 1;
-    if (weight !== null && !doubled) standings.set(member, weight);
+    if (weight !== null && !doubled) weights.set(member, weight);
   }
-  return standings;
+  return weights;
 }
 
 function weigh(member: SurveyedMember, source: SurveyedMember, floor: Floor): Weight | null {
+  // A member that knows of a commit beyond its last entry has lost the end of its log.
   const standing: Standing =
     member.floor > member.last.index && member.standing !== 'descriptor' ? 'missing' : member.standing;
   switch (standing) {
@@ -187,7 +203,7 @@ function weigh(member: SurveyedMember, source: SurveyedMember, floor: Floor): We
     case 'descriptor':
       return comparePositions(member.end, lastHeld(source)) <= 0 ? 'intact' : 'longer';
     case 'torn':
-      // A tear at or below the floor is not "after everything known committed".
+      // A torn record at or below the floor may have been committed, so it cannot be assumed unacknowledged.
       if (floor.index > member.last.index) return null;
       return comparePositions(member.last, lastHeld(source)) <= 0 ? 'torn' : null;
     case 'intact':
@@ -195,17 +211,10 @@ function weigh(member: SurveyedMember, source: SurveyedMember, floor: Floor): We
   }
 }
 
-function countHalf(half: Half, standings: ReadonlyMap<SurveyedMember, Weight>): Count {
-  const count: Count = {
-    index: half.index,
-    size: half.size,
-    quorum: quorumOf(half.size),
-    intact: 0,
-    torn: 0,
-    longer: 0,
-  };
-  for (const [member, weight] of standings) {
-    if (half.voters === null || (member.serverId !== null && half.voters.includes(member.serverId))) count[weight] += 1;
+function countVoters(set: VoterSet, weights: ReadonlyMap<SurveyedMember, Weight>): Count {
+  const count: Count = { index: set.index, size: set.size, quorum: quorumOf(set.size), intact: 0, torn: 0, longer: 0 };
+  for (const [member, weight] of weights) {
+    if (set.voters === null || (member.serverId !== null && set.voters.includes(member.serverId))) count[weight] += 1;
   }
   return count;
 }
@@ -214,13 +223,11 @@ function margin(count: Count): number {
   return count.intact + count.torn - count.quorum;
 }
 
-function weakestOf(count: Count): ProofReport['weakest'] {
-  return { index: count.index, voters: count.size, quorum: count.quorum, counted: count.intact + count.torn };
-}
-
-/** At most what the longest unreadable member holds past the last entry both share. */
-function bound(source: SurveyedMember, standings: ReadonlyMap<SurveyedMember, Weight>, floor: Floor): IndexRange {
-  const longer = [...standings].filter(([, weight]) => weight === 'longer').map(([member]) => member);
+/**
+ * The source lacks at most the entries from the last one it shares with a longer damaged log to the end of that log.
+ */
+function missingAtMost(source: SurveyedMember, weights: ReadonlyMap<SurveyedMember, Weight>, floor: Floor): IndexRange {
+  const longer = [...weights].filter(([, weight]) => weight === 'longer').map(([member]) => member);
   let from = Number.MAX_SAFE_INTEGER;
   let to = 0;
   for (const member of longer) {
@@ -231,8 +238,8 @@ function bound(source: SurveyedMember, standings: ReadonlyMap<SurveyedMember, We
 }
 
 /**
- * Last entry both hold: by log matching a member whose log ends in the source's last term has all of the source up to
- * there.
+ * Returns the last entry that both hold. By log matching, two logs that end in the same term are equal up to the end of
+ * the shorter one.
  */
 function lastCommon(source: SurveyedMember, member: SurveyedMember): LogIndex {
   const last = lastHeld(source);

@@ -2,15 +2,15 @@ import { comparePositions, type LogIndex, type Term } from '../../../raft/core/t
 import type { DecidedBy } from '../../../model/pick-report.ts';
 import { termAt, type SurveyedMember } from './surveyed-member.ts';
 
-/** The highest index known committed, and its entry's term where someone knows it. */
+/** The floor is the highest index that is known to be committed. `term` is the term of that entry, if it is known. */
 export interface Floor {
   index: LogIndex;
   term: Term | null;
-  /** Labels of the members whose data proves it; empty when only the operator does. */
+  /** The labels of the members whose data proves it; empty if only the operator saw it. */
   provenBy: string[];
 }
 
-/** Something the operator saw committed. */
+/** An entry that the operator saw committed. */
 export interface SeenPosition {
   index: LogIndex;
   term: Term | null;
@@ -19,38 +19,38 @@ export interface SeenPosition {
 export interface Candidate {
   member: SurveyedMember;
   disqualified: string | null;
-  /** True when only the floor gate stands in its way. */
+  /** Whether the member could be the source but for a committed entry that it lacks. */
   gated: boolean;
-  /** The known committed entry that it lacks; null when it is not gated. */
+  /** The committed entry that it lacks; null if it is not gated. */
   lacks: Floor | null;
 }
 
 export interface Ranking {
-  /** Candidates first, best first; then the disqualified in the same order. */
+  /** The candidates from best to worst, followed by the disqualified members in the same order. */
   order: Candidate[];
   source: SurveyedMember | null;
   decidedBy: DecidedBy;
   floor: Floor;
-  /** Two entries proven committed at the floor's index: nothing may be picked. */
+  /** Whether two different entries are proven committed at the same index. No source may then be chosen. */
   floorConflict: boolean;
 }
 
-/** What stops a member from being the source. */
+/** The committed entries that a member must hold to be the source. */
 export interface Gates {
   /**
-   * Highest entry known committed whose term is known: who holds another one there, or ends before it, is out when
-   * someone holds it.
+   * The highest committed entry whose term is known. If any member has this entry, a member that lacks it or has a
+   * different entry at that index cannot be the source.
    */
   entry: Floor;
   /**
-   * Highest entry that the state machine of a candidate has applied. That disk holds it for certain, whoever's it was
-   * and wherever its log ends; one that ends before it lacks it.
+   * The highest entry that the state machine of a candidate has applied. That candidate certainly holds the entry,
+   * whatever its term is and wherever the log ends. A member that ends before this index cannot be the source.
    */
   applied: Floor;
 }
 
-/** The floor F over every surveyed member of the lineage and what the operator saw. */
-export function floorOf(
+/** Computes the floor and the gates from all members of the lineage and from what the operator saw. */
+export function computeFloor(
   members: readonly SurveyedMember[],
   seen: readonly SeenPosition[] = [],
 ): { floor: Floor; gates: Gates; conflict: boolean } {
@@ -67,8 +67,7 @@ export function floorOf(
   };
   const learn = (index: LogIndex, term: Term | null, by: string | null): void => {
     raise(floor, index, term, by);
-    // Without its term it is unknown which entry at that index is the committed one: what logs hold there
-    // stops no member.
+    // Without the term it is unknown which entry at that index was committed, so the index disqualifies no member.
     if (term !== null) raise(gates.entry, index, term, by);
   };
   for (const member of members) learn(member.floor, termAt(member, member.floor), member.label);
@@ -78,14 +77,15 @@ export function floorOf(
 }
 
 /**
- * How far a member is sure to hold what was committed, wherever its log ends: what its state machine applied, and what
- * joins it behind damage. The state machine of a disk which cannot be started may be damaged.
+ * Returns the index up to which a member certainly holds the committed entries, wherever its log ends. This covers what
+ * its state machine applied, and committed entries after damage that connect to it. The state machine of a barred
+ * member may be damaged and does not count.
  */
 function appliedBy({ barred, appliedIndex, heldTo, floor }: SurveyedMember): LogIndex {
   return barred === null ? Math.max(appliedIndex ?? 0, Math.min(heldTo?.index ?? 0, floor)) : 0;
 }
 
-/** Whether a member holds the gate's entry; where its own term there is unknown, reaching that far counts. */
+/** Whether a member holds the gate's entry. If either term is unknown, it is enough that its log reaches that index. */
 function holdsEntry(member: SurveyedMember, gate: Floor): boolean {
   if (appliedBy(member) >= gate.index) return true;
   if (member.last.index < gate.index) return false;
@@ -93,19 +93,19 @@ function holdsEntry(member: SurveyedMember, gate: Floor): boolean {
   return gate.term === null || term === null || term === gate.term;
 }
 
-/** The gate that a member does not pass. */
+/** Returns the gate that a member fails, or null if it passes both. */
 function failedGate(member: SurveyedMember, { entry, applied }: Gates, someoneHolds: boolean): Floor | null {
   if (Math.max(member.last.index, appliedBy(member)) < applied.index) return applied;
   return someoneHolds && !holdsEntry(member, entry) ? entry : null;
 }
 
 /**
- * The source rule: barred members (other lineage, not startable, learners) and those the floor gate stops are out; the
- * rest is ordered as a vote would be (Raft §5.4.1). The gate only disqualifies. It looks at the holder of the floor
- * even when that holder cannot be started: what it proves committed stays proven.
+ * Ranks the members and chooses the source. Barred members (another lineage, not startable, learners) and members that
+ * fail a gate are disqualified. The rest are ordered as in an election (Raft §5.4.1), on which the gates have no other
+ * effect. A barred member still sets the floor, because the entries that it proves committed stay committed.
  */
 export function rankMembers(members: readonly SurveyedMember[], seen: readonly SeenPosition[] = []): Ranking {
-  const { floor, gates, conflict } = floorOf(members, seen);
+  const { floor, gates, conflict } = computeFloor(members, seen);
   const someoneHolds = members.some((member) => holdsEntry(member, gates.entry));
   const order = members.map((member): Candidate => {
     if (member.barred !== null) return { member, disqualified: member.barred, gated: false, lacks: null };
@@ -122,7 +122,7 @@ export function rankMembers(members: readonly SurveyedMember[], seen: readonly S
   order.sort(byPreference);
   const best = order[0];
   const source = best && best.disqualified === null && !conflict ? best.member : null;
-  // The gate matters only against those that would have won: the others lose by rank, which says more.
+  // Report a failed gate only for a member that would otherwise have won. The others lose by rank, which is clearer.
   for (const candidate of order)
     if (source && candidate.gated && comparePositions(candidate.member.last, source.last) < 0)
       candidate.disqualified = null;
@@ -146,8 +146,8 @@ function gateReason(member: SurveyedMember, floor: Floor, isApplied: boolean): s
 }
 
 /**
- * Negative when `a` is the better source. Equal positions: its state is there, fewer findings, higher applied, voter
- * first, label.
+ * Negative if `a` is the better source. If the last entries are equal, it prefers the member that still has its state,
+ * then fewer findings, a higher applied index, a voter, and finally the first label.
  */
 export function comparePreference(a: SurveyedMember, b: SurveyedMember): number {
   return (

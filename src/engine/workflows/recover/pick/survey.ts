@@ -1,25 +1,43 @@
 import path from 'node:path';
 import { comparePositions, type LogIndex, type MemberId } from '../../../raft/core/types.ts';
-import { type Assessment } from '../../../model/assessment.ts';
+import type { Assessment } from '../../../model/assessment.ts';
 import { assessMember } from '../../inspect/verdict.ts';
 import { canonicalJson, type Evidence } from '../../../model/evidence.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import type { OperatorFacts } from './facts.ts';
-import type { ConfigurationView, SurveyedMember } from './surveyed-member.ts';
+import { storeNamed } from '../../../products/index.ts';
+import { type ConfigurationView, newestVoters, type SurveyedMember } from './surveyed-member.ts';
 
-/** A disk as surveyed, with the words for why it counts or not. */
+/** One member as the ranking and the proof see it, together with its evidence. */
 export interface Survey {
   evidence: Evidence;
   member: SurveyedMember;
   assessment: Assessment;
-  /** Completes "does not count: ..."; null when it counts in full. */
+  /** Why the member does not count for the proof; null if it counts in full. */
   whyNot: string | null;
-  /** What it holds is not what the others hold: it must not be started beside them. */
+  /** Set if its data differs from that of the others, so that it must not be started with them. */
   isApart?: boolean;
 }
 
-/** Turns evidence into what ranking and proof need. `foreign` holds members of other clusters. */
+export function labels(surveys: readonly { member: SurveyedMember }[]): string[] {
+  return surveys.map(({ member }) => member.label);
+}
+
+export function isRunning({ evidence }: Survey): boolean {
+  return evidence.report.running !== null;
+}
+
+/** Whether a member could be the source, but its server id is unknown. */
+export function isNameless({ member }: Survey): boolean {
+  return member.serverId === null && member.barred === null;
+}
+
+export function hasCorruptAlarm({ evidence }: Survey): boolean {
+  return evidence.report.alarms?.includes('CORRUPT') === true;
+}
+
+/** Extracts from the evidence what the ranking and the proof need. `foreign` holds the members of other clusters. */
 export function surveyOf(
   evidence: Evidence,
   facts: OperatorFacts,
@@ -27,28 +45,27 @@ export function surveyOf(
 ): { survey: Survey; findings: Finding[] } {
   const { report } = evidence;
   const findings: Finding[] = [];
-  const configurations = viewsOf(evidence);
-  const serverId = serverIdOf(evidence, configurations, facts, findings);
+  const configurations = effectiveConfigurations(evidence);
+  const serverId = identifyServer(evidence, configurations, facts, findings);
   const assessment = assessMember(report, evidence.findings);
   const isRestored = facts.restored?.includes(report.label) === true;
   const whyNot = isRestored
     ? 'it is a restored copy: what it acknowledged later is not on it'
     : assessment.whyNotCounted;
-  const role = roleOf(report, serverId);
+  const role = findRole(report, serverId);
   const snapshot = newestSnapshot(report);
   const member: SurveyedMember = {
     label: report.label,
     serverId,
     last: report.lastEntry,
     end: assessment.end ?? report.lastEntry,
-    floor: floorOf(evidence, serverId, configurations),
+    floor: provenFloor(evidence, serverId, configurations),
     appliedIndex: assessment.isStateLost ? null : report.appliedIndex,
     ...(report.heldTo && { heldTo: report.heldTo }),
     isStateLost: assessment.isStateLost,
     runs: report.log.termRuns,
     snapshot: snapshot && { term: snapshot.term, index: snapshot.index },
-    // A genuine snapshot is of committed entries; only one of a lone server, which a recovery made, lies above the
-    // floor.
+    // A real snapshot covers only committed entries. One of a single voter above the floor was made by a recovery.
     recoveredAt:
       snapshot !== null && snapshot.index > report.commitFloor && snapshot.confState?.voters.length === 1
         ? snapshot.index
@@ -62,7 +79,7 @@ export function surveyOf(
   return { survey: { evidence, member, assessment, whyNot }, findings };
 }
 
-function viewsOf(evidence: Evidence): ConfigurationView[] {
+function effectiveConfigurations(evidence: Evidence): ConfigurationView[] {
   const views = evidence.configurations
     .filter((configuration) => configuration.effective && configuration.voters.length > 0)
     .map(({ index, voters }) => ({ index, voters }));
@@ -73,23 +90,21 @@ function viewsOf(evidence: Evidence): ConfigurationView[] {
 }
 
 /**
- * What is written in a cluster of one is committed: no other server has to agree. So the log of its voter proves
- * itself, once the configuration that left it alone is in force (hashicorp/raft: as soon as it is written; others: once
- * it is committed).
+ * Returns the highest index that a member's data proves committed. In a cluster of one, every entry is committed once
+ * it is written, so the voter's whole log counts as soon as that configuration is in force. Depending on the store, a
+ * configuration is in force once it is written or once it is committed.
  */
-function floorOf({ report }: Evidence, serverId: MemberId | null, views: readonly ConfigurationView[]): LogIndex {
+function provenFloor({ report }: Evidence, serverId: MemberId | null, views: readonly ConfigurationView[]): LogIndex {
   const { confState, commitFloor, lastEntry } = report;
   const isAlone = confState?.voters.length === 1 && confState.voters[0] === serverId;
   const isInForce =
-    confState?.pending === false || isOfHashicorp(report) || views.every((view) => view.voters.length === 1);
+    confState?.pending === false ||
+    storeNamed(report.store).traits.appliesMembershipOnAppend ||
+    views.every((view) => view.voters.length === 1);
   return isAlone && isInForce ? Math.max(commitFloor, lastEntry.index) : commitFloor;
 }
 
-function isOfHashicorp({ store }: MemberReport): boolean {
-  return store === 'raft-boltdb' || store === 'raft-wal';
-}
-
-/** The one server that a log knows from its first entry on: no other server can have written it. */
+/** If a log has named only one server since its first entry, no other server can have written it. */
 function onlyServerEver({ report, configurations }: Evidence): MemberId | null {
   const only = report.confState?.voters[0];
   const isAlone =
@@ -100,10 +115,10 @@ function onlyServerEver({ report, configurations }: Evidence): MemberId | null {
 }
 
 /**
- * The id by which configurations name this server: the operator's word where the store has no id, its own, or a label
- * that is a server's id.
+ * Determines the id by which configurations name this server. It tries the operator's `--id`, the id in the data, and
+ * then a label or name that is the id of a server.
  */
-function serverIdOf(
+function identifyServer(
   evidence: Evidence,
   views: readonly ConfigurationView[],
   facts: OperatorFacts,
@@ -111,7 +126,7 @@ function serverIdOf(
 ): MemberId | null {
   const { report } = evidence;
   const known = new Set([...views.flatMap((view) => view.voters), ...(report.confState?.learners ?? [])]);
-  const id = toldId(report, facts);
+  const id = operatorId(report, facts);
   if (id !== undefined) return id;
   if (report.memberId !== null && (known.has(report.memberId) || !idsAreAddresses(report))) return report.memberId;
   if (report.memberId !== null) findings.push(unusedId(report, report.memberId));
@@ -130,10 +145,10 @@ function serverIdOf(
 }
 
 /**
- * What the operator says, where the id is not in the store itself: a file beside it can be an option of the server that
- * it does not use.
+ * Returns the operator's id, unless the store itself records one. An id in a file next to the store can be a setting
+ * that the server does not use.
  */
-function toldId(report: MemberReport, facts: OperatorFacts): MemberId | undefined {
+function operatorId(report: MemberReport, facts: OperatorFacts): MemberId | undefined {
   return report.memberId === null || report.clusterId === null ? facts.ids?.[report.label] : undefined;
 }
 
@@ -151,8 +166,8 @@ function unusedId({ label }: MemberReport, id: MemberId): Finding {
 }
 
 /**
- * Two stores that are equal byte for byte are one disk and a copy of it. Where the servers they are of were only
- * guessed, that disk counts once; which server it is of is unknown. The operator's word for each of them lifts this.
+ * Two stores that are equal byte for byte are one disk and a copy of it. If their server ids were only guessed, the
+ * disk counts once. The operator can override this by giving an id for each of them.
  */
 export function countCopiesOnce(surveys: readonly Survey[], facts: OperatorFacts): Finding[] {
   const groups = new Map<string, Survey[]>();
@@ -160,42 +175,40 @@ export function countCopiesOnce(surveys: readonly Survey[], facts: OperatorFacts
     const { report, storeDigest, log } = survey.evidence;
     if (storeDigest === undefined || survey.member.serverId === null || survey.member.serverId === report.memberId)
       continue;
-    const mark = canonicalJson([storeDigest, log, report.hardState, report.snapshots]);
-    groups.set(mark, [...(groups.get(mark) ?? []), survey]);
+    const content = canonicalJson([storeDigest, log, report.hardState, report.snapshots]);
+    groups.set(content, [...(groups.get(content) ?? []), survey]);
   }
-  return [...groups.values()].flatMap((group) => (isWholeCluster(group, surveys) ? [] : noteCopies(group, facts)));
+  return [...groups.values()].flatMap((group) => (isWholeCluster(group, surveys) ? [] : discountCopies(group, facts)));
 }
 
 /**
- * Servers that were bootstrapped alike and took one write at a time do have equal stores. Where each disk bears the id
- * of another server and no voter's disk is left to be read, that is what they are.
+ * Servers that were bootstrapped identically and took one write at a time can really have equal stores. That is assumed
+ * if each has a different server id and every voter was read.
  */
 function isWholeCluster(group: readonly Survey[], surveys: readonly Survey[]): boolean {
-  const voters = group[0]?.member.configurations.at(-1)?.voters ?? [];
+  const voters = group[0] === undefined ? [] : newestVoters(group[0].member);
   const ids = new Set(group.map((survey) => survey.member.serverId));
   return ids.size === group.length && voters.every((id) => surveys.some((survey) => survey.member.serverId === id));
 }
 
-function noteCopies(group: readonly Survey[], facts: OperatorFacts): Finding[] {
-  const isTold = ({ evidence }: Survey): boolean => toldId(evidence.report, facts) !== undefined;
-  if (group.length < 2 || group.every(isTold)) return [];
-  const kept = group.find(isTold) ?? (group[0] as Survey);
+function discountCopies(group: readonly Survey[], facts: OperatorFacts): Finding[] {
+  const hasOperatorId = ({ evidence }: Survey): boolean => operatorId(evidence.report, facts) !== undefined;
+  if (group.length < 2 || group.every(hasOperatorId)) return [];
+  const kept = group.find(hasOperatorId) ?? (group[0] as Survey);
   const others = group.filter((survey) => survey !== kept);
   for (const other of others) {
-    Object.assign(other.member, {
-      standing: 'missing',
-      serverId: null,
-      role: 'unknown',
-    } satisfies Partial<SurveyedMember>);
+    other.member.standing = 'missing';
+    other.member.serverId = null;
+    other.member.role = 'unknown';
     other.whyNot = `its store is a copy of ${kept.member.label}'s, byte for byte: one disk counts once`;
   }
-  const labels = group.map((survey) => survey.member.label);
-  const message = `${labels.join(' and ')} hold one store, byte for byte: they are copies of one disk, which counts once`;
-  const fix = `Leave the copy out. If each is a server's own disk, say so: ${labels.map((label) => `--id ${label}=<server id>`).join(' ')}`;
+  const names = labels(group);
+  const message = `${names.join(' and ')} hold one store, byte for byte: they are copies of one disk, which counts once`;
+  const fix = `Leave the copy out. If each is a server's own disk, say so: ${names.map((label) => `--id ${label}=<server id>`).join(' ')}`;
   return [finding('copies-of-one-disk', 'warn', message, { fix })];
 }
 
-/** One past the last entry is none that a start would use: etcd may have one that its log never reached. */
+/** A server ignores a snapshot beyond its last entry. etcd can have one that its log never reached. */
 function newestSnapshot(report: MemberReport): MemberReport['snapshots'][number] | null {
   const usable = report.snapshots.filter(
     (snapshot) => snapshot.status !== 'bad' && comparePositions(snapshot, report.lastEntry) <= 0,
@@ -203,7 +216,7 @@ function newestSnapshot(report: MemberReport): MemberReport['snapshots'][number]
   return usable.sort((a, b) => comparePositions(b, a))[0] ?? null;
 }
 
-function roleOf(report: MemberReport, serverId: MemberId | null): SurveyedMember['role'] {
+function findRole(report: MemberReport, serverId: MemberId | null): SurveyedMember['role'] {
   const { confState } = report;
   if (!confState || serverId === null) return 'unknown';
   if (confState.voters.includes(serverId)) return 'voter';
@@ -238,4 +251,72 @@ function learnerSince({ report, configurations }: Evidence, serverId: MemberId |
     `: the configuration at ${index} made it ` +
     `one${pending ? ', which may not have been committed' : ', so its cluster counts on it no longer'}`
   );
+}
+
+/**
+ * Excludes members that were restored from a snapshot from the proof, because they lack what they acknowledged before.
+ * They still count if the whole cluster began with that restore, since its history then begins there too.
+ */
+export function discountRestored(inCluster: readonly Survey[]): void {
+  const reports = inCluster.map((survey) => survey.evidence.report).filter((report) => report.health !== 'unreadable');
+  const isOlder = reports.some(isFromFirstEntry);
+  const isFresh = reports.every((report) => !hasLaterEntries(report));
+  for (const survey of inCluster) {
+    const { report } = survey.evidence;
+    if (!isRestored(report) || survey.member.standing === 'missing') continue;
+    if (!isOlder && (isFresh || hasLaterEntries(report))) continue;
+    survey.member.standing = 'missing';
+    survey.whyNot = 'it was restored from a snapshot, or recovered: what it acknowledged before may not be on it';
+    survey.isApart = true;
+  }
+}
+
+/** Each entry raises the revision by one at most, so a revision above the applied index must come from a snapshot. */
+function isRestored({ restored, store, state, appliedIndex }: MemberReport): boolean {
+  const isAbove =
+    storeNamed(store).traits.hasRevisions && state?.revision != null && (appliedIndex ?? 0) + 1 < state.revision;
+  return restored === true || (isAbove && appliedIndex !== null);
+}
+
+/** Whether the log goes back to the creation of the cluster, without a restore before it. */
+function isFromFirstEntry(report: MemberReport): boolean {
+  const { log, snapshots, confState } = report;
+  const members = (confState?.voters.length ?? 0) + (confState?.learners.length ?? 0);
+  // A restored log begins with one entry for each member, followed by a snapshot.
+  return (
+    log.entries > members &&
+    log.firstIndex === 1 &&
+    !isRestored(report) &&
+    snapshots.every((snapshot) => snapshot.index > members)
+  );
+}
+
+/** Whether the member holds entries that were written after its restore. */
+function hasLaterEntries({ snapshots, lastEntry }: MemberReport): boolean {
+  return lastEntry.index > Math.min(lastEntry.index, ...snapshots.map((snapshot) => snapshot.index));
+}
+
+/**
+ * Marks the members that a recovery made the only voter. Such a member has a configuration of one server at an index
+ * where other members have a larger one, and their entries may have been left behind. The snapshot of that recovery
+ * shows up to which index the member is complete. Once a later snapshot has replaced it, that is unknown, and
+ * `recoveredAt` is set to 0.
+ */
+export function noteForcedAlone(inCluster: readonly Survey[]): void {
+  for (const survey of inCluster) {
+    const { confState } = survey.evidence.report;
+    const [only] = confState?.voters ?? [];
+    if (confState === null || only === undefined || confState.voters.length > 1) continue;
+    const earlier = inCluster.filter(
+      (other) =>
+        other !== survey &&
+        other.member.configurations.some(
+          ({ index, voters }) => index === confState.index && voters.length > 1 && voters.includes(only),
+        ),
+    );
+    const { snapshot } = survey.member;
+    const isCompacted = ({ member }: Survey): boolean =>
+      snapshot !== null && member.last.term < snapshot.term && member.last.index <= snapshot.index;
+    if (earlier.length > 0 && earlier.every(isCompacted)) survey.member.recoveredAt = 0;
+  }
 }

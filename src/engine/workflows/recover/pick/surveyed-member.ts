@@ -2,7 +2,7 @@ import type { LogIndex, LogPosition, MemberId, Term } from '../../../raft/core/t
 import type { Standing } from '../../../model/assessment.ts';
 import type { TermRun } from '../../../model/member-report.ts';
 
-/** A configuration that a member's log or snapshot shows; `outgoing` is the old half of a joint one. */
+/** A configuration in a member's log or snapshot. `outgoing` is the old half of a joint configuration. */
 export interface ConfigurationView {
   index: LogIndex;
   voters: readonly MemberId[];
@@ -10,41 +10,48 @@ export interface ConfigurationView {
 }
 
 /**
- * What ranking and proof need to know of a stopped member, and nothing else: they are tried against millions of
- * generated surveys, and run unchanged on real ones.
+ * Everything that the ranking and the proof know about a stopped member. It is kept small so that the same code can be
+ * tested against millions of generated cases.
  */
 export interface SurveyedMember {
   label: string;
-  /** How configurations name it; null when that is unknown, and then it never counts. */
+  /** Its id in configurations. If this is unknown, the member never counts for the proof. */
   serverId: MemberId | null;
-  /** Ranks it: the last entry, or the newest usable snapshot's. */
+  /** The position by which it is ranked: its last entry, or else its newest usable snapshot. */
   last: LogPosition;
-  /** Where its log is known to have ended, unreadable parts included; equals `last` when all is readable. */
+  /** Where its log is known to have ended, including unreadable parts. Equals `last` if everything is readable. */
   end: LogPosition;
-  /** Highest index its data proves committed; above `last` when it lost its tail. */
+  /** The highest index that its data proves committed. It is above `last` if the end of the log was lost. */
   floor: LogIndex;
-  /** Null where it has none that can be read. */
+  /** Null if it has no readable state machine. */
   appliedIndex: LogIndex | null;
-  /** Last entry that state machine and log hold together, where damage lies between; absent where `last` tells it. */
+  /** The last entry that the state machine and the log hold between them; set only if the log is damaged before it. */
   heldTo?: LogPosition;
-  /**
-   * Its state can only be made anew from the log: of disks that end alike, one that still has it is the better source.
-   */
+  /** Set if its state has to be rebuilt from the log. Such a member loses a tie to one that still has its state. */
   isStateLost?: boolean;
   runs: readonly TermRun[];
-  /** Newest usable snapshot; null without one. */
+  /** The newest usable snapshot. */
   snapshot: LogPosition | null;
   /**
-   * Index of a recovery's snapshot, which says nothing of what the old cluster committed; absent or null without one.
+   * The index of the snapshot that a recovery wrote, if any. It proves nothing about what the old cluster committed.
    */
   recoveredAt?: LogIndex | null;
   /** Oldest first. */
   configurations: readonly ConfigurationView[];
   standing: Standing;
   role: 'voter' | 'learner' | 'none' | 'unknown';
-  /** Why it can never be the source (another cluster, not startable, a learner); null for candidates. */
+  /** Why it can never be the source (another cluster, not startable, a learner); null for a candidate. */
   barred: string | null;
   findings: number;
+}
+
+export function newestVoters({ configurations }: SurveyedMember): readonly MemberId[] {
+  return configurations.at(-1)?.voters ?? [];
+}
+
+export function isSoleVoter(member: SurveyedMember): boolean {
+  const voters = newestVoters(member);
+  return voters.length === 1 && voters[0] === member.serverId;
 }
 
 /** The last entry that a recovery from this member keeps. */
@@ -53,9 +60,9 @@ export function lastHeld({ heldTo, last }: SurveyedMember): LogPosition {
 }
 
 /**
- * Term of the entry at `index` as far as this member tells, else null. The snapshot is asked first: a leader's snapshot
- * is installed over a log that may hold entries of another branch, and where the two differ, what the log holds up to
- * there is not the snapshot's.
+ * Returns the term of the entry at `index`, or null if the member's data does not show it. The snapshot takes priority,
+ * because a leader's snapshot can be installed over a log from another branch. If the two disagree at the snapshot's
+ * index, the log's earlier entries say nothing about the entries that the snapshot covers.
  */
 export function termAt(member: SurveyedMember, index: LogIndex): Term | null {
   const { snapshot } = member;
