@@ -22,14 +22,18 @@ import { benchLines } from './render/bench.ts';
 
 /** What every benchmark takes. */
 export const benchFlags = {
-  output: Flags.string({ char: 'o', helpValue: '<file>', summary: 'Keep the result in a new file, as a baseline' }),
+  output: Flags.string({
+    char: 'o',
+    helpValue: '<file>',
+    summary: 'Save the result to a new file, for use as a baseline',
+  }),
   baseline: Flags.string({ helpValue: '<file>', summary: 'Exit 10 when the result is worse than this earlier one' }),
   tolerance: Flags.integer({
     min: 0,
     max: 99,
     default: 20,
     helpValue: '<percent>',
-    summary: 'How much worse than the baseline still passes',
+    summary: 'How much worse than the baseline the result may be',
   }),
   scratch: Flags.string({
     helpValue: '<dir>',
@@ -57,13 +61,22 @@ export const againstFlag = Flags.string({
 export const loadFlags = {
   members: membersFlag(['1', '3', '5', '7'], '3'),
   size: sizeFlag({ summary: 'Size of a value (default 256 bytes)' }),
-  clients: Flags.integer({ min: 1, max: 1000, helpValue: '<n>', summary: 'Calls in flight at most (default 64)' }),
-  rate: Flags.integer({ min: 1, helpValue: '<n>', summary: 'Calls a second' }),
+  clients: Flags.integer({
+    min: 1,
+    max: 1000,
+    helpValue: '<n>',
+    summary: 'Maximum number of concurrent requests (default 64)',
+  }),
+  rate: Flags.integer({ min: 1, helpValue: '<n>', summary: 'Requests per second' }),
   duration: durationFlag({ summary: 'Length of a round, after its warm-up (default 5s)' }),
-  runs: runsFlag(5, 'Rounds, each on a new cluster'),
+  runs: runsFlag(5, 'Number of rounds, each on a new cluster'),
   against: againstFlag,
-  'max-p99': durationFlag({ summary: 'Exit 10 when more than 1 call in 100 takes longer' }),
-  'min-rate': Flags.integer({ min: 1, helpValue: '<n>', summary: 'Exit 10 below so many calls a second' }),
+  'max-p99': durationFlag({ summary: 'Exit 10 if the p99 latency is higher than this' }),
+  'min-rate': Flags.integer({
+    min: 1,
+    helpValue: '<n>',
+    summary: 'Exit 10 if there are fewer requests per second than this',
+  }),
   ...benchFlags,
 };
 

@@ -16,7 +16,7 @@ export const changeFlags = {
   confirm: Flags.string({
     helpGroup: group,
     helpValue: '<cluster id>',
-    summary: `Confirm a risky change with the cluster id, or at least ${CONFIRM_CHARS} characters of it`,
+    summary: `Confirm a risky change with the cluster id (at least its first ${CONFIRM_CHARS} characters)`,
   }),
 };
 

@@ -8,7 +8,7 @@ const { text } = flagsIn('ENCRYPTION');
 
 /** For data of the embedded engine that is encrypted at rest. */
 export const encryptionFlags = {
-  'encryption-key-file': text('<file>', 'Keys of encrypted data of the embedded engine, one on each line'),
+  'encryption-key-file': text('<file>', 'File with the encryption keys for data of the embedded engine, one per line'),
   'encryption-key-command': text('<command>', 'Shell command that prints those keys'),
 };
 

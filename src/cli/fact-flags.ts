@@ -5,7 +5,7 @@ import { flagsIn, listOf, type Values } from './flags.ts';
 
 const { count, text, texts, toggle } = flagsIn('WHAT YOU KNOW');
 
-/** What the operator knows and the disks do not; the same for every command that chooses a source. */
+/** Facts that the operator knows and the data does not show. Every command that chooses a source takes them. */
 export const factFlags = {
   'allow-learner': toggle('Allow a learner as the source'),
   'allow-removed': toggle('Allow a member that was removed from its cluster as the source'),
@@ -13,7 +13,10 @@ export const factFlags = {
   'seen-revision': count(0, 'Highest revision that a client or your monitoring has seen'),
   'seen-commit': count(0, 'Highest commit index that your monitoring has seen'),
   acked: texts('<term:index>', 'Term and index of a write that a client saw acknowledged; may be repeated'),
-  restored: texts('<label>', 'An old or restored copy: it may be the source, but proves nothing'),
+  restored: texts(
+    '<label>',
+    'Mark this data as an old or restored copy: it can be the source, but proves nothing about loss',
+  ),
   attest: texts(
     'no-membership-change',
     'Confirm that no membership change was started after the newest one in the data',

@@ -14,10 +14,10 @@ export const durationFlag = Flags.custom<number>({
 /** A flag whose value is `64KiB`, `1GB`; parsed to bytes. */
 export const sizeFlag = Flags.custom<number>({ helpValue: '<size>', parse: async (text) => parseSize(text) });
 
-/** Spread into a flag that may be given several times: takes one value a time, so it never eats the places after it. */
+/** Spread into a flag that may be given several times: takes one value each time, so it never consumes arguments. */
 export const REPEATABLE = { multiple: true, multipleNonGreedy: true } as const;
 
-/** Makes the flags of one section of a command's help, a line each. */
+/** Shorthands for declaring the flags of one section of a command's help. */
 export function flagsIn(helpGroup: string) {
   const text = (helpValue: string, summary: string) => Flags.string({ helpGroup, helpValue, summary });
   return {
@@ -54,7 +54,7 @@ export function givenFlags<F extends Interfaces.FlagInput>(definitions: F, value
   return Object.fromEntries(given) as Values<F>;
 }
 
-/** The words of a flag that may be repeated, or hold several with commas. */
+/** The values of a flag that may be repeated or hold a comma-separated list. */
 export function listOf(words: readonly string[]): string[] {
   return words.flatMap((word) => word.split(',').map((part) => part.trim())).filter((part) => part !== '');
 }
@@ -62,7 +62,7 @@ export function listOf(words: readonly string[]): string[] {
 const helpGroup = 'GLOBAL';
 const { text, texts, toggle } = flagsIn(helpGroup);
 
-/** What every command takes. A subclass lists only its own flags. */
+/** The flags that every command takes. A subclass lists only its own flags. */
 export const globalFlags = {
   json: toggle('Print one JSON document, and nothing else on stdout'),
   format: Flags.string({
@@ -74,14 +74,14 @@ export const globalFlags = {
   'no-color': toggle('No colours (NO_COLOR and TERM=dumb do the same)'),
   quiet: toggle('No progress and no next steps on stderr', { exclusive: ['verbose'] }),
   verbose: toggle('Show long lists in full, and a stack trace when the tool itself fails'),
-  yes: toggle('Accepted, and without effect', { hidden: true }),
-  override: texts('<rule-id>', 'Lift the refusal with this rule id, where a command allows it; may be repeated'),
+  yes: toggle('Skip the question before the last restart of an upgrade', { hidden: true }),
+  override: texts('<rule-id>', 'Override the refusal with this rule id, if the command allows it; may be repeated'),
   'no-wait': toggle('Return before the effect was observed', { hidden: true }),
   timeout: durationFlag({ helpGroup, summary: 'Give up after this long (exit 6): 250ms, 5s, 2m' }),
   redact: Flags.option({ options: ['none', 'values', 'all'] as const, default: 'values' as Redaction })({
     helpGroup,
     helpValue: 'none|values|all',
-    summary: 'What to hide: values; all, which also hashes keys; or none',
+    summary: 'What to hide: none, values, or all (values are hidden and keys are hashed)',
   }),
   'log-file': text('<path>', 'Append a log of this run to the file, as JSON lines'),
 };
@@ -94,5 +94,5 @@ export const placeArg = Args.custom<string>({
 /** The WAL directory of a server that keeps it apart from its data. */
 export const walDirFlag = Flags.string({
   helpValue: '<dir>',
-  summary: 'WAL directory, if the server keeps it apart from the data',
+  summary: 'WAL directory, if it is outside the data directory',
 });

@@ -12,7 +12,7 @@ export const valueArg = Args.string({
   description: 'Value; - reads it from stdin, @file from a file',
 });
 
-export const literalFlag = Flags.boolean({ summary: 'Take values as they are: - and @ have no special meaning' });
+export const literalFlag = Flags.boolean({ summary: 'Treat - and @ in values as ordinary characters' });
 
 /** How long a call may take without `--timeout`, in milliseconds. */
 export const KV_TIMEOUT_MS = 5000;

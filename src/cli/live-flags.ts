@@ -19,7 +19,7 @@ export const liveFlags = {
     'Members to connect to, separated by commas; also URLs (default: $RAFT_INSPECTOR_ENDPOINTS, ' +
       '$ETCDCTL_ENDPOINTS, $CONSUL_HTTP_ADDR, $NOMAD_ADDR, $VAULT_ADDR)',
   ),
-  profile: text('<name>', 'Cluster of your configuration file (default: $RAFT_INSPECTOR_PROFILE)'),
+  profile: text('<name>', 'Name of a cluster in your configuration file (default: $RAFT_INSPECTOR_PROFILE)'),
   lab: text('<dir>', 'Directory of a practice cluster, instead of endpoints and certificates'),
   'cluster-kind': Flags.string({
     helpGroup: 'CLUSTER',

@@ -21,7 +21,7 @@ export const placeFlags = {
   'wal-dir': walDirFlag,
   from: Flags.string({
     helpValue: '<file>',
-    summary: 'Take the directory from a static pod manifest, systemd unit or server configuration',
+    summary: 'Read the data directory from a static pod manifest, systemd unit or server configuration',
   }),
   ...encryptionFlags,
 };

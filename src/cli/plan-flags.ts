@@ -16,12 +16,15 @@ export const BUMP_SUMMARY =
 export const planFlags = {
   source: text('<label>', 'Recover from this member instead of the best one (needs --override other-source)'),
   'in-doubt': choice(['keep', 'drop'], 'What to do with entries that may or may not be committed'),
-  'new-cluster-id': choice(['auto', 'keep', 'new'], 'Cluster id of the result; auto keeps it where that is safe'),
+  'new-cluster-id': choice(
+    ['auto', 'keep', 'new'],
+    'Cluster id of the recovered cluster; auto keeps the old one if that is safe',
+  ),
   'bump-revision': count(0, BUMP_SUMMARY),
   'self-address': text('<address>', "The source's new address for other members, if it changes"),
   'new-address': texts(
     '<member>=<host:port>',
-    'hashicorp/raft: new address of a voter, when all are alive but have moved; one for each voter',
+    'hashicorp/raft: new address of a voter, if all voters survived but moved; give one for each voter',
   ),
   'raft-protocol': Flags.custom<2 | 3>({ options: ['2', '3'], parse: async (word) => (word === '2' ? 2 : 3) })({
     helpGroup,
@@ -38,7 +41,7 @@ const result = flagsIn('CONNECTION, FOR recover verify');
 
 /** How the running result will be reached; kept in the plan for verify. Places of files only, never a secret. */
 export const connectionFlags = {
-  endpoint: result.texts('<host:port>', 'Where the recovered member will answer clients (default: taken from --from)'),
+  endpoint: result.texts('<host:port>', 'Client address of the recovered member (default: taken from --from)'),
   ...result.certificates,
 };
 

@@ -13,8 +13,8 @@ export interface CompletionData {
 
 export default class Autocomplete extends BaseCommand<CompletionData> {
   static override summary = 'Print a completion script for your shell';
-  static override description = `Without a name, for the shell in $SHELL. The script completes commands, flags, their
-values, and the names of drills and plans, without starting this tool.`;
+  static override description = `The script completes commands, flags, flag values, and the names of drills and plans.
+It does not run this tool, so completion is fast.`;
   static override examples = [
     'source <(<%= config.bin %> autocomplete bash)',
     '<%= config.bin %> autocomplete zsh > ~/.zfunc/_raft-inspector',

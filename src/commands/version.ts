@@ -5,7 +5,7 @@ import { buildVersion } from '../cli/build-version.ts';
 export interface VersionData {
   name: string;
   version: string;
-  /** What members of the embedded engine report that run with this build. */
+  /** The version that members of the embedded engine report when they run this build. */
   build: string;
   node: string;
   platform: string;

@@ -12,6 +12,7 @@ import { unpackCase } from '../helpers/corpus.ts';
 import { ensureBuilt } from '../helpers/cli.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 import { givenFlags } from '../../src/cli/flags.ts';
+import { formatCommand } from '../../src/engine/model/command.ts';
 
 describe('a place next to the right one', function () {
   this.timeout(60_000);
@@ -28,15 +29,24 @@ describe('a place next to the right one', function () {
       .map((name) => path.join(above, name))
       .join(' ');
     const picked = await answerOf(RecoverPick, [above]);
-    assert.deepEqual([picked.exit, picked.answer?.next], [9, [`raft-inspector recover pick ${members}`]]);
+    assert.deepEqual(
+      [picked.exit, picked.answer?.next.map(formatCommand)],
+      [9, [`raft-inspector recover pick ${members}`]],
+    );
     assert.match(
       [...(picked.answer?.screen(createStyle()) ?? [])].join('\n'),
       /holds\s+no Raft data, but n1[^]*in it do/,
     );
     const planned = await answerOf(RecoverPlan, [above]);
-    assert.deepEqual([planned.exit, planned.error?.next], [9, [`raft-inspector recover pick ${members}`]]);
+    assert.deepEqual(
+      [planned.exit, planned.error?.next.map(formatCommand)],
+      [9, [`raft-inspector recover pick ${members}`]],
+    );
     const looked = await answerOf(InspectMember, [above]);
-    assert.deepEqual([looked.exit, looked.answer?.next], [3, [`raft-inspector inspect member ${members}`]]);
+    assert.deepEqual(
+      [looked.exit, looked.answer?.next.map(formatCommand)],
+      [3, [`raft-inspector inspect member ${members}`]],
+    );
   });
 
   it('a snapshot file: leads to snapshot inspect', async () => {
@@ -44,7 +54,7 @@ describe('a place next to the right one', function () {
     const file = path.join(directory, 'backup.snap');
     fs.copyFileSync(path.join(unpackCase('consul/snapshot-archives-187'), 'good.snap'), file);
     const { answer } = await answerOf(RecoverPick, [file]);
-    assert.deepEqual(answer?.next, [`raft-inspector snapshot inspect ${file}`]);
+    assert.deepEqual(answer?.next.map(formatCommand), [`raft-inspector snapshot inspect ${file}`]);
     fs.rmSync(directory, { recursive: true });
   });
 

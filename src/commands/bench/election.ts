@@ -5,15 +5,15 @@ import type { BenchRecord } from '../../engine/model/bench-record.ts';
 
 export default class BenchElection extends BenchCommand {
   static override summary = 'Measure how long writes pause when the leader is killed';
-  static override description = `Kills the leader with SIGKILL, waits for the next acknowledged write, and starts the
-member again. etcd runs with the election timeouts of the embedded engine, 150 to 300 ms.`;
+  static override description = `Kills the leader with SIGKILL, waits for the next acknowledged write, and restarts the
+member. With --against etcd, etcd uses the same election timeouts as the embedded engine, 150 to 300 ms.`;
   static override examples = ['<%= config.bin %> <%= command.id %> --members 5 --runs 100'];
   static override flags = {
     members: membersFlag(['3', '5', '7'], '3'),
-    runs: runsFlag(20, 'Kills'),
+    runs: runsFlag(20, 'Number of times to kill the leader'),
     against: againstFlag,
-    'max-gap': durationFlag({ summary: 'Exit 10 when any pause is longer (default 1s)' }),
-    'max-p98': durationFlag({ summary: 'Exit 10 when more than 2 pauses in 100 are longer (default 300ms)' }),
+    'max-gap': durationFlag({ summary: 'Exit 10 if any pause is longer than this (default 1s)' }),
+    'max-p98': durationFlag({ summary: 'Exit 10 if more than 2% of the pauses are longer than this (default 300ms)' }),
     ...benchFlags,
   };
 

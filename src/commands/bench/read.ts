@@ -5,7 +5,7 @@ import type { BenchRecord } from '../../engine/model/bench-record.ts';
 
 export default class BenchRead extends BenchCommand {
   static override summary = 'Measure the speed of reads';
-  static override description = `Writes up to 1,000 keys and reads them in turn, from one member. Without --rate, each
+  static override description = `Writes up to 1,000 keys, then reads them in turn from one member. Without --rate, each
 client reads as fast as it can.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> --against etcd',
@@ -13,7 +13,7 @@ client reads as fast as it can.`;
   ];
   static override flags = {
     consistency: Flags.option({ options: ['linearizable', 'stale'] as const, default: 'linearizable' as const })({
-      summary: 'Level of the reads',
+      summary: 'Consistency level of the reads',
     }),
     ...loadFlags,
   };

@@ -5,14 +5,15 @@ import type { BenchRecord } from '../../engine/model/bench-record.ts';
 
 export default class BenchSnapshot extends BenchCommand {
   static override summary = 'Measure how long it takes to save the state and trim the log';
-  static override description = `Fills the state with values of 16 KiB. Each member needs five times --size on disk.`;
+  static override description = `Fills the state with 16 KiB values. Each member needs five times --size of free disk
+space.`;
   static override examples = ['<%= config.bin %> <%= command.id %> --size 1GB --scratch /var/lib'];
   static override flags = {
     members: membersFlag(['1', '3', '5', '7'], '1'),
     size: sizeFlag({ summary: 'Size of the state (default 100MB)' }),
-    runs: runsFlag(3, 'Rounds, each on a new cluster'),
-    'max-time': durationFlag({ summary: 'Exit 10 when it takes longer (default 10s)' }),
-    'max-stall': durationFlag({ summary: 'Exit 10 when the leader answers nothing for longer (default 50ms)' }),
+    runs: runsFlag(3, 'Number of rounds, each on a new cluster'),
+    'max-time': durationFlag({ summary: 'Exit 10 if the snapshot takes longer than this (default 10s)' }),
+    'max-stall': durationFlag({ summary: 'Exit 10 if the leader stalls for longer than this (default 50ms)' }),
     ...benchFlags,
   };
 

@@ -2,13 +2,15 @@ import type { Answer } from '../../cli/answer.ts';
 import { BenchCommand, loadFlags, loadOf } from '../../cli/bench-command.ts';
 import type { BenchRecord } from '../../engine/model/bench-record.ts';
 
-/** What the engine is meant to keep. */
+/** The load and latency that the embedded engine is designed for. */
 const TARGET = { rate: 1000, p99Ms: 10 };
 
 export default class BenchWrite extends BenchCommand {
   static override summary = 'Measure the speed of writes';
-  static override description = `By default it writes 1,000 values a second, and exits 10 unless p99 is at most 10 ms.
-With --clients or --rate it measures that load instead, and only the limits that you give count. With --clients alone,
+  static override description = `By default, writes 1,000 values per second and exits 10 if the p99 latency is above 10
+ms.
+
+With --clients or --rate, measures that load instead and checks only the limits that you give. With --clients alone,
 each client writes as fast as it can.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> --size 256 --members 3',

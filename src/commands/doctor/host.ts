@@ -11,15 +11,16 @@ import { command } from '../../engine/model/command.ts';
 const { cacert, cert, key } = flagsIn('CERTIFICATE').certificates;
 
 export default class DoctorHost extends BaseCommand<HostReport> {
-  static override summary = 'Examine the host of a member: disk, clock, limits, files, ports';
-  static override description = `Run it on the host of the member, whether its server runs or not, as root if you can: what cannot be
-seen is "not known", never "ok". Exit 3 when a check fails, 11 when this user may not read the data or a certificate.
+  static override summary = 'Check the host of a member: disk, clock, limits, files, ports';
+  static override description = `Run this command on the member's host, as root if possible. The server may be running
+or stopped. Anything that cannot be checked is reported as "not known", never as "ok". Exits 3 if a check fails, and 11
+if you are not allowed to read the data or a certificate.
 
-Without an argument it takes the member that runs on this host, or whose data lie where packages put them.
-No request goes over the network.
+Without an argument, it checks the member that is running on this host, or the data directory that the product's package
+uses. It sends no requests over the network.
 
-The speed of the disk is measured with up to 100 small writes, for a second at most, to a file of its own in
-the data directory. The file is removed in any case. Nothing else is changed; --no-write leaves this out.`;
+To measure disk latency, it makes up to 100 small writes, for at most one second, to a temporary file in the data
+directory. It always removes the file and changes nothing else. Use --no-write to skip this check.`;
   static override examples = [
     'sudo <%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> /var/lib/etcd --no-write',
@@ -31,11 +32,11 @@ the data directory. The file is removed in any case. Nothing else is changed; --
   static override flags = {
     from: Flags.string({
       helpValue: '<file>',
-      summary: 'Static pod manifest, systemd unit or configuration of the server: for its ports and certificates',
+      summary: 'Static pod manifest, systemd unit or configuration file to read ports and certificates from',
     }),
-    'no-write': Flags.boolean({ summary: 'Do not measure the disk: write nothing at all' }),
-    cacert: { ...cacert, summary: 'Authority that must have issued --cert (PEM)' },
-    cert: { ...cert, summary: 'Certificate of the member to check, if its configuration does not name it (PEM)' },
+    'no-write': Flags.boolean({ summary: 'Skip the disk latency check, so that nothing is written' }),
+    cacert: { ...cacert, summary: 'CA certificate that must have signed --cert (PEM)' },
+    cert: { ...cert, summary: 'The member certificate to check, if the configuration does not name one (PEM)' },
     key: { ...key, summary: 'Private key for --cert (PEM)' },
   };
 
@@ -43,7 +44,7 @@ the data directory. The file is removed in any case. Nothing else is changed; --
     const { args, flags } = await this.parse(DoctorHost);
     const { cert, key, cacert, from } = flags;
     if (cert === undefined && (key ?? cacert) !== undefined)
-      throw new UsageError('--key and --cacert belong to a certificate', 'Name it as well: --cert <file>');
+      throw new UsageError('--key and --cacert require --cert', 'Add --cert <file>');
     const report = await examineHost({
       dataDir: args.directory,
       from,

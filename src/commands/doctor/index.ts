@@ -23,23 +23,26 @@ const TIMEOUT_MS = 5000;
 const STEP_MS = 5 * 60_000;
 
 export default class Doctor extends ChangeCommand<DoctorReport> {
-  static override summary = 'Examine a running cluster, and say what would help';
-  static override description = `Looks twice, some seconds apart: who leads and who is down, whether all endpoints see the same leader, whether
-entries are committed, versions, addresses, clocks and certificates; for etcd also whether all members hold the same
-state, the speed of their disks, and the room in their databases. Exit 3 when a check fails, 6 when no member answers,
-11 when nothing failed but an endpoint or the state of the members could not be read.
+  static override summary = 'Check a running cluster and suggest fixes';
+  static override description = `Queries the cluster twice, a few seconds apart. It checks which member is the leader
+and which are down, whether all endpoints agree on the leader, and whether entries are being committed. It also checks
+versions, addresses, clocks and certificates. For etcd, it compares the members' state and checks disk latency and free
+database space.
 
-Name every endpoint: each is asked by itself. Without a leader the checks come in the order in which to settle them.
-It ends with the commands that help next: on the host of each member that is down, or to start one that never ran.
+Give every endpoint, because each one is queried separately. If there is no leader, fix the failed checks in the order
+shown. The output ends with the commands to run next, for example on the host of a member that is down.
 
-A full etcd takes no writes. With --execute its history is removed, each database is made anew, one member at a time
-and the leader last, and the alarm is ended. An alarm about corrupt data is never ended.`;
+An etcd database that is full rejects writes. With --execute, this command compacts the history, defragments one member
+at a time (the leader last), and clears the alarm. It never clears a corruption alarm.
+
+Exits 3 if a check fails, 6 if no member answers, and 11 if no check failed but an endpoint or the members' state could
+not be read.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> --endpoint 10.0.0.11:2379,10.0.0.12:2379,10.0.0.13:2379',
     '<%= config.bin %> <%= command.id %> --endpoint https://10.0.0.11:2379 --execute',
   ];
   static override flags = {
-    'step-timeout': durationFlag({ summary: 'Longest time for one step with --execute (default 5m)' }),
+    'step-timeout': durationFlag({ summary: 'Timeout for each step of --execute (default 5m)' }),
     ...changeFlags,
     ...liveFlags,
   };

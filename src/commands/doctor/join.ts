@@ -16,13 +16,15 @@ const TIMEOUT_MS = 5000;
 const { text } = flagsIn('NEW MEMBER');
 
 export default class DoctorJoin extends BaseCommand<JoinReport> {
-  static override summary = 'Check whether a new member can join, before it is started';
-  static override description = `Run it on the host of the new member: then its port, data directory, version and clock are checked, too.
-Checks whether the others can reach the address, whether the cluster has a healthy majority and room, and whether name
-and address are free. Then prints the member add command to type. Exit 3 when something is in the way, 11 when an
-endpoint or the data directory could not be read.
+  static override summary = 'Check whether a new member can join, before you start it';
+  static override description = `Checks that the other members can reach the address, that the cluster has a healthy
+majority and room for another member, and that the name and address are not in use. It then prints the member add
+command to run.
 
-It connects to the endpoints that you name and to the address itself, and to nothing else. Nothing is changed.`;
+If you run it on the new member's host, it also checks the port, data directory, version and clock there.
+
+It changes nothing, and connects only to the endpoints that you give and to the new address. Exits 3 if the member
+cannot join, and 11 if an endpoint or the data directory could not be read.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> 10.0.0.14:2380 --endpoint 10.0.0.11:2379 --data /var/lib/etcd',
     '<%= config.bin %> <%= command.id %> https://etcd-4:2380 --endpoint https://etcd-1:2379 --peer-cert peer.crt',
@@ -30,18 +32,18 @@ It connects to the endpoints that you name and to the address itself, and to not
   static override args = {
     address: Args.string({
       required: true,
-      description: 'Its address for the other members: host:port, or a peer URL for etcd',
+      description: 'Address at which the other members will reach it: host:port, or a peer URL for etcd',
     }),
   };
   static override flags = {
-    name: text('<name>', 'Its name (default: the next in the row of the others)'),
-    data: text('<dir>', 'Its data directory, which has to be empty or absent'),
+    name: text('<name>', 'Name of the new member (default: continues the numbering of the others)'),
+    data: text('<dir>', 'Data directory of the new member, which must be empty or not exist'),
     binary: Flags.string({
       aliases: ['program'],
       helpValue: '<file>',
-      summary: 'Server binary to take the version from (default: the one on PATH, on the new host)',
+      summary: 'Server binary whose version is checked (default: from PATH, when run on the new host)',
     }),
-    'peer-cert': text('<file>', 'Its certificate for the other members (PEM)'),
+    'peer-cert': text('<file>', 'Peer certificate of the new member (PEM)'),
     'peer-key': text('<file>', 'Private key for --peer-cert (PEM)'),
     ...liveFlags,
   };
@@ -50,7 +52,7 @@ It connects to the endpoints that you name and to the address itself, and to not
     const { args, flags } = await this.parse(DoctorJoin);
     const { name = null, data = null, binary = null, 'peer-cert': certificate, 'peer-key': key = null } = flags;
     if (certificate === undefined && key !== null)
-      throw new UsageError('--peer-key belongs to a certificate', 'Name it as well: --peer-cert <file>');
+      throw new UsageError('--peer-key requires --peer-cert', 'Add --peer-cert <file>');
     const address = checkAddress(args.address);
     return withCluster(flags, async (opened) => {
       const report = await examineJoin(opened, {

@@ -10,8 +10,8 @@ import { finding } from '../../engine/model/finding.ts';
 
 export default class DrillCompare extends BaseCommand<DrillComparison> {
   static override summary = 'Compare two runs of a drill';
-  static override description = `Measures, phases and checks side by side. Anything more than 50 % worse is a warning.
-Runs of different drills are shown, but not judged.`;
+  static override description = `Shows the measurements, phases and checks of both runs side by side, and warns about
+anything that is more than 50% worse. Runs of different drills are shown without warnings.`;
   static override examples = [
     '<%= config.bin %> drill compare 2025-12-16-a3f0 2026-03-14-7f21',
     '<%= config.bin %> drill compare results-old results-new --json',

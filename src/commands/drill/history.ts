@@ -37,16 +37,17 @@ export interface DrillHistoryReport {
     | 'durationMs'
     | 'tool'
   >[];
-  /** Scenarios whose last good run is too old; those that were asked for and never ran as well. */
+  /** Scenarios that last passed too long ago, and requested ones that have never run. */
   due: string[];
 }
 
 const DAY_MS = 86_400_000;
 
 export default class DrillHistory extends BaseCommand<DrillHistoryReport> {
-  static override summary = 'Show past drills, trends, and which are due';
-  static override description = `A drill is due when it never passed, or when its last good run is older than
---max-age. A time more than 50 % above the median of earlier runs is a warning, even within its limit.`;
+  static override summary = 'Show past drills, their trends, and which ones are due';
+  static override description = `A drill is due if it has never passed, or if it last passed more than --max-age ago.
+You get a warning if a measured time is more than 50% above the median of earlier runs, even if it is within its
+limit.`;
   static override examples = [
     '<%= config.bin %> drill history',
     '<%= config.bin %> drill history --due --scenario quorum-loss-3 --max-age 30d',
@@ -58,7 +59,7 @@ export default class DrillHistory extends BaseCommand<DrillHistoryReport> {
       summary: 'Directory of past runs',
     }),
     scenario: Flags.string({ helpValue: '<name>', summary: 'Show only this drill' }),
-    due: Flags.boolean({ summary: 'Exit 10 when a drill is due, for a timer' }),
+    due: Flags.boolean({ summary: 'Exit 10 if a drill is due (for cron or a systemd timer)' }),
     'max-age': durationFlag({ summary: `Age at which a drill is due again (default ${DUE_AFTER_DAYS}d)` }),
   };
 
@@ -73,7 +74,7 @@ export default class DrillHistory extends BaseCommand<DrillHistoryReport> {
           'drill-from-the-future',
           'warn',
           `${run.drillId} is dated ${run.startedAt}, which is in the future: it does not count as a past run`,
-          { fix: 'Set the clock right, and run the drill again' },
+          { fix: 'Correct the clock, and run the drill again' },
         ),
       );
     const standings = standingsOf(wanted, now, flags['max-age'] ?? DUE_AFTER_DAYS * DAY_MS);
@@ -81,7 +82,7 @@ export default class DrillHistory extends BaseCommand<DrillHistoryReport> {
     const due = [
       ...new Set([...missing, ...standings.filter((standing) => standing.isDue).map((standing) => standing.scenario)]),
     ];
-    // Said again in what is typed next: a run that is kept elsewhere would leave the drill due.
+    // Suggested commands repeat --history. A run that is stored elsewhere would leave the drill due.
     const kept = givenFlags({ history: DrillHistory.flags.history }, flags);
     for (const standing of standings)
       for (const { measure, percent } of standing.regressions)
@@ -96,7 +97,7 @@ export default class DrillHistory extends BaseCommand<DrillHistoryReport> {
     const late = standings.filter(({ isDue }) => isDue);
     const { catalogue } = await import('../../engine/workflows/drill/scenarios/index.ts');
     const run = (drill: string): Command => command('drill run', [drill], kept);
-    // A drill on other servers or of another size than its name stands for is run again from its record.
+    // A drill that used other servers or another size than the built-in one is repeated from its record.
     const isNamed = ({ scenario, engine, nodes }: ScenarioStanding): boolean =>
       engine === 'native' && catalogue().some((drill) => drill.name === scenario && drill.nodes === nodes);
     const again = [
@@ -160,14 +161,14 @@ export default class DrillHistory extends BaseCommand<DrillHistoryReport> {
   }
 }
 
-/** The run before against the last one: what it was like is seen next to what it became. */
+/** The command that compares the last run with the one before it. */
 function compareCommand(
   { lastId }: ScenarioStanding,
   records: readonly DrillRecord[],
   kept: CommandFlags<'drill compare'>,
 ): string {
   const last = records.find((record) => record.drillId === lastId);
-  // A regression is one against runs before, so there is one.
+  // A regression is measured against earlier runs, so one exists.
   const earlier = last === undefined ? undefined : runsBefore(last, records).at(-1);
   return commandText('drill compare', [earlier?.drillId, lastId], kept);
 }

@@ -26,8 +26,8 @@ interface DrillInitReport {
 
 export default class DrillInit extends BaseCommand<DrillInitReport> {
   static override summary = 'List the drills, or write a drill file';
-  static override description = `Without a name: every drill, with the time it takes. With one: its drill file with
-every field explained, on stdout or in the file that -o names.`;
+  static override description = `Without a name, lists all drills and how long they take. With a name, prints a drill
+file that explains every field, or writes it to the file given with -o.`;
   static override examples = [
     '<%= config.bin %> drill init',
     '<%= config.bin %> drill init quorum-loss-3 -o drills/quorum-loss.yaml',
@@ -40,7 +40,7 @@ every field explained, on stdout or in the file that -o names.`;
       aliases: ['engine'],
       options: ENGINES,
       default: 'native' as const,
-      summary: 'Servers that the drill runs on; its limits fit them',
+      summary: 'Servers to run the drill on; the limits in the file are set for them',
     })(),
   };
 

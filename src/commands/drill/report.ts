@@ -14,8 +14,8 @@ const FORMATS = ['table', 'md', 'html', 'json', 'junit', 'yaml'] as const;
 
 export default class DrillReport extends BaseCommand<DrillRecord> {
   static override summary = 'Print or write the report of a drill';
-  static override description = `Takes what drill run --output wrote, or a file of the history. HTML is one file without
-scripts, for screen and paper, with the trend over past runs.`;
+  static override description = `Reads the directory that drill run --output wrote, or a record from the history. The
+HTML report is a single printable file without scripts, and includes the trend over past runs.`;
   static override examples = [
     '<%= config.bin %> drill report results --format html -o report.html',
     '<%= config.bin %> drill report drills/history/2026-03-14-7f21.json --format junit',
@@ -57,9 +57,9 @@ scripts, for screen and paper, with the trend over past runs.`;
     if (flags.output !== undefined && (flags.format === 'table' || flags.format === 'yaml'))
       throw new UsageError(
         `--format ${flags.format} is for the terminal, not for a file`,
-        'Leave --format out: the ending of the file decides (html, md, json, xml)',
+        'Leave out --format: the file extension sets the format (html, md, json, xml)',
       );
-    // Without --format the ending of the file decides.
+    // Without --format the file extension sets the format.
     const format =
       flags.output === undefined
         ? (flags.format ?? 'table')

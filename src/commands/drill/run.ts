@@ -53,20 +53,22 @@ const hookFlags = {
 type Staging = DrillOptions['staging'];
 
 export default class DrillRun extends BaseCommand<DrillRecord> {
-  static override summary = 'Break a cluster, recover it, and judge the result';
-  static override description = `Starts real member processes in a directory of its own, puts them under load, and does
-what the drill says. Then it judges: were acknowledged writes lost or duplicated, how long did recovery
-and election take, did every check pass?
+  static override summary = 'Break a cluster, recover it, and check the result';
+  static override description = `Starts real member processes in a temporary directory, puts them under load, and runs
+the drill. It then reports whether acknowledged writes were lost or duplicated, how long the recovery and the election
+took, and whether every check passed.
 
-The members run the embedded engine; with engine: etcd or engine: consul in the drill file they are real servers, from
-ETCD_BINARY, CONSUL_BINARY or PATH.
+By default the members run the embedded engine. With engine: etcd or engine: consul in the drill file, they are real
+servers, started from ETCD_BINARY, CONSUL_BINARY or PATH.
 
-With --endpoint, --hook-stop and --hook-start the drill runs on a staging cluster of yours: it shows what it will do,
-asks for the id of the cluster, stops members with your command and starts them again. It writes to keys of its own, and
-nothing at all to Nomad and Vault.
+With --endpoint, --hook-stop and --hook-start, the drill runs on your own staging cluster. It shows what it will do,
+asks for the cluster id, and then stops and starts members with your commands. It writes only to its own keys, and
+writes nothing to Nomad and Vault.
 
-Other clusters are not touched. Ctrl-C undoes whatever was done: processes end, your members start again. Exit 0 passed,
-3 a check failed, 8 a member of yours is still down, 10 an objective was missed, 11 the drill could not run.`;
+No other cluster is touched. Ctrl-C stops the processes that the drill started and restarts your members.
+
+Exits 0 if the drill passed, 3 if a check failed, 8 if one of your members is still down, 10 if an objective was missed,
+and 11 if the drill could not run.`;
   static override examples = [
     '<%= config.bin %> drill run quorum-loss-3 --output results',
     '<%= config.bin %> drill run drills/quorum-loss.yaml --output results --history drills/history',
@@ -88,9 +90,9 @@ Other clusters are not touched. Ctrl-C undoes whatever was done: processes end, 
     history: Flags.string({
       helpValue: '<dir>',
       default: `./${HISTORY_DIRECTORY}`,
-      summary: 'Directory of past runs; this one is added',
+      summary: 'Directory of past runs, to which this run is added',
     }),
-    seed: Flags.string({ helpValue: '<word>', summary: 'Hit the same members as another run with this seed' }),
+    seed: Flags.string({ helpValue: '<word>', summary: 'Random seed; runs with the same seed break the same members' }),
     ...hookFlags,
     ...liveFlags,
     confirm: changeFlags.confirm,
@@ -161,7 +163,7 @@ Other clusters are not touched. Ctrl-C undoes whatever was done: processes end, 
       next: nextOf(record),
       *screen(style) {
         yield* drillScreen(record, runsBefore(record, past.records), style);
-        // The command that starts it stands below, whole: wrapped it could not be pasted.
+        // The start command is printed below on one line, so that it can be pasted.
         yield* findingLines(
           findings.map((each) => (each.rule === 'still-down' ? { ...each, fix: 'Start it by hand' } : each)),
           style,
@@ -227,14 +229,14 @@ Other clusters are not touched. Ctrl-C undoes whatever was done: processes end, 
     if (!this.hasBegun && leftDown(this.journal).length === 0) super.answerTimeout();
   }
 
-  /** The first Ctrl-C undoes what was done and ends the run; the second leaves members of the operator to him. */
+  /** The first Ctrl-C undoes the drill and ends the run. The second exits without restarting the operator's members. */
   protected override answerInterrupts(): () => void {
     const onInterrupt = (): void => {
       const down = this.stop.signal.aborted ? leftDown(this.journal) : [];
       if (down.length > 0) {
         const names = down.map(({ name }) => name).join(', ');
         const lines = down.map(({ line }) => `  ${line}\n`).join('');
-        writeError(`Not waited for. If ${names} stays down, run the same command again, or:\n${lines}`);
+        writeError(`Exiting without waiting. If ${names} stays down, run the same command again, or:\n${lines}`);
         process.exit(EXIT.partial);
       }
       this.stop.abort();
@@ -242,7 +244,7 @@ Other clusters are not touched. Ctrl-C undoes whatever was done: processes end, 
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, onInterrupt);
     return () => {
       for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.off(signal, onInterrupt);
-      // What was given up may still wait for members that are gone.
+      // An abandoned drill may still be waiting for members that are gone.
       if (this.stop.signal.aborted) process.exit();
     };
   }

@@ -10,9 +10,9 @@ import { placeFindings } from '../../cli/places.ts';
 import { command, commandText } from '../../engine/model/command.ts';
 
 export default class InspectEvidence extends BaseCommand<{ evidence: Evidence[] }> {
-  static override summary = 'Show what evidence files hold, and check them';
-  static override description = `recover collect writes evidence files: enough to choose a source on another machine.
-Reads only the files themselves.`;
+  static override summary = 'Show and verify the contents of evidence files';
+  static override description = `An evidence file, written by recover collect, holds enough to choose a recovery source
+on another machine. This command reads only the files themselves.`;
   static override examples = ['<%= config.bin %> inspect evidence n1.evidence.json n2.evidence.json'];
   static override strict = false;
   static override args = {

@@ -17,8 +17,8 @@ const SAME_FINDING: Readonly<Record<string, string>> = { 'content-differs': 'sam
 
 export default class InspectFsck extends BaseCommand<FsckReport> {
   static override summary = 'Check logs and snapshots, and compare the members';
-  static override description = `Every finding names its rule, file and byte. Exit 3 when one is an error; with
---fail-on warn, also when one is a warning.`;
+  static override description = `Each finding names its rule, file and byte offset. Exits 3 if there is an error, or a
+warning when you use --fail-on warn.`;
   static override examples = [
     '<%= config.bin %> inspect fsck n1 n2 n3',
     '<%= config.bin %> inspect fsck n1 --fail-on warn',
@@ -27,9 +27,9 @@ export default class InspectFsck extends BaseCommand<FsckReport> {
   static override args = { place: placeArg() };
   static override flags = {
     ...placeFlags,
-    deep: Flags.boolean({ hidden: true, summary: 'Accepted for old scripts: every file is always read whole' }),
+    deep: Flags.boolean({ hidden: true, summary: 'Accepted for old scripts: every file is always read completely' }),
     'fail-on': Flags.option({ options: ['warn', 'error'] as const, default: 'error' as const })({
-      summary: 'Lowest severity that makes exit 3',
+      summary: 'Lowest severity that causes exit 3',
     }),
     decode: Flags.string({
       helpValue: '<name or command>',

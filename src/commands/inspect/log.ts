@@ -16,9 +16,9 @@ import { command } from '../../engine/model/command.ts';
 const counter = { min: 0 };
 
 export default class InspectLog extends BaseCommand<{ label: string; entries: Iterable<LogRow> }> {
-  static override summary = 'Show the entries of a log, decoded';
-  static override description = `Values are hidden unless you add --redact none. Memory use does not grow with
-the log. The store decides which decoder is used, unless you add --decode.`;
+  static override summary = 'Show the decoded entries of a log';
+  static override description = `Values are hidden unless you add --redact none. The decoder is chosen to match the
+store, unless you add --decode. Memory use does not grow with the size of the log.`;
   static override examples = [
     '<%= config.bin %> inspect log n1 --tail 20',
     '<%= config.bin %> inspect log n1.tgz --around 2172',
@@ -30,14 +30,14 @@ the log. The store decides which decoder is used, unless you add --decode.`;
     'at-byte': Flags.integer({
       ...counter,
       helpValue: '<offset>',
-      summary: 'Show the record that holds this byte of its file',
+      summary: 'Show the record at this byte offset of its file',
     }),
     'from-index': Flags.integer({ ...counter, helpValue: '<index>', summary: 'First index to show' }),
     'to-index': Flags.integer({ ...counter, aliases: ['to'], helpValue: '<index>', summary: 'Last index to show' }),
     around: Flags.integer({ min: 1, helpValue: '<index>', summary: 'Show this index and the entries around it' }),
     term: Flags.integer({ ...counter, helpValue: '<n>', summary: 'Show only entries of this term' }),
     kind: Flags.string({ options: ['command', 'noop', 'conf-change'], summary: 'Show only entries of this kind' }),
-    tail: Flags.integer({ min: 1, helpValue: '<n>', summary: 'Show only this many entries from the end' }),
+    tail: Flags.integer({ min: 1, helpValue: '<n>', summary: 'Show only the last n entries' }),
     decode: Flags.string({
       helpValue: '<name or command>',
       summary: 'Decoder: etcd, consul, sider, or a program that reads an entry and prints a line of JSON',
@@ -45,13 +45,13 @@ the log. The store decides which decoder is used, unless you add --decode.`;
     from: Flags.string({
       helpValue: '<index|file>',
       summary:
-        'Take the directory from a static pod manifest, systemd unit or server configuration; a number means --from-index',
+        'Read the data directory from a static pod manifest, systemd unit or server configuration; a number means --from-index',
     }),
   };
 
   protected async execute(): Promise<Answer<{ label: string; entries: Iterable<LogRow> }>> {
     const { args, flags } = await this.parse(InspectLog);
-    // `--from` of this command is an index first; a word that is none names a manifest, as everywhere else.
+    // A number in `--from` is the first index. Anything else names a manifest, as in the other commands.
     const index = flags.from !== undefined && /^\d+$/.test(flags.from) ? Number(flags.from) : undefined;
     if (index !== undefined && flags['from-index'] !== undefined)
       throw new UsageError(`--from ${index} and --from-index both name the first index`, 'Leave out --from');
@@ -133,7 +133,7 @@ function headOf(
   const from = Math.max(range.from ?? report.log.firstIndex, 1);
   const shown =
     from > last ? `nothing to show: the log ends at ${last}` : `showing ${from}-${Math.min(range.to ?? last, last)}`;
-  const hidden = redaction === 'none' ? 'values shown' : 'values hidden (--redact none shows)';
+  const hidden = redaction === 'none' ? 'values shown' : 'values hidden (--redact none shows them)';
   return head(
     style,
     lost > 0 ? 'DAMAGED' : 'LOG',

@@ -19,9 +19,10 @@ import { unreadableMember } from '../../engine/places/unreadable.ts';
 import { command, type Command } from '../../engine/model/command.ts';
 
 export default class InspectMember extends BaseCommand<{ members: ShownMember[] }> {
-  static override summary = 'Show what members hold, and whether it is intact';
-  static override description = `The last entry, log, hard state, snapshots and health of each. Read-only, and works
-while a server runs. A damaged member is shown as far as it can be read. Exit 3 when something is damaged.`;
+  static override summary = 'Show the data of members, and whether it is intact';
+  static override description = `Shows the last entry, log, hard state, snapshots and health of each member. It only
+reads, and works while the server is running. For a damaged member, it shows everything that can still be read. Exits 3
+if anything is damaged.`;
   static override examples = [
     '<%= config.bin %> inspect member n1 n2 n3',
     '<%= config.bin %> inspect member /var/lib/etcd --json',
@@ -67,7 +68,7 @@ function readOf(opened: Exclude<OpenedMember, { kind: 'unreadable' }>): Pick<Evi
   return opened.kind === 'reading' ? opened.reading : opened.evidence;
 }
 
-/** Suggests `inspect stores` when no store was recognised, and nothing better is known. */
+/** Suggests `inspect stores` if no store was recognised and the errors suggest nothing. */
 function nextAfter(opened: readonly OpenedMember[], places: readonly string[], flags: PlaceFlagValues): Command[] {
   const failed = nothingRead(opened);
   if (failed !== null) {

@@ -10,9 +10,9 @@ import { membershipOf, type MembershipView } from '../../engine/workflows/inspec
 import { command } from '../../engine/model/command.ts';
 
 export default class InspectMembership extends BaseCommand<MembershipView> {
-  static override summary = 'Show the members as log, snapshot and state list them';
-  static override description = `The log, the snapshot and the state machine may disagree. Each view is then shown,
-and the difference is a finding.`;
+  static override summary = 'Show the membership stored in log, snapshot and state';
+  static override description = `If the log, the snapshot and the state machine disagree, each version is shown and the
+difference is reported as a finding.`;
   static override examples = ['<%= config.bin %> inspect membership n1 --history'];
   static override args = { place: placeArg() };
   static override flags = { ...placeFlags, history: Flags.boolean({ summary: 'Show every change, with its index' }) };

@@ -8,8 +8,8 @@ interface Stores {
 
 export default class InspectStores extends BaseCommand<Stores> {
   static override summary = 'List the data formats that can be read';
-  static override description =
-    'Each with the products and versions that write it, and the files by which it is recognised.';
+  static override description = `For each format, shows the products and versions that write it and the files that
+identify it.`;
   static override examples = ['<%= config.bin %> inspect stores'];
 
   protected async execute(): Promise<Answer<Stores>> {

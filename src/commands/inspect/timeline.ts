@@ -11,8 +11,8 @@ import { command } from '../../engine/model/command.ts';
 
 export default class InspectTimeline extends BaseCommand<Timeline> {
   static override summary = 'Show logs side by side: terms, snapshots, splits';
-  static override description = `One row for each member, all over the same range of indexes, so that a split shows
-where it happened. Also marks membership changes and damage.`;
+  static override description = `Draws one row per member over the same range of indexes, so that you can see where the
+logs diverge. Membership changes and damage are marked too.`;
   static override examples = ['<%= config.bin %> inspect timeline n1 n2 n3'];
   static override strict = false;
   static override args = { place: placeArg() };

@@ -14,16 +14,17 @@ import { command } from '../../engine/model/command.ts';
 interface KvCasReport {
   key: string;
   swapped: boolean;
-  /** Of the write that took place; null when none did. */
+  /** The revision of the write, or null if nothing was written. */
   revision: number | null;
-  /** What is there instead; null when the swap took place, or the key does not exist. */
+  /** The current value. Null if the swap succeeded or the key does not exist. */
   found: (ShownValue & { revision: number }) | null;
 }
 
 export default class KvCas extends BaseCommand<KvCasReport> {
-  static override summary = 'Write a key only if it is as expected';
-  static override description = `Writes at once, without --execute. Say what you expect with one of --value-is,
---revision-is or --absent. When the key is different, nothing is written: exit 3, and the answer shows what is there.`;
+  static override summary = 'Write a key only if it has the expected value or revision';
+  static override description = `Writes immediately, without --execute. State what you expect with one of --value-is,
+--revision-is or --absent. If the key does not match, the command writes nothing, shows the current value, and exits
+3.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> owner me --absent --lab ./lab',
     '<%= config.bin %> <%= command.id %> owner you --value-is me --lab ./lab',
@@ -33,9 +34,13 @@ export default class KvCas extends BaseCommand<KvCasReport> {
   static override flags = {
     'value-is': Flags.string({
       helpValue: '<value>',
-      summary: 'Expect this value (- and @file as for the new value)',
+      summary: 'Expect this value; - reads it from stdin, @file from a file',
     }),
-    'revision-is': Flags.integer({ min: 1, helpValue: '<n>', summary: 'Expect that this revision wrote the key last' }),
+    'revision-is': Flags.integer({
+      min: 1,
+      helpValue: '<n>',
+      summary: 'Expect that the key was last written at this revision',
+    }),
     absent: Flags.boolean({ summary: 'Expect that the key does not exist' }),
     literal: literalFlag,
     ...liveFlags,

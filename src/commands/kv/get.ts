@@ -17,14 +17,14 @@ interface KvGetReport {
   key: string;
   /** Null: there is no such key. */
   value: string | null;
-  /** How `value` is to be read; null where there is none. */
+  /** The encoding of `value`. Null if there is no value. */
   encoding: 'utf8' | 'base64' | null;
   /** Index of the entry that wrote it; null: there is no such key. */
   revision: number | null;
   consistency: ReadLevel['kind'];
   /** Everything up to this entry is in the answer. */
   index: number;
-  /** How long ago the answering member heard its leader; null where it does not say. */
+  /** Time since the answering member last heard from its leader. Null if it does not report that. */
   leaderContactMs: number | null;
 }
 
@@ -32,12 +32,13 @@ const DEFAULT_STALENESS_MS = 1000;
 
 export default class KvGet extends BaseCommand<KvGetReport> {
   static override summary = 'Read a key';
-  static override description = `--consistency linearizable returns every write acknowledged so far. follower reads from
-a member that heard from its leader at most --max-staleness ago (exit 4, too-stale, when there is none). stale reads
+  static override description = `--consistency linearizable sees every write that has been acknowledged. follower reads
+from a member that heard from its leader within --max-staleness, and exits 4 (too-stale) if there is none. stale reads
 whatever a member has, even without a leader.
 
-A missing key is an answer: exit 0, value null; with --must-exist exit 3. Into a pipe only the value is printed, with
-control characters escaped; --json gives it exactly, as text or base64.`;
+A missing key is not an error: the value is null and the command exits 0, or 3 with --must-exist. When the output is a
+pipe, only the value is printed, with control characters escaped. Use --json to get the exact value, as text or
+base64.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> greeting --lab ./lab',
     '<%= config.bin %> <%= command.id %> greeting --consistency follower --max-staleness 200ms --lab ./lab',
@@ -49,10 +50,10 @@ control characters escaped; --json gives it exactly, as text or base64.`;
       options: ['linearizable', 'follower', 'stale'],
       default: 'linearizable',
       helpValue: 'linearizable|follower|stale',
-      summary: 'How fresh the value has to be',
+      summary: 'How up to date the value must be',
     }),
     'max-staleness': durationFlag({
-      summary: `For follower: longest time without word from the leader (default ${DEFAULT_STALENESS_MS / 1000}s)`,
+      summary: `With follower: maximum time since the last contact with the leader (default ${DEFAULT_STALENESS_MS / 1000}s)`,
     }),
     'must-exist': Flags.boolean({ summary: 'Exit 3 when the key does not exist' }),
     ...liveFlags,
@@ -81,7 +82,7 @@ control characters escaped; --json gives it exactly, as text or base64.`;
           findings: isMissing ? [finding('no-such-key', 'error', `key ${args.key} does not exist`)] : [],
           next: [],
           screen: (style) => {
-            // Not on stdout: into a pipe that holds the value alone.
+            // This goes to stderr, because a pipe must get only the value.
             if (isMissing) writeError(`key ${escapeControl(args.key)} does not exist\n`);
             return kvGetLines(read, level.kind, style);
           },

@@ -17,11 +17,11 @@ interface KvPutReport {
 
 export default class KvPut extends BaseCommand<KvPutReport> {
   static override summary = 'Write a key';
-  static override description = `Writes at once, without --execute, and returns when a majority has the write on disk.
-The revision is the index of its log entry.
+  static override description = `Writes immediately, without --execute, and returns when a majority has the write on
+disk. The revision is the index of its log entry.
 
-Exit 6 with the error code OUTCOME_UNKNOWN means that the write was sent but not answered: read the key to see whether
-it took effect.`;
+Exit 6 with the error code OUTCOME_UNKNOWN means that the write was sent but no answer came. Read the key to see whether
+the write took effect.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> greeting hello --lab ./lab',
     'date | <%= config.bin %> <%= command.id %> now - --endpoint 10.0.0.11:7001',

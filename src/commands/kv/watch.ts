@@ -13,20 +13,20 @@ type Change = Exclude<KvEvent, { kind: 'lost' }>;
 
 export default class KvWatch extends StreamCommand<null> {
   static override summary = 'Show changes to keys as they happen';
-  static override description = `Shows each change once and in order, even when the leader changes or a member goes
-away. Ctrl-C ends it with exit 0.
+  static override description = `Shows each change once and in order, even if the leader changes or a member goes down.
+Ctrl-C ends the command with exit 0.
 
-Into a pipe or with --json, a line of JSON for each: {type: put|delete, key, value, encoding, revision}. Exit 4
-(compacted) when --from-revision is older than what is kept.`;
+With --json, or when the output is a pipe, it prints one line of JSON per change: {type: put|delete, key, value,
+encoding, revision}. Exits 4 (compacted) if --from-revision is older than the history that the cluster keeps.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> --lab ./lab',
     '<%= config.bin %> <%= command.id %> /config/ --prefix --from-revision 812 --count 10 --lab ./lab --json',
   ];
   static override args = {
-    key: Args.string({ description: 'Key, or with --prefix the start of keys (default: all keys)' }),
+    key: Args.string({ description: 'Key, or key prefix with --prefix (default: all keys)' }),
   };
   static override flags = {
-    prefix: Flags.boolean({ summary: 'Watch every key that starts with this' }),
+    prefix: Flags.boolean({ summary: 'Watch all keys that begin with the given key' }),
     'from-revision': Flags.integer({
       min: 1,
       helpValue: '<n>',

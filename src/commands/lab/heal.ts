@@ -10,8 +10,8 @@ export interface LabHealReport extends LabStatus {
 }
 
 export default class LabHeal extends BaseCommand<LabHealReport> {
-  static override summary = 'End every fault: links, pauses, disks, clocks';
-  static override description = 'Killed members stay down; lab start brings them back.';
+  static override summary = 'Remove all faults: links, pauses, disks, clocks';
+  static override description = `Killed members stay down. Use lab start to restart them.`;
   static override examples = ['<%= config.bin %> lab heal'];
   static override flags = { dir: labDirFlag };
 

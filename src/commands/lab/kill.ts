@@ -14,7 +14,7 @@ export interface LabKillReport extends LabStatus {
 
 export default class LabKill extends BaseCommand<LabKillReport> {
   static override summary = 'Kill members, or pause and resume them';
-  static override description = `A killed member (SIGKILL) keeps its data; lab start brings it back. A paused one
+  static override description = `A killed member (SIGKILL) keeps its data, and lab start restarts it. A paused member
 (--stop) keeps its connections open.`;
   static override examples = [
     '<%= config.bin %> lab kill n1',
@@ -36,7 +36,7 @@ export default class LabKill extends BaseCommand<LabKillReport> {
     const dir = path.resolve(flags.dir);
     const { giveOrder } = await import('../../engine/workflows/lab/control.ts');
     const named = argv as string[];
-    const isAll = Boolean(flags.all); // the framework leaves out what was not given
+    const isAll = Boolean(flags.all); // oclif omits flags that were not given
     if (isAll === named.length > 0)
       throw new UsageError(
         isAll ? 'both --all and members given' : 'no member given',
@@ -45,7 +45,7 @@ export default class LabKill extends BaseCommand<LabKillReport> {
     const ids = isAll ? (await giveOrder(dir, { kind: 'status' })).members.map((member) => member.id) : named;
     const signal = flags.stop ? 'SIGSTOP' : flags.cont ? 'SIGCONT' : 'SIGKILL';
     const status = await giveOrder(dir, { kind: 'kill', ids, signal }, this.globals.timeout ?? 30_000);
-    const word = { SIGKILL: 'KILLED', SIGSTOP: 'PAUSED', SIGCONT: 'GOES ON' }[signal];
+    const word = { SIGKILL: 'KILLED', SIGSTOP: 'PAUSED', SIGCONT: 'RESUMED' }[signal];
     const lab = labFlags(flags.dir);
     const next =
       signal === 'SIGKILL'

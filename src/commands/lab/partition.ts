@@ -15,9 +15,9 @@ export interface LabPartitionReport extends LabStatus {
 
 export default class LabPartition extends BaseCommand<LabPartitionReport> {
   static override summary = 'Cut or slow the links between members';
-  static override description = `--mode cut resets connections; stall keeps them open and lets nothing through.
---delay, --jitter and --throttle slow links without breaking them. Partitions add up until lab heal ends them all.
-Clients reach members directly, and are not affected.`;
+  static override description = `--mode cut resets connections, and --mode stall keeps them open but passes no data.
+--delay, --jitter and --throttle slow links down without breaking them. Partitions accumulate until lab heal removes
+them all. Clients connect to members directly and are not affected.`;
   static override examples = [
     '<%= config.bin %> lab partition --isolate n1',
     '<%= config.bin %> lab partition --groups n1,n2/n3,n4,n5 --mode stall',
@@ -33,16 +33,16 @@ Clients reach members directly, and are not affected.`;
       helpValue: '<id>',
       summary: 'Cut this member off from all others',
     }),
-    groups: Flags.string({ helpValue: '<a,b/c>', summary: 'Members reach only their own group' }),
+    groups: Flags.string({ helpValue: '<a,b/c>', summary: 'Let members reach only the others in their group' }),
     bridge: Flags.string({
       helpValue: '<id>',
-      summary: 'Split the others into halves (or --groups) that only this member connects',
+      summary: 'Split the other members in two (or into --groups); only this member reaches both sides',
     }),
-    'one-way': Flags.string({ ...REPEATABLE, helpValue: '<a:b>', summary: 'Messages from a do not reach b' }),
+    'one-way': Flags.string({ ...REPEATABLE, helpValue: '<a:b>', summary: 'Block messages from a to b' }),
     mode: Flags.option({ options: ['cut', 'stall'] as const })({ summary: 'How links break (default cut)' }),
-    delay: durationFlag({ summary: 'Added delay, each way' }),
+    delay: durationFlag({ summary: 'Delay to add in each direction' }),
     jitter: durationFlag({ summary: 'Random extra delay, up to this much' }),
-    throttle: sizeFlag({ helpValue: '<size>', summary: 'Bytes a second, each way' }),
+    throttle: sizeFlag({ helpValue: '<size>', summary: 'Bytes per second in each direction' }),
   };
 
   protected async execute(): Promise<Answer<LabPartitionReport>> {

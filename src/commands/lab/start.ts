@@ -17,14 +17,16 @@ export interface LabStartReport extends LabStatus {
 
 export default class LabStart extends BaseCommand<LabStartReport> {
   static override summary = 'Start a stopped member, or add a new one';
-  static override description = `A new id gets certificates, a configuration and links, and then waits for member add.
-A member made by recover apply, in place or into the lab, gets its new id and runs alone; start the old members to see
-them refused.`;
+  static override description = `For a new id, it creates certificates, a configuration and links, and the member then
+waits for member add.
+
+A member that recover apply produced, in place or inside the lab directory, gets its new id and runs alone. If you then
+start the old members, you can see that they are refused.`;
   static override examples = ['<%= config.bin %> lab start n2', '<%= config.bin %> lab start n4 --dir ./lab'];
   static override args = {
     id: Args.string({
       required: true,
-      description: 'Member to start; an unknown id is a recovered member in the lab, or else a new member',
+      description: 'Member to start; an unknown id means a recovered member in the lab, or else a new one',
     }),
   };
   static override flags = { dir: labDirFlag };
@@ -47,7 +49,7 @@ them refused.`;
     const isNew = known === undefined && !isRecovered;
     const add = command('member add', [id, member?.address ?? ''], { lab: flags.dir, execute: true });
     const headline = !changed
-      ? `ALREADY RUNS  ${id}`
+      ? `ALREADY RUNNING  ${id}`
       : isRecovered
         ? `RECOVERED AND STARTED  ${id}: a cluster of one, generation ${status.generation}`
         : isNew

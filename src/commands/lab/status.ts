@@ -9,8 +9,8 @@ import { command, type Command } from '../../engine/model/command.ts';
 
 export default class LabStatusCommand extends BaseCommand<LabStatus> {
   static override summary = 'Show the members and links, and what is broken';
-  static override description =
-    'Also shows members that are cut off. Exit 6 when there is no leader; 0 when the lab is down.';
+  static override description = `Also shows members that are partitioned from the others. Exits 6 if there is no leader,
+and 0 if the practice cluster is stopped.`;
   static override examples = ['<%= config.bin %> lab status', '<%= config.bin %> lab status --dir ./lab --json'];
   static override flags = { dir: labDirFlag };
 

@@ -25,13 +25,13 @@ export interface LabUpReport extends LabStatus {
 }
 
 const TIMEOUT_MS = 30_000;
-const WORDS = { created: 'MADE', started: 'STARTED', 'already-up': 'ALREADY UP' } as const;
+const WORDS = { created: 'CREATED', started: 'STARTED', 'already-up': 'ALREADY UP' } as const;
 
 export default class LabUp extends BaseCommand<LabUpReport> {
   static override summary = 'Start a practice cluster on this machine';
-  static override description = `Creates certificates, configuration and data directories, starts real member
-processes, and returns when the cluster accepts a write. An existing lab is started again with its data. Everything
-stops by itself after --lifetime.`;
+  static override description = `Creates certificates, configuration files and data directories, starts real member
+processes, and returns when the cluster accepts a write. If the directory already holds a practice cluster, it is
+restarted with its data. All processes stop automatically after --lifetime.`;
   static override examples = [
     '<%= config.bin %> lab up --dir ./lab --members 3',
     '<%= config.bin %> lab up --dir ./lab --members 5 --timing calm --lifetime 1h',

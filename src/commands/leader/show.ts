@@ -10,9 +10,9 @@ import { command } from '../../engine/model/command.ts';
 const TIMEOUT_MS = 3000;
 
 export default class LeaderShow extends BaseCommand<LeaderView> {
-  static override summary = 'Show the leader, its term, and since when it leads';
-  static override description =
-    'Asks every endpoint and takes the answer with the highest term. Exit 6 when there is no leader.';
+  static override summary = 'Show the leader, its term, and how long it has led';
+  static override description = `Queries every endpoint and uses the answer with the highest term. Exits 6 if there is
+no leader.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> --lab ./lab',
     '<%= config.bin %> <%= command.id %> --endpoint 127.0.0.1:7001,127.0.0.1:7002 --json',

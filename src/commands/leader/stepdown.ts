@@ -28,13 +28,14 @@ const MAX_LAG_ENTRIES = 1000;
 
 export default class LeaderStepdown extends ChangeCommand<StepdownData> {
   static override summary = 'Move the leadership to another voter';
-  static override description = `Previews by default; acts with --execute. Without --to, the most up-to-date voter
-becomes leader.
+  static override description = `Without --execute, this command only previews the change. Without --to, the most
+up-to-date voter becomes leader.
 
-Also measures how long the cluster did not answer: it reads every 5 ms around the change and reports the longest
-gap. Writes wait as long as reads do.
+It also measures how long the cluster was unavailable: it reads every 5 ms during the change and reports the longest
+gap. Writes are delayed for as long as reads.
 
-Refused (exit 4): target-lagging beyond --max-lag, which --override lifts; transfer-target; no-leader.`;
+Refusals (exit 4): target-lagging if the target is more than --max-lag behind (--override lifts this), transfer-target,
+no-leader.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> --lab ./lab',
     '<%= config.bin %> <%= command.id %> --to n2 --execute --lab ./lab --json',

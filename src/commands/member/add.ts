@@ -9,13 +9,13 @@ const TIMEOUT_MS = 60_000;
 
 export default class MemberAdd extends MembershipCommand {
   static override summary = 'Add a member, and wait until it has caught up';
-  static override description = `Previews by default; acts with --execute. The new member joins as a learner: it gets
-the log, but does not vote until member promote makes it a voter. One learner at a time.
+  static override description = `Without --execute, this command only previews the change. The new member joins as a
+learner: it receives the log, but does not vote until you run member promote. There can be only one learner at a time.
 
-Returns when the member is healthy and holds everything committed so far. Add an etcd member first, then
-start it with the settings that are printed; member wait returns when it has caught up.
+The command returns when the member is healthy and has every entry committed so far. For etcd, add the member first,
+start it with the printed settings, and then run member wait.
 
-Exit 0 if it is already a member, 8 if it was added but did not catch up in time, 4 when refused: id-reused,
+Exits 0 if it is already a member, and 8 if it was added but did not catch up in time. Refusals (exit 4): id-reused,
 name-in-use, address-in-use, not-empty, too-many-learners, change-pending.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> n4 10.0.0.14:7001 --endpoint 10.0.0.11:7001',
@@ -26,10 +26,10 @@ name-in-use, address-in-use, not-empty, too-many-learners, change-pending.`;
   static override flags = {
     data: Flags.string({
       helpValue: '<dir>',
-      summary: 'Its data directory, if on this machine: refused (not-empty) unless it is empty or absent',
+      summary: 'Data directory of the new member, if on this machine; it must be empty or not exist (not-empty)',
     }),
-    name: Flags.string({ helpValue: '<name>', summary: 'Its name (default: its id)' }),
-    'no-wait': Flags.boolean({ summary: 'Return when the change is committed, before it has caught up' }),
+    name: Flags.string({ helpValue: '<name>', summary: 'Name of the new member (default: its id)' }),
+    'no-wait': Flags.boolean({ summary: 'Return as soon as the change is committed, without waiting for the member' }),
     ...membershipFlags,
   };
 

@@ -29,19 +29,21 @@ const SHORTEST_WATCH_MS = 200;
 
 export default class MemberList extends StreamCommand<List> {
   static override summary = 'Show members, leader, lag, and how many can fail';
-  static override description = `Exit 6 when there is no leader, 3 when a member is down. A member is down when its
-leader has not heard from it for 1.5 s or, without a leader, when it does not answer. A cluster that cannot lose another
-member gets a warning. Exit 11 when all members are up but a named endpoint could not be read.
+  static override description = `A member counts as down if the leader has not heard from it for 1.5 s. Without a
+leader, it is down if it does not answer. You get a warning if the cluster cannot lose another member.
 
---watch refreshes every 2 s, or as often as --watch=500ms says; q, Ctrl-C or --timeout ends it. Into a pipe it prints
-a line of JSON each time.`;
+--watch refreshes every 2 s, or at the interval that you give, as in --watch=500ms. End it with q, Ctrl-C or --timeout.
+When the output is a pipe, each refresh prints one line of JSON.
+
+Exits 3 if a member is down, 6 if there is no leader, and 11 if all members are up but one of the given endpoints could
+not be read.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> --lab ./lab',
     '<%= config.bin %> <%= command.id %> --watch --endpoint 127.0.0.1:7001',
     '<%= config.bin %> <%= command.id %> --format prom --endpoint 127.0.0.1:7001',
   ];
   static override flags = {
-    watch: Flags.boolean({ summary: 'Refresh every 2 s, or as often as --watch=<duration> says' }),
+    watch: Flags.boolean({ summary: 'Refresh every 2 s; --watch=<duration> sets another interval' }),
     format: Flags.string({
       options: [...FORMATS, 'prom'],
       helpValue: [...FORMATS, 'prom'].join('|'),
@@ -80,7 +82,7 @@ a line of JSON each time.`;
     );
   }
 
-  /** `--watch=500ms`: the framework knows no flag whose value may be left out. */
+  /** `--watch=500ms`: oclif has no flags with an optional value. */
   private takeInterval(): number {
     const at = this.argv.findIndex((word) => word.startsWith('--watch='));
     const word = this.argv[at];
@@ -166,7 +168,7 @@ const EMPTY: List = {
   failuresTolerated: 0,
 };
 
-/** What is not as it should be. */
+/** The problems that a member list shows. */
 export function findingsOf(list: List): Finding[] {
   const findings: Finding[] = [];
   if (list.leader === null)
@@ -237,7 +239,7 @@ function pauseOr(stopped: AbortSignal, ms: number): Promise<void> {
   });
 }
 
-/** Calls `quit` for q and Ctrl-C; gives back how to let go of the keyboard. */
+/** Calls `quit` on q and Ctrl-C. Returns the function that releases the keyboard. */
 function onKey(quit: () => void): () => void {
   if (!isTerminal(0)) return () => undefined;
   const { stdin } = process;

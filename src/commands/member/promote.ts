@@ -7,11 +7,12 @@ const TIMEOUT_MS = 10_000;
 
 export default class MemberPromote extends MembershipCommand {
   static override summary = 'Make a learner a voter';
-  static override description = `Previews by default; acts with --execute. A learner that is a few entries behind gets
-until --timeout to catch up; one that is far behind is refused (exit 4, learner-lagging).
+  static override description = `Without --execute, this command only previews the change. If the learner is a few
+entries behind, the command waits up to --timeout for it to catch up. If it is far behind, the change is refused (exit
+4, learner-lagging).
 
-When the cluster could not lose another member afterwards, you confirm with the cluster id. Exit 0 if it is already a
-voter.`;
+If the cluster could not lose another member afterwards, you must confirm with the cluster id. Exits 0 if the member is
+already a voter.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> n4 --lab ./lab',
     '<%= config.bin %> <%= command.id %> n4 --execute --lab ./lab --json',

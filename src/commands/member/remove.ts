@@ -9,20 +9,22 @@ import { command } from '../../engine/model/command.ts';
 
 const TIMEOUT_MS = 15_000;
 
-/** For a command that was written earlier, or that may run again: the member may be up by now, or gone. */
+/** For scripts and runbooks: when the command runs, the member may be up again or already removed. */
 const EARLIER = {
-  'if-down': Flags.boolean({ summary: 'Only if the member is down: refused (member-up) when it is back' }),
+  'if-down': Flags.boolean({ summary: 'Refuse (member-up) if the member is up' }),
   'ignore-not-found': Flags.boolean({ summary: 'Exit 0 if there is no such member' }),
 };
 
 export default class MemberRemove extends MembershipCommand {
   static override summary = 'Remove a member permanently';
-  static override description = `Previews by default; acts with --execute. A leader hands over first. The id can never
-be used again.
+  static override description = `Without --execute, this command only previews the change. If the member is the leader,
+the leadership is moved first. Its id can never be used again.
 
-Refused (exit 4): margin-lost, when the remaining voters that are up are not a majority; last-voter; unknown-member;
-change-pending; with --if-down also member-up. When the cluster could not lose another member afterwards, you confirm
-with the cluster id. Exit 0 if it was already removed.`;
+If the cluster could not lose another member afterwards, you must confirm with the cluster id. Exits 0 if the member was
+already removed.
+
+Refusals (exit 4): margin-lost if the remaining healthy voters would not be a majority, last-voter, unknown-member,
+change-pending, and member-up with --if-down.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> n2 --lab ./lab',
     '<%= config.bin %> <%= command.id %> n2 --execute --confirm 55c00990 --endpoint 10.0.0.11:7001',
@@ -52,7 +54,7 @@ function asPlanned(list: MemberList, word: string, flags: Values<typeof EARLIER>
     throw new RefusedError(
       'member-up',
       `${nameOf(list, member.id)} is up again`,
-      'Let it be: it needs no replacement. To remove it anyway, leave out --if-down',
+      'It does not need to be replaced. To remove it anyway, leave out --if-down',
     );
   return list;
 }

@@ -14,23 +14,23 @@ const TIMEOUT_MS = 5 * 60_000;
 
 export default class MemberReplace extends MembershipCommand {
   static override summary = 'Replace a member with a new one';
-  static override description = `Previews by default; acts with --execute. An old member that is up stays until the new
-one is a voter: add, wait, promote, remove. One that is down is removed first.
+  static override description = `Without --execute, this command only previews the change. If the old member is up, it
+stays until the new one is a voter: the steps are add, wait, promote and remove. If it is down, it is removed first.
 
-After an interruption (exit 8), run the same command again: it continues where it stopped, and does nothing twice.`;
+After an interruption (exit 8), run the same command again. It continues where it stopped and repeats nothing.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> n2 n4 10.0.0.14:7001 --endpoint 10.0.0.11:7001',
     '<%= config.bin %> <%= command.id %> n2 n4 127.0.0.1:7104 --execute --lab ./lab',
   ];
   static override args = {
     old: Args.string({ required: true, description: 'Member to replace' }),
-    new: Args.string({ required: true, description: 'Id of the new member, never used before' }),
+    new: Args.string({ required: true, description: 'Id of the new member; it must not have been used before' }),
     address: addressArg,
   };
   static override flags = {
     data: Flags.string({
       helpValue: '<dir>',
-      summary: 'Data directory of the new member, if on this machine: refused (not-empty) unless it is empty or absent',
+      summary: 'Data directory of the new member, if on this machine; it must be empty or not exist (not-empty)',
     }),
     name: Flags.string({ helpValue: '<name>', summary: 'Name of the new member (default: its id)' }),
     case: caseFlag,

@@ -7,11 +7,12 @@ import { command } from '../../engine/model/command.ts';
 const TIMEOUT_MS = 15_000;
 
 export default class MemberUpdate extends MembershipCommand {
-  static override summary = 'Change the address under which the others reach a member';
-  static override description = `Previews by default; acts with --execute. Change it in the cluster first, then start
-the member so that it listens there.
+  static override summary = 'Change the address at which the others reach a member';
+  static override description = `Without --execute, this command only previews the change. Change the address in the
+cluster first, then restart the member so that it listens there.
 
-A cluster restored from a snapshot is often known as localhost: no other host can join it before this.`;
+A member that was restored from a snapshot often has localhost as its address. No other host can join until you change
+it.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> cp-1 https://10.0.0.11:2380 --endpoint https://10.0.0.11:2379',
     '<%= config.bin %> <%= command.id %> n2 10.0.0.12:7001 --execute --endpoint 10.0.0.11:7001',

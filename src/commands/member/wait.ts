@@ -19,8 +19,8 @@ const TIMEOUT_MS = 60_000;
 
 export default class MemberWait extends BaseCommand<MemberWaitReport> {
   static override summary = 'Wait until a member is healthy and has caught up';
-  static override description = `It has caught up when it holds everything that was committed when the wait began.
-Exit 6 when that takes longer than --timeout (default 1m), 4 when the member does not exist.`;
+  static override description = `A member has caught up when it has every entry that was committed when the command
+started. Exits 6 if that takes longer than --timeout (default 1m), and 4 if the member does not exist.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> n4 --lab ./lab',
     '<%= config.bin %> <%= command.id %> n4 --timeout 5m --endpoint 127.0.0.1:7001 --json',

@@ -21,9 +21,9 @@ export interface NodeInitReport {
 
 export default class NodeInit extends BaseCommand<NodeInitReport> {
   static override summary = 'Create the data directory of a member';
-  static override description = `Run it once for each member, with its configuration file. The first members of a
-cluster share the same initialMembers. A later one has join: true, and is added with member add. A directory that is not
-empty is refused.
+  static override description = `Run this command once for each member, with the member's configuration file. The
+founding members of a cluster all have the same initialMembers. A member that joins later has join: true and is added
+with member add. The data directory must be empty.
 
 A complete configuration:
 
@@ -49,8 +49,8 @@ Optional:
 In Kubernetes, initialMembers can be {dns: {service: shop.default.svc, name: shop, port: 7000, replicas: 3}}. timing
 also takes {heartbeatMs, electionMinMs, electionMaxMs}.
 
-After a recovery the cluster has a later generation. A member that joins it names that generation, in the
-configuration or with --generation, instead of initialMembers.`;
+A recovery increases the cluster's generation. A member that joins afterwards must give that generation instead of
+initialMembers, in its configuration or with --generation.`;
   static override examples = ['<%= config.bin %> <%= command.id %> --config n1.yaml'];
   static override flags = {
     config: Flags.string({ required: true, helpValue: '<file>', summary: 'Configuration of the member (YAML)' }),
@@ -116,9 +116,9 @@ configuration or with --generation, instead of initialMembers.`;
       findings,
       next: [command('node start', [], { config: flags.config })],
       *screen(style) {
-        yield `${style.strong('MADE')}  member ${memberId} of cluster ${clusterId}  ${config.dataDir}`;
+        yield `${style.strong('CREATED')}  member ${memberId} of cluster ${clusterId}  ${config.dataDir}`;
         if (members === null)
-          yield `  joins: start it, then add it at a running member: member add ${memberId} ${config.advertise}`;
+          yield `  To join, start it and then run this against the cluster: member add ${memberId} ${config.advertise}`;
         else
           for (const member of members)
             yield `  ${member.id}  ${member.address}  ${member.role}${member.id === memberId ? '  (this one)' : ''}`;

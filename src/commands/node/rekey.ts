@@ -9,17 +9,19 @@ import { command } from '../../engine/model/command.ts';
 
 export default class NodeRekey extends ChangeCommand<Rekeyed> {
   static override summary = 'Encrypt the data of a stopped member, or change its key';
-  static override description = `Rewrites the log, the snapshots and the state with the first key that encryption: in
-the configuration gives. Afterwards the member needs no other key. Run it to turn encryption on, and to retire a key.
+  static override description = `Rewrites the log, the snapshots and the state with the first key from the encryption
+setting in the configuration. Afterwards the member needs no other key. Use this command to turn encryption on or to
+retire a key.
 
-Each file is built aside and then renamed. If the command is interrupted, keep all keys and run it again.`;
+Each file is written under a temporary name and then renamed. If the command is interrupted, keep all keys and run it
+again.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> --config n1.yaml',
     '<%= config.bin %> <%= command.id %> --config n1.yaml --decrypt',
   ];
   static override flags = {
     config: Flags.string({ required: true, helpValue: '<file>', summary: 'Configuration of the member (YAML)' }),
-    decrypt: Flags.boolean({ summary: 'Write the data in clear, to turn encryption off' }),
+    decrypt: Flags.boolean({ summary: 'Write the data unencrypted, to turn encryption off' }),
   };
 
   protected async execute(): Promise<Answer<Rekeyed>> {
@@ -38,13 +40,13 @@ Each file is built aside and then renamed. If the command is interrupted, keep a
       findings: [],
       next: [command('node start', [], { config: flags.config })],
       *screen(style) {
-        const now = to === NO_KEY ? 'in clear' : `encrypted with key ${to}`;
+        const now = to === NO_KEY ? 'not encrypted' : `encrypted with key ${to}`;
         yield `${style.good(files.length > 0 ? 'DONE' : 'ALREADY')}  member ${memberId} is ${now}  ${escapeControl(dataDir)}`;
         for (const file of files) yield `  rewrote ${file}`;
         if (retired.length > 0) yield `  Keep key ${retired.join(', ')} for as long as you keep older backups`;
         if (to !== NO_KEY && from.includes(NO_KEY))
-          yield '  Older backups stay in clear, also those that recoveries left in or beside the directory';
-        if (to === NO_KEY) yield '  Remove encryption: from the configuration before you start it';
+          yield '  Older backups stay unencrypted, including those that a recovery left in or next to the directory';
+        if (to === NO_KEY) yield '  Remove the encryption setting from the configuration before you start the member';
       },
     };
   }

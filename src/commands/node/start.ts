@@ -13,10 +13,10 @@ export interface NodeStartReport {
 
 export default class NodeStart extends BaseCommand<NodeStartReport> {
   static override summary = 'Run one member in the foreground';
-  static override description = `Logs JSON lines to stderr. SIGTERM and SIGINT hand over the leadership and close
-everything (exit 0); a second one ends it at once.
+  static override description = `Logs JSON lines to stderr. On SIGTERM or SIGINT, the member hands over the leadership,
+shuts down cleanly and exits 0. A second signal ends it immediately.
 
-Exit 3 when a disk fails or data is damaged; a member never repairs itself. Exit 4 when refused: directory-in-use,
+Exits 3 if a disk fails or the data is damaged; a member never repairs itself. Refusals (exit 4): directory-in-use,
 member-mismatch, not-initialised, fenced, address-in-use.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> --config n1.yaml',
@@ -26,7 +26,7 @@ member-mismatch, not-initialised, fenced, address-in-use.`;
     config: Flags.string({ required: true, helpValue: '<file>', summary: 'Configuration of the member (YAML)' }),
     'ready-file': Flags.string({
       helpValue: '<file>',
-      summary: 'File that exists while the member serves, for supervisors',
+      summary: 'File to create while the member is serving, for process supervisors',
     }),
   };
 
@@ -47,8 +47,8 @@ member-mismatch, not-initialised, fenced, address-in-use.`;
       attachLab: async (orphaned) => (await import('../../engine/workflows/lab/agent.ts')).LabAgent.attach(orphaned),
     });
     if (end.error !== null) {
-      // A person at a terminal and a script that asked for JSON are told their way; elsewhere the log has said it, and
-      // stays JSON.
+      // On a terminal, or if a format was requested, report the error as usual. Otherwise it is already in the log,
+      // which must contain only JSON.
       if (this.globals.json || this.globals.format !== undefined || isTerminal(2)) throw end.error;
       process.exit(end.exit);
     }
@@ -60,7 +60,7 @@ member-mismatch, not-initialised, fenced, address-in-use.`;
     };
   }
 
-  /** The member answers signals itself. */
+  /** The member handles signals itself. */
   protected override answerInterrupts(): () => void {
     return () => undefined;
   }

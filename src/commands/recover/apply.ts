@@ -24,17 +24,18 @@ import { undoCommand } from '../../engine/workflows/recover/commands.ts';
 import { command, type Command, formatCommand, withFlags } from '../../engine/model/command.ts';
 
 export default class RecoverApply extends CaseCommand<ApplyReport> {
-  static override summary = 'Carry out the plan, after a backup of the data';
-  static override description = `Previews by default; acts with --execute, which asks you to confirm with the cluster
-id.
+  static override summary = 'Back up the data and apply the plan';
+  static override description = `Without --execute, this command only previews the change. With --execute, you must
+confirm with the cluster id.
 
-Nothing is touched before every check has passed, and the result is read back before it replaces the data. The other
-voters are asked first, at the addresses in the data, whether they are running: while a majority is, or answers and
-cannot be identified, nothing is changed in place.
+Nothing is changed until every check has passed, and the result is read back before it replaces the data. The command
+first contacts the other voters at the addresses stored in the data. It refuses to change data in place if a majority of
+them is running, or answers but cannot be identified.
 
-A plan for several data directories (recover plan --new-address) is applied to all of those on this host, or to none.
-After an interruption (Ctrl-C, a full disk, kill -9), run the same command again to continue. recover undo restores
-the original.`;
+A plan for several data directories (recover plan --new-address) is applied to all of them on this host, or to none.
+
+After an interruption (Ctrl-C, a full disk, kill -9), run the same command again to continue. recover undo restores the
+original data.`;
   static override examples = [
     '<%= config.bin %> recover apply',
     '<%= config.bin %> recover apply --execute --confirm 8c6d8b45',
@@ -42,10 +43,13 @@ the original.`;
   ];
   static override args = { plan: planArg };
   static override flags = {
-    data: Flags.string({ helpValue: '<dir>', summary: 'Data directory of this member, if not where the plan says' }),
+    data: Flags.string({
+      helpValue: '<dir>',
+      summary: 'Data directory of this member, if it differs from the one in the plan',
+    }),
     into: Flags.string({
       helpValue: '<dir|.tgz>',
-      summary: 'Build the result in this new or empty directory, or new archive, and leave the source as it is',
+      summary: 'Build the result in a new or empty directory, or a new archive, and leave the source unchanged',
     }),
     ...backupFlags,
     ...caseFlags,

@@ -41,12 +41,14 @@ export interface BootstrapReport {
 
 export default class RecoverBootstrap extends CaseCommand<BootstrapReport> {
   static override summary = 'Pick, plan and apply in one command';
-  static override description = `For when only one data directory is left. Previews the plan and whatever blocks it;
-acts with --execute, which asks you to confirm with the cluster id.
+  static override description = `Use this command when only one data directory is left. Without --execute, it previews
+the plan and shows anything that blocks it. With --execute, you must confirm with the cluster id.
 
-With more than one, use recover pick and recover plan: a second data directory often proves what one alone cannot.
+If you have more than one data directory, use recover pick and recover plan instead. A second one can often prove that
+no write is lost.
 
-After an interruption, recover apply continues with the plan that was written. recover undo restores the original.`;
+After an interruption, run recover apply to continue with the plan that was written. recover undo restores the original
+data.`;
   static override examples = [
     '<%= config.bin %> recover bootstrap /var/lib/etcd',
     '<%= config.bin %> recover bootstrap /var/lib/etcd --execute --confirm 8c6d8b45',

@@ -35,12 +35,12 @@ export interface CollectReport {
 }
 
 export default class RecoverCollect extends CaseCommand<CollectReport> {
-  static override summary = 'Save what the data can prove to a small evidence file';
-  static override description = `For choosing a source on another machine: recover pick and recover plan take evidence
-files like data directories.
+  static override summary = "Summarise a member's data in a small evidence file";
+  static override description = `Use evidence files to choose a source on another machine: recover pick and recover plan
+accept them in place of data directories.
 
-The file holds no values. Of the keys it holds the top-level folders, and the whole key when a single entry is in
-doubt. It is never written beside the data, unless -o says so.`;
+The file contains no values. It contains the top-level prefixes of keys, and one full key if exactly one entry is in
+doubt. It is not written next to the data unless you ask for that with -o.`;
   static override examples = [
     '<%= config.bin %> recover collect /var/lib/etcd',
     '<%= config.bin %> recover collect n1 n2 -o evidence',
@@ -55,7 +55,10 @@ doubt. It is never written beside the data, unless -o says so.`;
       summary: 'File to write, or a directory for several members; - for stdout',
     }),
     ...caseFlags,
-    'hash-state': Flags.boolean({ hidden: true, summary: 'Accepted for old scripts: the state is always read whole' }),
+    'hash-state': Flags.boolean({
+      hidden: true,
+      summary: 'Accepted for old scripts: the state is always read completely',
+    }),
     ...placeFlags,
   };
 
@@ -126,7 +129,7 @@ doubt. It is never written beside the data, unless -o says so.`;
   }
 
   /**
-   * The evidence itself as the answer: how a survey over ssh asks for it, so that nothing is written on the far side.
+   * Prints the evidence itself. Reading over ssh uses this, so that nothing is written on the remote host.
    */
   private toStdout(evidences: readonly Evidence[]): Answer<CollectReport> {
     const [only] = evidences;

@@ -17,8 +17,9 @@ import { command } from '../../engine/model/command.ts';
 
 export default class RecoverCompare extends BaseCommand<CompareReport> {
   static override summary = 'Show where the logs of members agree and differ';
-  static override description = `For each pair of members: how far their logs are equal, where they diverge, and what
-only one of them holds. Also checks the rules that hold in every Raft cluster. Exit 3 when one is broken.`;
+  static override description = `For each pair of members, shows how far their logs are equal, where they diverge, and
+which entries only one of them has. It also checks the invariants that every Raft cluster must satisfy, and exits 3 if
+one is violated.`;
   static override examples = [
     '<%= config.bin %> recover compare n1 n2 n3',
     '<%= config.bin %> recover compare n1 n2 --json',
@@ -28,7 +29,7 @@ only one of them holds. Also checks the rules that hold in every Raft cluster. E
   static override flags = {
     'hash-state': Flags.boolean({
       hidden: true,
-      summary: 'Accepted for old scripts: the states are always read whole',
+      summary: 'Accepted for old scripts: the states are always read completely',
     }),
     'wal-dir': walDirFlag,
     ...encryptionFlags,

@@ -15,9 +15,9 @@ export interface PlanDiffReport {
 }
 
 export default class RecoverDiff extends PlanCommand<PlanDiffReport> {
-  static override summary = 'Show what two plans decide differently';
-  static override description =
-    'Ignores the ids, times and digests of the plans themselves. Exit 0 whether they differ or not.';
+  static override summary = 'Show the differences between two plans';
+  static override description = `Ignores the ids, creation times and digests of the plans. Exits 0 whether or not they
+differ.`;
   static override examples = [
     '<%= config.bin %> recover diff case-8c6d8b45/plan.json case-8c6d8b45/plan-2.json',
     '<%= config.bin %> recover diff 5c2e91 77a0b3 --json',

@@ -13,11 +13,13 @@ import { command } from '../../engine/model/command.ts';
 export default class RecoverFence extends CaseCommand<FenceReport> {
   static override summary = 'Keep an old member from starting again';
   static override description = `An old member that comes back after a recovery can disturb the new cluster, or re-form
-the old one together with other stale members.
+the old one with other old members.
 
-Moves the data aside and leaves an empty data directory with the same owner, on which a new member can start. The data
-of a mount point stays on its disk. For the embedded engine, adds a file that blocks the start instead. --lift reverses
-either. Refuses while a server is running on the directory, and on the data that the plan recovers from.`;
+This command moves the data aside and leaves an empty data directory with the same owner, in which a new member can
+start. If the directory is a mount point, the data stays on the same disk. For the embedded engine, it adds a file that
+prevents the member from starting instead. --lift reverses either change.
+
+It refuses to fence a directory that a running server is using, or the data that the plan recovers from.`;
   static override examples = [
     '<%= config.bin %> recover fence /var/lib/etcd --plan 5c2e91',
     '<%= config.bin %> recover fence lab/n2 --execute',
@@ -29,7 +31,7 @@ either. Refuses while a server is running on the directory, and on the data that
   static override flags = {
     plan: Flags.string({
       helpValue: '<plan>',
-      summary: "The plan that replaced it: a file, or the start of its id (default: the case's only plan, if any)",
+      summary: 'The recovery plan: a file, or the start of its id (default: the only plan of the case, if any)',
     }),
     lift: Flags.boolean({ summary: 'Remove the fence' }),
     ...caseFlags,

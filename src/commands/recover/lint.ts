@@ -18,8 +18,8 @@ export interface LintReport {
 
 export default class RecoverLint extends PlanCommand<LintReport> {
   static override summary = 'Check that a plan file is complete and unedited';
-  static override description = `Checks the plan only; recover apply checks whether the data still matches it. Exit 3
-when something is wrong, 4 when the plan was edited or comes from a newer version.`;
+  static override description = `Checks only the plan; recover apply checks whether the data still matches it. Exits 3
+if the plan has a problem, and 4 if it was edited or written by a newer version.`;
   static override examples = ['<%= config.bin %> recover lint', '<%= config.bin %> recover lint plan.json --json'];
   static override args = { plan: planArg };
   static override flags = { ...caseFlags };

@@ -23,12 +23,13 @@ const WORSE: readonly LossVerdict[] = ['none', 'possible', 'unknown', 'certain']
 
 export default class RecoverPick extends CaseCommand<PickReport> {
   static override summary = 'Find the data to recover from, and what would be lost';
-  static override description = `Ranks members by their last entry, term first, as a Raft election does. The length of a
-log, the current term and file times do not count.
+  static override description = `Ranks the members by their last log entry, comparing the term first and then the index,
+as a Raft election does. The length of the log, the current term and file times are ignored.
 
-Also says what can be proven: when the data of a majority of voters is intact, no committed write is missing.
+It also reports what can be proven about data loss. If the data of a majority of the voters is intact, no committed
+write is missing.
 
-Exit 0 when a source was found, 9 when there is none, 10 when the loss is worse than --max-loss.`;
+Exits 0 if a source was found, 9 if there is none, and 10 if the loss is worse than --max-loss.`;
   static override examples = [
     '<%= config.bin %> recover pick n1 n2 --explain',
     '<%= config.bin %> recover pick n1.tgz cp-2:/var/lib/etcd --json',
@@ -37,7 +38,7 @@ Exit 0 when a source was found, 9 when there is none, 10 when the loss is worse 
   static override strict = false;
   static override args = { place: placeArg() };
   static override flags = {
-    explain: Flags.boolean({ summary: 'Show how the logs compare, what is proven, and what would prove more' }),
+    explain: Flags.boolean({ summary: 'Show how the logs compare, what is proven, and how to prove more' }),
     'max-loss': Flags.string({
       options: ['none', 'possible', 'unknown'],
       helpValue: '<verdict>',
@@ -57,11 +58,11 @@ Exit 0 when a source was found, 9 when there is none, 10 when the loss is worse 
       redact,
       tool: this.config.version,
     });
-    // Only where a case of this cluster is kept already: looking begins none.
+    // The run is recorded only if this cluster already has a case directory. Reading never creates one.
     this.keepIn(caseDirectory(undefined, outcome.clusterId, outcome.report.source ?? 'unknown'), originals(opened));
     const { report } = outcome;
     const wrong = wrongPlaces(opened);
-    // Where no flag can choose, the operator names the data directories of one side.
+    // No flag can choose between these groups, so the operator has to name the data directories of one.
     const sides = [
       ...outcome.histories.map(({ members }) => members),
       ...outcome.clusters.flatMap(({ lineage, labels }) => (lineage === undefined ? [] : [labels])),
@@ -119,7 +120,7 @@ function nextAfter(
   flags: PlaceFlagValues & FactFlagValues & { explain: boolean },
 ): Command[] {
   const { report, clusters, isMixed, findings, unread, surveys, resort } = outcome;
-  // Such a cluster lives: it needs another member, not a plan.
+  // Such a cluster is still running. It needs a replacement member, not a recovery.
   const isCorrupt = isAlarmed({ surveys });
   const stated = (facts: FactFlagValues) => ({
     ...givenFlags(placeFlags, flags),
@@ -132,20 +133,20 @@ function nextAfter(
   if (report.source === null) return [...explain, ...restoreCommands(outcome)];
   // The answer says what to start; a plan would be refused.
   if (report.nothingToRecover !== undefined || report.preliminary || isCorrupt) return explain;
-  // What plan would refuse is not offered, but what it would take: the members that were not read.
+  // `recover plan` would refuse this --dead, so suggest the value that it accepts: the members that were not read.
   if (findings.some((finding) => finding.rule === 'dead-mismatch'))
     return [...explain, ...(unread.length > 0 ? [pick({ dead: unread.map((member) => member.name).join(',') })] : [])];
-  // Once it is gone the server may start as it is: that is for the next pick to say.
+  // Without that file the server may start unchanged. The next pick finds out.
   const moved = movePeersFile(outcome);
   if (moved.length > 0) return [...explain, ...moved, pick({})];
-  // Nothing but the loss stands in its way, and what was named is all there is.
+  // Only the loss blocks the plan, and there is no other data to recover from.
   const override = resort !== null && report.loss.verdict === 'certain' ? 'certain-loss' : undefined;
   const unnamed = namelessSource(outcome);
   const id = [...(flags.id ?? []), ...(unnamed === null ? [] : [`${unnamed}=<server id>`])];
   return [...explain, command('recover plan', places, { ...stated({ id }), override })];
 }
 
-/** The source where its data does not say which of the servers it belongs to: a plan has to know. */
+/** The source's label, if its data does not say which server it belongs to. A plan needs that id. */
 function namelessSource({ report, surveys }: PickOutcome): string | null {
   const source = surveys.find(({ member }) => member.label === report.source);
   const servers = source?.evidence.report.confState?.members ?? [];

@@ -22,14 +22,16 @@ import { planCommand } from '../../engine/workflows/recover/commands.ts';
 
 export default class RecoverRehearse extends CaseCommand<RehearsalReport> {
   static override summary = 'Try the plan on a copy, with a real server';
-  static override description = `The source is only read. The copy gets a directory of its own, its server listens on
-loopback only, and both are removed afterwards.
+  static override description = `The source is only read. The copy is made in a temporary directory, and its server
+listens only on loopback. Both are removed afterwards.
 
-Members of the embedded engine run from this program. etcd data needs an etcd binary of the same minor version: from
---binary, ETCD_BINARY or PATH.
+For the embedded engine, this tool is the server. For etcd, you need an etcd binary of the same minor version as the
+data, from --binary, ETCD_BINARY or PATH.
 
-Exit 0 passed, 3 failed, 7 the source has changed since the plan was made, 11 no server here can run the result (the
-offline checks passed). The result is kept in the case directory, where recover apply and recover verify use it.`;
+The result is stored in the case directory, where recover apply and recover verify use it.
+
+Exits 0 if the rehearsal passed, 3 if it failed, 7 if the source has changed since the plan was made, and 11 if the
+offline checks passed but no server is available to run the copy.`;
   static override examples = [
     '<%= config.bin %> recover rehearse',
     '<%= config.bin %> recover rehearse plan.json --scratch /mnt/big',
@@ -39,7 +41,7 @@ offline checks passed). The result is kept in the case directory, where recover 
   static override flags = {
     data: Flags.string({
       helpValue: '<dir>',
-      summary: 'Data directory of the source, if not where the plan says',
+      summary: 'Data directory of the source, if it differs from the one in the plan',
     }),
     scratch: Flags.string({
       helpValue: '<dir>',
@@ -79,7 +81,7 @@ offline checks passed). The result is kept in the case directory, where recover 
       report.verdict === 'fail'
         ? [
             finding('rehearsal-failed', 'error', report.detail, {
-              fix: `Do not apply it. See what the failed phase says, and what is planned: ${commandText('recover show')}`,
+              fix: `Do not apply the plan. Read the failed phase above, and review the plan: ${commandText('recover show')}`,
             }),
           ]
         : [];

@@ -10,9 +10,9 @@ import { formatCommand, withFlags } from '../../engine/model/command.ts';
 
 export default class RecoverShow extends PlanCommand<RecoveryPlan> {
   static override summary = 'Show what a plan changes, file by file';
-  static override description = `Reads the plan only, not the data: the voters before and after, what happens to
-entries in doubt, each file that changes, which members to fence, and how to undo it. --verbose adds the reasons, how
-the cluster grows back, the evidence and the digests.`;
+  static override description = `Reads only the plan, not the data. It shows the voters before and after, what happens
+to entries in doubt, each file that changes, which members to fence, and how to undo the plan. --verbose adds the
+reasons, the steps for adding members again, the evidence and the digests.`;
   static override examples = [
     '<%= config.bin %> recover show',
     '<%= config.bin %> recover show plan.json --verbose',
@@ -22,8 +22,7 @@ the cluster grows back, the evidence and the digests.`;
   static override flags = { ...caseFlags };
 
   protected about([{ plan, name }]: [OpenedPlan]): Answer<RecoveryPlan> {
-    // A plan made of an archive is tried and built on the directory unpacked from it, which is called like the member
-    // unless it was renamed.
+    // A plan that was made from an archive runs on the unpacked directory, which usually has the member's name.
     const data = plan.dataDir === null ? plan.source : undefined;
     const into = plan.dataDir === null ? `${plan.source}-recovered` : undefined;
     return {

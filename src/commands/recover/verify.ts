@@ -27,13 +27,15 @@ const TIMEOUT_MS = 30_000;
 
 export default class RecoverVerify extends CaseCommand<VerifyReport> {
   static override summary = 'Check the running cluster against the plan';
-  static override description = `Waits 30s for a leader; --timeout changes that, and limits the whole run. Compares the
-state with the plan or the rehearsal, then writes a key under raft-inspector/verify/, reads it back and deletes it.
+  static override description = `Waits up to 30s for a leader. --timeout changes that and also limits the whole run. It
+compares the state with the plan or the rehearsal, then writes a key under raft-inspector/verify/, reads it back and
+deletes it.
 
-Connects as the plan says, or to --endpoint. --check runs a shell command of yours, with RAFT_INSPECTOR_ENDPOINTS set.
-Whatever could not be checked is shown with a dash and does not count as a failure. Exit 3 when a check failed,
-6 when no member answers, 11 when an endpoint could not be read or a check was not permitted. Endpoints of former members
-are expected to be silent.`;
+It connects to the endpoints in the plan, or to --endpoint. Endpoints of former members are not expected to answer.
+--check runs your own shell command with RAFT_INSPECTOR_ENDPOINTS set.
+
+A check that could not be made is shown with a dash and does not count as a failure. Exits 3 if a check failed, 6 if no
+member answers, and 11 if an endpoint could not be read or a check was not permitted.`;
   static override examples = [
     '<%= config.bin %> recover verify',
     '<%= config.bin %> recover verify --endpoint https://10.0.0.11:2379 --cacert ca.crt --cert me.crt --key me.key',
@@ -44,7 +46,7 @@ are expected to be silent.`;
     check: Flags.string({
       ...REPEATABLE,
       helpValue: '<command>',
-      summary: 'A check of your own: a shell command that exits 0 when all is well; may be repeated',
+      summary: 'Your own check: a shell command that exits 0 on success; may be repeated',
     }),
     'check-timeout': durationFlag({ summary: 'Time limit for each --check (default 1m)' }),
     ...caseFlags,

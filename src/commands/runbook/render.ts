@@ -34,14 +34,15 @@ const TIMEOUT_MS = 10_000;
 
 export default class RunbookRender extends CaseCommand<RunbookReport> {
   static override summary = 'Write the steps of a recovery, an upgrade or a replacement';
-  static override description = `Takes the plan of a recovery, or the file that upgrade plan wrote. With --replace it
-asks the running cluster, and writes how one member gives way to a new one, with real names, ids and addresses.
+  static override description = `Reads a recovery plan, or the file that upgrade plan wrote. With --replace, it queries
+the running cluster instead and writes the steps for replacing one member, with the real names, ids and addresses.
 
-Markdown is for people: each step with its exact command, the answer to expect and what to do when it differs, questions
-that need an answer, and the way back. YAML is for runbook run. sh needs no tool but this one.
+Markdown is for people. It gives the exact command for each step, the expected result, what to do otherwise, the
+questions to answer, and how to roll back. YAML is for runbook run. The sh format is a shell script that needs only this
+tool.
 
---hook-start is your command that starts a member. It gets the name in RAFT_INSPECTOR_MEMBER. Without it, people start
-the members.`;
+--hook-start is your command for starting a member, whose name is in RAFT_INSPECTOR_MEMBER. Without it, the runbook asks
+you to start the members.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> plan.json -o runbook.md',
@@ -54,13 +55,16 @@ the members.`;
     format: Flags.string({
       options: [...FORMATS],
       helpValue: 'md|sh|yaml',
-      summary: 'How it is written (default: by the ending of the file name, else md)',
+      summary: 'Format (default: from the file extension, else md)',
     }),
     output: Flags.string({ char: 'o', helpValue: '<file>', summary: 'File to create (default: stdout)' }),
-    replace: Flags.string({ helpValue: '<member>', summary: 'Write how this member of a running cluster is replaced' }),
+    replace: Flags.string({
+      helpValue: '<member>',
+      summary: 'Write the steps for replacing this member of a running cluster',
+    }),
     by: Flags.string({
       helpValue: '<name>',
-      summary: 'Name of the new member (default: the old name, where the cluster allows that)',
+      summary: 'Name of the new member (default: the old name, if the cluster allows that)',
       dependsOn: ['replace'],
     }),
     address: Flags.string({
@@ -111,7 +115,7 @@ the members.`;
     if (isUpgradePlan(word)) {
       if (start !== undefined)
         throw new UsageError(
-          '--hook-start does not go with an upgrade',
+          '--hook-start cannot be used with an upgrade plan',
           `Its restart command is part of the plan: ${commandText('upgrade plan', [], { 'hook-restart': placeholder('command') })}`,
         );
       return { ...(await runbookOfUpgrade(word, flags)), first: command('upgrade run', [word]) };

@@ -26,13 +26,15 @@ interface RunbookRunReport extends RunbookStanding {
 
 export default class RunbookRun extends ChangeCommand<RunbookRunReport> {
   static override summary = 'Run a runbook, step by step';
-  static override description = `Takes a YAML runbook that runbook render or you wrote. Shows the steps and where it
-stands; acts with --execute. Stops at the first step that fails (exit 8), and at a question that nobody answers (exit 5).
+  static override description = `Reads a YAML runbook, from runbook render or written by hand. Without --execute, it
+only shows the steps and their status. With --execute, it stops at the first step that fails (exit 8) or at an
+unanswered question (exit 5).
 
-After that, or after kill -9, run the same command again: no finished step is repeated, and a command that is still at
-work is waited for.
+To continue, even after kill -9, run the same command again. It does not repeat finished steps, and it waits for a
+command that is still running.
 
-Questions are asked on a terminal. Elsewhere answer them with --answer <step>=<text>; answers are kept in the journal.`;
+On a terminal, it asks you the runbook's questions. Otherwise, answer them with --answer <step>=<text>. Answers are
+recorded in the journal.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> recovery.yaml',
     '<%= config.bin %> <%= command.id %> recovery.yaml --execute --step',
@@ -41,7 +43,7 @@ Questions are asked on a terminal. Elsewhere answer them with --answer <step>=<t
   static override args = { runbook: Args.string({ required: true, description: 'YAML file' }) };
   static override flags = {
     execute: changeFlags.execute,
-    step: Flags.boolean({ summary: 'Take one step, then stop' }),
+    step: Flags.boolean({ summary: 'Run one step, then stop' }),
     answer: Flags.string({
       ...REPEATABLE,
       helpValue: '<step>=<text>',
@@ -50,12 +52,12 @@ Questions are asked on a terminal. Elsewhere answer them with --answer <step>=<t
     skip: Flags.string({
       ...REPEATABLE,
       helpValue: '<step>',
-      summary: 'Go on without this step: you did it by hand; may be repeated',
+      summary: 'Skip a step that you did by hand; may be repeated',
     }),
     repeat: Flags.string({
       ...REPEATABLE,
       helpValue: '<step>',
-      summary: 'Run this step again although it was cut off; may be repeated',
+      summary: 'Run a step again that was interrupted; may be repeated',
     }),
   };
 
@@ -70,7 +72,7 @@ Questions are asked on a terminal. Elsewhere answer them with --answer <step>=<t
     checkSteps('--repeat', repeat, steps);
     const events = RunbookJournal.read(file, runbook);
     refuseEdited(runbook, values, events);
-    // What was done by hand stays so in the next run, too.
+    // The next run must also skip the steps that were done by hand.
     const again = (done: readonly RunbookEvent[]) =>
       command('runbook run', [args.runbook], {
         execute: true,

@@ -10,21 +10,27 @@ export type SnapshotDiffData = Omit<SnapshotDiff, 'findings'>;
 
 export default class SnapshotDiffCommand extends BaseCommand<SnapshotDiffData> {
   static override summary = 'Show what changed between two snapshots';
-  static override description = `Compares record by record: keys of etcd and the embedded engine, the records of Consul,
-Nomad and Vault, and the members of JSON states. Both snapshots are verified on the way, and a damaged one is refused
-(exit 3). Values are never shown.
+  static override description = `Compares the snapshots record by record: keys for etcd and the embedded engine, records
+for Consul, Nomad and Vault, and fields for JSON states. Values are never shown. Both snapshots are verified as they are
+read, and a damaged one causes exit 3.
 
-Vault encrypts its values anew at each write, so there "changed" means written.`;
+Vault re-encrypts a value on every write, so for Vault "changed" only means that the value was written.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> monday.snap tuesday.snap',
     '<%= config.bin %> <%= command.id %> before.db after.db --limit 1000 --json',
   ];
   static override args = {
     older: Args.string({ required: true, description: 'Snapshot file or directory' }),
-    newer: Args.string({ required: true, description: 'A later one of the same kind' }),
+    newer: Args.string({ required: true, description: 'A later snapshot of the same kind' }),
   };
   static override flags = {
-    limit: Flags.integer({ min: 0, max: 100_000, default: 20, helpValue: '<n>', summary: 'Records to name' }),
+    limit: Flags.integer({
+      min: 0,
+      max: 100_000,
+      default: 20,
+      helpValue: '<n>',
+      summary: 'Maximum number of records to list',
+    }),
     ...encryptionFlags,
   };
 

@@ -11,9 +11,9 @@ import { givenFlags } from '../../cli/flags.ts';
 import { command } from '../../engine/model/command.ts';
 
 export default class SnapshotInspect extends BaseCommand<SnapshotsData> {
-  static override summary = 'Show what a snapshot holds';
-  static override description = `Position, configuration, counts and sizes. Reads the whole file, and only that file.
-Exit 3 when it is damaged, 11 when it has no checksum to check.`;
+  static override summary = 'Show the contents of a snapshot';
+  static override description = `Shows the last entry, the membership, and the number and size of the records. It reads
+the whole file and nothing else. Exits 3 if the snapshot is damaged, and 11 if it has no checksum.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> backup.snap',
     '<%= config.bin %> <%= command.id %> raft/snapshots/2-1212-1795167984921 --json',

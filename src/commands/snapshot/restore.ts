@@ -21,15 +21,16 @@ import { command, type Command, withFlags } from '../../engine/model/command.ts'
 
 export default class SnapshotRestore extends ChangeCommand<RestoreReport> {
   static override summary = 'Restore a snapshot into a new data directory';
-  static override description = `The result is a one-member cluster with new ids. Takes snapshots of the embedded
-engine, of etcdctl snapshot save and of consul snapshot save, also packed with gzip or zip.
+  static override description = `The result is a one-member cluster with new ids. The command accepts snapshots from the
+embedded engine, etcdctl snapshot save and consul snapshot save, which may be compressed with gzip or zip.
 
-Previews by default; acts with --execute. The file is verified first. The directory is built next to its target,
-read back and then moved into place: you get all of it, or nothing.
+Without --execute, this command only previews the change. The file is verified first. The directory is built next to the
+target, read back and then moved into place, so it is either complete or absent.
 
-Writes made after the snapshot are not in it. If a member's own data directory survived, recover plan keeps more.
+Writes made after the snapshot are lost. If a member's data directory survived, use recover plan, which keeps more.
 
-Kubernetes data gets a revision bump, and a NOSPACE alarm is cleared. The output says what to do on the other hosts.`;
+For Kubernetes data, the revision is bumped. A NOSPACE alarm is cleared. The output says what to do on the other
+hosts.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> backup.db --into /var/lib/etcd-new --name n1 --address https://10.0.0.11:2380',
     '<%= config.bin %> <%= command.id %> backup.snap --into ./n1-g2 --execute',
@@ -80,7 +81,7 @@ Kubernetes data gets a revision bump, and a NOSPACE alarm is cleared. The output
       progress: this.progress,
       ...keysFrom(flags),
     }).catch((error: unknown) => {
-      // Without a checksum it goes on when the operator says so: shown first, as any other.
+      // The operator can accept a snapshot without a checksum. Suggest a preview with that override.
       if (error instanceof RefusedError && error.rule === UNVERIFIED)
         throw telling(error, { data: null, next: [withFlags(preview, { override: UNVERIFIED })] });
       throw error;

@@ -16,17 +16,19 @@ export interface SnapshotsData {
   snapshots: SnapshotFileReport[];
 }
 
-/** Findings about no single snapshot, which the screen tells below the table. */
+/** Findings that are not about a single snapshot. The screen shows them below the table. */
 const NOTES = [MEMBER_NOT_WHOLE, 'snapshot-too-old'];
 
 export default class SnapshotVerify extends BaseCommand<SnapshotsData> {
-  static override summary = 'Check that a snapshot is whole and can be restored';
-  static override description = `Reads it to the last byte: checksums, structure, content. Writes nothing. Exit 3 when
-one is bad, 10 when it is older than --max-age, 11 when it has no checksum to check, its key is missing, or
---max-age is given and its age is not known.
+  static override summary = 'Check that a snapshot is intact and can be restored';
+  static override description = `Reads the whole snapshot and checks its checksums, structure and content. It writes
+nothing.
 
-The age comes from the snapshot itself, because a copy is younger than its content. An etcd snapshot has a time only if
-snapshot save took it, or if its name holds one: 2026-12-26T055125Z.snap, or <name>-<unix seconds>.`;
+The age is taken from the snapshot itself, because the file time of a copy is too recent. An etcd snapshot has a time
+only if snapshot save took it, or if its name contains one: 2026-12-26T055125Z.snap, or <name>-<unix seconds>.
+
+Exits 3 if a snapshot is damaged, and 10 if it is older than --max-age. Exits 11 if it has no checksum, if its
+encryption key is missing, or if you gave --max-age and its age is not known.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> backup.snap.db --max-age 24h',
     '<%= config.bin %> <%= command.id %> /var/lib/consul --trial-restore',
@@ -43,7 +45,7 @@ snapshot save took it, or if its name holds one: 2026-12-26T055125Z.snap, or <na
     'max-age': durationFlag({ summary: 'Exit 10 when the newest good snapshot is older than this' }),
     against: Flags.string({
       helpValue: '<place>',
-      summary: 'Also check that it is of the cluster and history of this member',
+      summary: 'Also check that it has the same cluster and history as this member',
     }),
     'trial-restore': Flags.boolean({ summary: 'Also decode the whole content, as a restore would' }),
     ...encryptionFlags,
@@ -83,7 +85,7 @@ snapshot save took it, or if its name holds one: 2026-12-26T055125Z.snap, or <na
   }
 }
 
-/** @throws {InspectorError} When the member cannot be read: then nothing can be held against it. */
+/** @throws {InspectorError} If the member cannot be read, because there is then nothing to compare with. */
 function comparedMember(member: OpenedMember | undefined): ComparedMember {
   if (member?.kind === 'reading') return member;
   if (member?.kind === 'unreadable') throw member.error;

@@ -16,9 +16,10 @@ import { command, type ConnectionFlags } from '../../engine/model/command.ts';
 const TIMEOUT_MS = 10_000;
 
 export default class UpgradeAbort extends ChangeCommand<UpgradeReport> {
-  static override summary = 'End an upgrade where it stands';
-  static override description = `Previews by default; acts with --execute. No further member is restarted, and no server
-is touched: it says which members run which version, and how the old one comes back while it can.`;
+  static override summary = 'Stop an upgrade before it is finished';
+  static override description = `Without --execute, this command only previews the change. No further member is
+restarted, and no server is changed. The command shows which version each member runs, and how to go back to the old
+version if that is still possible.`;
   static override examples = ['<%= config.bin %> <%= command.id %> upgrade-3.5.16.yaml --execute'];
   static override args = { plan: Args.string({ required: true, description: 'File that upgrade plan wrote' }) };
   static override flags = { ...changeFlags, ...liveFlags };
@@ -52,7 +53,7 @@ is touched: it says which members run which version, and how the old one comes b
   }
 }
 
-/** Half-way the old version can be planned like any other. */
+/** When only some members are upgraded, going back is an ordinary upgrade plan to the old version. */
 function backFrom({ from, to, hookRestart }: UpgradePlan, { members }: UpgradeReport, connection: ConnectionFlags) {
   const isHalfWay = from !== to && members.some(({ isDone }) => isDone) && members.some(({ isDone }) => !isDone);
   return isHalfWay ? [command('upgrade plan', [], { to: from, 'hook-restart': hookRestart, ...connection })] : [];
@@ -64,7 +65,7 @@ function refuseMidway({ members }: UpgradePlan, journal: UpgradeJournal): void {
   if (restart !== null)
     throw new RefusedError(
       'upgrade-running',
-      `the restart command for ${restart.name} is still at work (process ${restart.pid})`,
+      `the restart command for ${restart.name} is still running (process ${restart.pid})`,
       `Wait for it, or end it: kill -- -${restart.pid}`,
     );
 }

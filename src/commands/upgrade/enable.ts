@@ -10,25 +10,27 @@ import { versionInUse } from '../../engine/workflows/upgrade/waits.ts';
 import { command, withFlags } from '../../engine/model/command.ts';
 
 interface UpgradeEnableReport {
-  /** `already`: all that the version brings is switched on. */
+  /** `already`: all features of this version are enabled. */
   state: 'preview' | 'done' | 'already';
   version: string;
-  /** What is on now; null where members switch features on by themselves. */
+  /** The current level. Null for products that enable features automatically. */
   featureLevel: number | null;
-  /** The level to switch on; null where none is left. */
+  /** The level to enable. Null if there is none. */
   nextLevel: number | null;
 }
 
 const TIMEOUT_MS = 10_000;
 
 export default class UpgradeEnable extends ChangeCommand<UpgradeEnableReport> {
-  static override summary = 'Switch on what the new version brings, once every member runs it';
-  static override description = `The last step of an upgrade. etcd, Consul, Nomad and Vault switch new features on by
-themselves, so there it only checks that they have. The embedded engine waits for this command: previews by default,
-acts with --execute, and has to be confirmed, since no member can go back to the old version afterwards.
+  static override summary = 'Enable new features after all members are upgraded';
+  static override description = `This is the last step of an upgrade. etcd, Consul, Nomad and Vault enable new features
+automatically, so for them the command only checks that they have done so.
 
-Refused (exit 4): member-down; version-mixed, while a member runs another version or still works as the old one;
-old-member, while one does not know the new features.`;
+The embedded engine waits for this command. Without --execute, it only previews the change. You must confirm with the
+cluster id, because no member can go back to the old version afterwards.
+
+Refusals (exit 4): member-down; version-mixed if a member runs another version or still behaves like the old one;
+old-member if a member does not support the new features.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> --endpoint 10.0.0.11:2379',
     '<%= config.bin %> <%= command.id %> --execute --lab ./lab',

@@ -34,31 +34,32 @@ const TIMEOUT_MS = 10_000;
 
 export default class UpgradePlan extends BaseCommand<UpgradePlanReport> {
   static override summary = 'Plan a rolling upgrade, or a rolling restart';
-  static override description = `Looks at the cluster and writes a file: the order of the members (leader last), what
-was checked, and until when the old version can come back. Changes nothing in the cluster.
+  static override description = `Checks the cluster and writes a plan file. The plan lists the order of the members (the
+leader last), the checks that were made, and up to which point you can go back to the old version. Nothing in the
+cluster is changed.
 
---hook-restart is your command that brings one member to the new version. It runs once for each member, through sh -c,
-with RAFT_INSPECTOR_MEMBER, RAFT_INSPECTOR_MEMBER_ID, RAFT_INSPECTOR_FROM_VERSION and RAFT_INSPECTOR_TO_VERSION set.
-Without it, upgrade run says which member to restart and waits for it.
+--hook-restart is your command for upgrading and restarting one member. It runs through sh -c once for each member, with
+RAFT_INSPECTOR_MEMBER, RAFT_INSPECTOR_MEMBER_ID, RAFT_INSPECTOR_FROM_VERSION and RAFT_INSPECTOR_TO_VERSION set. Without
+it, upgrade run tells you which member to restart and waits for it.
 
---snapshot names one that snapshot save took just before: it is read to the last byte, it has to be of this cluster, and
-the plan records its size and hash. It is what brings the old version back when installing it again no longer does.
+--snapshot is a snapshot that you have just taken with snapshot save. It is fully verified and must belong to this
+cluster. The plan records its size and hash. You need it to go back once reinstalling the old version no longer works.
 
-Refused (exit 4): version-skipped, version-older, auth-on, root-needed, no-leader, member-down, alarm, snapshot-unfit; and
-patch-too-old, bad-release and state-differs, which --override lifts. Exit 11 when an endpoint could not be read; the plan
-is written without it.`;
+Refusals (exit 4): version-skipped, version-older, auth-on, root-needed, no-leader, member-down, alarm, snapshot-unfit.
+You can lift patch-too-old, bad-release and state-differs with --override. If an endpoint could not be read, the plan is
+written without it and the command exits 11.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> --to 3.5.16 --endpoint https://10.0.0.11:2379',
     `<%= config.bin %> <%= command.id %> --to 3.5.16 --endpoint 10.0.0.11:2379 --hook-restart './restart.sh'`,
   ];
   static override flags = {
-    to: Flags.string({ required: true, helpValue: '<version>', summary: 'Version that every member is to run' }),
+    to: Flags.string({ required: true, helpValue: '<version>', summary: 'Version to upgrade to' }),
     'hook-restart': Flags.string({ helpValue: '<command>', summary: 'Command that upgrades and restarts one member' }),
     snapshot: Flags.string({ helpValue: '<file>', summary: 'Snapshot from before the upgrade, to record in the plan' }),
     output: Flags.string({
       char: 'o',
       helpValue: '<file>',
-      summary: 'File to create: YAML, or JSON if its name ends so (default: upgrade-<version>.yaml)',
+      summary: 'File to create: YAML, or JSON if the name ends in .json (default: upgrade-<version>.yaml)',
     }),
     ...liveFlags,
   };
@@ -106,7 +107,7 @@ is written without it.`;
           hookRestart: flags['hook-restart'] ?? null,
           snapshot,
           overrides,
-          // What the environment named is written down too: the upgrade may go on in another shell.
+          // Settings from the environment are stored too, because the upgrade may continue in another shell.
           connection:
             flags.lab === undefined
               ? { ...given, endpoint: stays.length === 0 ? [...endpoints] : stays, 'cluster-kind': cluster.kind }

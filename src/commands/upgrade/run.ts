@@ -27,20 +27,21 @@ import { command, commandText, withFlags } from '../../engine/model/command.ts';
 const ASK_MS = 10_000;
 const SETTLE_MS = 3 * 60_000;
 const HOOK_MS = 10 * 60_000;
-/** People install packages, and have other things to do. */
+/** A manual restart includes installing a package, and the operator may be busy. */
 const PEOPLE_MS = 4 * 3_600_000;
 
 export default class UpgradeRun extends ChangeCommand<UpgradeReport> {
   static override summary = 'Run a planned upgrade, one member at a time';
-  static override description = `Shows where the upgrade stands; acts with --execute. A member is stopped only when
-all others have been well for some seconds, and the next one only when it is back in the new version, has caught up,
-and a new write arrived there. The leader moves once and is restarted last.
+  static override description = `Without --execute, it only shows the progress of the upgrade. A member is stopped only
+after all others have been healthy for a few seconds. The next member follows when this one is running the new version,
+has caught up, and has received a new write. The leadership moves once, and the old leader is restarted last.
 
-A restart in the same version counts only if the uptime of the member or a refused connection shows it. Where neither can
-be observed from this host, the run goes on and ends as UNVERIFIED (exit 11).
+When the version stays the same, a restart is detected from the member's uptime or from a refused connection. If neither
+can be observed from this host, the run continues and ends as UNVERIFIED (exit 11).
 
-After an interruption or an error (exit 8), run the same command again: it reads from the cluster where to go on, and
-repeats nothing. With fewer than three voters every restart is an outage, and you confirm with the cluster id.`;
+After an interruption or an error (exit 8), run the same command again. It finds out from the cluster where to continue
+and repeats nothing. With fewer than three voters, every restart is an outage, so you must confirm with the cluster
+id.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> upgrade-3.5.16.yaml',
     '<%= config.bin %> <%= command.id %> upgrade-3.5.16.yaml --execute --step',
@@ -51,10 +52,10 @@ repeats nothing. With fewer than three voters every restart is an outage, and yo
     members: Flags.integer({
       helpValue: '<n>',
       min: 1,
-      summary: 'Stop when so many members are upgraded; run again, it does nothing more',
+      summary: 'Stop when this many members in total are upgraded',
     }),
     'restart-timeout': durationFlag({
-      summary: 'Longest wait for a member to come back (default 10m; 4h when people restart it)',
+      summary: 'How long to wait for a member to come back (default 10m, or 4h if you restart it by hand)',
     }),
     ...changeFlags,
     ...liveFlags,
@@ -125,7 +126,7 @@ repeats nothing. With fewer than three voters every restart is an outage, and yo
         failure = error;
       } finally {
         answers.open?.close();
-        // A restart command that is still at work stops a member when nobody expects it: no other plan may begin.
+        // A restart command that is still running may stop a member at any time, so no other plan may start.
         if (journal.restartUnderWay(plan.members) === null)
           await releaseCluster(cluster, plan.planId, journal.place, this.globals.timeout);
         journal.close();
@@ -163,7 +164,7 @@ repeats nothing. With fewer than three voters every restart is an outage, and yo
     this.clearProgress();
     const { default: inquirer } = await import('inquirer');
     const prompt = inquirer.createPromptModule({ output: process.stderr });
-    const message = `Upgrade ${escapeControl(name)}, the last member? Then only a snapshot brings ${from} back`;
+    const message = `Upgrade ${escapeControl(name)}, the last member? After that, you need a snapshot to go back to ${from}`;
     const { isYes } = await prompt<{ isYes: boolean }>([{ type: 'confirm', name: 'isYes', message, default: false }]);
     return isYes;
   }
@@ -180,12 +181,12 @@ function votersIn(members: readonly { readonly role: string }[]): number {
 function askPeople({ kind, from, to }: UpgradePlan, name: string, address: string): void {
   const what = from === to ? 'restart it' : `install ${kind} ${to} and restart it`;
   writeError(`YOUR TURN  ${escapeControl(`${name}, at ${address}: ${what}`)}\n`);
-  writeError('           This command waits for it and goes on by itself.\n');
+  writeError('           This command waits for the member and then continues.\n');
 }
 
-/** A restart that was too quick to be seen: whoever did it says so. */
+/** Lets the operator confirm a restart that was too quick to be observed. */
 function onEnter(onDone: () => void): Interface | null {
   if (!isTerminal(0)) return null;
-  writeError('           If it does not notice: press Enter when the member is back.\n');
+  writeError('           If it does not notice the restart, press Enter when the member is back.\n');
   return createInterface({ input: process.stdin }).once('line', onDone);
 }

@@ -12,9 +12,10 @@ import { command } from '../../engine/model/command.ts';
 const TIMEOUT_MS = 10_000;
 
 export default class UpgradeStatus extends BaseCommand<UpgradeReport> {
-  static override summary = 'Show where an upgrade stands';
-  static override description = `Reads the versions from the cluster. Says whether the upgrade can rest as it is, and
-whether the old version can still come back. Exit 11 when no member is left to do but the result could not be verified.`;
+  static override summary = 'Show the progress of an upgrade';
+  static override description = `Reads the members' versions from the cluster. It shows whether it is safe to pause the
+upgrade, and whether you can still go back to the old version. Exits 11 if all members are done but the result could not
+be verified.`;
   static override examples = ['<%= config.bin %> <%= command.id %> upgrade-3.5.16.yaml'];
   static override args = { plan: Args.string({ required: true, description: 'File that upgrade plan wrote' }) };
   static override flags = { ...liveFlags };
