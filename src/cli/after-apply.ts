@@ -3,11 +3,11 @@ import type { RecoveredEndpoint } from '../engine/disk/recovery-description.ts';
 import type { Finding } from '../engine/model/finding.ts';
 import { keptAlarmFindings } from '../engine/model/kept-alarms.ts';
 import { kubernetesFindings, kubernetesSteps } from '../engine/model/kubernetes.ts';
-import { oldMembersOf, ownTools } from '../engine/workflows/recover/plan-product.ts';
+import { formerMembers, ownTools } from '../engine/workflows/recover/plan-product.ts';
 import { findProduct } from '../engine/products/index.ts';
 import { keepsVoters } from '../engine/workflows/recover/targets.ts';
 import { type RecoveryPlan, startHints } from '../engine/model/plan.ts';
-import { isArchive } from '../engine/workflows/recover/apply/workplace.ts';
+import { isArchive } from '../engine/workflows/recover/apply/work-area.ts';
 import { isLabMember } from './apply-consent.ts';
 import { isNamedIn } from './client-environment.ts';
 import { manualLines, warningLines } from './render/manual-steps.ts';
@@ -90,7 +90,7 @@ export function resultFindings(plan: RecoveryPlan): Finding[] {
 /** What is left to do by hand when a plan was applied, and on which hosts. */
 export function* afterApplyLines(plan: RecoveryPlan, style: Style): Lines {
   yield* warningLines(resultFindings(plan), style);
-  const { names, steps } = oldMembersOf(plan);
+  const { names, steps } = formerMembers(plan);
   // A practice cluster has no other hosts, and starts nothing by itself.
   if (labOf(plan) === null) {
     const hosts =

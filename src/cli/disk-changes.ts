@@ -1,7 +1,7 @@
 import { EXIT, type ExitCode, InspectorError, PartialError } from '../engine/errors.ts';
 import type { ApplyReport, UndoReport } from '../engine/model/apply-report.ts';
 import type { RecoveryPlan } from '../engine/model/plan.ts';
-import { type OnStep, type Prepared, refusalOf, stepOf } from '../engine/workflows/recover/apply/run-steps.ts';
+import { type OnStep, type Prepared, toRefusal, reportedStep } from '../engine/workflows/recover/apply/run-steps.ts';
 import { type Answer } from './answer.ts';
 import { isLabMember, refusalFindings } from './apply-consent.ts';
 import { consentTo, executeFlags } from './consent.ts';
@@ -118,7 +118,7 @@ export class DiskChanges<Report extends ApplyReport | UndoReport> {
     const watch: OnStep = (id, status, step) => {
       hasBegun = true;
       // A step that does not report its end was cut off.
-      steps.set(id, step ?? stepOf(id, 'failed', 'cut off'));
+      steps.set(id, step ?? reportedStep(id, 'failed', 'cut off'));
       show(id, status, step);
     };
     const soFar = (error?: InspectorError): Report => {
@@ -127,7 +127,7 @@ export class DiskChanges<Report extends ApplyReport | UndoReport> {
         ...this.verb.left?.(disk),
         state: hasBegun ? 'partial' : 'preview',
         steps: [...steps.values()],
-        refusals: error === undefined ? [] : [refusalOf(error)],
+        refusals: error === undefined ? [] : [toRefusal(error)],
         durationMs: Math.round(performance.now() - from),
       };
       // The disk that was cut off comes before those that are done.

@@ -2,8 +2,8 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { FurtherDisks } from '../engine/model/apply-report.ts';
 import type { RecoveryPlan } from '../engine/model/plan.ts';
-import { workplaceAt } from '../engine/workflows/recover/apply/workplace.ts';
-import { plansOfEach } from '../engine/workflows/recover/plan/copies.ts';
+import { findWorkArea } from '../engine/workflows/recover/apply/work-area.ts';
+import { plansPerMember } from '../engine/workflows/recover/plan/copies.ts';
 import type { OpenedPlan } from './case-command.ts';
 import type { Style } from './render/style.ts';
 import { paragraphs } from './render/screen.ts';
@@ -25,7 +25,7 @@ export function disksOf(
   verb: 'apply' | 'status' | 'undo',
   isOne: boolean,
 ): DisksOfPlan {
-  const all = plansOfEach(plan);
+  const all = plansPerMember(plan);
   const here = all.filter(isHere);
   if (isOne || all.length === 1 || here.length === 0) return { here: [plan], elsewhere: [] };
   const elsewhere = all.filter((plan) => !here.includes(plan));
@@ -40,7 +40,7 @@ export function disksOf(
 
 /** A run that was cut off may have moved the directory away; its journal is still there. */
 function isHere({ dataDir }: RecoveryPlan): boolean {
-  return dataDir !== null && [dataDir, workplaceAt(dataDir).journal].some((text) => fs.existsSync(text));
+  return dataDir !== null && [dataDir, findWorkArea(dataDir).journal].some((text) => fs.existsSync(text));
 }
 
 /** One answer for all of them: that of the first disk, with the others in `further`. */

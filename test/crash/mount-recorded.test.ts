@@ -5,7 +5,7 @@ import type { RecoveryPlan, Swap } from '../../src/engine/model/plan.ts';
 import { applyPlan } from '../../src/engine/workflows/recover/apply/apply.ts';
 import { fence } from '../../src/engine/workflows/recover/apply/fence.ts';
 import { undoPlan } from '../../src/engine/workflows/recover/apply/undo.ts';
-import { MOVED_ON } from '../../src/engine/workflows/recover/apply/workplace.ts';
+import { MOVED_ON } from '../../src/engine/workflows/recover/apply/work-area.ts';
 import { FAKE_CHANGES, FAKE_DATA, FAKE_FILES, FAKE_OPTIONS, fakePlan, plantFake } from '../helpers/fake-recovery.ts';
 import { mountedWorld } from '../helpers/mounts.ts';
 import { SimulatedFiles } from '../helpers/simulated-files.ts';

@@ -15,7 +15,7 @@ import {
 import type { ApplyReport, UndoReport } from '../../src/engine/model/apply-report.ts';
 import { prepareApply } from '../../src/engine/workflows/recover/apply/apply.ts';
 import { prepareUndo } from '../../src/engine/workflows/recover/apply/undo.ts';
-import type { ApplyOptions } from '../../src/engine/workflows/recover/apply/workplace.ts';
+import type { ApplyOptions } from '../../src/engine/workflows/recover/apply/work-area.ts';
 import type { ApplyWorld } from '../../src/engine/workflows/recover/apply/world.ts';
 import type { RecoveryTarget } from '../../src/engine/disk/recovery-target.ts';
 

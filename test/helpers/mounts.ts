@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { Suite } from 'mocha';
 import type { FileOps } from '../../src/engine/system/file-ops.ts';
-import { isInside } from '../../src/engine/workflows/recover/apply/workplace.ts';
+import { isInside } from '../../src/engine/workflows/recover/apply/work-area.ts';
 import type { ApplyWorld } from '../../src/engine/workflows/recover/apply/world.ts';
 import { ROOT } from './cli.ts';
 import { fakeWorld } from './fake-recovery.ts';

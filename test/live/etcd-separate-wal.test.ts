@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import { oldMembersOf } from '../../src/engine/workflows/recover/plan-product.ts';
+import { formerMembers } from '../../src/engine/workflows/recover/plan-product.ts';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
 import { ensureBuilt, runCli, runJson } from '../helpers/cli.ts';
 import { etcdBinaries, etcdBinariesMissing } from '../helpers/etcd-binaries.ts';
@@ -49,7 +49,7 @@ describe('live: the advice for an etcd member with a separate WAL directory', fu
 
   it('sets the log of a former member aside too, so that it does not come back', async () => {
     const plan = makePlan();
-    const { steps } = oldMembersOf({ ...plan, fences: [{ member: 'b2', id: 'b2', addresses: [], action: '' }] });
+    const { steps } = formerMembers({ ...plan, fences: [{ member: 'b2', id: 'b2', addresses: [], action: '' }] });
     const [forData = '', forLog = ''] = steps.flatMap(({ command }) => command ?? []);
     // The directory that holds both parts exists only on the host of the recovery.
     assert.match(forData, /^DIR=\/var\/lib\/etcd;/);

@@ -9,7 +9,7 @@ import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
 import { applyPlan } from '../../src/engine/workflows/recover/apply/apply.ts';
 import type { FenceReport } from '../../src/engine/workflows/recover/apply/fence.ts';
 import { undoPlan } from '../../src/engine/workflows/recover/apply/undo.ts';
-import { MOVED_ON } from '../../src/engine/workflows/recover/apply/workplace.ts';
+import { MOVED_ON } from '../../src/engine/workflows/recover/apply/work-area.ts';
 import { OFFLINE_WORLD } from '../../src/engine/workflows/recover/apply/world.ts';
 import { ensureBuilt, type Envelope, runJson } from '../helpers/cli.ts';
 import { etcdBinaries, etcdBinariesMissing } from '../helpers/etcd-binaries.ts';

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { planText } from '../../src/engine/workflows/recover/plan/plan-file.ts';
 import type { ReportPage } from '../../src/engine/model/report-page.ts';
 import { readCase } from '../../src/engine/workflows/recover/report/case-record.ts';
-import { pageOfRecovery } from '../../src/engine/workflows/recover/report/page.ts';
+import { buildRecoveryPage } from '../../src/engine/workflows/recover/report/page.ts';
 import { renderHtml } from '../../src/engine/report/html.ts';
 import { Chromium, chromiumMissing, type Look, pdfPages } from '../helpers/chromium.ts';
 import { colours, readPng } from '../helpers/png-pixels.ts';
@@ -31,7 +31,7 @@ describe('report: as a browser shows it', function () {
     work = temporaryDirectory('raft-inspector-pictures-');
     const kase = goodCase();
     const plan = writeCase(path.join(work, 'case'), kase);
-    const recovery = pageOfRecovery(
+    const recovery = buildRecoveryPage(
       await readCase(path.join(work, 'case'), plan, kase.plan, planText(kase.plan), 'verification.json'),
       '0.1.0',
     );

@@ -18,7 +18,7 @@ import { UsageError } from '../../engine/errors.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 import type { RecoveryPlan } from '../../engine/model/plan.ts';
 import { planText } from '../../engine/workflows/recover/plan/plan-file.ts';
-import { predictRefusals } from '../../engine/workflows/recover/apply/look.ts';
+import { predictRefusals } from '../../engine/workflows/recover/apply/preflight.ts';
 import {
   caseDirectory,
   refuseFileInsideData,
@@ -27,7 +27,7 @@ import {
 } from '../../engine/workflows/recover/case/case-directory.ts';
 import { newPlanFile } from '../../engine/workflows/recover/case/case-files.ts';
 import { keepEvidence } from '../../engine/workflows/recover/pick/keep-evidence.ts';
-import { plansOfEach } from '../../engine/workflows/recover/plan/copies.ts';
+import { plansPerMember } from '../../engine/workflows/recover/plan/copies.ts';
 import { makePlan } from '../../engine/workflows/recover/plan/make-plan.ts';
 import { encryptionFlags, type EncryptionFlagValues } from '../../cli/encryption-flags.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
@@ -147,7 +147,7 @@ a time.`;
 /** What would stop the apply, while there is still time to fix it. */
 async function applyFindings(plan: RecoveryPlan): Promise<Finding[]> {
   const findings: Finding[] = [];
-  for (const disk of plansOfEach(plan).filter(({ dataDir }) => dataDir !== null))
+  for (const disk of plansPerMember(plan).filter(({ dataDir }) => dataDir !== null))
     for (const { rule, message, hint } of await predictRefusals(disk))
       findings.push(
         finding(rule, 'warn', `recover apply would refuse this plan now (${message})`, {

@@ -12,9 +12,13 @@ import type { ReportPage } from '../../engine/model/report-page.ts';
 import { lastDirectory } from '../../engine/workflows/recover/apply/status.ts';
 import { writeNewFile } from '../../engine/workflows/recover/case/case-directory.ts';
 import { readPlanText } from '../../engine/workflows/recover/case/case-files.ts';
-import { type CaseRecord, readCase } from '../../engine/workflows/recover/report/case-record.ts';
-import { isTakenBack, momentsOf } from '../../engine/workflows/recover/report/moments.ts';
-import { pageOfRecovery } from '../../engine/workflows/recover/report/page.ts';
+import {
+  type CaseRecord,
+  readCase,
+  wasUndone,
+  findMilestones,
+} from '../../engine/workflows/recover/report/case-record.ts';
+import { buildRecoveryPage } from '../../engine/workflows/recover/report/page.ts';
 import { VERIFICATION_FILE } from '../../engine/workflows/recover/case/case-results.ts';
 import { renderHtml } from '../../engine/report/html.ts';
 import { renderMarkdown } from '../../engine/report/markdown.ts';
@@ -57,7 +61,7 @@ HTML is one file without scripts, for screen and paper.`;
       this.globals.json && flags.output === undefined ? 'json' : reportFormat(flags.format, flags.output, FORMATS);
     const { plan, file, caseDir, name } = await this.openPlan(args.plan, flags.case);
     const record = await readCase(caseDir, file, plan, readPlanText(file), VERIFICATION_FILE);
-    const page = pageOfRecovery(record, this.config.version, formatCommand(undoCommand(plan, name)));
+    const page = buildRecoveryPage(record, this.config.version, formatCommand(undoCommand(plan, name)));
     const next = await nextFor(page, record, name);
     const text =
       format === 'json'
@@ -97,9 +101,9 @@ HTML is one file without scripts, for screen and paper.`;
 async function nextFor(page: ReportPage, record: CaseRecord, name: PlanName): Promise<Command[]> {
   const { plan, caseDir } = record;
   if (page.verdict === 'RECOVERED') return [];
-  const moments = momentsOf(record);
+  const moments = findMilestones(record);
   // The result does not run any more: what is left to do is to choose again.
-  if (isTakenBack(moments)) return pickAgain(lastDirectory(plan, caseDir) ?? plan.dataDir);
+  if (wasUndone(moments)) return pickAgain(lastDirectory(plan, caseDir) ?? plan.dataDir);
   const verify = await verifyCommand(plan, name);
   if (moments.appliedMs === null) return [planCommand('recover status', name)];
   return [verify ?? withFlags(planCommand('recover verify', name), { check: '<command>' })];

@@ -12,13 +12,13 @@ import { executeFlags } from '../../cli/consent.ts';
 import { EXIT, UsageError } from '../../engine/errors.ts';
 import type { RecoveryStatus } from '../../engine/model/apply-report.ts';
 import {
-  directoryOf,
+  memberDirectory,
   journalLost,
   lostDirectory,
   recoveryStatus,
 } from '../../engine/workflows/recover/apply/status.ts';
-import { workplaceAt } from '../../engine/workflows/recover/apply/workplace.ts';
-import { resultOf, VERIFICATION_FILE } from '../../engine/workflows/recover/case/case-results.ts';
+import { findWorkArea } from '../../engine/workflows/recover/apply/work-area.ts';
+import { readResult, VERIFICATION_FILE } from '../../engine/workflows/recover/case/case-results.ts';
 import { planCommand, undoCommand } from '../../engine/workflows/recover/commands.ts';
 import { withFlags } from '../../engine/model/command.ts';
 
@@ -43,16 +43,16 @@ step. Exit 8 when a step was started and not finished.`;
     const { plan, caseDir, name } = opened;
     const { here, elsewhere } = disksOf(opened, 'status', dataDir !== undefined);
     // A mistyped name must not look like an untouched directory. One that was moved away leaves its journal.
-    if (dataDir !== undefined && ![dataDir, workplaceAt(dataDir).journal].some((text) => fs.existsSync(text)))
+    if (dataDir !== undefined && ![dataDir, findWorkArea(dataDir).journal].some((text) => fs.existsSync(text)))
       throw new UsageError(
         `${dataDir} does not exist, and there is no journal beside it`,
         'Name the directory as it was given to recover apply',
       );
     const lost = dataDir === undefined ? lostDirectory(plan, caseDir) : null;
     if (lost !== null) throw journalLost(plan, lost);
-    const verified = resultOf(caseDir, VERIFICATION_FILE, plan);
+    const verified = readResult(caseDir, VERIFICATION_FILE, plan);
     const disks = here.map((recoveryPlan) => {
-      const status = recoveryStatus(recoveryPlan, { dataDir: dataDir ?? directoryOf(recoveryPlan, plan, caseDir) });
+      const status = recoveryStatus(recoveryPlan, { dataDir: dataDir ?? memberDirectory(recoveryPlan, plan, caseDir) });
       const since = status.events.at(-1)?.at ?? '';
       const isVerified =
         status.state === 'applied' && verified?.report.verdict === 'verified' && verified.at.toISOString() > since;

@@ -13,7 +13,7 @@ import type { UndoReport } from '../../engine/model/apply-report.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { type RecoveryPlan } from '../../engine/model/plan.ts';
 import {
-  directoryOf,
+  memberDirectory,
   lostPlans,
   planBeside,
   recoveryStatus,
@@ -21,7 +21,7 @@ import {
   undoable,
 } from '../../engine/workflows/recover/apply/status.ts';
 import { prepareUndo } from '../../engine/workflows/recover/apply/undo.ts';
-import { MOVED_ON } from '../../engine/workflows/recover/apply/workplace.ts';
+import { MOVED_ON } from '../../engine/workflows/recover/apply/work-area.ts';
 import { findCase } from '../../engine/workflows/recover/case/case-files.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { planCommand, undoCommand } from '../../engine/workflows/recover/commands.ts';
@@ -68,7 +68,7 @@ If the disk was moved or mounted elsewhere since the apply, name the data direct
     const undo = args.plan === undefined && flags.data === undefined ? undoCommand(plan, { case: flags.case }) : given;
     const disks = [];
     for (const recoveryPlan of meant.here) {
-      const dataDir = flags.data ?? directoryOf(recoveryPlan, plan, caseDir);
+      const dataDir = flags.data ?? memberDirectory(recoveryPlan, plan, caseDir);
       const options = { dataDir, caseDir, undo, overrides: [...overrides], progress: this.progress };
       disks.push({ plan: recoveryPlan, prepared: await prepareUndo(recoveryPlan, options) });
     }

@@ -116,3 +116,10 @@ export interface RecoveryTarget {
    */
   isHousekeeping?(command: Uint8Array): boolean;
 }
+
+/** A random UUID (RFC 9562, version 4), drawn from `Decision.randomHex`. */
+export function randomUuid(randomHex: Decision['randomHex']): string {
+  const digits = randomHex(32);
+  const variant = '89ab'[Number.parseInt(digits[16] ?? '0', 16) & 3] ?? '8';
+  return digits.replace(/^(.{8})(.{4}).(.{3}).(.{3})/, `$1-$2-4$3-${variant}$4-`);
+}

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { planText } from '../../../src/engine/workflows/recover/plan/plan-file.ts';
 import type { ReportPage } from '../../../src/engine/model/report-page.ts';
 import { readCase } from '../../../src/engine/workflows/recover/report/case-record.ts';
-import { pageOfRecovery } from '../../../src/engine/workflows/recover/report/page.ts';
+import { buildRecoveryPage } from '../../../src/engine/workflows/recover/report/page.ts';
 import { renderHtml } from '../../../src/engine/report/html.ts';
 import { goodCase, type SampleCase, samplePlan, writeCase } from '../../helpers/sample-case.ts';
 import { treeFingerprint } from '../../helpers/tree-fingerprint.ts';
@@ -19,7 +19,7 @@ describe('report: the page of a recovery', () => {
   async function page(sample: SampleCase, disturb: (directory: string) => void = () => undefined): Promise<ReportPage> {
     const file = writeCase(directory, sample);
     disturb(directory);
-    return pageOfRecovery(
+    return buildRecoveryPage(
       await readCase(directory, file, sample.plan, planText(sample.plan), 'verification.json'),
       '0.1.0',
     );
@@ -195,7 +195,7 @@ describe('report: the page of a recovery', () => {
 
   it('the way back is the one that was handed over', async () => {
     const file = writeCase(directory, goodCase());
-    const report = pageOfRecovery(
+    const report = buildRecoveryPage(
       await readCase(directory, file, plan, planText(plan), 'verification.json'),
       '0.1.0',
       "raft-inspector recover undo 5c2e91 --case 'my case'",

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { makeDirectories } from '../../../src/engine/system/durable.ts';
 import { homesOf, namesIn, settle, waitingIn } from '../../../src/engine/system/settle.ts';
-import { buildWhole } from '../../../src/engine/workflows/recover/restore/aside.ts';
+import { buildAtomically } from '../../../src/engine/workflows/recover/restore/atomic-build.ts';
 import { systemError } from '../../helpers/memory-disk.ts';
 import { SimulatedFiles } from '../../helpers/simulated-files.ts';
 
@@ -54,7 +54,7 @@ describe('a directory that gets its place name by name', () => {
 
   it('a restore that the disk stopped between two names is finished by the next one', async () => {
     const build = (directory: string): Promise<string> => Promise.resolve(built(['node-id', 'raft'], directory));
-    const run = (): Promise<string> => buildWhole(TARGET, build, () => Promise.resolve(), ops);
+    const run = (): Promise<string> => buildAtomically(TARGET, build, () => Promise.resolve(), ops);
     const { rename } = ops;
     ops.rename = (from, to) => {
       if (to === `${TARGET}/raft`) throw systemError('EIO', to);

@@ -30,7 +30,7 @@ export function whyRehearsedOffline(plan: RecoveryPlan): string | null {
 }
 
 /** The members that a plan leaves behind, and what to do on their hosts. */
-export function oldMembersOf(plan: RecoveryPlan): { names: string[]; steps: ManualStep[] } {
+export function formerMembers(plan: RecoveryPlan): { names: string[]; steps: ManualStep[] } {
   const { dataDir, fences, source } = plan;
   const names = fences.map(({ member }) => calledIn(plan)(member)).sort();
   if (names.length === 0) return { names, steps: [] };

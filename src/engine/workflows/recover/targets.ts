@@ -2,7 +2,7 @@ import type { TargetDescription } from '../../disk/recovery-description.ts';
 import type { RecoveryTarget, SourceDirectory } from '../../disk/recovery-target.ts';
 import { RefusedError } from '../../errors.ts';
 import type { RecoveryPlan } from '../../model/plan.ts';
-import { STORES, storeNamed } from '../../products/index.ts';
+import { storeNamed, STORES } from '../../products/index.ts';
 
 /** The recovery targets of all stores. */
 export function allTargets(): TargetDescription[] {

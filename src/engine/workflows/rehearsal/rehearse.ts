@@ -15,7 +15,7 @@ import type { FileOps } from '../../system/file-ops.ts';
 import { isTimeUp } from '../../system/time-limit.ts';
 import { listTree } from '../../system/tree.ts';
 import { applyPlan } from '../recover/apply/apply.ts';
-import { workplaceOf } from '../recover/apply/workplace.ts';
+import { findPlanWorkArea } from '../recover/apply/work-area.ts';
 import { OFFLINE_WORLD } from '../recover/apply/world.ts';
 import { memberOps } from '../recover/plan/data-directory.ts';
 import { whyRehearsedOffline } from '../recover/plan-product.ts';
@@ -47,7 +47,7 @@ const SPARE_BYTES = 128 * 1024 * 1024;
  * @throws {RefusedError} When a rule would refuse the real apply as well.
  */
 export async function rehearse(plan: RecoveryPlan, options: RehearseOptions): Promise<RehearsalReport> {
-  const source = workplaceOf(plan, options).dataDir;
+  const source = findPlanWorkArea(plan, options).dataDir;
   const root = makeScratch(options.scratch ?? os.tmpdir());
   const remove = (): void => fs.rmSync(root, { recursive: true, force: true, maxRetries: 2 });
   process.once('exit', remove);

@@ -1,6 +1,6 @@
 import { keptAlarmFindings } from '../../model/kept-alarms.ts';
 import { kubernetesSteps } from '../../model/kubernetes.ts';
-import { oldMembersOf, ownTools, whyRehearsedOffline } from '../recover/plan-product.ts';
+import { formerMembers, ownTools, whyRehearsedOffline } from '../recover/plan-product.ts';
 import { mdBlock, mdText } from '../../model/markdown-text.ts';
 import { calledIn, type RecoveryPlan, shortPlanId, startHints } from '../../model/plan.ts';
 import type { LossVerdict } from '../../model/pick-report.ts';
@@ -92,7 +92,7 @@ function fence(plan: RecoveryPlan): RunbookStep {
       'A member that comes back with old data forms a second cluster. Before anything is started:',
       lines.join('\n'),
       'On each of their hosts:',
-      ...oldMembersOf(plan).steps.flatMap(({ text, command }) => [
+      ...formerMembers(plan).steps.flatMap(({ text, command }) => [
         mdText(text),
         ...(command === undefined ? [] : [mdBlock([command], 'text').join('\n')]),
       ]),

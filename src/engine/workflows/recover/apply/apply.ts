@@ -1,20 +1,20 @@
 import path from 'node:path';
 import { CorruptDataError, PartialError } from '../../../errors.ts';
-import { removeTree, syncPath } from '../../../system/durable.ts';
 import type { ApplyReport } from '../../../model/apply-report.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
+import { removeTree, syncPath } from '../../../system/durable.ts';
 import { makeBackup } from './backup.ts';
-import { holds } from './build.ts';
+import { hasExactFiles } from './build.ts';
 import { applyInto } from './into.ts';
-import { type ApplyStepId, backupOf } from './journal.ts';
-import { type Looked, lookBeforeApply } from './look.ts';
-import { othersAreDown } from './others.ts';
-import { backupFor, notInUse } from './place-checks.ts';
-import { asOnlyRun, type Prepared, refuse, Run, stepOf } from './run-steps.ts';
+import { type ApplyStepId, completedBackup } from './journal.ts';
+import { checkOthersAreDown } from './others.ts';
+import { backupFor, checkNotInUse } from './place-checks.ts';
+import { type PreflightResult, runPreflight } from './preflight.ts';
+import { type Prepared, refuse, reportedStep, Run, withRunLock } from './run-steps.ts';
 import { removeOtherStaging, removeStaging } from './staged.ts';
 import { isSwapped, refuseMovedOn, swapDirectory, swapFiles, swapState } from './swap.ts';
-import { type ApplyOptions, filesOf, movedOn } from './workplace.ts';
-import { type ApplyWorld, type Job, jobOf } from './world.ts';
+import { type ApplyOptions, countFiles, movedOnError } from './work-area.ts';
+import { type ApplyWorld, createJob, type RecoveryJob } from './world.ts';
 
 const STEPS: readonly ApplyStepId[] = ['backup', 'build', 'check', 'swap'];
 
@@ -30,26 +30,26 @@ export async function prepareApply(
   options: ApplyOptions,
   world: ApplyWorld,
 ): Promise<Prepared<ApplyReport>> {
-  const job = jobOf(plan, options, world);
-  const looked = await lookBeforeApply(job);
-  const preview = previewOf(job, looked);
+  const job = createJob(plan, options, world);
+  const preflight = await runPreflight(job);
+  const preview = buildPreview(job, preflight);
   return {
     preview,
-    errors: looked.checks.errors,
+    errors: preflight.checks.errors,
     async run(onStep) {
-      refuse(looked.checks);
+      refuse(preflight.checks);
       if (options.into !== undefined) return applyInto(job, preview, onStep);
-      return asOnlyRun(job.work, world, async () => {
+      return withRunLock(job.work, world, async () => {
         const run = new ApplyRun('apply', job, onStep);
-        if (run.journal.lines.length === looked.journal.lines.length) {
+        if (run.journal.lines.length === preflight.journal.lines.length) {
           // The operator may have taken a while to confirm.
-          if (!looked.isPast) notInUse(job.dataDir, world);
+          if (!preflight.isPast) checkNotInUse(job.dataDir, world);
           return run.go(preview);
         }
         // Another run has come in between: from here on the lock keeps it so.
-        const anew = await lookBeforeApply(job);
-        refuse(anew.checks);
-        return run.go(previewOf(job, anew));
+        const repeated = await runPreflight(job);
+        refuse(repeated.checks);
+        return run.go(buildPreview(job, repeated));
       });
     },
   };
@@ -60,8 +60,8 @@ export async function applyPlan(plan: RecoveryPlan, options: ApplyOptions, world
   return (await prepareApply(plan, options, world)).run();
 }
 
-function previewOf({ plan, dataDir, options: { into } }: Job, looked: Looked): ApplyReport {
-  const { begun, isPast, already, checks, neededBytes, freeBytes } = looked;
+function buildPreview({ plan, dataDir, options: { into } }: RecoveryJob, preflight: PreflightResult): ApplyReport {
+  const { begun, isPast, already, checks, neededBytes, freeBytes } = preflight;
   const finished = begun.lines.filter((line) => line.event === 'done');
   const detailOf = (id: ApplyStepId): string => finished.findLast((line) => line.step === id)?.detail ?? '';
   return {
@@ -69,10 +69,10 @@ function previewOf({ plan, dataDir, options: { into } }: Job, looked: Looked): A
     state: begun.state === 'applied' && isPast && checks.errors.length === 0 ? 'already-applied' : 'preview',
     dataDir,
     result: into ?? dataDir,
-    backup: into === undefined ? backupOf(plan, begun) : null,
+    backup: into === undefined ? completedBackup(plan, begun) : null,
     // Elsewhere there is nothing to back up.
     steps: STEPS.filter((id) => id !== 'backup' || into === undefined).map((id) =>
-      already.includes(id) ? stepOf(id, 'already', detailOf(id)) : stepOf(id, 'not-started'),
+      already.includes(id) ? reportedStep(id, 'already', detailOf(id)) : reportedStep(id, 'not-started'),
     ),
     ...checks.report,
     neededBytes,
@@ -94,7 +94,7 @@ class ApplyRun extends Run<ApplyWorld> {
     if (before.state !== 'applying' || before.backup?.path !== backup)
       this.note({ event: 'begin', digest, dataDir, work, backup, overrides: [...lifted], tool });
     if (this.state.swapStarted)
-      this.taken.push(...this.state.done.map((id) => stepOf(id, 'already', 'by the run before')));
+      this.taken.push(...this.state.done.map((id) => reportedStep(id, 'already', 'by the run before')));
     else {
       await this.backUp();
       removeOtherStaging(job);
@@ -104,7 +104,7 @@ class ApplyRun extends Run<ApplyWorld> {
     this.note({ event: 'applied' });
     await this.cleanUp();
     const state = before.state === 'applying' ? 'resumed' : 'applied';
-    return { ...preview, state, backup: backupOf(plan, this.state), ...this.soFar };
+    return { ...preview, state, backup: completedBackup(plan, this.state), ...this.soFar };
   }
 
   private async backUp(): Promise<void> {
@@ -114,7 +114,7 @@ class ApplyRun extends Run<ApplyWorld> {
       if (!isWhole) await makeBackup(job, state.backup?.path ?? '');
       const { sha256 } = await this.wholeBackup();
       return {
-        detail: `${filesOf(job.plan.files.length)}, sha256 equal`,
+        detail: `${countFiles(job.plan.files.length)}, sha256 equal`,
         status: isWhole ? 'already' : 'done',
         noted: { manifest: sha256 },
       };
@@ -129,25 +129,25 @@ class ApplyRun extends Run<ApplyWorld> {
     const isDone = swapStarted && (await isSwapped(job, after));
     if (!isDone) {
       // A server may have been started since it was looked for, here or elsewhere.
-      notInUse(dataDir, world);
-      await othersAreDown(job, 'begun');
+      checkNotInUse(dataDir, world);
+      await checkOthersAreDown(job, 'begun');
       // Between two renames there is no data directory: finish that first.
       if (swapState(job) !== 'gap') await this.wholeBackup();
       // Last, as reading a large backup takes a while.
       await refuseMovedOn(job);
     }
     const exchange = async (): Promise<{ detail: string; status?: 'already' }> => {
-      if (isDone && !(await holds(dataDir, after, ops)))
+      if (isDone && !(await hasExactFiles(dataDir, after, ops)))
         return { detail: 'by the run before; a server has written to it since', status: 'already' };
       if (swap.kind === 'directory') swapDirectory(job, swap);
       else await swapFiles(job, { changes: plan.changes, before: plan.files, after, mainFile: job.blocked });
-      if (!(await holds(dataDir, after, ops)))
-        throw movedOn(
+      if (!(await hasExactFiles(dataDir, after, ops)))
+        throw movedOnError(
           job,
           `${dataDir} is not what was swapped in: something writes to it`,
           'Find out what, then bring the original back',
         );
-      const what = swap.kind === 'directory' ? path.join(dataDir, swap.path) : filesOf(plan.changes.length);
+      const what = swap.kind === 'directory' ? path.join(dataDir, swap.path) : countFiles(plan.changes.length);
       return { detail: `${what} exchanged` };
     };
     await this.step('swap', exchange, swap.kind === plan.swap.kind ? {} : { byFile: true });

@@ -3,15 +3,16 @@ import path from 'node:path';
 import { z } from 'zod';
 import { CorruptDataError, PartialError } from '../../../errors.ts';
 import { tryParseJson } from '../../../model/is-record.ts';
+import type { RecoveryPlan } from '../../../model/plan.ts';
 import { copyFile, keepFacts } from '../../../system/copy.ts';
 import { makeDirectories, readSmallFile, removeTree, replaceDurably, syncPath } from '../../../system/durable.ts';
 import type { FileOps } from '../../../system/file-ops.ts';
 import { hashFile, listTree, type TreeFile } from '../../../system/tree.ts';
-import type { RecoveryPlan } from '../../../model/plan.ts';
 import { syncTree } from './build.ts';
-import { copyVerified, removeStaging } from './staged.ts';
-import { isInside } from './workplace.ts';
-import type { Job } from './world.ts';
+import type { PlanProgress } from './journal.ts';
+import { copyVerified, removeStaging, tryLink } from './staged.ts';
+import { isInside } from './work-area.ts';
+import type { RecoveryJob } from './world.ts';
 
 const FORMAT = 'raft-inspector/backup';
 const MANIFEST = 'manifest.json';
@@ -42,8 +43,13 @@ const manifestSchema = z.object({
 type BackupEntry = z.infer<typeof entrySchema>;
 type BackupManifest = z.infer<typeof manifestSchema>;
 
-/** A whole, verified backup. */
-export type Backup = Readonly<Awaited<ReturnType<typeof verifyBackup>>>;
+/** A complete backup in which every file was read and compared with its digest. */
+export interface VerifiedBackup {
+  readonly path: string;
+  readonly manifest: BackupManifest;
+  /** The digest of the manifest, which in turn lists the digest of every file. */
+  readonly sha256: string;
+}
 
 /**
  * Whether the backup may hold a hard link to a file instead of a copy: only if no server can write to it after the swap
@@ -62,22 +68,25 @@ export function mayLink(plan: Pick<RecoveryPlan, 'changes' | 'swap'>, file: stri
  * manifest. Whole copies from a run that was cut off are kept; nothing is ever removed.
  * @throws {PartialError} When a copy is not what was read: the source changed meanwhile, or the disk lies.
  */
-export async function makeBackup({ plan, dataDir, ops, options: { progress } }: Job, place: string): Promise<void> {
+export async function makeBackup(
+  { plan, dataDir, ops, options: { progress } }: RecoveryJob,
+  place: string,
+): Promise<void> {
   makeDirectories(ops, place, 0o700);
   for (const name of ops.list(place)) if (name.endsWith('.part')) removeTree(ops, path.join(place, name));
   const planned = new Map(plan.files.map((file) => [file.path, file]));
   const total = plan.files.reduce((sum, file) => sum + file.bytes, 0);
-  const entries: BackupEntry[] = [entryOf('', dataDir, ops)];
+  const entries: BackupEntry[] = [toBackupEntry('', dataDir, ops)];
   let bytes = 0;
   for (const { path: below, facts } of listTree(dataDir, ops)) {
     const file = facts.kind === 'file' ? planned.get(below) : null;
-    if (file === undefined) throw changing(path.join(dataDir, below), 'appeared while the backup was made');
+    if (file === undefined) throw sourceChangedError(path.join(dataDir, below), 'appeared while the backup was made');
     if (file !== null) {
       const kept = path.join(place, file.sha256);
       await keepFile(path.join(dataDir, below), kept, mayLink(plan, below) ? 'link' : 'copy', ops);
       progress?.((bytes += file.bytes), total, 'backup');
     }
-    entries.push(entryOf(below, dataDir, ops, file));
+    entries.push(toBackupEntry(below, dataDir, ops, file));
   }
   syncPath(ops, place);
   const manifest: BackupManifest = { format: FORMAT, version: 1, planId: plan.planId, dataDir, entries };
@@ -91,10 +100,10 @@ export async function makeBackup({ plan, dataDir, ops, options: { progress } }: 
  * @throws {CorruptDataError} When something is not what the manifest says.
  */
 export async function verifyBackup(
-  backup: { readonly path: string; readonly manifest: string | null } | null,
+  backup: PlanProgress['backup'],
   planId: string,
   ops: FileOps,
-) {
+): Promise<VerifiedBackup> {
   const place = backup?.path ?? '';
   const file = path.join(place, MANIFEST);
   const hint = 'Nothing was changed. If the backup was moved, bring it back to this place, or a copy of it';
@@ -117,12 +126,11 @@ export async function verifyBackup(
         'Was a server started on the old files? Nothing was changed now',
       );
   }
-  /** `sha256` of the manifest, which names the digest of every file. */
   return { path: place, manifest, sha256 };
 }
 
 /** Of which directory the backup is that lies there; null when there is none that is whole. */
-export function ownerOf(place: string, ops: FileOps): string | null {
+export function readBackupSource(place: string, ops: FileOps): string | null {
   const file = path.join(place, MANIFEST);
   const bytes = ops.facts(file)?.kind === 'file' ? readSmallFile(ops, file, MAX_MANIFEST_BYTES) : null;
   return bytes === null ? null : (parseManifest(bytes)?.dataDir ?? null);
@@ -132,7 +140,7 @@ export function ownerOf(place: string, ops: FileOps): string | null {
  * Copies what the backup holds of `scope`, files and whole directories below the data directory, to the staging
  * directory. All of it is durable when this returns.
  */
-export async function restoreFrom(job: Job, backup: Backup, scope: readonly string[]): Promise<void> {
+export async function restoreFrom(job: RecoveryJob, backup: VerifiedBackup, scope: readonly string[]): Promise<void> {
   const { staging, ops } = job;
   const { entries } = backup.manifest;
   // With the directories that they lie in.
@@ -146,12 +154,12 @@ export async function restoreFrom(job: Job, backup: Backup, scope: readonly stri
     makeDirectories(ops, kind === 'directory' ? to : path.dirname(to), 0o700);
     if (sha256 !== null) await copyVerified(path.join(backup.path, sha256), to, sha256, ops);
   }
-  dressTree(staging, entries, ops);
+  restoreMetadata(staging, entries, ops);
   syncTree(staging, ops);
 }
 
 /** Restores owner, mode and time of change, the innermost first: what happens in a directory changes its time. */
-export function dressTree(root: string, entries: readonly BackupEntry[], ops: FileOps): void {
+export function restoreMetadata(root: string, entries: readonly BackupEntry[], ops: FileOps): void {
   for (const entry of entries.toSorted((a, b) => b.path.length - a.path.length)) {
     const place = path.join(root, entry.path);
     const now = ops.facts(place);
@@ -173,33 +181,21 @@ async function keepFile(file: string, kept: string, how: 'copy' | 'link', ops: F
   if (isKept && !(isShared && how === 'copy') && (await isWhole(kept))) return;
   const aside = `${kept}.part`;
   removeTree(ops, aside);
-  if (how === 'copy' || !linked(file, aside, ops)) await copyFile(file, aside, ops);
-  if (!(await isWhole(aside))) throw changing(file, 'has other content than a moment ago');
+  if (how === 'copy' || !tryLink(file, aside, ops)) await copyFile(file, aside, ops);
+  if (!(await isWhole(aside))) throw sourceChangedError(file, 'has other content than a moment ago');
   ops.rename(aside, kept);
 }
 
-/** Makes a hard link. False where `to` is on another filesystem, or this user may not link the file. */
-export function linked(file: string, to: string, ops: FileOps): boolean {
-  try {
-    ops.link(file, to);
-    return true;
-  } catch (error) {
-    if (['EXDEV', 'EPERM', 'EMLINK', 'ENOTSUP', 'EOPNOTSUPP'].includes((error as NodeJS.ErrnoException).code ?? ''))
-      return false;
-    throw error;
-  }
-}
-
-function entryOf(below: string, root: string, ops: FileOps, file: TreeFile | null = null): BackupEntry {
+function toBackupEntry(below: string, root: string, ops: FileOps, file: TreeFile | null = null): BackupEntry {
   const facts = ops.facts(path.join(root, below));
-  if (facts === null) throw changing(path.join(root, below), 'went away while the backup was made');
+  if (facts === null) throw sourceChangedError(path.join(root, below), 'went away while the backup was made');
   const { mode, uid, gid, mtimeNs } = facts;
   const { bytes = null, sha256 = null } = file ?? {};
   const kind = facts.kind === 'directory' ? 'directory' : 'file';
   return { path: below, kind, mode, uid, gid, mtimeNs: String(mtimeNs), bytes, sha256 };
 }
 
-function changing(file: string, what: string): PartialError {
+function sourceChangedError(file: string, what: string): PartialError {
   const hint = 'Something still writes to the directory: stop it, and make a new plan. The backup so far is kept';
   return new PartialError(`${file} ${what}`, hint);
 }

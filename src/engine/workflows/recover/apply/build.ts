@@ -1,15 +1,15 @@
 import path from 'node:path';
 import { CheckFailedError, PartialError, RefusedError } from '../../../errors.ts';
+import { commandText, placeholder } from '../../../model/command.ts';
+import type { FileChange, RecoveryPlan } from '../../../model/plan.ts';
 import { keepOwner } from '../../../system/copy.ts';
 import { makeDirectories, removeTree, syncPath } from '../../../system/durable.ts';
 import type { FileFacts } from '../../../system/file-facts.ts';
 import type { FileOps } from '../../../system/file-ops.ts';
 import { differences, fingerprintTree, listTree, type TreeFile } from '../../../system/tree.ts';
-import type { FileChange, RecoveryPlan } from '../../../model/plan.ts';
 import { copyVerified } from './staged.ts';
-import { isNearWork } from './workplace.ts';
-import type { Job } from './world.ts';
-import { commandText, placeholder } from '../../../model/command.ts';
+import { isNearWork } from './work-area.ts';
+import type { RecoveryJob } from './world.ts';
 
 /**
  * Builds the result of a plan as a complete new directory; the original is only read. New files get the owner
@@ -19,14 +19,14 @@ import { commandText, placeholder } from '../../../model/command.ts';
  * nothing with the original.
  * @throws {PartialError} When the target made other files than the plan says, or wrote into one that it must not.
  */
-export async function buildResult(job: Job, into: string, unchanged: 'links' | 'copies'): Promise<TreeFile[]> {
+export async function buildResult(job: RecoveryJob, into: string, unchanged: 'links' | 'copies'): Promise<TreeFile[]> {
   const { plan, dataDir, ops, world } = job;
   const { progress } = job.options;
   removeTree(ops, into);
   ops.makeDirectory(into, 0o700);
   const changed = new Set(plan.changes.map((change) => change.path));
   const known = new Map(plan.files.map((file) => [file.path, file.sha256]));
-  const wanted = resultOf(plan);
+  const wanted = resultFiles(plan);
   const emptied = emptiedBy(plan.changes, wanted);
   for (const { path: below, facts } of listTree(dataDir, ops)) {
     const [from, to] = [path.join(dataDir, below), path.join(into, below)];
@@ -66,7 +66,7 @@ export async function buildResult(job: Job, into: string, unchanged: 'links' | '
       `${touched.path} is not as it was when the plan was made`,
       'Something still writes to the directory: stop it. The backup holds what was there',
     );
-  dress(into, dataDir, ops);
+  applyOwnership(into, dataDir, ops);
   syncTree(into, ops);
   return result;
 }
@@ -82,7 +82,7 @@ export function otherFilesystem(place: string): RefusedError {
 }
 
 /** The files that a plan leaves. */
-export function resultOf({ files, changes }: Pick<RecoveryPlan, 'files' | 'changes'>): string[] {
+export function resultFiles({ files, changes }: Pick<RecoveryPlan, 'files' | 'changes'>): string[] {
   const kept = files.filter((file) => !changes.some((change) => change.path === file.path));
   return [...kept, ...changes.filter((change) => change.kind !== 'remove')].map((file) => file.path);
 }
@@ -99,7 +99,7 @@ export function emptiedBy(changes: readonly Pick<FileChange, 'path' | 'kind'>[],
 }
 
 /** @throws {CheckFailedError} With the first lines that are not as planned. */
-export async function checkResult(job: Job, directory: string, result: readonly TreeFile[]): Promise<string> {
+export async function checkResult(job: RecoveryJob, directory: string, result: readonly TreeFile[]): Promise<string> {
   const { plan, world, ops } = job;
   const target = await world.loadTarget(plan.target);
   const lines = await target.check(directory, plan.outcome, plan.parameters);
@@ -109,14 +109,14 @@ export async function checkResult(job: Job, directory: string, result: readonly 
       `what was built is not as planned: ${wrong.slice(0, 3).join('; ')}`,
       'Nothing was changed, the data is as it was. This is a bug: report it with the plan',
     );
-  if (await holds(directory, result, ops))
+  if (await hasExactFiles(directory, result, ops))
     return `${lines.filter((line) => line.ok).length} of ${lines.length} as planned`;
   const hint = 'Nothing was changed. This is a defect of the tool: report it';
   throw new CheckFailedError('the result changed while it was checked', hint);
 }
 
 /** Owner and mode: as the original where there is one, else as its neighbours, else as the directory it lies in. */
-function dress(into: string, dataDir: string, ops: FileOps): void {
+function applyOwnership(into: string, dataDir: string, ops: FileOps): void {
   const root = ops.facts(dataDir);
   if (root === null) return;
   const originals = new Map(listTree(dataDir, ops).map((name) => [name.path, name.facts]));
@@ -143,13 +143,13 @@ export function syncTree(root: string, ops: FileOps): void {
 }
 
 /** Every file of the data directory as it is now; none where it is not a directory. */
-export async function filesNow({ dataDir, ops, options }: Job): Promise<TreeFile[]> {
+export async function filesNow({ dataDir, ops, options }: RecoveryJob): Promise<TreeFile[]> {
   const isThere = ops.facts(dataDir)?.kind === 'directory';
   return isThere ? fingerprintTree(dataDir, { ops, progress: options.progress }) : [];
 }
 
 /** Whether a directory holds exactly these files. */
-export async function holds(directory: string, files: readonly TreeFile[], ops: FileOps): Promise<boolean> {
+export async function hasExactFiles(directory: string, files: readonly TreeFile[], ops: FileOps): Promise<boolean> {
   return (
     ops.facts(directory)?.kind === 'directory' &&
     differences(files, await fingerprintTree(directory, { ops })).length === 0

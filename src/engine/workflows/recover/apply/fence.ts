@@ -1,26 +1,33 @@
 import path from 'node:path';
-import { detectReader } from '../../../products/readers.ts';
 import { readPermitted } from '../../../disk/permission.ts';
 import { RefusedError, UsageError } from '../../../errors.ts';
+import { commandText } from '../../../model/command.ts';
+import type { StoreName } from '../../../model/member-report.ts';
+import { type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
+import { storeNamed } from '../../../products/index.ts';
+import { detectReader } from '../../../products/readers.ts';
+import { encodeFence } from '../../../raft/native/fence-record.ts';
+import { FENCE_FILE } from '../../../raft/native/layout.ts';
 import { keepOwner } from '../../../system/copy.ts';
 import { makeDirectories, removeTree, renameDurably, replaceDurably, syncPath } from '../../../system/durable.ts';
 import { isNotData } from '../../../system/not-data.ts';
-import type { StoreName } from '../../../model/member-report.ts';
-import { type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
-import { encodeFence } from '../../../raft/native/fence-record.ts';
-import { FENCE_FILE } from '../../../raft/native/layout.ts';
-import { storeNamed } from '../../../products/index.ts';
 import { findMainFile, memberScope } from '../plan/data-directory.ts';
 import { storeHasTarget } from '../targets.ts';
-import { holdsData, type InnerFence, isHalfMovedOut, moveBack, moveOut } from './fence-inside.ts';
 import { Journal, type JournalEvent } from './journal.ts';
-import { notInUse } from './place-checks.ts';
-import { asOnlyRun, systemFailure } from './run-steps.ts';
-import { removeOtherStaging, type Site } from './staged.ts';
-import { listDirectories } from './volumes.ts';
-import { freeName, STAGING, workFor, type Workplace, workplaceAt } from './workplace.ts';
+import { checkNotInUse } from './place-checks.ts';
+import { systemFailure, withRunLock } from './run-steps.ts';
+import {
+  blockStart,
+  isBlocked,
+  keepAndBlock,
+  moveByCopy,
+  removeOtherStaging,
+  removeStaging,
+  type Site,
+} from './staged.ts';
+import { isBelow, listDirectories } from './volumes.ts';
+import { findWorkArea, freeName, isNearWork, STAGING, type WorkArea, workFor } from './work-area.ts';
 import { type LocalWorld, REAL_WORLD } from './world.ts';
-import { commandText } from '../../../model/command.ts';
 
 /** The answer of `recover fence`. */
 export interface FenceReport {
@@ -56,21 +63,21 @@ export interface FenceRequest {
  */
 export async function fence(request: FenceRequest, world: LocalWorld = REAL_WORLD): Promise<FenceReport> {
   const { lift } = request;
-  const looked = await lookAt(request, world).catch((error: unknown) => {
+  const examined = await examineForFence(request, world).catch((error: unknown) => {
     throw systemFailure(error, 'before');
   });
-  const { report, plan, site, moved, mainFile } = looked;
+  const { report, plan, site, moved, mainFile } = examined;
   if (report.state !== 'preview' || !request.act) return report;
   const { dataDir, work, ops } = site;
   const { how, fence: place, planId } = report;
-  return asOnlyRun(work, world, async () => {
+  return withRunLock(work, world, async () => {
     const journal = Journal.read(site.journal, ops);
     const note = (event: JournalEvent): unknown => journal.append(planId ?? '', world.now(), event);
     // Each line comes before its change: it says where the data went.
     if (how === 'file') {
       note(lift ? { event: 'unfenced' } : { event: 'fenced', to: place });
       if (lift) ops.unlink(place);
-      else layFile(site, fenceText(report, plan, world.now()));
+      else writeFenceFile(site, fenceText(report, plan, world.now()));
       syncPath(ops, dataDir);
     } else if (path.dirname(place) === work) {
       const inner = { to: place, mainFile };
@@ -97,7 +104,7 @@ export async function fence(request: FenceRequest, world: LocalWorld = REAL_WORL
 }
 
 /** The file is written aside first, so the data directory holds the whole fence or none. */
-function layFile(site: Site, text: string): void {
+function writeFenceFile(site: Site, text: string): void {
   const { dataDir, work, ops } = site;
   const home = workFor(site, FENCE_FILE);
   const part = path.join(home, home === work ? '' : STAGING, 'fence');
@@ -150,20 +157,20 @@ function findMoved(site: Site): Moved | null {
 }
 
 /** The workplace of a directory without a plan: its files say where the data is. */
-async function siteOf(dataDir: string, store: StoreName | null, world: LocalWorld): Promise<Site> {
+async function findSite(dataDir: string, store: StoreName | null, world: LocalWorld): Promise<Site> {
   const { ops } = world;
-  const root = workplaceAt(dataDir, {}, world).dataDir;
+  const root = findWorkArea(dataDir, {}, world).dataDir;
   const namesIn = (below: string): string[] => ops.list(path.join(root, below)).filter((name) => !isNotData(name));
   const files = (store === null ? [] : listDirectories(root, ops)).flatMap((below) =>
     namesIn(below).map((name) => ({ path: path.join(below, name) })),
   );
   const mainFile = store === null ? null : findMainFile(store, files);
-  return { ...workplaceAt(dataDir, { mainFile, scope: (await memberScope(root, store)) ?? undefined }, world), ops };
+  return { ...findWorkArea(dataDir, { mainFile, scope: (await memberScope(root, store)) ?? undefined }, world), ops };
 }
 
-async function lookAt({ dataDir, plan: given, planIs, lift }: FenceRequest, world: LocalWorld) {
+async function examineForFence({ dataDir, plan: given, planIs, lift }: FenceRequest, world: LocalWorld) {
   const { ops } = world;
-  const first = await siteOf(dataDir, null, world);
+  const first = await findSite(dataDir, null, world);
   const facts = ops.facts(first.dataDir);
   const earlier = findMoved(first);
   if (facts === null && earlier === null)
@@ -184,8 +191,8 @@ async function lookAt({ dataDir, plan: given, planIs, lift }: FenceRequest, worl
     throw new UsageError(`${dataDir}: holds no Raft data`, hint);
   }
   const { store = null, clusterId = null, memberId = null } = identity ?? {};
-  const site = moved === null ? await siteOf(dataDir, store, world) : first;
-  const isForeign = given !== null && (isOfAnother(given, clusterId) || isOtherSystem(given, store));
+  const site = moved === null ? await findSite(dataDir, store, world) : first;
+  const isForeign = given !== null && (isOtherCluster(given, clusterId) || isOtherSystem(given, store));
   const plan = planIs === 'found' && isForeign && !isSource(given, site) ? null : given;
   const recovery = store === null ? null : storeNamed(store).recovery;
   const usesFile = moved === null && recovery?.honorsFenceFile === true;
@@ -205,12 +212,12 @@ async function lookAt({ dataDir, plan: given, planIs, lift }: FenceRequest, worl
   if (isDue) {
     if (!lift && moved === null && memberId === null) await recovery?.checkFence(site.dataDir);
     if (plan !== null && !lift) refuseSurvivor(plan, site, report);
-    for (const place of [site.dataDir, ...(moved === null ? [] : [moved.to])]) notInUse(place, world);
+    for (const place of [site.dataDir, ...(moved === null ? [] : [moved.to])]) checkNotInUse(place, world);
   }
   return { report, plan, site, moved, mainFile: moved === null ? site.mainFile : moved.mainFile };
 }
 
-function isOfAnother({ cluster, newClusterId }: RecoveryPlan, clusterId: string | null): boolean {
+function isOtherCluster({ cluster, newClusterId }: RecoveryPlan, clusterId: string | null): boolean {
   return clusterId !== null && cluster.clusterId !== null && ![cluster.clusterId, newClusterId].includes(clusterId);
 }
 
@@ -219,14 +226,14 @@ function isOtherSystem(plan: RecoveryPlan, found: string | null): boolean {
   return found !== null && found !== plan.store && !storeHasTarget(found, plan.target);
 }
 
-function isSource(plan: RecoveryPlan, at: Workplace): boolean {
+function isSource(plan: RecoveryPlan, at: WorkArea): boolean {
   return plan.dataDir !== null && path.resolve(plan.dataDir) === at.dataDir;
 }
 
-function refuseSurvivor(plan: RecoveryPlan, at: Workplace, { member, clusterId }: FenceReport): void {
+function refuseSurvivor(plan: RecoveryPlan, at: WorkArea, { member, clusterId }: FenceReport): void {
   const isItsSource = isSource(plan, at);
   const what = isItsSource ? 'the source of the plan' : `that of ${member}, which is the whole cluster after it`;
-  if (!isItsSource && isOfAnother(plan, clusterId))
+  if (!isItsSource && isOtherCluster(plan, clusterId))
     throw new RefusedError(
       'other-cluster',
       `${at.dataDir} belongs to cluster ${clusterId}; the plan is about ${plan.cluster.clusterId}`,
@@ -253,4 +260,108 @@ function fenceText({ clusterId }: FenceReport, plan: RecoveryPlan | null, now: D
     planId: plan?.planId ?? null,
     at: now.toISOString(),
   });
+}
+
+/** The fence of a data directory that cannot be renamed: its content is moved into the work directory. */
+export interface InnerFence {
+  readonly to: string;
+  /** The start blocker takes the place of this file while the others are moved; null if the member has lost it. */
+  readonly mainFile: string | null;
+}
+
+/** Whether a run was cut off while it moved the data out of the data directory. */
+function isHalfMovedOut(site: Site, { to, mainFile }: InnerFence): boolean {
+  return site.ops.facts(to) === null ? site.ops.facts(`${to}.part`) !== null : isBlocked(site, mainFile);
+}
+
+/** Moves all of the data to the fence, or finishes that. Afterwards the data directory is empty. */
+async function moveOut(site: Site, { to, mainFile }: InnerFence): Promise<void> {
+  const { dataDir, ops } = site;
+  const part = `${to}.part`;
+  if (ops.facts(to) === null) {
+    mirrorDirectory(site, dataDir, part, mainFile === null ? '' : parentPath(mainFile));
+    if (mainFile !== null) await keepAndBlock(site, mainFile, part);
+    await moveNames(site, dataDir, part, '', mainFile);
+    renameDurably(ops, part, to);
+  } else syncPath(ops, path.dirname(to));
+  if (mainFile !== null && isBlocked(site, mainFile)) {
+    ops.unlink(path.join(dataDir, mainFile));
+    syncPath(ops, path.dirname(path.join(dataDir, mainFile)));
+    for (let below = parentPath(mainFile); below !== ''; below = parentPath(below)) removeIfEmpty(site, dataDir, below);
+  }
+  removeStaging(site);
+  syncPath(ops, site.work);
+}
+
+/** Moves the data back from the fence, or finishes that. */
+async function moveBack(site: Site, { to, mainFile }: InnerFence): Promise<void> {
+  const { dataDir, ops } = site;
+  const last = mainFile !== null && ops.facts(path.join(to, mainFile)) !== null ? mainFile : null;
+  if (last !== null) {
+    mirrorDirectory(site, to, dataDir, parentPath(last));
+    blockStart(site, last);
+  }
+  await moveNames(site, to, dataDir, '', last);
+  if (last !== null) await moveName(site, to, dataDir, last);
+  removeStaging(site);
+  if (!holdsData(to, ops)) removeTree(ops, to);
+  syncPath(ops, site.work);
+}
+
+/** Whether a directory holds anything but directories, `lost+found` and work directories. */
+function holdsData(directory: string, ops: Site['ops']): boolean {
+  const facts = ops.facts(directory);
+  if (facts?.kind !== 'directory') return facts !== null;
+  return ops.list(directory).some((name) => !isNotData(name) && holdsData(path.join(directory, name), ops));
+}
+
+/** Moves what is in `below` from one tree to the other, except the main file. Mount points stay where they are. */
+async function moveNames(site: Site, from: string, to: string, below: string, mainFile: string | null): Promise<void> {
+  const { ops } = site;
+  for (const name of ops.list(path.join(from, below)).filter((name) => !isNotData(name))) {
+    const next = path.join(below, name);
+    if (next === mainFile) continue;
+    const holdsFixed = [...site.mounts, site.home, mainFile].some((fixed) => fixed !== null && isBelow(fixed, next));
+    const goesWhole = !holdsFixed && isNearWork(site, next) && ops.facts(path.join(to, next)) === null;
+    if (goesWhole || ops.facts(path.join(from, next))?.kind !== 'directory') await moveName(site, from, to, next);
+    else {
+      mirrorDirectory(site, from, to, next);
+      await moveNames(site, from, to, next, mainFile);
+      removeIfEmpty(site, from, next);
+    }
+  }
+  // A run that was cut off may have renamed a name without making that durable.
+  for (const root of [to, from]) syncPath(ops, path.join(root, below));
+}
+
+async function moveName(site: Site, from: string, to: string, below: string): Promise<void> {
+  const { ops } = site;
+  const [source, target] = [path.join(from, below), path.join(to, below)];
+  // Only plain files can be copied: for anything else the system reports that the rename is not possible.
+  if (isNearWork(site, below) || ops.facts(source)?.kind !== 'file') return renameDurably(ops, source, target);
+  const staging = path.join(to === site.dataDir ? workFor(site, below) : site.work, STAGING);
+  makeDirectories(ops, staging, 0o700);
+  await moveByCopy(source, target, path.join(staging, 'moving.part'), ops);
+}
+
+/** Makes a directory, and those above it, in one tree with the owner and mode that they have in the other. */
+function mirrorDirectory(site: Site, from: string, to: string, below: string): void {
+  const { ops } = site;
+  if (below !== '') mirrorDirectory(site, from, to, parentPath(below));
+  const [made, facts] = [path.join(to, below), ops.facts(path.join(from, below))];
+  if (made === site.dataDir || facts === null) return;
+  makeDirectories(ops, made, 0o700);
+  keepOwner(made, facts, ops);
+  syncPath(ops, made);
+}
+
+function removeIfEmpty({ dataDir, mounts, ops }: Site, root: string, below: string): void {
+  const directory = path.join(root, below);
+  if ((root === dataDir && mounts.includes(below)) || ops.list(directory).length > 0) return;
+  ops.removeDirectory(directory);
+  syncPath(ops, path.dirname(directory));
+}
+
+function parentPath(below: string): string {
+  return below.split('/').slice(0, -1).join('/');
 }

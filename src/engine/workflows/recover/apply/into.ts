@@ -1,30 +1,30 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { PartialError, UsageError } from '../../../errors.ts';
+import type { ApplyReport } from '../../../model/apply-report.ts';
 import { keepOwner } from '../../../system/copy.ts';
 import { removeTree, syncPath } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { linkNew } from '../../../system/new-file.ts';
 import { isNotData } from '../../../system/not-data.ts';
+import { runSync } from '../../../system/process.ts';
 import { homesOf, namesIn, settle, waitingIn } from '../../../system/settle.ts';
 import { differences, fingerprintTree } from '../../../system/tree.ts';
-import type { ApplyReport } from '../../../model/apply-report.ts';
-import { runSync } from '../../../system/process.ts';
-import { buildResult, resultOf } from './build.ts';
-import { asOnlyRun, type Found, type OnStep, Run, systemFailure } from './run-steps.ts';
+import { buildResult, resultFiles } from './build.ts';
+import { type CheckOutcome, type OnStep, Run, systemFailure, withRunLock } from './run-steps.ts';
 import { unlessDenied } from './volumes.ts';
-import { isArchive, isInside } from './workplace.ts';
-import type { Job } from './world.ts';
+import { isArchive, isInside } from './work-area.ts';
+import type { RecoveryJob } from './world.ts';
 
 /**
  * Builds the result of a plan somewhere else and leaves the source untouched: beside the target, which gets its name
  * when it is whole and checked. There is nothing to back up, and nothing to undo.
  * @throws {UsageError} When something of that name exists and is not this very result.
  */
-export async function applyInto(job: Job, preview: ApplyReport, onStep?: OnStep): Promise<ApplyReport> {
+export async function applyInto(job: RecoveryJob, preview: ApplyReport, onStep?: OnStep): Promise<ApplyReport> {
   const { ops, world } = job;
   const target = path.resolve(preview.result);
-  const { home } = placeFor(target, job);
+  const { home } = findBuildDirectory(target, job);
   const staging = path.join(home, 'new');
   const run = new Run('into', job, onStep);
   const build = async (): Promise<ApplyReport['state']> => {
@@ -37,7 +37,7 @@ export async function applyInto(job: Job, preview: ApplyReport, onStep?: OnStep)
       return 'resumed';
     }
     if (!isFree(job, target)) {
-      if (placeFor(target, job).names !== null && (await isResult(job, target, home, staging)))
+      if (findBuildDirectory(target, job).names !== null && (await isResult(job, target, home, staging)))
         return 'already-applied';
       throw taken(target);
     }
@@ -59,7 +59,7 @@ export async function applyInto(job: Job, preview: ApplyReport, onStep?: OnStep)
     return 'applied';
   };
   // Alone, as a second run would clean up what this one builds.
-  return asOnlyRun(home, world, async () => {
+  return withRunLock(home, world, async () => {
     try {
       return { ...preview, state: await build(), result: target, ...run.soFar };
     } catch (error) {
@@ -72,21 +72,21 @@ export async function applyInto(job: Job, preview: ApplyReport, onStep?: OnStep)
 }
 
 /** What exists may be this very result, built before: only the run itself, which builds it again, can compare. */
-export function freePlace(job: Job, target: string): Found {
+export function checkIntoTarget(job: RecoveryJob, target: string): CheckOutcome {
   const { ops } = job;
   if (ops.facts(target) === null) return `the result goes to ${target}`;
-  const { home, names } = placeFor(target, job);
+  const { home, names } = findBuildDirectory(target, job);
   if (waitingIn(ops, home) !== null) return `the result was built in ${target} and is moved up`;
   if (names?.length === 0) return `the result goes to ${target}, which is empty`;
-  const tops = new Set(resultOf(job.plan).map((file) => file.split('/')[0]));
+  const tops = new Set(resultFiles(job.plan).map((file) => file.split('/')[0]));
   if (names?.every((name) => tops.has(name)))
     return { ok: null, detail: `${target} exists already: it must be this very result` };
   throw taken(target);
 }
 
 /** Nothing there, or an empty directory. */
-function isFree(job: Job, target: string): boolean {
-  return job.ops.facts(target) === null || placeFor(target, job).names?.length === 0;
+function isFree(job: RecoveryJob, target: string): boolean {
+  return job.ops.facts(target) === null || findBuildDirectory(target, job).names?.length === 0;
 }
 
 /**
@@ -94,7 +94,10 @@ function isFree(job: Job, target: string): boolean {
  * point. `names`: what the directory holds already;
  * null if it is not a directory, or the result is an archive.
  */
-export function placeFor(target: string, { shortId, ops, world }: Job): { home: string; names: string[] | null } {
+export function findBuildDirectory(
+  target: string,
+  { shortId, ops, world }: RecoveryJob,
+): { home: string; names: string[] | null } {
   const suffix = `.ri-${shortId}`;
   const [beside, inside] = homesOf(target, suffix);
   const facts = ops.facts(target);
@@ -111,7 +114,7 @@ function taken(target: string): UsageError {
 }
 
 /** Equal files and parameters give an equal result: it is built once more and compared. */
-async function isResult(job: Job, target: string, home: string, staging: string): Promise<boolean> {
+async function isResult(job: RecoveryJob, target: string, home: string, staging: string): Promise<boolean> {
   const { ops } = job;
   const there = (await fingerprintTree(target, { ops })).filter(
     (file) => !isInside(path.join(target, file.path), home),

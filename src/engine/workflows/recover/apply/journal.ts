@@ -1,11 +1,12 @@
 import path from 'node:path';
 import { z } from 'zod';
 import { CorruptDataError, RefusedError } from '../../../errors.ts';
-import { AppendLog } from '../../../system/append-log.ts';
-import type { FileOps } from '../../../system/file-ops.ts';
 import type { RecoveryStatus } from '../../../model/apply-report.ts';
 import { isRecord } from '../../../model/is-record.ts';
 import { shortPlanId } from '../../../model/plan.ts';
+import { AppendLog } from '../../../system/append-log.ts';
+import type { FileOps } from '../../../system/file-ops.ts';
+import type { TreeFile } from '../../../system/tree.ts';
 import { unlessDenied } from './volumes.ts';
 
 const text = z.string();
@@ -66,8 +67,22 @@ const STATES: Readonly<Partial<Record<JournalEvent['event'], RecoveryStatus['sta
   undone: 'undone',
 };
 
-/** Where a plan stands on one data directory, according to its journal. */
-export type JournalState = Readonly<ReturnType<Journal['stateOf']>>;
+/** How far a plan has got on one data directory, according to the journal. */
+export interface PlanProgress {
+  readonly state: RecoveryStatus['state'];
+  /** The steps of the apply that are known to be finished. */
+  readonly done: readonly ApplyStepId[];
+  readonly swapStarted: boolean;
+  /** The swap goes file by file, although the plan would swap a directory. */
+  readonly byFile: boolean;
+  /** The directory of the backup, and the digest of its manifest once it is complete. */
+  readonly backup: { readonly path: string; readonly manifest: string | null } | null;
+  /** All files of the data directory as the apply leaves them; null until the result has been checked. */
+  readonly result: readonly TreeFile[] | null;
+  /** The line that began an undo. It records the method, and the files that were there before. */
+  readonly undo: Extract<JournalLine, { event: 'undo' }> | null;
+  readonly lines: readonly JournalLine[];
+}
 
 /**
  * Records what was done to one data directory, in order, and by which plan. This journal is kept with the data and is
@@ -88,7 +103,7 @@ export class Journal {
   }
 
   /** A plan may have been applied and undone several times: only what follows the last `begin` counts. */
-  stateOf(planId: string) {
+  stateOf(planId: string): PlanProgress {
     const all = this.lines.filter((line) => line.plan === planId);
     const begin = all.findLast((line) => line.event === 'begin');
     const lines = begin === undefined ? [] : all.slice(all.indexOf(begin));
@@ -98,16 +113,11 @@ export class Journal {
     const valid = finished.filter((line) => line.step === 'backup' || lines.indexOf(line) > rebuilt);
     return {
       state: lines.map((line) => STATES[line.event]).findLast((state) => state !== undefined) ?? 'planned',
-      /** Steps of the apply that are known finished. */
       done: [...new Set(valid.map((line) => line.step))],
       swapStarted: lines.some((line) => line.event === 'started' && line.step === 'swap'),
-      /** Whether that swap goes file by file, where the plan would swap a directory. */
       byFile: lines.some((line) => line.event === 'started' && line.byFile === true),
-      /** The backup's directory, and the digest of its manifest once it is whole. */
-      backup: begin === undefined ? null : { path: begin.backup, manifest: lastOf(finished, 'manifest') },
-      /** All files of the directory as the apply leaves it; null before its check. */
-      result: lastOf(finished, 'result'),
-      /** An undo that has begun: how, and what was there before it. */
+      backup: begin === undefined ? null : { path: begin.backup, manifest: lastValue(finished, 'manifest') },
+      result: lastValue(finished, 'result'),
       undo: lines.findLast((line) => line.event === 'undo') ?? null,
       lines,
     };
@@ -146,12 +156,15 @@ function relocate(line: JournalLine, work: string, ops: FileOps): JournalLine {
 }
 
 /** The backup of a plan, once it is whole. */
-export function backupOf(plan: Pick<RecoveryStatus, 'planId'>, { backup }: JournalState): RecoveryStatus['backup'] {
+export function completedBackup(
+  plan: Pick<RecoveryStatus, 'planId'>,
+  { backup }: PlanProgress,
+): RecoveryStatus['backup'] {
   return backup?.manifest == null ? null : { id: shortPlanId(plan), path: backup.path, sha256: backup.manifest };
 }
 
 /** What the last line that has it says. */
-function lastOf<Line, Key extends keyof Line>(lines: readonly Line[], key: Key): NonNullable<Line[Key]> | null {
+function lastValue<Line, Key extends keyof Line>(lines: readonly Line[], key: Key): NonNullable<Line[Key]> | null {
   return lines.findLast((line) => line[key] !== undefined)?.[key] ?? null;
 }
 

@@ -1,13 +1,13 @@
 import { z } from 'zod';
 import { RefusedError } from '../../../errors.ts';
-import type { OtherVoter, VoterAnswer } from '../../../model/other-voters.ts';
-import { keepsVoters } from '../targets.ts';
-import { ownApi } from '../plan-product.ts';
-import type { RecoveryPlan } from '../../../model/plan.ts';
-import { showList } from '../../../model/measure-words.ts';
-import type { Found } from './run-steps.ts';
-import type { ApplyWorld, Job } from './world.ts';
 import { commandText } from '../../../model/command.ts';
+import { showList } from '../../../model/measure-words.ts';
+import type { OtherVoter, VoterAnswer } from '../../../model/other-voters.ts';
+import type { RecoveryPlan } from '../../../model/plan.ts';
+import { ownApi } from '../plan-product.ts';
+import { keepsVoters } from '../targets.ts';
+import type { CheckOutcome } from './run-steps.ts';
+import type { ApplyWorld, RecoveryJob } from './world.ts';
 
 /** All of them together: the addresses of dead hosts often answer nothing at all. */
 const ASK_MS = 2000;
@@ -24,7 +24,10 @@ type Asked = VoterAnswer & { readonly name: string };
  * @throws {RefusedError} `others-alive` while a majority of the voters runs. Nothing lifts it.
  * @throws {RefusedError} `others-unidentified` while something answers at the addresses of a majority.
  */
-export async function othersAreDown(job: Job<ApplyWorld>, stage: 'before' | 'begun' = 'before'): Promise<Found> {
+export async function checkOthersAreDown(
+  job: RecoveryJob<ApplyWorld>,
+  stage: 'before' | 'begun' = 'before',
+): Promise<CheckOutcome> {
   const { plan, dataDir, world } = job;
   const voters = plan.cluster.members.filter((member) => member.role === 'voter');
   const isOther = ({ id }: { id: string }): boolean =>
@@ -47,18 +50,18 @@ export async function othersAreDown(job: Job<ApplyWorld>, stage: 'before' | 'beg
   const alive = onDisk.filter((voter) => voter.life === 'lives');
   const [are, them] = alive.length === 1 ? ['is', 'it'] : ['are', 'them'];
   const minority =
-    `${namesOf(alive)} ${are} alive, ${alive.length} of ${voters.length} voters and no majority: ` +
+    `${listNames(alive)} ${are} alive, ${alive.length} of ${voters.length} voters and no majority: ` +
     `stop ${them} first${keepsVoters(plan) ? '' : `, this recovery removes ${them}`}`;
   const found = [
     ...(alive.length === 0 ? [] : [minority]),
-    ...onDisk.filter(({ life }) => life === 'unidentified' || life === 'foreign').map(describeStranger),
+    ...onDisk.filter(({ life }) => life === 'unidentified' || life === 'foreign').map(describeUnknownServer),
     ...(unidentified === undefined ? [] : ['accepted with --override others-unidentified']),
   ];
   if (found.length > 0) return { ok: null, detail: found.join('; ') };
-  return `no other voter answers (${namesOf(onDisk.filter(isOther))})`;
+  return `no other voter answers (${listNames(onDisk.filter(isOther))})`;
 }
 
-async function ask({ plan, world }: Job<ApplyWorld>, voters: readonly OtherVoter[]): Promise<Asked[]> {
+async function ask({ plan, world }: RecoveryJob<ApplyWorld>, voters: readonly OtherVoter[]): Promise<Asked[]> {
   const answers = await world.askOthers({
     store: plan.store,
     product: plan.product,
@@ -99,13 +102,17 @@ function isMajority(asked: readonly Asked[], ...lives: VoterAnswer['life'][]): b
   return asked.filter(({ life }) => lives.includes(life)).length > asked.length / 2;
 }
 
-function refuseLivingMajority({ plan, shortId }: Job, asked: readonly Asked[], stage: 'before' | 'begun'): void {
+function refuseLivingMajority(
+  { plan, shortId }: RecoveryJob,
+  asked: readonly Asked[],
+  stage: 'before' | 'begun',
+): void {
   if (!isMajority(asked, 'lives')) return;
   const alive = asked.filter(({ life }) => life === 'lives');
   const who =
     asked.length === 1
-      ? `${namesOf(alive)} is alive and is now the only voter`
-      : `${namesOf(alive)} are alive, a majority of the ${asked.length} voters`;
+      ? `${listNames(alive)} is alive and is now the only voter`
+      : `${listNames(alive)} are alive, a majority of the ${asked.length} voters`;
   const undo = `First undo what was begun: ${commandText('recover undo', [shortId], { execute: true })}. `;
   throw new RefusedError(
     'others-alive',
@@ -119,7 +126,7 @@ function refuseLivingMajority({ plan, shortId }: Job, asked: readonly Asked[], s
 function unidentifiedError(plan: RecoveryPlan, asked: readonly Asked[]): RefusedError {
   const answering = asked
     .filter(({ life }) => life === 'lives' || life === 'unidentified')
-    .map((voter) => (voter.life === 'lives' ? `${voter.name} is alive` : describeStranger(voter)));
+    .map((voter) => (voter.life === 'lives' ? `${voter.name} is alive` : describeUnknownServer(voter)));
   const identify =
     ownApi(plan) === null
       ? 'To identify them, add --cacert, --cert and --key. recover plan and recover bootstrap also read these ' +
@@ -134,11 +141,11 @@ function unidentifiedError(plan: RecoveryPlan, asked: readonly Asked[]): Refused
   );
 }
 
-function describeStranger({ address, name, detail }: Asked): string {
+function describeUnknownServer({ address, name, detail }: Asked): string {
   return `something answers at ${address} (${name}), ${detail}`;
 }
 
-function namesOf(voters: readonly Asked[]): string {
+function listNames(voters: readonly Asked[]): string {
   return showList(voters.map(({ name }) => name).sort());
 }
 

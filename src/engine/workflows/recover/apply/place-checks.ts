@@ -1,19 +1,19 @@
 import path from 'node:path';
 import { RefusedError } from '../../../errors.ts';
+import type { ApplyReport } from '../../../model/apply-report.ts';
 import type { FileOps } from '../../../system/file-ops.ts';
 import { listFiles, listTree, type TreeName } from '../../../system/tree.ts';
-import type { ApplyReport } from '../../../model/apply-report.ts';
-import { mayLink, ownerOf } from './backup.ts';
+import { mayLink, readBackupSource } from './backup.ts';
 import { otherFilesystem } from './build.ts';
-import { freePlace, placeFor } from './into.ts';
-import type { JournalState } from './journal.ts';
-import type { Found } from './run-steps.ts';
-import { mountOf } from './volumes.ts';
-import { isInside, isNearWork, realPlace, refuseInside, workFor } from './workplace.ts';
-import type { Job, LocalWorld } from './world.ts';
+import { checkIntoTarget, findBuildDirectory } from './into.ts';
+import type { PlanProgress } from './journal.ts';
+import type { CheckOutcome } from './run-steps.ts';
+import { containingMount, realPlace } from './volumes.ts';
+import { isInside, isNearWork, refuseInside, workFor } from './work-area.ts';
+import type { LocalWorld, RecoveryJob } from './world.ts';
 
 /** @throws {RefusedError} `process-running`, naming it and how to stop it. */
-export function notInUse(dataDir: string, world: Pick<LocalWorld, 'useOf'>): Found {
+export function checkNotInUse(dataDir: string, world: Pick<LocalWorld, 'useOf'>): CheckOutcome {
   const { users, hidden } = world.useOf(dataDir);
   const [user, ...more] = users;
   if (user !== undefined) {
@@ -32,7 +32,7 @@ export function notInUse(dataDir: string, world: Pick<LocalWorld, 'useOf'>): Fou
  * Where the backup goes: one that was begun stays in its place, unless it is not whole and another one was requested.
  * @throws {RefusedError} `backup-inside` when that is inside the data directory, or of what a run removes.
  */
-export function backupFor(job: Job, begun: JournalState): string {
+export function backupFor(job: RecoveryJob, begun: PlanProgress): string {
   const { backupDir } = job.options;
   const kept = keptBackup(job, begun);
   if (kept !== null) return kept;
@@ -42,13 +42,13 @@ export function backupFor(job: Job, begun: JournalState): string {
 }
 
 /** The backup that a run was cut off with, if this one continues it. */
-function keptBackup({ options }: Job, { state, backup, done }: JournalState): string | null {
+function keptBackup({ options }: RecoveryJob, { state, backup, done }: PlanProgress): string | null {
   const continues = state === 'applying' && (options.backupDir === undefined || done.includes('backup'));
   return continues ? (backup?.path ?? null) : null;
 }
 
 /** Whether everything can be written to its place. */
-export function rightPlace(job: Job, begun: JournalState): Found {
+export function checkDestinations(job: RecoveryJob, begun: PlanProgress): CheckOutcome {
   const { dataDir, work, ops, world } = job;
   const facts = ops.facts(dataDir);
   if (facts?.kind === 'link')
@@ -59,10 +59,10 @@ export function rightPlace(job: Job, begun: JournalState): Found {
     );
   if (job.options.into !== undefined) {
     refuseInside(path.resolve(job.options.into), job, '--into');
-    return freePlace(job, path.resolve(job.options.into));
+    return checkIntoTarget(job, path.resolve(job.options.into));
   }
   const place = backupFor(job, begun);
-  const owner = ownerOf(place, ops);
+  const owner = readBackupSource(place, ops);
   // The manifest names the directory as it was called then, and the disk may have moved since.
   const isOwn = isInside(place, work) || (begun.state === 'applying' && begun.done.includes('backup'));
   if (owner !== null && owner !== dataDir && !isOwn)
@@ -90,7 +90,7 @@ export function rightPlace(job: Job, begun: JournalState): Found {
 }
 
 /** A server does not start if it cannot read the new files. */
-function refuseOwners(names: readonly TreeName[], { dataDir, world: { user } }: Job): void {
+function refuseOwners(names: readonly TreeName[], { dataDir, world: { user } }: RecoveryJob): void {
   const other = names.find(({ facts }) => user && (facts.uid !== user.uid || !user.groups.includes(facts.gid)));
   if (other === undefined) return;
   const { uid, gid } = other.facts;
@@ -105,7 +105,7 @@ function refuseOwners(names: readonly TreeName[], { dataDir, world: { user } }: 
 const SPARE_BYTES = 256 * 1024;
 
 /** What one filesystem, on which `directory` lies, has to take. */
-export interface Room extends Readonly<Pick<ApplyReport, 'neededBytes' | 'freeBytes'>> {
+export interface SpaceEstimate extends Readonly<Pick<ApplyReport, 'neededBytes' | 'freeBytes'>> {
   readonly directory: string;
 }
 
@@ -114,7 +114,7 @@ export interface Room extends Readonly<Pick<ApplyReport, 'neededBytes' | 'freeBy
  * data directory. What a run that was cut off has left takes no more room: it is kept, or removed first.
  * @param begun Null if there is no place to look for that.
  */
-export function roomsFor(job: Job, begun: JournalState | null): readonly Room[] {
+export function estimateSpace(job: RecoveryJob, begun: PlanProgress | null): readonly SpaceEstimate[] {
   const { plan, dataDir, ops, options } = job;
   const { into, backupDir } = options;
   const allocated = (file: string): number => ops.facts(path.join(dataDir, file))?.allocatedBytes ?? 0;
@@ -130,10 +130,10 @@ export function roomsFor(job: Job, begun: JournalState | null): readonly Room[] 
   for (const { path: file, kind, bytesBefore, bytesAfter } of plan.changes) {
     const bytes = kind === 'remove' ? 0 : allocated(file) + Math.max(0, (bytesAfter ?? 0) - (bytesBefore ?? 0));
     built += bytes;
-    if (isApart(file)) needs.push([path.join(dataDir, mountOf(job.mounts, file) ?? ''), bytes]);
+    if (isApart(file)) needs.push([path.join(dataDir, containingMount(job.mounts, file) ?? ''), bytes]);
   }
   if (begun !== null) {
-    const kept = into === undefined ? keptBackup(job, begun) : placeFor(path.resolve(into), job).home;
+    const kept = into === undefined ? keptBackup(job, begun) : findBuildDirectory(path.resolve(into), job).home;
     copies = Math.max(0, copies - leftIn(kept, job));
     if (into === undefined) built = Math.max(0, built - leftIn(job.staging, job));
   }
@@ -143,7 +143,7 @@ export function roomsFor(job: Job, begun: JournalState | null): readonly Room[] 
   const isOwn = places.length > 0 && places.every((place) => ops.facts(place)?.kind === 'directory');
   const home = isOwn ? target : path.dirname(into === undefined ? job.work : target);
   const there = into === undefined && backupDir !== undefined ? existing(realPlace(backupDir), ops) : home;
-  const rooms = new Map<number | undefined, Room>();
+  const rooms = new Map<number | undefined, SpaceEstimate>();
   for (const [place, bytes] of [[home, built], [there, copies], ...needs] as const) {
     const device = ops.facts(place)?.device;
     const room = rooms.get(device) ?? { directory: place, neededBytes: SPARE_BYTES, freeBytes: ops.freeBytes(place) };
@@ -153,7 +153,7 @@ export function roomsFor(job: Job, begun: JournalState | null): readonly Room[] 
 }
 
 /** Bytes of the files in a directory. Those that are links to the data take none. */
-function leftIn(directory: string | null, { plan, dataDir, ops }: Job): number {
+function leftIn(directory: string | null, { plan, dataDir, ops }: RecoveryJob): number {
   if (directory === null || ops.facts(directory)?.kind !== 'directory') return 0;
   const data = new Set(plan.files.map((file) => ops.facts(path.join(dataDir, file.path))?.inode));
   const own = listFiles(directory, ops).filter(({ facts }) => !data.has(facts.inode));
@@ -161,7 +161,7 @@ function leftIn(directory: string | null, { plan, dataDir, ops }: Job): number {
 }
 
 /** @throws {RefusedError} `no-space`. */
-export function enoughSpace(rooms: readonly Room[]): Found {
+export function checkFreeSpace(rooms: readonly SpaceEstimate[]): CheckOutcome {
   const short = rooms.find(({ freeBytes, neededBytes }) => freeBytes !== null && freeBytes < neededBytes);
   if (short !== undefined)
     throw new RefusedError(
@@ -171,7 +171,7 @@ export function enoughSpace(rooms: readonly Room[]): Found {
     );
   const known = rooms.filter((room) => room.freeBytes !== null);
   if (known.length === 0) return { ok: null, detail: 'free space is not known' };
-  const where = (room: Room): string => (rooms.length === 1 ? '' : ` in ${room.directory}`);
+  const where = (room: SpaceEstimate): string => (rooms.length === 1 ? '' : ` in ${room.directory}`);
   return known.map((room) => `${room.freeBytes} bytes free, ${room.neededBytes} needed${where(room)}`).join('; ');
 }
 

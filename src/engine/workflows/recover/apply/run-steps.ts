@@ -1,17 +1,17 @@
 import path from 'node:path';
 import { byPrecedence, InspectorError, PartialError, RefusedError, UnreachableError } from '../../../errors.ts';
-import { makeDirectories } from '../../../system/durable.ts';
-import type { TreeFile } from '../../../system/tree.ts';
 import type { AppliedStep, ApplyRefusal, ApplyReport } from '../../../model/apply-report.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
-import { type Backup, verifyBackup } from './backup.ts';
+import { makeDirectories } from '../../../system/durable.ts';
+import type { TreeFile } from '../../../system/tree.ts';
+import { type VerifiedBackup, verifyBackup } from './backup.ts';
 import { buildResult, checkResult, otherFilesystem } from './build.ts';
-import { Journal, type JournalEvent, type JournalState } from './journal.ts';
-import { JOURNAL } from './workplace.ts';
-import type { Job, LocalWorld } from './world.ts';
+import { Journal, type JournalEvent, type PlanProgress } from './journal.ts';
+import { JOURNAL } from './work-area.ts';
+import type { LocalWorld, RecoveryJob } from './world.ts';
 
 /** What a check that passed found; `ok` null if it could not be made. Empty: not worth a line. */
-export type Found = string | Pick<CheckLine, 'ok' | 'detail'>;
+export type CheckOutcome = string | Pick<CheckLine, 'ok' | 'detail'>;
 
 /** Milliseconds since now. */
 function stopwatch({ nowMs }: LocalWorld): () => number {
@@ -36,11 +36,11 @@ export class Checks {
 
   /** What a preview says of them. */
   get report(): Pick<ApplyReport, 'checks' | 'refusals' | 'durationMs'> {
-    return { checks: this.lines, refusals: this.errors.map(refusalOf), durationMs: this.elapsedMs() };
+    return { checks: this.lines, refusals: this.errors.map(toRefusal), durationMs: this.elapsedMs() };
   }
 
   /** Whether it passed. */
-  async add(name: string, look: () => Found | Promise<Found>): Promise<boolean> {
+  async add(name: string, look: () => CheckOutcome | Promise<CheckOutcome>): Promise<boolean> {
     try {
       const found = await look();
       if (typeof found !== 'string') this.lines.push({ name, ...found });
@@ -73,13 +73,13 @@ export function refuse({ errors: [error] }: { readonly errors: readonly Inspecto
 }
 
 /** An error as a report holds it. */
-export function refusalOf(error: InspectorError): ApplyRefusal {
+export function toRefusal(error: InspectorError): ApplyRefusal {
   const rule = 'rule' in error ? String(error.rule) : error.code.toLowerCase().replaceAll('_', '-');
   return { rule, exit: error.exitCode, message: error.message, hint: error.hint };
 }
 
 /** A step as a report holds it. */
-export function stepOf(id: string, status: AppliedStep['status'], detail = '', durationMs = 0): AppliedStep {
+export function reportedStep(id: string, status: AppliedStep['status'], detail = '', durationMs = 0): AppliedStep {
   return { id, kind: id, status, durationMs, detail };
 }
 
@@ -98,18 +98,18 @@ export class Run<World extends LocalWorld = LocalWorld> {
   readonly journal: Journal;
   readonly taken: AppliedStep[] = [];
   private readonly elapsedMs: () => number;
-  private backup: Backup | null = null;
+  private backup: VerifiedBackup | null = null;
 
   constructor(
     private readonly kind: 'apply' | 'undo' | 'into',
-    protected readonly job: Job<World>,
+    protected readonly job: RecoveryJob<World>,
     private readonly onStep: OnStep | undefined,
   ) {
     this.journal = Journal.read(job.journal, job.ops);
     this.elapsedMs = stopwatch(job.world);
   }
 
-  get state(): JournalState {
+  get state(): PlanProgress {
     return this.journal.stateOf(this.job.plan.planId);
   }
 
@@ -119,7 +119,7 @@ export class Run<World extends LocalWorld = LocalWorld> {
   }
 
   /** Read back from the disk, once in a run. @throws {CorruptDataError} */
-  protected async wholeBackup(): Promise<Backup> {
+  protected async wholeBackup(): Promise<VerifiedBackup> {
     return (this.backup ??= await verifyBackup(this.state.backup, this.job.plan.planId, this.job.ops));
   }
 
@@ -140,7 +140,7 @@ export class Run<World extends LocalWorld = LocalWorld> {
       if (this.kind !== 'into') this.note({ event: name, step: id, ...more } as unknown as JournalEvent);
     };
     const end = (status: AppliedStep['status'], detail: string): void => {
-      this.taken.push(stepOf(id, status, detail, elapsedMs()));
+      this.taken.push(reportedStep(id, status, detail, elapsedMs()));
       this.onStep?.(id, status === 'failed' ? 'failed' : 'done', this.taken.at(-1));
     };
     this.onStep?.(id, 'started');
@@ -186,7 +186,7 @@ function quietly(work: () => void): void {
 }
 
 /** Runs `work` as the only run in `place`, a directory that is removed again if it was created for nothing. */
-export async function asOnlyRun<T>(place: string, world: LocalWorld, work: () => Promise<T>): Promise<T> {
+export async function withRunLock<T>(place: string, world: LocalWorld, work: () => Promise<T>): Promise<T> {
   const { ops } = world;
   const isNew = ops.facts(place) === null;
   let lock: { release(): void } | null = null;

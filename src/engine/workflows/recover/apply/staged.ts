@@ -1,14 +1,15 @@
 import path from 'node:path';
 import { PartialError } from '../../../errors.ts';
 import { copyFile } from '../../../system/copy.ts';
-import { makeDirectories, removeTree, renameDurably, syncPath } from '../../../system/durable.ts';
+import { makeDirectories, removeTree, renameDurably, replaceDurably, syncPath } from '../../../system/durable.ts';
 import type { FileOps } from '../../../system/file-ops.ts';
+import { isStartBlocker, START_BLOCKER } from '../../../system/start-blocker.ts';
 import { hashFile } from '../../../system/tree.ts';
 import { listDirectories, workDirectoryIn } from './volumes.ts';
-import { STAGING, workFor, type Workplace } from './workplace.ts';
+import { freeName, STAGING, type WorkArea, workFor } from './work-area.ts';
 
 /** A workplace and the calls that reach its files. */
-export type Site = Workplace & { readonly ops: FileOps };
+export type Site = WorkArea & { readonly ops: FileOps };
 
 /**
  * Where the new version of a file waits to be swapped in; null if there is none. It is looked for in every place where
@@ -22,7 +23,7 @@ export function findStaged({ dataDir, staging, ops }: Site, file: string): strin
 }
 
 /** Moves the new version of a file to the filesystem of the old one, and returns its path: a rename can swap it in. */
-export async function bringNear(site: Site, file: string): Promise<string> {
+export async function moveToTargetFilesystem(site: Site, file: string): Promise<string> {
   const { ops } = site;
   const near = path.join(workFor(site, file), STAGING, file);
   const staged = findStaged(site, file);
@@ -71,4 +72,48 @@ export function removeOtherStaging({ dataDir, work, ops }: Site): void {
 export function removeStaging(site: Site): void {
   removeOtherStaging(site);
   removeTree(site.ops, site.staging);
+}
+
+/** Makes a hard link. False where `to` is on another filesystem, or this user may not link the file. */
+export function tryLink(file: string, to: string, ops: FileOps): boolean {
+  try {
+    ops.link(file, to);
+    return true;
+  } catch (error) {
+    if (['EXDEV', 'EPERM', 'EMLINK', 'ENOTSUP', 'EOPNOTSUPP'].includes((error as NodeJS.ErrnoException).code ?? ''))
+      return false;
+    throw error;
+  }
+}
+
+/** Whether the start blocker is in the place of `mainFile`, a path below the data directory. */
+export function isBlocked({ dataDir, ops }: Site, mainFile: string | null): boolean {
+  return mainFile !== null && isStartBlocker(path.join(dataDir, mainFile), ops);
+}
+
+/** Saves the main file under the same path below `keptIn`, and then blocks the start. */
+export async function keepAndBlock(site: Site, mainFile: string, keptIn: string): Promise<void> {
+  const { dataDir, ops } = site;
+  const [live, kept] = [path.join(dataDir, mainFile), path.join(keptIn, mainFile)];
+  const [now, earlier] = [ops.facts(live), ops.facts(kept)];
+  if (now !== null && !isBlocked(site, mainFile)) {
+    makeDirectories(ops, path.dirname(kept), 0o700);
+    const isKept = earlier?.inode === now.inode && earlier.device === now.device;
+    // If the blocker was deleted by hand and a server made a new file, the earlier one is the only copy of the data.
+    if (earlier !== null && !isKept) renameDurably(ops, kept, freeName(`${kept}.earlier`, ops));
+    if (!isKept && !tryLink(live, kept, ops)) await copyVerified(live, kept, null, ops);
+    syncPath(ops, path.dirname(kept));
+  }
+  blockStart(site, mainFile);
+}
+
+/** Renames the start blocker over `mainFile`, whose content the caller has saved. It is durable when this returns. */
+export function blockStart(site: Site, mainFile: string): void {
+  const { dataDir, ops } = site;
+  const live = path.join(dataDir, mainFile);
+  if (isBlocked(site, mainFile)) return syncPath(ops, path.dirname(live));
+  const blocker = path.join(workFor(site, mainFile), STAGING, '.start-blocker');
+  makeDirectories(ops, path.dirname(blocker), 0o700);
+  replaceDurably(ops, blocker, START_BLOCKER, 0o644);
+  renameDurably(ops, blocker, live);
 }

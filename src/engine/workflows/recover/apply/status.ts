@@ -1,19 +1,19 @@
 import path from 'node:path';
 import { RefusedError, UsageError } from '../../../errors.ts';
+import type { RecoveryStatus } from '../../../model/apply-report.ts';
+import { isRecord, tryParseJson } from '../../../model/is-record.ts';
+import { type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
 import { readSmallFile } from '../../../system/durable.ts';
 import { type FileOps, REAL_FILES } from '../../../system/file-ops.ts';
-import { isRecord, tryParseJson } from '../../../model/is-record.ts';
-import type { RecoveryStatus } from '../../../model/apply-report.ts';
-import { type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
-import { MAX_PLAN_BYTES, parsePlan } from '../plan/plan-file.ts';
-import { plansOfEach } from '../plan/copies.ts';
 import { CASE_JOURNAL, planFiles, planIn } from '../case/case-files.ts';
-import { backupOf, Journal, type JournalLine, type JournalState } from './journal.ts';
-import { isBlocked } from './block-start.ts';
+import { plansPerMember } from '../plan/copies.ts';
+import { MAX_PLAN_BYTES, parsePlan } from '../plan/plan-file.ts';
+import { completedBackup, Journal, type JournalLine, type PlanProgress } from './journal.ts';
+import { isBlocked } from './staged.ts';
 import { swapState } from './swap.ts';
 import { THIS_MACHINE } from './volumes.ts';
-import { type ApplyOptions, workplaceAt } from './workplace.ts';
-import { type Placed, placePlan } from './world.ts';
+import { type ApplyOptions, findWorkArea } from './work-area.ts';
+import { type LocatedPlan, locatePlan } from './world.ts';
 
 /** Where a plan stands on its data directory, from its journal. Only reads. */
 export function recoveryStatus(
@@ -21,19 +21,19 @@ export function recoveryStatus(
   options: Pick<ApplyOptions, 'dataDir'>,
   ops: FileOps = REAL_FILES,
 ): RecoveryStatus {
-  const job = placePlan(plan, options, { ...THIS_MACHINE, ops });
+  const job = locatePlan(plan, options, { ...THIS_MACHINE, ops });
   const journaled = Journal.read(job.journal, ops).stateOf(plan.planId);
   return {
     planId: plan.planId,
     dataDir: job.dataDir,
     state: journaled.state,
     lastStep: lastStep(job, journaled),
-    backup: backupOf(plan, journaled),
-    events: journaled.lines.map((line) => ({ at: line.at, event: line.event, detail: detailOf(line) })),
+    backup: completedBackup(plan, journaled),
+    events: journaled.lines.map((line) => ({ at: line.at, event: line.event, detail: describeEvent(line) })),
   };
 }
 
-function lastStep(job: Placed, { state, swapStarted, lines }: JournalState): string | null {
+function lastStep(job: LocatedPlan, { state, swapStarted, lines }: PlanProgress): string | null {
   const { swap } = job;
   if ((state === 'applying' || state === 'undoing') && isBlocked(job, job.mainFile)) {
     const [step, verb] = state === 'applying' ? ['swap', 'apply'] : ['restore', 'undo'];
@@ -50,7 +50,7 @@ function lastStep(job: Placed, { state, swapStarted, lines }: JournalState): str
   return last?.step ?? null;
 }
 
-function detailOf(line: JournalLine): string {
+function describeEvent(line: JournalLine): string {
   const lifted = (overrides: readonly string[] = []): string =>
     overrides.length === 0 ? '' : `override ${overrides.join(', ')}`;
   switch (line.event) {
@@ -81,8 +81,8 @@ export async function undoable(caseDir: string): Promise<Undoable[]> {
   for (const file of planFiles(caseDir)) {
     const plan = await planIn(file);
     if (plan === null) continue; // it must not hide the others
-    for (const disk of plansOfEach(plan)) {
-      const place = directoryOf(disk, plan, caseDir);
+    for (const disk of plansPerMember(plan)) {
+      const place = memberDirectory(disk, plan, caseDir);
       if (place === undefined) continue;
       const { planId, dataDir, state, events, backup } = recoveryStatus(disk, { dataDir: place });
       if (state === 'planned') continue;
@@ -102,7 +102,11 @@ export async function lostPlans(caseDir: string): Promise<UsageError[]> {
 }
 
 /** Where one disk of a plan lies, if known. With several, only the plan says: the case's journal has one directory. */
-export function directoryOf(disk: RecoveryPlan, { copies }: RecoveryPlan, caseDir: string | null): string | undefined {
+export function memberDirectory(
+  disk: RecoveryPlan,
+  { copies }: RecoveryPlan,
+  caseDir: string | null,
+): string | undefined {
   const isOne = copies === undefined || disk.dataDir === null;
   return (isOne && caseDir !== null ? lastDirectory(disk, caseDir) : disk.dataDir) ?? undefined;
 }
@@ -149,7 +153,7 @@ function recordedDirectory(plan: RecoveryPlan, caseDir: string): string | null {
  * @throws {RefusedError} `nothing-to-undo` when none was, or its backup is not there.
  */
 export async function planBeside(dataDir: string): Promise<RecoveryPlan> {
-  const at = workplaceAt(dataDir);
+  const at = findWorkArea(dataDir);
   const begun = Journal.read(at.journal, REAL_FILES).lines.findLast((line) => line.event === 'begin');
   if (begun === undefined)
     throw new RefusedError(

@@ -1,19 +1,18 @@
 import path from 'node:path';
 import { PartialError } from '../../../errors.ts';
+import { withFlags } from '../../../model/command.ts';
+import type { FileChange } from '../../../model/plan.ts';
 import { keepOwner } from '../../../system/copy.ts';
 import { makeDirectories, renameDurably, syncPath } from '../../../system/durable.ts';
 import type { FileOps } from '../../../system/file-ops.ts';
 import { START_BLOCKER_SHA256 } from '../../../system/start-blocker.ts';
 import { differences, hashFile, type TreeFile } from '../../../system/tree.ts';
-import type { FileChange } from '../../../model/plan.ts';
-import { emptiedBy, filesNow, holds } from './build.ts';
+import { emptiedBy, filesNow, hasExactFiles } from './build.ts';
 import type { UndoManner } from './journal.ts';
-import { notInUse } from './place-checks.ts';
-import { bringNear, findStaged, type Site } from './staged.ts';
-import { blockStart, isBlocked } from './block-start.ts';
-import { movedOn, someOf } from './workplace.ts';
-import type { Job, Placed } from './world.ts';
-import { withFlags } from '../../../model/command.ts';
+import { checkNotInUse } from './place-checks.ts';
+import { blockStart, findStaged, isBlocked, moveToTargetFilesystem, type Site } from './staged.ts';
+import { listFirstFew, movedOnError } from './work-area.ts';
+import type { LocatedPlan, RecoveryJob } from './world.ts';
 
 /** What is swapped file by file. `before` and `after` list the whole data directory. */
 export interface FileSwap {
@@ -34,7 +33,7 @@ export interface FileSwap {
  * @throws {RefusedError} `process-running`: what a server writes to a file that was swapped out would be lost.
  * @throws {DriftError} `data-moved-on`, before anything is touched, when a file is neither the old nor the new one.
  */
-export async function swapFiles(job: Job, swap: FileSwap): Promise<void> {
+export async function swapFiles(job: RecoveryJob, swap: FileSwap): Promise<void> {
   const { dataDir, ops } = job;
   const isMain = (change: { readonly path: string }): boolean => change.path === swap.mainFile;
   const ordered = swap.changes.filter((change) => !isMain(change));
@@ -44,7 +43,7 @@ export async function swapFiles(job: Job, swap: FileSwap): Promise<void> {
   );
   const odd = changes.filter((change) => change.state === 'other').map((change) => change.path);
   if (odd.length > 0)
-    throw movedOn(
+    throw movedOnError(
       job,
       `${odd.join(', ')}: neither as before the exchange nor as after it`,
       'Something wrote to the directory in between: nothing more was changed. Find out what',
@@ -60,16 +59,16 @@ export async function swapFiles(job: Job, swap: FileSwap): Promise<void> {
   // Copying to another filesystem takes time and space, so all of it is done before the first rename.
   const staged = new Map<string, string>();
   for (const { path: below, kind, state } of changes)
-    if (state === 'before' && kind !== 'remove') staged.set(below, await bringNear(job, below));
-  if (isDue) notInUse(dataDir, job.world);
+    if (state === 'before' && kind !== 'remove') staged.set(below, await moveToTargetFilesystem(job, below));
+  if (isDue) checkNotInUse(dataDir, job.world);
   if (isDue && main !== undefined) {
-    makeRoom(job, path.dirname(main.path));
+    makeParentDirectories(job, path.dirname(main.path));
     blockStart(job, main.path);
   }
   for (const { path: below, state } of changes) {
     const [live, built] = [path.join(dataDir, below), staged.get(below)];
     if (built !== undefined) {
-      makeRoom(job, path.dirname(below));
+      makeParentDirectories(job, path.dirname(below));
       renameDurably(ops, built, live);
     } else if (state === 'before') ops.unlink(live);
     // A run that was cut off may have renamed or removed it without making that durable.
@@ -85,8 +84,8 @@ export async function swapFiles(job: Job, swap: FileSwap): Promise<void> {
   }
 }
 
-async function fileState(job: Job, file: string, swap: FileSwap): Promise<'before' | 'after' | 'other'> {
-  const now = await digestOf(path.join(job.dataDir, file), job.ops);
+async function fileState(job: RecoveryJob, file: string, swap: FileSwap): Promise<'before' | 'after' | 'other'> {
+  const now = await hashIfPresent(path.join(job.dataDir, file), job.ops);
   if (now === digestIn(swap.after, file)) return 'after';
   if (now !== digestIn(swap.before, file) && !(file === swap.mainFile && now === START_BLOCKER_SHA256)) return 'other';
   await checkStaged(job, file, swap);
@@ -98,10 +97,10 @@ function digestIn(files: readonly TreeFile[], file: string): string | null {
 }
 
 /** @throws {PartialError} When the new version of a file is missing, or is not what was built. */
-async function checkStaged(job: Job, file: string, swap: FileSwap): Promise<void> {
+async function checkStaged(job: RecoveryJob, file: string, swap: FileSwap): Promise<void> {
   const after = digestIn(swap.after, file);
   const staged = findStaged(job, file) ?? path.join(job.staging, file);
-  if (after === null || (await digestOf(staged, job.ops)) === after) return;
+  if (after === null || (await hashIfPresent(staged, job.ops)) === after) return;
   throw new PartialError(
     `${staged}, which was to be swapped in, is not as it was built`,
     'Bring the original back first',
@@ -110,17 +109,17 @@ async function checkStaged(job: Job, file: string, swap: FileSwap): Promise<void
 }
 
 /** Directories that the new file needs, as they were built. */
-export function makeRoom(job: Site, below: string): void {
+export function makeParentDirectories(job: Site, below: string): void {
   const { dataDir, staging, ops } = job;
   const directory = path.join(dataDir, below);
   if (ops.facts(directory) !== null) return;
-  if (below !== '.') makeRoom(job, path.dirname(below));
+  if (below !== '.') makeParentDirectories(job, path.dirname(below));
   makeDirectories(ops, directory, 0o700);
   const built = ops.facts(path.join(staging, below));
   if (built !== null) keepOwner(directory, built, ops);
 }
 
-async function digestOf(file: string, ops: FileOps): Promise<string | null> {
+async function hashIfPresent(file: string, ops: FileOps): Promise<string | null> {
   const facts = ops.facts(file);
   if (facts === null) return null;
   return facts.kind === 'file' ? (await hashFile(file, ops)).sha256 : 'not a file';
@@ -134,7 +133,7 @@ type DirectorySwap = Pick<UndoManner, 'path'> & Partial<UndoManner>;
  * one was created in the gap, as by a supervised server that was restarted.
  */
 function directoryState(
-  { dataDir, staging, away, ops }: Placed,
+  { dataDir, staging, away, ops }: LocatedPlan,
   { path: part, setAside }: DirectorySwap,
 ): 'before' | 'gap' | 'after' | 'foreign' {
   if (ops.facts(path.join(staging, part)) === null) return 'after';
@@ -148,20 +147,20 @@ function directoryState(
  * @throws {RefusedError} `process-running`, before the first one.
  * @throws {DriftError} `data-moved-on` when another directory has appeared in its place.
  */
-export function swapDirectory(job: Job, swap: DirectorySwap): void {
+export function swapDirectory(job: RecoveryJob, swap: DirectorySwap): void {
   const { ops } = job;
   const [live, staged] = [path.join(job.dataDir, swap.path), path.join(job.staging, swap.path)];
   const away = swap.setAside ?? job.away;
   const state = directoryState(job, swap);
   if (state === 'foreign')
-    throw movedOn(
+    throw movedOnError(
       job,
       `a new ${live} has appeared in the middle of the exchange`,
       'A server was started meanwhile, and began with nothing. Stop it, check what it wrote, and move that away: ' +
         `mv ${live} ${live}.empty; then run this again`,
     );
   if (state === 'before') {
-    notInUse(job.dataDir, job.world);
+    checkNotInUse(job.dataDir, job.world);
     renameDurably(ops, live, away);
   }
   // The last rename may have been made by a run that was cut off before it was durable.
@@ -172,7 +171,7 @@ export function swapDirectory(job: Job, swap: DirectorySwap): void {
 }
 
 /** How far the swap of an apply got: `before` while all that was built still waits, `partly` while some of it does. */
-export function swapState(job: Placed): ReturnType<typeof directoryState> | 'partly' {
+export function swapState(job: LocatedPlan): ReturnType<typeof directoryState> | 'partly' {
   const { plan, swap, dataDir, ops } = job;
   const { changes } = plan;
   if (swap.kind === 'directory') return directoryState(job, swap);
@@ -188,12 +187,12 @@ export function swapState(job: Placed): ReturnType<typeof directoryState> | 'par
  * Whether the swap of an unfinished apply is done, whatever a server has written to the result since.
  * @throws {PartialError} When what was built is gone and was not swapped in: removed to free space, for example.
  */
-export async function isSwapped(job: Job, after: readonly TreeFile[]): Promise<boolean> {
+export async function isSwapped(job: RecoveryJob, after: readonly TreeFile[]): Promise<boolean> {
   const { swap, shortId, dataDir, staging, away, ops } = job;
   if (swapState(job) !== 'after') return false;
   // A swap leaves the old directory, or the one where the files were built, until the run has finished.
   const traces = swap.kind === 'directory' ? [away, path.join(dataDir, swap.path)] : [staging];
-  if (traces.every((trace) => ops.facts(trace) !== null) || (await holds(dataDir, after, ops))) return true;
+  if (traces.every((trace) => ops.facts(trace) !== null) || (await hasExactFiles(dataDir, after, ops))) return true;
   throw new PartialError(
     `what plan ${shortId} had built in ${staging} is gone before it was swapped in`,
     'Bring back what was there, then apply again',
@@ -206,7 +205,7 @@ export async function isSwapped(job: Job, after: readonly TreeFile[]): Promise<b
  * length. Files that are swapped one by one are compared at that moment.
  * @throws {DriftError} `data-moved-on`.
  */
-export async function refuseMovedOn(job: Job): Promise<void> {
+export async function refuseMovedOn(job: RecoveryJob): Promise<void> {
   const { plan, swap, shortId, dataDir } = job;
   // With the old directory away there is nothing left that a server could have written to.
   if (swap.kind === 'directory' && directoryState(job, swap) !== 'before') return;
@@ -216,9 +215,9 @@ export async function refuseMovedOn(job: Job): Promise<void> {
     .map((row) => row.path)
     .filter((file) => !changing.has(file) && !(file === job.blocked && isBlocked(job, file)));
   if (odd.length === 0) return;
-  throw movedOn(
+  throw movedOnError(
     job,
-    `${dataDir} has changed since the result of plan ${shortId} was built: ${someOf(odd)}`,
+    `${dataDir} has changed since the result of plan ${shortId} was built: ${listFirstFew(odd)}`,
     'A server wrote to it, and no backup has that. Nothing was changed: abandon this plan, then pick and plan again',
     odd,
   );

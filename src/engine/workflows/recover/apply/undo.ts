@@ -1,23 +1,30 @@
 import path from 'node:path';
 import { DriftError, RefusedError } from '../../../errors.ts';
-import { makeDirectories, removeTree, syncPath } from '../../../system/durable.ts';
-import { differences, type TreeFile } from '../../../system/tree.ts';
 import type { UndoReport } from '../../../model/apply-report.ts';
-import { type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
-import { type Backup, dressTree, restoreFrom, verifyBackup } from './backup.ts';
-import { filesNow, holds } from './build.ts';
-import { Journal, type JournalState, type UndoManner, type UndoStepId } from './journal.ts';
-import { refuseOther } from './look.ts';
-import { notInUse } from './place-checks.ts';
-import { asOnlyRun, Checks, type Found, type Prepared, refuse, Run, stepOf } from './run-steps.ts';
-import { restoreAndSetAside } from './set-aside.ts';
-import { removeOtherStaging, removeStaging } from './staged.ts';
-import { isBlocked } from './block-start.ts';
-import { swapDirectory, swapFiles, swapState } from './swap.ts';
-import { type ApplyOptions, filesOf, freeName, MOVED_ON, movedOn, someOf } from './workplace.ts';
-import { type Job, jobOf, type LocalWorld, REAL_WORLD } from './world.ts';
 import { commandText } from '../../../model/command.ts';
+import { type FileChange, type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
+import { keepOwner } from '../../../system/copy.ts';
+import { makeDirectories, removeTree, renameDurably, syncPath } from '../../../system/durable.ts';
+import { differences, listTree, type TreeFile } from '../../../system/tree.ts';
 import { undoCommand } from '../commands.ts';
+import { restoreFrom, restoreMetadata, type VerifiedBackup, verifyBackup } from './backup.ts';
+import { filesNow, hasExactFiles, syncTree } from './build.ts';
+import { Journal, type PlanProgress, type UndoManner, type UndoStepId } from './journal.ts';
+import { checkNotInUse } from './place-checks.ts';
+import { refuseOtherPlanWithSameId } from './preflight.ts';
+import { type CheckOutcome, Checks, type Prepared, refuse, reportedStep, Run, withRunLock } from './run-steps.ts';
+import {
+  copyVerified,
+  isBlocked,
+  keepAndBlock,
+  moveToTargetFilesystem,
+  removeOtherStaging,
+  removeStaging,
+  tryLink,
+} from './staged.ts';
+import { makeParentDirectories, swapDirectory, swapFiles, swapState } from './swap.ts';
+import { type ApplyOptions, countFiles, freeName, listFirstFew, MOVED_ON, movedOnError } from './work-area.ts';
+import { createJob, type LocalWorld, REAL_WORLD, type RecoveryJob } from './world.ts';
 
 const STEPS: readonly UndoStepId[] = ['check', 'restore'];
 
@@ -33,20 +40,20 @@ export async function prepareUndo(
   options: ApplyOptions,
   world: LocalWorld = REAL_WORLD,
 ): Promise<Prepared<UndoReport>> {
-  const job = jobOf(plan, options, world);
-  const looked = await lookBeforeUndo(job);
+  const job = createJob(plan, options, world);
+  const preflight = await runUndoPreflight(job);
   return {
-    preview: previewOf(job, looked),
-    errors: looked.checks.errors,
+    preview: buildPreview(job, preflight),
+    errors: preflight.checks.errors,
     async run(onStep) {
-      refuse(looked.checks);
-      return asOnlyRun(job.work, world, async () => {
+      refuse(preflight.checks);
+      return withRunLock(job.work, world, async () => {
         const run = new UndoRun('undo', job, onStep);
         run.endGap();
         // The lock keeps it so from here on, and the swap of the apply may just have been finished.
-        const now = await lookBeforeUndo(job);
+        const now = await runUndoPreflight(job);
         refuse(now.checks);
-        return run.go(now, previewOf(job, now));
+        return run.go(now, buildPreview(job, now));
       });
     },
   };
@@ -57,13 +64,13 @@ export async function undoPlan(plan: RecoveryPlan, options: ApplyOptions, world?
   return (await prepareUndo(plan, options, world)).run();
 }
 
-function previewOf({ plan, dataDir }: Job, { checks, manner, isUndone }: UndoLook): UndoReport {
+function buildPreview({ plan, dataDir }: RecoveryJob, { checks, manner, isUndone }: UndoPreflight): UndoReport {
   return {
     planId: plan.planId,
     state: isUndone ? 'already-undone' : 'preview',
     dataDir,
     // With nothing to swap back there is nothing to check and restore.
-    steps: manner === null && checks.errors.length === 0 ? [] : STEPS.map((id) => stepOf(id, 'not-started')),
+    steps: manner === null && checks.errors.length === 0 ? [] : STEPS.map((id) => reportedStep(id, 'not-started')),
     setAside: manner?.setAside ?? null,
     ...checks.report,
   };
@@ -78,14 +85,14 @@ class UndoRun extends Run<LocalWorld> {
       swapDirectory(job, swap);
   }
 
-  async go({ manner, found, isUndone }: UndoLook, preview: UndoReport): Promise<UndoReport> {
+  async go({ manner, found, isUndone }: UndoPreflight, preview: UndoReport): Promise<UndoReport> {
     const { undo } = this.state;
     const { plan, ops, work, options } = this.job;
     const { overrides } = options;
     if (manner !== null) {
       await this.step('check', async () => {
         await this.wholeBackup();
-        return { detail: `${filesOf(plan.files.length)} of the backup, sha256 equal` };
+        return { detail: `${countFiles(plan.files.length)} of the backup, sha256 equal` };
       });
       // What the apply had moved away has its copy in the backup.
       if (JSON.stringify(manner) !== JSON.stringify(undo?.manner)) {
@@ -100,14 +107,14 @@ class UndoRun extends Run<LocalWorld> {
     return { ...preview, state: isUndone ? 'already-undone' : undo === null ? 'undone' : 'resumed', ...this.soFar };
   }
 
-  private async restore(backup: Backup, manner: UndoManner, found: readonly TreeFile[]): Promise<void> {
+  private async restore(backup: VerifiedBackup, manner: UndoManner, found: readonly TreeFile[]): Promise<void> {
     const { plan, dataDir, ops, world } = this.job;
-    notInUse(dataDir, world);
+    checkNotInUse(dataDir, world);
     await this.step('restore', async () => {
       if (manner.kind === 'directory') await this.restoreDirectory(backup, manner, found);
       else if (manner.setAside === null) await this.restoreFiles(backup, found);
       else await restoreAndSetAside(this.job, backup, manner.setAside);
-      if (!(await holds(dataDir, plan.files, ops)))
+      if (!(await hasExactFiles(dataDir, plan.files, ops)))
         throw new DriftError(
           MOVED_ON,
           `${dataDir} is not what was restored: something writes to it`,
@@ -115,13 +122,13 @@ class UndoRun extends Run<LocalWorld> {
         );
       // This changes the times of directories, so it comes before they are restored.
       removeOtherStaging(this.job);
-      dressTree(dataDir, backup.manifest.entries, ops);
-      return { detail: `${filesOf(plan.files.length)} as they were, sha256 equal` };
+      restoreMetadata(dataDir, backup.manifest.entries, ops);
+      return { detail: `${countFiles(plan.files.length)} as they were, sha256 equal` };
     });
   }
 
   /** The apply in reverse order: cut off anywhere, it leaves what an apply cut off at that file leaves. */
-  private async restoreFiles(backup: Backup, before: readonly TreeFile[]): Promise<void> {
+  private async restoreFiles(backup: VerifiedBackup, before: readonly TreeFile[]): Promise<void> {
     const { plan, blocked } = this.job;
     const reverse = { create: 'remove', remove: 'create', replace: 'replace' } as const;
     const changes = plan.changes.toReversed().map(({ path: file, kind }) => ({ path: file, kind: reverse[kind] }));
@@ -132,7 +139,11 @@ class UndoRun extends Run<LocalWorld> {
   }
 
   /** Finishes an undo that an earlier version began. */
-  private async restoreDirectory(backup: Backup, manner: UndoManner, found: readonly TreeFile[]): Promise<void> {
+  private async restoreDirectory(
+    backup: VerifiedBackup,
+    manner: UndoManner,
+    found: readonly TreeFile[],
+  ): Promise<void> {
     const { dataDir, away, ops } = this.job;
     const { path: part, setAside } = manner;
     // Once the present directory is away, the staged one is whole: it is never built anew in the gap.
@@ -150,7 +161,7 @@ class UndoRun extends Run<LocalWorld> {
   /** @throws {DriftError} `data-moved-on` where the present data would not be kept. */
   private async refuseWrites({ setAside }: UndoManner, found: readonly TreeFile[]): Promise<void> {
     const { dataDir, ops } = this.job;
-    if (setAside !== null || (await holds(dataDir, found, ops))) return;
+    if (setAside !== null || (await hasExactFiles(dataDir, found, ops))) return;
     throw new DriftError(
       MOVED_ON,
       `${dataDir} has changed since this undo was begun`,
@@ -165,32 +176,35 @@ class UndoRun extends Run<LocalWorld> {
 }
 
 /** How the original comes back, and from what. */
-interface Way {
-  readonly detail: Found;
+interface UndoMethod {
+  readonly detail: CheckOutcome;
   /** Null when there is nothing on the disk to swap back. */
   readonly manner: UndoManner | null;
   /** All files as they are now; left out where nothing is swapped back. */
   readonly found?: readonly TreeFile[];
 }
 
-type UndoLook = Awaited<ReturnType<typeof lookBeforeUndo>>;
+interface UndoPreflight extends Required<Omit<UndoMethod, 'detail'>> {
+  readonly checks: Checks;
+  readonly isUndone: boolean;
+}
 
 /** All checks, for the preview as for the run. Nothing is created. */
-async function lookBeforeUndo(job: Job) {
+async function runUndoPreflight(job: RecoveryJob): Promise<UndoPreflight> {
   const { plan, dataDir, ops, world } = job;
   const journal = Journal.read(job.journal, ops);
   const begun = journal.stateOf(plan.planId);
   const isUndone = begun.state === 'undone';
   const checks = new Checks(world);
-  let way: Way = { detail: '', manner: null };
-  if (await checks.add('journal', () => lastBegun(job, begun, journal))) {
-    await checks.add('in use', () => notInUse(dataDir, world));
+  let method: UndoMethod = { detail: '', manner: null };
+  if (await checks.add('journal', () => checkIsLatestPlan(job, begun, journal))) {
+    await checks.add('in use', () => checkNotInUse(dataDir, world));
     await checks.add(isUndone ? 'result' : 'files', async () => {
-      way = isUndone ? await lookUndone(job) : await wayBack(job, begun);
-      return way.detail;
+      method = isUndone ? await checkStillUndone(job) : await chooseUndoMethod(job, begun);
+      return method.detail;
     });
   }
-  const { manner, found = [] } = way;
+  const { manner, found = [] } = method;
   // A preview must not promise what the backup cannot keep.
   if (checks.errors.length === 0 && manner !== null)
     await checks.add('backup', async () => {
@@ -200,10 +214,10 @@ async function lookBeforeUndo(job: Job) {
   return { checks, manner, isUndone: isUndone && checks.errors.length === 0, found };
 }
 
-function lastBegun(job: Job, begun: JournalState, journal: Journal): Found {
+function checkIsLatestPlan(job: RecoveryJob, begun: PlanProgress, journal: Journal): CheckOutcome {
   const { shortId } = job;
   const { state } = begun;
-  refuseOther(job, begun);
+  refuseOtherPlanWithSameId(job, begun);
   if (state === 'planned')
     throw new RefusedError(
       'nothing-to-undo',
@@ -222,15 +236,15 @@ function lastBegun(job: Job, begun: JournalState, journal: Journal): Found {
   return state === 'undoing' ? 'an undo was cut off, and continues' : '';
 }
 
-async function lookUndone({ plan, shortId, dataDir, ops }: Job): Promise<Way> {
-  if (await holds(dataDir, plan.files, ops))
+async function checkStillUndone({ plan, shortId, dataDir, ops }: RecoveryJob): Promise<UndoMethod> {
+  if (await hasExactFiles(dataDir, plan.files, ops))
     return { detail: 'every file is as it was before the apply', manner: null };
   const problem = `plan ${shortId} was undone, and ${dataDir} has changed since`;
   throw new DriftError(MOVED_ON, problem, 'There is nothing left to undo');
 }
 
 /** @throws {DriftError} `data-moved-on` when writes would be lost, or something is in the way that is not ours. */
-async function wayBack(job: Job, begun: JournalState): Promise<Way> {
+async function chooseUndoMethod(job: RecoveryJob, begun: PlanProgress): Promise<UndoMethod> {
   const { plan, shortId, dataDir, work, options, world, ops } = job;
   const isLifted = options.overrides.includes(MOVED_ON);
   const setAside = freeName(path.join(work, `set-aside-${shortId}`), ops);
@@ -244,7 +258,7 @@ async function wayBack(job: Job, begun: JournalState): Promise<Way> {
   }
   const swapped = begun.state === 'applying' ? swapState(job) : 'after';
   if (!begun.swapStarted || (swapped === 'before' && ops.facts(dataDir)?.kind === 'directory'))
-    return lookUntouched(job);
+    return checkUntouched(job);
   const manner: UndoManner = { kind: 'files', path: '', setAside: null };
   if (swapped === 'gap')
     return { detail: 'the exchange of the apply was cut off half-way: it is finished first, then undone', manner };
@@ -256,29 +270,29 @@ async function wayBack(job: Job, begun: JournalState): Promise<Way> {
     const some = 'every file is from before the apply or from it';
     return { detail: begun.state === 'applied' ? all : some, manner, found };
   }
-  if (isLifted) return { detail: `${filesOf(moved.length)} changed since the apply: ${kept}`, manner: aside, found };
+  if (isLifted) return { detail: `${countFiles(moved.length)} changed since the apply: ${kept}`, manner: aside, found };
   if (begun.state === 'applied' && (await world.hasWritesSince(dataDir, plan)) === false)
     return { detail: `a server opened it since the apply and took no write; ${kept}`, manner: aside, found };
-  throw movedOn(
+  throw movedOnError(
     job,
-    `${dataDir} has changed since plan ${shortId} was applied: ${someOf(moved)}`,
+    `${dataDir} has changed since plan ${shortId} was applied: ${listFirstFew(moved)}`,
     `Writes accepted since would be lost. To go back anyway: --override ${MOVED_ON}; then ${kept}`,
     moved,
   );
 }
 
 /** The apply was cut off before it swapped anything: abandoning it loses nothing, and others' writes stay. */
-async function lookUntouched(job: Job): Promise<Way> {
+async function checkUntouched(job: RecoveryJob): Promise<UndoMethod> {
   const { plan, shortId, dataDir, options } = job;
-  const rows = await oddNow(job);
+  const rows = await differencesFromPlan(job);
   const odd = rows.map((row) => `${row.path} ${row.what}`);
-  const few = someOf(odd, '; ');
+  const few = listFirstFew(odd, '; ');
   const cutOff = 'the apply was cut off before it changed anything';
   const count = plan.files.length;
   if (odd.length === 0) return { detail: `${cutOff}: ${count} of ${count} files as the plan found them`, manner: null };
   if (options.overrides.includes(MOVED_ON))
     return { detail: { ok: null, detail: `${cutOff}, and what differs stays as it is: ${few}` }, manner: null };
-  throw movedOn(
+  throw movedOnError(
     job,
     `${dataDir} is not as plan ${shortId} found it, and ${cutOff}: ${few}`,
     'Something else wrote there, a server perhaps. There is nothing to undo, and nothing was changed. ' +
@@ -288,7 +302,7 @@ async function lookUntouched(job: Job): Promise<Way> {
 }
 
 /** What is not as the plan found it. Whatever has no fingerprint, such as a link, was not there either. */
-async function oddNow(job: Job): Promise<ReturnType<typeof differences>> {
+async function differencesFromPlan(job: RecoveryJob): Promise<ReturnType<typeof differences>> {
   const { plan, dataDir, ops } = job;
   if (ops.facts(dataDir)?.kind !== 'directory') return [{ path: dataDir, what: 'is not a directory' }];
   try {
@@ -300,9 +314,86 @@ async function oddNow(job: Job): Promise<ReturnType<typeof differences>> {
 }
 
 /** Files that are neither as before the apply nor as it left them. An apply that was cut off leaves some of each. */
-function movedFiles(plan: RecoveryPlan, { state, result }: JournalState, found: readonly TreeFile[]): string[] {
+function movedFiles(plan: RecoveryPlan, { state, result }: PlanProgress, found: readonly TreeFile[]): string[] {
   const differing = (files: readonly TreeFile[]): string[] => differences(files, found).map((row) => row.path);
   const sinceAfter = differing(result ?? []);
   const sinceBefore = state === 'applied' ? sinceAfter : differing(plan.files);
   return sinceAfter.filter((file) => sinceBefore.includes(file));
+}
+
+/**
+ * Restores the backup file by file, and keeps the present data as a complete data directory in `setAside`.
+ * The start blocker is in place from before that copy is complete until the last
+ * file is restored, so the copy misses no write. The next run finishes one that was cut off.
+ */
+async function restoreAndSetAside(job: RecoveryJob, backup: VerifiedBackup, setAside: string): Promise<void> {
+  const { plan, dataDir, ops } = job;
+  const mainFile = job.mainFile ?? plan.files[0]?.path ?? null;
+  const isKept = ops.facts(setAside) !== null;
+  if (!isKept || isBlocked(job, mainFile)) {
+    const wanted = changesBack(job, await filesNow(job), mainFile).filter((change) => change.kind !== 'remove');
+    const staged = wanted.map((change) => change.path);
+    await restoreFrom(job, backup, staged);
+    for (const file of staged) await moveToTargetFilesystem(job, file);
+    if (!isKept) await keepPresent(job, setAside, mainFile, staged);
+    else syncPath(ops, path.dirname(setAside));
+    const before = await filesNow(job);
+    const directories = new Set(backup.manifest.entries.map((entry) => entry.path));
+    const changes = changesBack(job, before, mainFile);
+    await swapFiles(job, { changes, before, after: plan.files, directories, mainFile });
+  } else if (mainFile !== null && ops.facts(path.dirname(path.join(dataDir, mainFile))) !== null)
+    syncPath(ops, path.dirname(path.join(dataDir, mainFile)));
+  restoreDirectories(job, backup);
+}
+
+/** What turns the present files into the original ones. The main file is always among them. */
+function changesBack({ plan }: RecoveryJob, present: readonly TreeFile[], mainFile: string | null) {
+  const original = new Set(plan.files.map((file) => file.path));
+  const files = new Set([...differences(plan.files, present).map((row) => row.path), ...(mainFile ? [mainFile] : [])]);
+  return [...files].map((file): Pick<FileChange, 'path' | 'kind'> => ({
+    path: file,
+    kind: original.has(file) ? 'replace' : 'remove',
+  }));
+}
+
+/** @param replaced Files that will leave the data directory: only those, and new ones, may be kept as hard links. */
+async function keepPresent(job: RecoveryJob, setAside: string, mainFile: string | null, replaced: readonly string[]) {
+  const { plan, dataDir, ops, world } = job;
+  const part = `${setAside}.part`;
+  const staying = new Set(plan.files.map((file) => file.path).filter((file) => !replaced.includes(file)));
+  const keep = async (file: string): Promise<void> => {
+    const [from, to] = [path.join(dataDir, file), path.join(part, file)];
+    makeDirectories(ops, path.dirname(to), 0o700);
+    removeTree(ops, to);
+    if (staying.has(file) || !tryLink(from, to, ops)) await copyVerified(from, to, null, ops);
+  };
+  checkNotInUse(dataDir, world);
+  makeDirectories(ops, part, 0o700);
+  if (mainFile !== null) {
+    makeParentDirectories(job, path.dirname(mainFile));
+    await keepAndBlock(job, mainFile, part);
+  }
+  for (const { path: below, facts } of [{ path: '', facts: ops.facts(dataDir) }, ...listTree(dataDir, ops)]) {
+    if (facts === null || below === mainFile) continue;
+    if (facts.kind === 'file') await keep(below);
+    else {
+      makeDirectories(ops, path.join(part, below), 0o700);
+      keepOwner(path.join(part, below), facts, ops);
+    }
+  }
+  syncTree(part, ops);
+  renameDurably(ops, part, setAside);
+}
+
+/** Empty directories: those that the server has made since are removed, and those that it has removed come back. */
+function restoreDirectories({ dataDir, mounts, ops }: RecoveryJob, { manifest }: VerifiedBackup): void {
+  const original = manifest.entries.filter((entry) => entry.kind === 'directory').map((entry) => entry.path);
+  for (const { path: below, facts } of listTree(dataDir, ops).toReversed()) {
+    const directory = path.join(dataDir, below);
+    if (facts.kind !== 'directory' || original.includes(below) || mounts.includes(below)) continue;
+    if (ops.list(directory).length > 0) continue;
+    ops.removeDirectory(directory);
+    syncPath(ops, path.dirname(directory));
+  }
+  for (const below of original) makeDirectories(ops, path.join(dataDir, below), 0o700);
 }

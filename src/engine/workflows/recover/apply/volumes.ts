@@ -52,7 +52,7 @@ export function findMounts(dataDir: string, directories: readonly string[], mach
 }
 
 /** The innermost of `mounts` that holds a file; null if the file is on the filesystem above the data directory. */
-export function mountOf(mounts: readonly string[], file: string): string | null {
+export function containingMount(mounts: readonly string[], file: string): string | null {
   const above = mounts.filter((mount) => isBelow(file, mount));
   return above.toSorted((a, b) => a.length - b.length).at(-1) ?? null;
 }

@@ -1,23 +1,24 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { DataLock } from '../../../raft/adapters/data-lock.ts';
-import { thisHost } from '../../../raft/adapters/host-facts.ts';
+import type { RecoveryTarget } from '../../../disk/recovery-target.ts';
 import { InspectorError, RefusedError } from '../../../errors.ts';
 import type { StoreName } from '../../../model/member-report.ts';
 import type { AskOthers } from '../../../model/other-voters.ts';
 import { type RecoveryPlan, shortPlanId, type Swap } from '../../../model/plan.ts';
 import type { MemberReading } from '../../../model/reading.ts';
-import { LOCK_FILE } from '../../../raft/native/layout.ts';
+import { useOf } from '../../../places/directory-use.ts';
 import { openPlaces } from '../../../places/open.ts';
+import { findProduct } from '../../../products/index.ts';
+import { DataLock } from '../../../raft/adapters/data-lock.ts';
+import { thisHost } from '../../../raft/adapters/host-facts.ts';
+import { LOCK_FILE } from '../../../raft/native/layout.ts';
+import type { FileOps } from '../../../system/file-ops.ts';
 import { CASE_JOURNAL } from '../case/case-files.ts';
 import { memberOps } from '../plan/data-directory.ts';
-import { findProduct } from '../../../products/index.ts';
 import { targetNamed } from '../targets.ts';
-import type { RecoveryTarget } from '../../../disk/recovery-target.ts';
-import { useOf } from '../../../places/directory-use.ts';
 import { Journal } from './journal.ts';
 import { type Machine, THIS_MACHINE } from './volumes.ts';
-import { type ApplyOptions, followLink, workplaceOf } from './workplace.ts';
+import { type ApplyOptions, findPlanWorkArea, followLink, type WorkArea } from './work-area.ts';
 
 /** This machine, which is all that an undo needs. Tests put their own in its place. */
 export type LocalWorld = Readonly<typeof REAL_WORLD>;
@@ -63,11 +64,11 @@ export const REAL_WORLD = {
   async identify(
     dataDir: string,
   ): Promise<{ store: StoreName; clusterId: string | null; memberId: string | null } | null> {
-    return (await readingOf(dataDir, 'report'))?.report ?? null;
+    return (await tryReadMember(dataDir, 'report'))?.report ?? null;
   },
   /** Whether clients have written since a plan was applied; null if the log does not show it. */
   async hasWritesSince(dataDir: string, plan: Pick<RecoveryPlan, 'outcome' | 'target'>): Promise<boolean | null> {
-    const reading = await readingOf(dataDir, 'records');
+    const reading = await tryReadMember(dataDir, 'records');
     return reading === null ? null : hasWrites(reading, plan);
   },
   /** The copy of a journal line that the case keeps, for people. */
@@ -85,38 +86,56 @@ function thisUser(): { uid: number; groups: readonly number[] } | null {
   return uid === 0 ? null : { uid, groups: [process.getegid?.() ?? -1, ...(process.getgroups?.() ?? [])] };
 }
 
-/** One plan at work on one data directory: what every step of an apply or undo goes by. */
-export type Job<World extends LocalWorld = LocalWorld> = Readonly<ReturnType<typeof jobOf<World>>>;
+/** A plan, the place of its data on this machine, and the way in which its result is swapped in there. */
+export interface LocatedPlan extends WorkArea {
+  readonly plan: RecoveryPlan;
+  /** File by file, unless an earlier version has begun to swap a directory. */
+  readonly swap: Swap;
+  /** The file that the start blocker replaces during a swap of files that only work together; otherwise null. */
+  readonly blocked: string | null;
+  /** File operations that see only the member's files in the data directory. */
+  readonly ops: FileOps;
+}
 
-/** A plan, where its data is, and how its result is swapped in there. */
-export type Placed = Readonly<ReturnType<typeof placePlan>>;
+/** Everything that the steps of an apply or an undo need to know. */
+export interface RecoveryJob<World extends LocalWorld = LocalWorld> extends LocatedPlan {
+  /** The plan's name in messages and directories. */
+  readonly shortId: string;
+  readonly options: ApplyOptions;
+  readonly world: World;
+  /** The rules that were lifted, either now or when the plan was made. */
+  readonly lifted: ReadonlySet<string>;
+}
 
-export function placePlan(plan: RecoveryPlan, options: Pick<ApplyOptions, 'dataDir' | 'undo'>, machine: Machine) {
-  const at = workplaceOf(plan, options, machine);
+export function locatePlan(
+  plan: RecoveryPlan,
+  options: Pick<ApplyOptions, 'dataDir' | 'undo'>,
+  machine: Machine,
+): LocatedPlan {
+  const at = findPlanWorkArea(plan, options, machine);
   const begun = Journal.read(at.journal, machine.ops).stateOf(plan.planId);
   // Earlier versions swapped a directory by two renames. Such a swap is finished the way it was begun.
-  const isOfEarlier = begun.state === 'applying' && begun.swapStarted && !begun.byFile;
-  const swap: Swap = isOfEarlier ? plan.swap : { kind: 'files' };
+  const isOldStyleSwap = begun.state === 'applying' && begun.swapStarted && !begun.byFile;
+  const swap: Swap = isOldStyleSwap ? plan.swap : { kind: 'files' };
   return {
     ...at,
     plan,
-    /** File by file, unless an earlier version has begun to swap a directory. */
     swap,
-    /** The file that the start blocker replaces during a swap of files that only work together; otherwise null. */
     blocked: plan.swap.kind === 'directory' ? at.mainFile : null,
-    /** The machine's, in which the data directory holds the member of the plan and nothing else. */
     ops: memberOps(plan, at.dataDir, machine.ops),
   };
 }
 
-export function jobOf<World extends LocalWorld>(plan: RecoveryPlan, options: ApplyOptions, world: World) {
+export function createJob<World extends LocalWorld>(
+  plan: RecoveryPlan,
+  options: ApplyOptions,
+  world: World,
+): RecoveryJob<World> {
   return {
-    ...placePlan(plan, options, world),
-    /** Of the plan, as messages and directories name it. */
+    ...locatePlan(plan, options, world),
     shortId: shortPlanId(plan),
     options: options.into === undefined ? options : { ...options, into: followLink(options.into) },
     world,
-    /** Rules that were lifted, now or for the plan. */
     lifted: new Set([...options.overrides, ...plan.overrides.map((override) => override.rule)]),
   };
 }
@@ -138,7 +157,7 @@ function removeOrphans(work: string): void {
   }
 }
 
-async function readingOf(dataDir: string, need: 'report' | 'records'): Promise<MemberReading | null> {
+async function tryReadMember(dataDir: string, need: 'report' | 'records'): Promise<MemberReading | null> {
   try {
     const [member] = await openPlaces([dataDir], { depth: 'log', need });
     return member?.kind === 'reading' ? member.reading : null;

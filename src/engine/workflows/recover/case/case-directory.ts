@@ -2,8 +2,8 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { UsageError } from '../../../errors.ts';
 import { detectReader } from '../../../products/readers.ts';
-import { isInside, realPlace } from '../apply/workplace.ts';
 import { cannotWrite, linkNew, syncDirectory } from '../../../system/new-file.ts';
+import { directoryHolding } from '../apply/work-area.ts';
 
 /**
  * Where a recovery keeps its evidence, plan and journal: named after the cluster, or after the first member without an
@@ -19,22 +19,18 @@ export function caseDirectory(given: string | undefined, clusterId: string | nul
  */
 export function refuseInsideData(caseDir: string, directories: readonly string[]): void {
   const hint = 'Go to another directory, or name one with --case';
-  const target = realPlace(caseDir);
-  for (const directory of directories) {
-    if (isInside(target, realPlace(directory)))
-      throw new UsageError(`the case directory ${caseDir} would be inside the data of ${directory}`, hint);
-  }
+  const data = directoryHolding(caseDir, directories);
+  if (data !== undefined)
+    throw new UsageError(`the case directory ${caseDir} would be inside the data of ${data}`, hint);
   if (detectReader(caseDir) !== null)
     throw new UsageError(`${caseDir} is a member's data directory, not a case directory`, hint);
 }
 
 /** The same for a file named with `-o`. @throws {UsageError} When it would lie in one of them. */
 export function refuseFileInsideData(file: string, directories: readonly string[]): void {
-  const target = realPlace(file);
-  for (const directory of directories) {
-    if (isInside(target, realPlace(directory)))
-      throw new UsageError(`${file} would be inside the data of ${directory}`, 'Name a place outside it with -o');
-  }
+  const data = directoryHolding(file, directories);
+  if (data !== undefined)
+    throw new UsageError(`${file} would be inside the data of ${data}`, 'Name a place outside it with -o');
 }
 
 /**

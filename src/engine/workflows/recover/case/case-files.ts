@@ -1,14 +1,14 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { InspectorError, UsageError } from '../../../errors.ts';
-import { headText, readTextFile } from '../../../system/text-file.ts';
-import type { RecoveryPlan } from '../../../model/plan.ts';
-import { looksLikePlan, MAX_PLAN_BYTES, parsePlan } from '../plan/plan-file.ts';
-import { FileSource, isDirectory, isFile, listDirectory } from '../../../system/file-source.ts';
-import { detectReader } from '../../../products/readers.ts';
 import { readPermitted } from '../../../disk/permission.ts';
-import { isInside, realPlace } from '../apply/workplace.ts';
+import { InspectorError, UsageError } from '../../../errors.ts';
 import { commandText, placeholder } from '../../../model/command.ts';
+import type { RecoveryPlan } from '../../../model/plan.ts';
+import { detectReader } from '../../../products/readers.ts';
+import { FileSource, isDirectory, isFile, listDirectory } from '../../../system/file-source.ts';
+import { headText, readTextFile } from '../../../system/text-file.ts';
+import { directoryHolding } from '../apply/work-area.ts';
+import { looksLikePlan, MAX_PLAN_BYTES, parsePlan } from '../plan/plan-file.ts';
 
 /** Names inside a case directory. */
 export const CASE_EVIDENCE = 'evidence';
@@ -111,9 +111,7 @@ export function mayKeepIn(directory: string, data: readonly string[] = []): bool
     isDirectory(path.join(directory, CASE_EVIDENCE)) ||
     isFile(path.join(directory, CASE_TRANSCRIPT)) ||
     planFiles(directory).length > 0;
-  if (!isCase || detectReader(directory) !== null) return false;
-  const real = realPlace(directory);
-  return !data.some((text) => isInside(real, realPlace(text)));
+  return isCase && detectReader(directory) === null && directoryHolding(directory, data) === undefined;
 }
 
 /**
@@ -149,12 +147,8 @@ export async function planIn(file: string): Promise<RecoveryPlan | null> {
 
 function beginsLikePlan(file: string): boolean {
   try {
-    const source = FileSource.open(file);
-    try {
-      return looksLikePlan(headText(source.read(0, HEAD_BYTES)));
-    } finally {
-      source.close();
-    }
+    using source = FileSource.open(file);
+    return looksLikePlan(headText(source.read(0, HEAD_BYTES)));
   } catch {
     return false;
   }

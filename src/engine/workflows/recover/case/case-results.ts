@@ -1,9 +1,9 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { replaceDurably } from '../../../system/durable.ts';
-import { REAL_FILES } from '../../../system/file-ops.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
 import type { RehearsalReport, VerifyReport } from '../../../model/verify-report.ts';
+import { replaceDurably } from '../../../system/durable.ts';
+import { REAL_FILES } from '../../../system/file-ops.ts';
 import { mayKeepIn } from './case-files.ts';
 
 /** What `recover rehearse` and `recover verify` leave in the case directory. */
@@ -35,7 +35,7 @@ export function keepResult<Name extends keyof Results>(caseDir: string, name: Na
  * The last result about this very plan; null when there is none that can be read. The time is that of the file: it was
  * written at the end.
  */
-export function resultOf<Name extends keyof Results>(
+export function readResult<Name extends keyof Results>(
   caseDir: string | null,
   name: Name,
   { planId }: Pick<RecoveryPlan, 'planId'>,
@@ -53,7 +53,7 @@ export function resultOf<Name extends keyof Results>(
 
 /** When this very plan was rehearsed, and what came of it; a plan may be applied unrehearsed, and then that is said. */
 export function lastRehearsal(plan: RecoveryPlan, caseDir: string | null): { ok: boolean | null; detail: string } {
-  const found = resultOf(caseDir, REHEARSAL_FILE, plan);
+  const found = readResult(caseDir, REHEARSAL_FILE, plan);
   const verdict = found?.report.verdict;
   if (found === null || verdict === undefined) return { ok: null, detail: 'not rehearsed' };
   const isPassed = verdict === 'pass';
@@ -65,7 +65,7 @@ export function passedRehearsal(
   caseDir: string,
   plan: Pick<RecoveryPlan, 'planId'>,
 ): Pick<RehearsalReport, 'stateHash' | 'revision' | 'compactRevision'> | null {
-  const report = resultOf(caseDir, REHEARSAL_FILE, plan)?.report;
+  const report = readResult(caseDir, REHEARSAL_FILE, plan)?.report;
   if (report?.verdict !== 'pass') return null;
   const { stateHash = null, revision = null, compactRevision = null } = report;
   return { stateHash, revision, compactRevision };

@@ -1,10 +1,10 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { REAL_FILES } from '../../../system/file-ops.ts';
 import { type PlannedCopy, type RecoveryPlan, sealPlan } from '../../../model/plan.ts';
+import { REAL_FILES } from '../../../system/file-ops.ts';
 import { Journal } from '../apply/journal.ts';
 import { unlessDenied } from '../apply/volumes.ts';
-import { workplaceAt } from '../apply/workplace.ts';
+import { findWorkArea } from '../apply/work-area.ts';
 
 /**
  * The plan of one of the further disks, as if it had been made for that disk alone: what carries out, checks and undoes
@@ -18,7 +18,7 @@ export function planForCopy(plan: RecoveryPlan, copy: PlannedCopy): RecoveryPlan
 }
 
 /** The plan of each disk, the source first. */
-export function plansOfEach(plan: RecoveryPlan): RecoveryPlan[] {
+export function plansPerMember(plan: RecoveryPlan): RecoveryPlan[] {
   return [plan, ...(plan.copies ?? []).map((copy) => planForCopy(plan, copy))];
 }
 
@@ -27,9 +27,9 @@ export function planAt(plan: RecoveryPlan, dataDir: string | undefined): Recover
   if (dataDir === undefined || plan.copies === undefined) return plan;
   const place = realPath(dataDir);
   // After a disk was moved, only its journal says which of the plans was applied to it.
-  const lines = unlessDenied(() => Journal.read(workplaceAt(place).journal, REAL_FILES).lines, []);
+  const lines = unlessDenied(() => Journal.read(findWorkArea(place).journal, REAL_FILES).lines, []);
   const begun = lines.filter((line) => line.plan === plan.planId).findLast((line) => line.event === 'begin');
-  const applied = plansOfEach(plan).find(({ digest }) => digest === begun?.digest);
+  const applied = plansPerMember(plan).find(({ digest }) => digest === begun?.digest);
   if (applied !== undefined) return applied;
   const copy =
     plan.copies.find((copy) => copy.dataDir === place) ??

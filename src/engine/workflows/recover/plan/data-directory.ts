@@ -4,7 +4,7 @@ import { RefusedError } from '../../../errors.ts';
 import type { MemberReport, StoreName } from '../../../model/member-report.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
 import type { PlaceFiles } from '../../../places/open.ts';
-import { STORES, storeNamed } from '../../../products/index.ts';
+import { storeNamed, STORES } from '../../../products/index.ts';
 import { type FileOps, REAL_FILES } from '../../../system/file-ops.ts';
 import { isDirectory } from '../../../system/file-source.ts';
 import { withinScope } from '../../../system/scope.ts';

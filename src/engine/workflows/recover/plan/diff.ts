@@ -11,7 +11,7 @@ export interface PlanDifference {
 }
 
 /** Every plan has its own; they say nothing of what would be done. The steps follow from the rest. */
-const OWN: ReadonlySet<string> = new Set([
+const IGNORED_FIELDS: ReadonlySet<string> = new Set([
   'format',
   'version',
   'planId',
@@ -29,16 +29,18 @@ const NAMES = ['path', 'label', 'id', 'member'];
 
 /** What two plans decide differently, field by field, in the order in which a plan lists them. */
 export function diffPlans(a: RecoveryPlan, b: RecoveryPlan): PlanDifference[] {
-  const [left, right] = [decisionsOf(a), decisionsOf(b)];
+  const [left, right] = [comparedFields(a), comparedFields(b)];
   const fields = new Set([...Object.keys(left), ...Object.keys(right)]);
   return [...fields].flatMap((name) => differencesIn(name, left[name], right[name]));
 }
 
-function decisionsOf(plan: RecoveryPlan): Record<string, unknown> {
+function comparedFields(plan: RecoveryPlan): Record<string, unknown> {
   const overrides = plan.overrides.map((override) => override.rule);
   // Evidence says when it was collected, so its digest is new each time; whether the disk is the same, the files tell.
   const evidence = plan.evidence.map((value) => value.label);
-  return Object.fromEntries(Object.entries({ ...plan, evidence, overrides }).filter(([name]) => !OWN.has(name)));
+  return Object.fromEntries(
+    Object.entries({ ...plan, evidence, overrides }).filter(([name]) => !IGNORED_FIELDS.has(name)),
+  );
 }
 
 function differencesIn(field: string, a: unknown, b: unknown): PlanDifference[] {
@@ -48,7 +50,7 @@ function differencesIn(field: string, a: unknown, b: unknown): PlanDifference[] 
     const added = b.filter((text) => !a.includes(text)).map((text) => ({ field, a: null, b: text }));
     if (gone.length + added.length > 0) return [...gone, ...added];
   }
-  const [left, right] = [partsOf(a), partsOf(b)];
+  const [left, right] = [splitIntoParts(a), splitIntoParts(b)];
   if (left === null || right === null) return [{ field, a: show(a), b: show(b) }];
   const names = new Set([...left.keys(), ...right.keys()]);
   return [...names].flatMap((name) => differencesIn(`${field}${name}`, left.get(name), right.get(name)));
@@ -58,7 +60,7 @@ function differencesIn(field: string, a: unknown, b: unknown): PlanDifference[] 
  * What a value is compared by, part for part, and how each part is called behind the value's own name; null: as a
  * whole. In a list of things with a name it is that name, so that one file more is one line.
  */
-function partsOf(value: unknown): ReadonlyMap<string, unknown> | null {
+function splitIntoParts(value: unknown): ReadonlyMap<string, unknown> | null {
   if (isRecord(value)) return new Map(Object.entries(value).map(([name, part]) => [`.${name}`, part]));
   if (!Array.isArray(value)) return null;
   const parts = new Map<string, unknown>();

@@ -1,16 +1,53 @@
+import type { Decision, RecoveryTarget, SourceDirectory, TargetDraft } from '../../../disk/recovery-target.ts';
 import { RefusedError } from '../../../errors.ts';
-import type { FileOps } from '../../../system/file-ops.ts';
-import { fingerprintTree, listFiles } from '../../../system/tree.ts';
-import type { MemberReading } from '../../../model/reading.ts';
+import { commandText } from '../../../model/command.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
-import type { FileFingerprint } from '../../../model/plan.ts';
+import type { PickReport } from '../../../model/pick-report.ts';
 import { MAX_PLAN_FILES } from '../../../model/plan-format.ts';
+import type { FileFingerprint, RecoveryPlan } from '../../../model/plan.ts';
+import type { MemberReading } from '../../../model/reading.ts';
+import type { FileOps } from '../../../system/file-ops.ts';
+import { type FileProgress, fingerprintTree, listFiles } from '../../../system/tree.ts';
+import type { OperatorFacts } from '../pick/facts.ts';
 import type { SurveyedDisk } from '../pick/open-survey.ts';
 import { chooseTarget } from '../targets.ts';
-import type { Decision, SourceDirectory, TargetDraft } from '../../../disk/recovery-target.ts';
 import { findDataDirectory, memberOps, memberScope } from './data-directory.ts';
-import type { PlanRequest } from './request.ts';
-import { commandText } from '../../../model/command.ts';
+
+/** What a plan is made of: what was surveyed, what was picked, what the operator decided. */
+export interface PlanRequest {
+  disks: SurveyedDisk[];
+  report: PickReport;
+  facts: OperatorFacts;
+  /** The same as words, for the record. */
+  factWords: string[];
+  /** Label; default the pick's. */
+  source?: string;
+  inDoubt: 'keep' | 'drop';
+  newClusterId: 'auto' | 'keep' | 'new';
+  /** 0: never raise the revision. Null: raise it if this is Kubernetes data and it may go back. */
+  bumpRevision: number | null;
+  selfAddress: string | null;
+  /** Address of each voter by id, name or label of its disk; null: the source becomes a cluster of one. */
+  newAddresses?: Readonly<Record<string, string>> | null;
+  /** See `Decision.raftProtocol`. */
+  raftProtocol?: 2 | 3 | null;
+  targetMembers: 3 | 5;
+  /** Rules the operator lifted. */
+  overrides: string[];
+  /** Version of the tool. */
+  tool: string;
+  /** Names or ids of the members said to be gone permanently; empty: nothing was said. */
+  dead: string[];
+  connection: RecoveryPlan['connection'];
+  quotaBytes?: number | null;
+  now?: Date;
+  randomHex?: (chars: number) => string;
+  /** `user@host`. */
+  by?: string;
+  progress?: FileProgress;
+  /** Which target takes a source; default the registry. */
+  targets?: (source: SourceDirectory) => RecoveryTarget;
+}
 
 /** A disk with all that would be done to it. */
 export interface DraftedDisk {

@@ -1,10 +1,10 @@
 import path from 'node:path';
-import { type Finding, finding } from '../../../model/finding.ts';
+import { commandText } from '../../../model/command.ts';
+import { finding, type Finding } from '../../../model/finding.ts';
 import { formerMemberId, type RecoveryPlan } from '../../../model/plan.ts';
+import { OVERRIDES } from '../../../rules/overrides.ts';
 import { keepsVoters, storeHasTarget, targetNamed } from '../targets.ts';
 import { planForCopy } from './copies.ts';
-import { OVERRIDES } from '../../../rules/overrides.ts';
-import { commandText } from '../../../model/command.ts';
 
 /** Clocks of the machine that plans and the one that applies may differ by so much. */
 const CLOCK_SKEW_MS = 5 * 60_000;
@@ -18,7 +18,7 @@ const OLD_MS = 24 * 3_600_000;
 export function lintPlan(plan: RecoveryPlan, now = new Date()): Finding[] {
   const found: Finding[] = [];
   const fix = `Make the plan again: ${commandText('recover plan')}`;
-  const bad: Bad = (rule, message, file = null) =>
+  const bad: ReportError = (rule, message, file = null) =>
     void found.push(finding(rule, 'error', message, { member: plan.source, file, fix }));
   checkRange(plan, bad);
   checkMembers(plan, bad);
@@ -34,9 +34,9 @@ export function lintPlan(plan: RecoveryPlan, now = new Date()): Finding[] {
   return found;
 }
 
-type Bad = (rule: string, message: string, file?: string | null) => void;
+type ReportError = (rule: string, message: string, file?: string | null) => void;
 
-function checkRange({ keepTo, why, source, outcome, target }: RecoveryPlan, bad: Bad): void {
+function checkRange({ keepTo, why, source, outcome, target }: RecoveryPlan, bad: ReportError): void {
   const ranked = why.ranking.find((member) => member.label === source);
   if (ranked === undefined) {
     bad('source-unranked', `the ranking does not name the source ${source}`);
@@ -63,7 +63,7 @@ function checkRange({ keepTo, why, source, outcome, target }: RecoveryPlan, bad:
     );
 }
 
-function checkMembers(plan: RecoveryPlan, bad: Bad): void {
+function checkMembers(plan: RecoveryPlan, bad: ReportError): void {
   const { source, evidence, dead, fences, joins, outcome, cluster, target, store } = plan;
   const labels = evidence.map((value) => value.label);
   if (!labels.includes(source))
@@ -99,7 +99,7 @@ function ownNames(plan: RecoveryPlan): Set<string> {
   return own;
 }
 
-function checkFiles({ files, dataDir, dead, cluster, source }: RecoveryPlan, bad: Bad): void {
+function checkFiles({ files, dataDir, dead, cluster, source }: RecoveryPlan, bad: ReportError): void {
   if (files.length === 0)
     bad('no-files', 'it names no file of the source: nothing could be compared before it is applied');
   checkPaths(files, 'file-twice', bad);
@@ -115,7 +115,7 @@ function checkFiles({ files, dataDir, dead, cluster, source }: RecoveryPlan, bad
 }
 
 /** Each path lies below the data directory, and is there once. */
-function checkPaths(files: readonly { path: string }[], twice: string, bad: Bad): void {
+function checkPaths(files: readonly { path: string }[], twice: string, bad: ReportError): void {
   const seen = new Set<string>();
   for (const { path: file } of files) {
     if (!isBelow(file)) bad('path', `${file} is not below the data directory`, file);
@@ -124,7 +124,7 @@ function checkPaths(files: readonly { path: string }[], twice: string, bad: Bad)
   }
 }
 
-function checkChanges({ changes, files, swap }: RecoveryPlan, bad: Bad): void {
+function checkChanges({ changes, files, swap }: RecoveryPlan, bad: ReportError): void {
   if (changes.length === 0) bad('no-changes', 'it changes nothing');
   checkPaths(changes, 'change-twice', bad);
   const known = new Map(files.map((file) => [file.path, file.bytes]));
@@ -145,7 +145,7 @@ function checkChanges({ changes, files, swap }: RecoveryPlan, bad: Bad): void {
       bad('swap', `${file} is changed and is outside ${swap.path}, which is what gets swapped`, file);
 }
 
-function checkDecisions({ targetMembers, overrides, why, steps, rollback }: RecoveryPlan, bad: Bad): void {
+function checkDecisions({ targetMembers, overrides, why, steps, rollback }: RecoveryPlan, bad: ReportError): void {
   if (targetMembers < 1 || targetMembers > 9 || targetMembers % 2 === 0)
     bad('target-members', `a cluster grows to 3 or 5 members, not to ${targetMembers}`);
   for (const { rule } of overrides)

@@ -1,25 +1,47 @@
 import crypto from 'node:crypto';
+import { type Decision, randomUuid } from '../../../disk/recovery-target.ts';
 import { RefusedError, UsageError } from '../../../errors.ts';
-import type { MemberId } from '../../../raft/core/types.ts';
+import { commandText } from '../../../model/command.ts';
 import { idChoices, type MemberReport } from '../../../model/member-report.ts';
-import type { LossReport } from '../../../model/pick-report.ts';
-import type { PlannedMember, RecoveryPlan } from '../../../model/plan.ts';
+import type { LossReport, RankedMember } from '../../../model/pick-report.ts';
+import {
+  PLAN_FORMAT,
+  PLAN_VERSION,
+  type PlannedCopy,
+  type PlannedMember,
+  type PlannedOutcome,
+  type PlanStep,
+  type RecoveryPlan,
+  sealPlan,
+  shortPlanId,
+} from '../../../model/plan.ts';
 import { type DirectoryUser, useOf } from '../../../places/directory-use.ts';
-import { asServersSpell } from '../pick/facts.ts';
+import { findProduct, storeNamed } from '../../../products/index.ts';
+import { type MemberId, quorumOf } from '../../../raft/core/types.ts';
+import { findWorkArea } from '../apply/work-area.ts';
+import { asServersSpell, idSpeller } from '../pick/facts.ts';
 import type { LastResort } from '../pick/last-resort.ts';
-import { checkDead } from '../pick/pick-facts.ts';
 import type { SurveyedDisk } from '../pick/open-survey.ts';
+import { checkDead } from '../pick/pick-facts.ts';
+import type { PickOutcome } from '../pick/pick-outcome.ts';
 import { examine } from '../pick/pick.ts';
 import { isWhole } from '../pick/present-quorum.ts';
 import type { Survey } from '../pick/survey.ts';
-import { storeNamed, findProduct } from '../../../products/index.ts';
-import type { Decision } from '../../../disk/recovery-target.ts';
-import { type DraftedDisk, draftDisk } from './draft-disk.ts';
-import { addressesById } from './new-addresses.ts';
-import { lossFrom } from './other-source.ts';
-import { chooseSource, kinOf, type Lifts, refuseCertainLoss, refusePresentQuorum, refuseRunning } from './refusals.ts';
-import { seal } from './seal.ts';
-import { type PlanRequest } from './request.ts';
+import { targetNamed } from '../targets.ts';
+import { findMainFile } from './data-directory.ts';
+import { draftDisk, type DraftedDisk, type PlanRequest } from './draft-disk.ts';
+import { operatorName } from './operator.ts';
+import { planNotes } from './plan-notes.ts';
+import {
+  chooseSource,
+  clusterSurveys,
+  leftBehind,
+  lossFrom,
+  refuseCertainLoss,
+  refusePresentQuorum,
+  refuseRunning,
+  type UseOverride,
+} from './refusals.ts';
 
 /**
  * Decides a recovery and writes nothing: which disk, up to where, what changes in which file, and what has to be true
@@ -32,11 +54,11 @@ export async function makePlan(request: PlanRequest): Promise<RecoveryPlan> {
   const evidences = disks.map((disk) => disk.evidence);
   const facts = asServersSpell({ ...request.facts, dead: request.dead }, evidences);
   const outcome = examine(evidences, facts);
-  const kin = kinOf(outcome);
+  const kin = clusterSurveys(outcome);
   const used = new Set<string>();
-  const lifts: Lifts = (rule) => request.overrides.includes(rule) && used.add(rule).has(rule);
+  const lifts: UseOverride = (rule) => request.overrides.includes(rule) && used.add(rule).has(rule);
 
-  refuseRunning(kin, (label) => userOf(disks.find((disk) => disk.evidence.report.label === label)));
+  refuseRunning(kin, (label) => findDirectoryUser(disks.find((disk) => disk.evidence.report.label === label)));
   const ranked = chooseSource(report, outcome, request.source, lifts);
   const disk = disks.find((disk) => disk.evidence.report.label === ranked.label);
   const survey = kin.find((survey) => survey.member.label === ranked.label);
@@ -47,8 +69,8 @@ export async function makePlan(request: PlanRequest): Promise<RecoveryPlan> {
     request.inDoubt,
   );
   const member = disk.evidence.report;
-  const members = membersOf(member);
-  const serverId = serverIdOf(survey, members);
+  const members = listMembers(member);
+  const serverId = requireServerId(survey, members);
   checkDead(facts.dead ?? [], kin, members, serverId);
   const isElsewhere = request.selfAddress !== null || request.newAddresses != null;
   // Who gives other addresses says that the members cannot be started as they are.
@@ -63,8 +85,8 @@ export async function makePlan(request: PlanRequest): Promise<RecoveryPlan> {
     loss,
     members,
     kin,
-    newAddresses: addressesIn(request, member, kin, members),
-    planId: uuidFrom(request.randomHex ?? randomHex),
+    newAddresses: resolveNewAddresses(request, member, kin, members),
+    planId: randomUuid(request.randomHex ?? randomHex),
     now: request.now ?? new Date(),
   };
   const first = await draftDisk(
@@ -79,10 +101,10 @@ export async function makePlan(request: PlanRequest): Promise<RecoveryPlan> {
   for (const other of known.newAddresses === null ? [] : kin.filter((value) => value !== survey && isWhole(value))) {
     const further = disks.find((disk) => disk.evidence.report.label === other.member.label);
     if (further === undefined || other.member.role !== 'voter') continue;
-    const decision = decide(request, { ...known, survey: other, serverId: serverIdOf(other, members) });
+    const decision = decide(request, { ...known, survey: other, serverId: requireServerId(other, members) });
     copies.push(await draftDisk(request, further, decision));
   }
-  return seal(request, { ...first, copies, loss, outcome, ranked, used });
+  return assemblePlan(request, { ...first, copies, loss, outcome, ranked, used });
 }
 
 /**
@@ -99,7 +121,7 @@ function refuseLostVoters({ draft, source }: DraftedDisk, addresses: Readonly<Re
 }
 
 /** @throws {UsageError} For a store whose members find each other in another way. */
-function addressesIn(
+function resolveNewAddresses(
   { newAddresses }: PlanRequest,
   { store }: MemberReport,
   kin: readonly Survey[],
@@ -127,20 +149,15 @@ function lossAsDecided(loss: LossReport, inDoubt: 'keep' | 'drop'): LossReport {
   };
 }
 
-function decide(
-  request: PlanRequest,
-  known: {
-    survey: Survey;
-    resort: LastResort | null;
-    loss: LossReport;
-    members: PlannedMember[];
-    serverId: string;
-    newAddresses: Readonly<Record<MemberId, string>> | null;
-    kin: readonly Survey[];
-    planId: string;
-    now: Date;
-  },
-): Decision {
+/** The facts that planning has established about one member and its cluster. */
+interface PlanningFacts extends Pick<Decision, 'members' | 'serverId' | 'newAddresses' | 'planId' | 'now'> {
+  readonly survey: Survey;
+  readonly resort: LastResort | null;
+  readonly loss: LossReport;
+  readonly kin: readonly Survey[];
+}
+
+function decide(request: PlanRequest, known: PlanningFacts): Decision {
   const { survey, resort, loss, members, serverId, newAddresses, kin, planId, now } = known;
   const { report } = survey.evidence;
   const last = (resort?.last ?? report.heldTo ?? report.lastEntry).index;
@@ -180,16 +197,16 @@ function decide(
   };
 }
 
-function userOf(disk: SurveyedDisk | undefined): DirectoryUser | null {
+function findDirectoryUser(disk: SurveyedDisk | undefined): DirectoryUser | null {
   return disk?.place?.isOriginal === true ? (useOf(disk.place.directory).users[0] ?? null) : null;
 }
 
-function membersOf(member: MemberReport): PlannedMember[] {
+function listMembers(member: MemberReport): PlannedMember[] {
   return (member.confState?.members ?? []).map(({ id, name, addresses, role }) => ({ id, name, addresses, role }));
 }
 
 /** How configurations name the source. @throws {RefusedError} `unknown-server`. */
-function serverIdOf({ member }: Survey, members: readonly PlannedMember[]): string {
+function requireServerId({ member }: Survey, members: readonly PlannedMember[]): string {
   if (member.serverId !== null) return member.serverId;
   const [only] = members;
   if (only !== undefined && members.length === 1) return only.id;
@@ -207,15 +224,230 @@ function randomHex(chars: number): string {
     .slice(0, chars);
 }
 
-/** A random UUID (RFC 9562, version 4) of the given source of chance. */
-function uuidFrom(hex: (chars: number) => string): string {
-  const digits = hex(32);
-  const variant = '89ab'[Number.parseInt(digits[16] ?? '0', 16) & 3] ?? '8';
+const EXAMPLE = 'Give each voter its own: --new-address <member>=<host:port>';
+
+/**
+ * The addresses by server id, from what the operator called the members: an id, a name, or the label of a disk.
+ * @throws {UsageError} When a word names no voter, or a voter is left out. @throws {RefusedError} `majority-missing`.
+ */
+export function addressesById(
+  words: Readonly<Record<string, string>>,
+  kin: readonly Survey[],
+  members: readonly PlannedMember[],
+): Record<MemberId, string> {
+  const spell = idSpeller(kin.map(({ evidence }) => evidence));
+  const voters = members.filter((member) => member.role === 'voter');
+  const nameOf = (member: PlannedMember): string => member.name ?? member.id;
+  const addresses: Record<MemberId, string> = {};
+  for (const [word, address] of Object.entries(words)) {
+    const labelled = kin.find(({ member }) => member.label === word)?.member.serverId;
+    const id = spell(word);
+    const found =
+      members.find((member) => member.id === word || member.name === word) ??
+      members.find((member) => member.id === labelled) ??
+      members.find((member) => spell(member.id) === id);
+    if (found === undefined)
+      throw new UsageError(
+        `--new-address ${word}=${address}: no member and no disk is called ${word}`,
+        `Members: ${members.map(nameOf).join(', ')}`,
+      );
+    if (addresses[found.id] !== undefined) throw new UsageError(`--new-address names ${nameOf(found)} twice`, EXAMPLE);
+    const taken = Object.entries(addresses).find(([, other]) => other === address);
+    if (taken !== undefined)
+      throw new UsageError(`--new-address gives ${address} to ${taken[0]} and ${nameOf(found)}`, EXAMPLE);
+    addresses[found.id] = address;
+  }
+  const forgotten = voters.filter((voter) => addresses[voter.id] === undefined);
+  if (forgotten.length > 0)
+    throw new UsageError(
+      `--new-address is missing for ${forgotten.map(nameOf).join(', ')}`,
+      'Give the address of every voter, even of those that do not move',
+    );
+  refuseMinority(kin, voters);
+  return addresses;
+}
+
+/** Fewer than a majority cannot elect a leader, wherever they are. */
+function refuseMinority(kin: readonly Survey[], voters: readonly PlannedMember[]): void {
+  const whole = kin.filter((survey) => isWhole(survey) && voters.some(({ id }) => id === survey.member.serverId));
+  if (new Set(whole.map((survey) => survey.member.serverId)).size >= quorumOf(voters.length)) return;
+  const faulty = kin.find((survey) => !isWhole(survey) && survey.assessment.whatHelps !== '');
+  const nameless = kin.filter(({ member }) => member.serverId === null && member.barred === null);
+  throw new RefusedError(
+    'majority-missing',
+    `new addresses help a majority of the ${voters.length} voters, and ` +
+      `${whole.length === 0 ? 'none was read whole' : `only ${whole.map((survey) => survey.member.label).join(', ')} was read whole`}`,
+    nameless.length > 0
+      ? `Say which server each disk is: ${nameless.map(({ member }) => `--id ${member.label}=<server id>`).join(' ')}`
+      : faulty !== undefined
+        ? `${faulty.member.label}: ${faulty.assessment.whyNotWhole}. ${faulty.assessment.whatHelps}`
+        : 'Read the disks of the others too. If they are gone: recover plan with --self-address makes a cluster of one',
+  );
+}
+
+/** Everything worked out on the way to the plan. */
+interface Parts extends DraftedDisk {
+  /** The further disks that are changed alike. */
+  copies: readonly DraftedDisk[];
+  loss: LossReport;
+  outcome: PickOutcome;
+  ranked: RankedMember;
+  used: ReadonlySet<string>;
+}
+
+function assemblePlan(request: PlanRequest, parts: Parts): RecoveryPlan {
+  const { disk, decision, draft, files, loss, ranked } = parts;
+  const { report: member, doubt } = disk.evidence;
+  const isOriginal = disk.place?.isOriginal === true;
+  const dataDir = originalDirectory(parts);
+  const short = shortPlanId(decision);
+  const by = request.by ?? operatorName();
+  const notes = [
+    ...(ranked.label === request.report.source || request.report.source === null
+      ? []
+      : [
+          `${ranked.label} was chosen, the pick is ${request.report.source}`,
+          ...[leftBehind(ranked.label, request.report.source, parts.outcome)].filter((value) => value !== null),
+        ]),
+    ...planNotes({
+      members: decision.members,
+      loss,
+      // Nothing was left to decide: the loss says what is given up.
+      inDoubt: parts.outcome.resort?.salvage === null ? 'keep' : decision.inDoubt,
+      keepTo: draft.keepTo ?? decision.keepTo,
+      lastIndex: (parts.outcome.resort?.salvage?.lastEntry ?? member.heldTo ?? member.lastEntry).index,
+      keepsCommit: member.hardState.commitIndex !== null,
+      targetMembers: decision.targetMembers,
+    }),
+    ...(isOriginal
+      ? []
+      : [`Made from a copy of ${member.path}: give rehearse and apply the data directory with --data <directory>`]),
+    ...draft.notes,
+  ];
+  return sealPlan({
+    format: PLAN_FORMAT,
+    version: PLAN_VERSION,
+    planId: decision.planId,
+    createdAt: decision.now.toISOString(),
+    tool: request.tool,
+    madeBy: by,
+    cluster: { clusterId: decision.clusterId, members: [...decision.members] },
+    store: member.store,
+    product: programName(member),
+    target: draft.kind,
+    evidence: request.disks.map(({ evidence }) => ({ label: evidence.report.label, digest: evidence.digest })),
+    source: ranked.label,
+    dataDir,
+    files,
+    ...(parts.scope === null ? {} : { scope: parts.scope }),
+    why: { loss, ranking: request.report.ranking, quorum: request.report.quorum },
+    facts: request.factWords,
+    inDoubt: decision.inDoubt,
+    doubt: loss.inDoubt === null ? null : doubt,
+    keepTo: draft.keepTo ?? decision.keepTo,
+    newClusterId: draft.newClusterId,
+    // Where only addresses change, every voter stays.
+    dead: (targetNamed(draft.kind).keepsVoters ? [] : decision.members)
+      .filter((plannedMember) => plannedMember.id !== (decision.serverId ?? member.memberId))
+      .map((member) => member.name ?? member.id)
+      .sort(),
+    targetMembers: decision.targetMembers,
+    steps: plannedSteps(parts, short),
+    changes: draft.changes,
+    swap: draft.swap,
+    ...(parts.copies.length === 0 ? {} : { copies: parts.copies.map((copy) => toPlannedCopy(copy, short)) }),
+    parameters: draft.parameters,
+    outcome: plannedOutcome(parts),
+    fences: draft.fences,
+    joins: draft.joins,
+    checks: [],
+    rollback: {
+      command: commandText('recover undo', [short]),
+      until: `${programName(member) ?? 'the server'} has taken new writes`,
+    },
+    overrides: [...parts.used].map((rule) => ({ rule, at: decision.now.toISOString(), by })),
+    notes,
+    ...(draft.kubernetes === undefined ? {} : { kubernetes: draft.kubernetes }),
+    ...(draft.alarms === undefined || draft.alarms.length === 0 ? {} : { alarms: draft.alarms }),
+    connection: request.connection,
+    ...(request.quotaBytes == null ? {} : { quotaBytes: request.quotaBytes }),
+  });
+}
+
+/** Null for the unpacked copy of an archive, which is gone after this run. */
+function originalDirectory({ disk, source }: DraftedDisk): string | null {
+  return disk.place?.isOriginal === true ? source.dataDir : null;
+}
+
+function toPlannedCopy(draftedDisk: DraftedDisk, short: string): PlannedCopy {
+  const { disk, decision, draft, files, scope } = draftedDisk;
+  const { label, memberId } = disk.evidence.report;
+  return {
+    label,
+    serverId: decision.serverId ?? memberId ?? label,
+    dataDir: originalDirectory(draftedDisk),
+    target: draft.kind,
+    keepTo: draft.keepTo ?? decision.keepTo,
+    files,
+    ...(scope === null ? {} : { scope }),
+    steps: plannedSteps(draftedDisk, short),
+    changes: draft.changes,
+    swap: draft.swap,
+    parameters: draft.parameters,
+    outcome: plannedOutcome(draftedDisk),
+  };
+}
+
+/**
+ * A hash is planned only where nothing in the log changes what history is kept: then it is kept as the source has it.
+ */
+function plannedOutcome({ disk, draft: { outcome } }: DraftedDisk): PlannedOutcome {
+  const kept = disk.evidence.report.state?.compactRevision;
+  return outcome.stateHash === null || kept === undefined ? outcome : { ...outcome, compactRevision: kept };
+}
+
+function plannedSteps(draftedDisk: DraftedDisk, short: string): PlanStep[] {
+  const { disk, files, draft, allocated } = draftedDisk;
+  const dataDir = originalDirectory(draftedDisk);
+  const { log, store } = disk.evidence.report;
+  const known = { mainFile: findMainFile(store, [...files, ...draft.changes]), scope: draftedDisk.scope ?? undefined };
+  const work = dataDir === null ? null : findWorkArea(dataDir, known).work;
+  const at = (name: string): string => (work === null ? 'the work directory' : `${work}/${name}`);
+  const touched = new Set(draft.changes.filter((change) => change.kind !== 'create').map((change) => change.path));
+  const equal = files.filter((file) => !touched.has(file.path)).length;
+  const { voters, lastEntry } = draft.outcome;
   return [
-    digits.slice(0, 8),
-    digits.slice(8, 12),
-    `4${digits.slice(13, 16)}`,
-    `${variant}${digits.slice(17, 20)}`,
-    digits.slice(20, 32),
-  ].join('-');
+    {
+      id: 'backup',
+      kind: 'backup',
+      target: at(short),
+      before: {
+        files: files.length,
+        bytes: files.reduce((sum, file) => sum + file.bytes, 0),
+        allocatedBytes: allocated,
+      },
+      after: null,
+    },
+    { id: 'build', kind: 'build', target: at('new'), before: null, after: { equal, changed: draft.changes.length } },
+    {
+      id: 'check',
+      kind: 'check',
+      target: at('new'),
+      // Where the log ends before what it held, only the new entry is left.
+      before: { firstIndex: Math.min(log.firstIndex, lastEntry.index) },
+      after: { voters, lastEntry },
+    },
+    {
+      id: 'swap',
+      kind: 'swap',
+      target: dataDir ?? 'the data directory',
+      before: { voters: draft.outcome.voters.length },
+      after: { start: draft.startHints },
+    },
+  ];
+}
+
+function programName({ software, store }: MemberReport): string | null {
+  if (!storeNamed(store).recovery.reportsProgram) return null;
+  return software === null || software.name.includes('/') ? null : software.name;
 }

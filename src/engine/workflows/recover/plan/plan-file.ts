@@ -1,9 +1,10 @@
 import { CorruptDataError, RefusedError } from '../../../errors.ts';
+import { commandText, helpText, placeholder } from '../../../model/command.ts';
 import { canonicalDigest } from '../../../model/evidence.ts';
+import { isRecord } from '../../../model/is-record.ts';
 import { PLAN_FORMAT, PLAN_VERSION, type RecoveryPlan } from '../../../model/plan.ts';
 import { STORES } from '../../../products/index.ts';
 import { allTargets } from '../targets.ts';
-import { commandText, helpText, placeholder } from '../../../model/command.ts';
 
 /** Longest plan that is read. Most of a plan is its list of files, 150 bytes each. */
 export const MAX_PLAN_BYTES = 8 * 1024 ** 2;
@@ -42,7 +43,7 @@ export async function parsePlan(text: string, file: string): Promise<RecoveryPla
       AGAIN,
     );
   const raw = parseJson(text, file);
-  const head = headOf(raw);
+  const head: { format?: unknown; version?: unknown; tool?: unknown } = isRecord(raw) ? raw : {};
   if (head.format !== PLAN_FORMAT)
     throw new CorruptDataError(file, 0, 'is not a recovery plan', `${AGAIN}, or name another file`);
   if (typeof head.version === 'number' && head.version > PLAN_VERSION) {
@@ -116,13 +117,13 @@ function errorIndex(text: string): number {
   let [sound, broken] = [0, text.length + 1];
   while (broken - sound > 1) {
     const middle = Math.floor((sound + broken) / 2);
-    if (couldGoOn(text.slice(0, middle))) sound = middle;
+    if (isJsonPrefix(text.slice(0, middle))) sound = middle;
     else broken = middle;
   }
   return sound;
 }
 
-function couldGoOn(text: string): boolean {
+function isJsonPrefix(text: string): boolean {
   try {
     JSON.parse(text);
     return true;
@@ -130,8 +131,4 @@ function couldGoOn(text: string): boolean {
     const { message } = error as Error;
     return message.startsWith('Unexpected end') || Number(/at position (\d+)/.exec(message)?.[1] ?? -1) >= text.length;
   }
-}
-
-function headOf(raw: unknown): { format?: unknown; version?: unknown; tool?: unknown } {
-  return typeof raw === 'object' && raw !== null ? raw : {};
 }

@@ -1,7 +1,6 @@
-import { quorumOf } from '../../../raft/core/types.ts';
-import type { PlannedMember } from '../../../model/plan.ts';
 import type { LossReport } from '../../../model/pick-report.ts';
-import { regionsOf } from './regions.ts';
+import type { PlannedMember } from '../../../model/plan.ts';
+import { quorumOf } from '../../../raft/core/types.ts';
 
 /** What the notes are made of. */
 export interface NoteFacts {
@@ -63,11 +62,35 @@ function sizeNotes({ members, targetMembers }: NoteFacts): string[] {
 }
 
 function regionNotes({ members }: NoteFacts): string[] {
-  const regions = regionsOf(members);
+  const regions = groupByRegion(members);
   if (regions === null) return [];
   const named = [...regions].map(([region, names]) => `${region}: ${names.join(', ')}`).join('; ');
   return [
     `The members seem to be in different regions (${named}). ` +
       'Plans are not made for such a cluster: elections and writes wait for the slowest region',
   ];
+}
+
+// Names of regions as the large providers spell them: eu-west-1, us-gov-east-1, europe-west4, us-central1, westeurope,
+// eastus2.
+const CONTINENTS = 'af|ap|ca|cn|eu|il|me|mx|sa|us|asia|europe|australia|northamerica|southamerica|africa';
+const DIRECTIONS = 'north|south|east|west|central|northeast|northwest|southeast|southwest';
+const WITH_ZONE = new RegExp(`(?:^|[^a-z0-9])((?:${CONTINENTS})(?:-gov)?-(?:${DIRECTIONS})-?\\d)`);
+const AZURE_DIRECTIONS = 'north|west|east|south|central|southeast|northcentral|southcentral|westcentral';
+const AZURE = new RegExp(`(?:^|[^a-z0-9])((?:${AZURE_DIRECTIONS})(?:europe|us|asia|india)\\d?)(?![a-z])`);
+
+/** The region a name or address speaks of; null when it does not. */
+function guessRegion(text: string): string | null {
+  const lower = text.toLowerCase();
+  return WITH_ZONE.exec(lower)?.[1] ?? AZURE.exec(lower)?.[1] ?? null;
+}
+
+/** Members by region, where names or addresses tell of two or more; else null. */
+function groupByRegion(members: readonly PlannedMember[]): Map<string, string[]> | null {
+  const found = new Map<string, string[]>();
+  for (const member of members) {
+    const region = [member.name ?? '', member.id, ...member.addresses].map(guessRegion).find((name) => name !== null);
+    if (region != null) found.set(region, [...(found.get(region) ?? []), member.name ?? member.id]);
+  }
+  return found.size > 1 ? found : null;
 }

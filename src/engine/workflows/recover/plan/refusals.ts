@@ -1,12 +1,15 @@
 import { EXIT, InspectorError, RefusedError } from '../../../errors.ts';
+import { commandText } from '../../../model/command.ts';
 import type { StoreName } from '../../../model/member-report.ts';
 import type { LossReport, PickReport, RankedMember } from '../../../model/pick-report.ts';
 import type { DirectoryUser } from '../../../places/directory-use.ts';
-import type { PickOutcome } from '../pick/pick-outcome.ts';
-import { ifMoved } from '../pick/advice.ts';
-import type { Survey } from '../pick/survey.ts';
 import type { OVERRIDES } from '../../../rules/overrides.ts';
-import { commandText } from '../../../model/command.ts';
+import { ifMoved } from '../pick/advice.ts';
+import type { OperatorFacts } from '../pick/facts.ts';
+import { assessLoss, reachOf } from '../pick/loss.ts';
+import type { PickOutcome } from '../pick/pick-outcome.ts';
+import { proveFrom } from '../pick/proof.ts';
+import type { Survey } from '../pick/survey.ts';
 
 export type PlanOverride = (typeof OVERRIDES)['recover plan'][number];
 
@@ -17,10 +20,10 @@ export class NoSourceError extends InspectorError {
 }
 
 /** Whether a rule was lifted; asking is what makes it one that is recorded. */
-export type Lifts = (rule: PlanOverride) => boolean;
+export type UseOverride = (rule: PlanOverride) => boolean;
 
 /** The surveyed disks of the cluster that is meant; those of other clusters are left out. */
-export function kinOf({ ranking, surveys }: PickOutcome): Survey[] {
+export function clusterSurveys({ ranking, surveys }: PickOutcome): Survey[] {
   return ranking.order.flatMap((candidate) => surveys.find((survey) => survey.member === candidate.member) ?? []);
 }
 
@@ -58,7 +61,7 @@ export function chooseSource(
   report: PickReport,
   { ranking }: PickOutcome,
   asked: string | undefined,
-  lifts: Lifts,
+  lifts: UseOverride,
 ): RankedMember {
   if (report.source === null)
     throw new NoSourceError(
@@ -98,7 +101,7 @@ export function chooseSource(
 }
 
 /** @throws {RefusedError} `certain-loss`. */
-export function refuseCertainLoss(loss: LossReport, lifts: Lifts): void {
+export function refuseCertainLoss(loss: LossReport, lifts: UseOverride): void {
   if (loss.verdict !== 'certain' || lifts('certain-loss')) return;
   throw new RefusedError(
     'certain-loss',
@@ -108,7 +111,7 @@ export function refuseCertainLoss(loss: LossReport, lifts: Lifts): void {
 }
 
 /** A majority that is whole needs no recovery, only to be started. @throws {RefusedError} `quorum-present`. */
-export function refusePresentQuorum({ nothingToRecover }: PickReport, store: StoreName, lifts: Lifts): void {
+export function refusePresentQuorum({ nothingToRecover }: PickReport, store: StoreName, lifts: UseOverride): void {
   if (nothingToRecover === undefined || lifts('quorum-present')) return;
   const isOne = nothingToRecover.start.length === 1;
   throw new RefusedError(
@@ -120,4 +123,38 @@ export function refusePresentQuorum({ nothingToRecover }: PickReport, store: Sto
       : 'Start them with their names and addresses, on other machines if need be. ' +
           `${ifMoved(store)}. If that is impossible: --override quorum-present`,
   );
+}
+
+/** What recovering from a disk other than the pick's loses: the same rules, asked for that disk. */
+export function lossFrom(label: string, outcome: PickOutcome, facts: OperatorFacts): LossReport {
+  const kin = clusterSurveys(outcome);
+  const source = kin.find((survey) => survey.member.label === label);
+  if (source === undefined) throw new Error(`${label} was not surveyed`);
+  const proof = proveFrom(source, kin, outcome, facts);
+  return assessLoss({
+    source,
+    kin,
+    ranking: outcome.ranking,
+    proof,
+    facts,
+    running: [],
+    unread: outcome.unread.map((member) => member.name),
+    nameless: kin.filter((survey) => survey.member.serverId === null && survey.member.barred === null).length,
+    showKey: (key) => key,
+  });
+}
+
+/** What the pick's source holds and this one does not, as a sentence; null when nothing. */
+export function leftBehind(label: string, pick: string, outcome: PickOutcome): string | null {
+  const pair = outcome.pairs.find((pair) => [pair.a, pair.b].includes(label) && [pair.a, pair.b].includes(pick));
+  const range = pair?.a === pick ? pair.onlyInA : pair?.onlyInB;
+  const source = clusterSurveys(outcome).find((survey) => survey.member.label === label);
+  // What a state machine that is ahead of its log has applied is not left behind.
+  const from = Math.max(
+    range?.from ?? 0,
+    source && reachOf(source) > source.member.last.index ? reachOf(source) + 1 : 0,
+  );
+  return range === undefined || range === null || from > range.to
+    ? null
+    : `${pick} holds entries ${from}-${range.to}, which ${label} does not: they are left behind`;
 }

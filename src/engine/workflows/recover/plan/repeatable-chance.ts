@@ -18,25 +18,27 @@ export async function repeatableHex(dataDir: string, decided: unknown): Promise<
   let drawn = 0;
   return (chars) => {
     // Not before something is drawn: whether this is a data directory at all has been found out by then.
-    seed ??= seedOf(dataDir, scope, decided);
+    seed ??= computeSeed(dataDir, scope, decided);
     let hex = '';
     while (hex.length < chars) hex += crypto.createHash('sha256').update(seed).update(String(drawn++)).digest('hex');
     return hex.slice(0, chars);
   };
 }
 
-function seedOf(dataDir: string, scope: string[] | null, decided: unknown): Buffer {
+function computeSeed(dataDir: string, scope: string[] | null, decided: unknown): Buffer {
   const files = listFiles(dataDir, memberOps(scope === null ? {} : { scope }, dataDir)).map(
     ({ path, facts }) => `${path} ${facts.bytes} ${facts.inode} ${facts.mtimeNs}`,
   );
   return crypto
     .createHash('sha256')
-    .update(JSON.stringify([bootId(), os.hostname(), fs.realpathSync(dataDir), birthOf(dataDir), files, decided]))
+    .update(
+      JSON.stringify([bootId(), os.hostname(), fs.realpathSync(dataDir), directoryIdentity(dataDir), files, decided]),
+    )
     .digest();
 }
 
 /** The directory itself, which no copy shares; its times change with what is made in it. */
-function birthOf(dataDir: string): string {
+function directoryIdentity(dataDir: string): string {
   const { dev, ino, birthtimeNs, ctimeNs } = fs.statSync(dataDir, { bigint: true });
   return [dev, ino, birthtimeNs, ctimeNs].join(' ');
 }

@@ -1,31 +1,76 @@
 import path from 'node:path';
+import { z } from 'zod';
+import { isRecord, tryParseJson } from '../../../model/is-record.ts';
+import type { RecoveryPlan } from '../../../model/plan.ts';
+import { hideSecrets, hideSecretsIn } from '../../../model/secrets.ts';
+import { counted } from '../../../report/words.ts';
 import { readSmallFile } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { hashFile, listFiles, type TreeName } from '../../../system/tree.ts';
-import type { CheckLine } from '../../../model/check-line.ts';
-import type { RecoveryPlan } from '../../../model/plan.ts';
-import { hideSecrets, hideSecretsIn } from '../../../model/secrets.ts';
-import type { RehearsalReport, VerifyReport } from '../../../model/verify-report.ts';
-import { REHEARSAL_FILE } from '../case/case-results.ts';
-import { workplaceAt } from '../apply/workplace.ts';
+import { findWorkArea } from '../apply/work-area.ts';
 import { CASE_JOURNAL, CASE_TRANSCRIPT, type TranscriptLine } from '../case/case-files.ts';
+import { REHEARSAL_FILE } from '../case/case-results.ts';
 
 const MAX_RESULT_BYTES = 8 * 1024 ** 2;
 const MAX_LINES_BYTES = 64 * 1024 ** 2;
 const MAX_ARTEFACTS = 200;
 const MAX_ARTEFACT_BYTES = 256 * 1024 ** 2;
 
-/** A line of the case's copy of the journal, as far as a report needs it. */
-export interface CaseEvent {
-  /** RFC 3339, UTC. */
-  at: string;
-  event: string;
-  step: string | null;
-  detail: string;
-  dataDir: string | null;
-  backup: string | null;
-  overrides: string[];
+// These files may come from other versions or be damaged. A field that cannot be read gets a default value.
+const maybeText = z.string().nullable().catch(null);
+const text = z.string().catch('');
+const count = z.number().nonnegative();
+const maybeCount = count.nullable().catch(null);
+const time = z.string().refine((value) => !Number.isNaN(Date.parse(value)));
+
+function validItems<Item>(schema: z.ZodType<Item>, values: unknown): Item[] {
+  return Array.isArray(values) ? values.flatMap((value) => schema.safeParse(value).data ?? []) : [];
 }
+
+function tolerantList<Item>(schema: z.ZodType<Item>) {
+  return z
+    .unknown()
+    .optional()
+    .transform((values) => validItems(schema, values));
+}
+
+const checks = tolerantList(z.object({ name: z.string(), ok: z.boolean().nullable().catch(null), detail: text }));
+
+const transcriptSchema = z.object({
+  at: time,
+  command: z.string().transform((command) => hideSecrets(command)),
+  exit: z.number(),
+  durationMs: count,
+  by: text,
+});
+
+const eventSchema = z.object({
+  at: time,
+  plan: z.string(),
+  event: z.string(),
+  step: maybeText,
+  detail: text,
+  dataDir: maybeText,
+  backup: maybeText,
+});
+/** The fields of a journal line that a report needs. */
+export type CaseEvent = z.output<typeof eventSchema>;
+
+const rehearsalSchema = z.object({
+  verdict: z.enum(['pass', 'fail', 'unverifiable']),
+  server: maybeText,
+  detail: text,
+  checks,
+  durationMs: count.catch(0),
+});
+
+const verificationSchema = z.object({
+  verdict: z.enum(['verified', 'failed']),
+  checks,
+  voters: maybeCount,
+  failuresTolerated: maybeCount,
+  endpoints: tolerantList(z.string()),
+});
 
 /** Everything a case directory knows of one plan. */
 export interface CaseRecord {
@@ -36,11 +81,8 @@ export interface CaseRecord {
   transcript: TranscriptLine[];
   /** Of this plan only, in order. */
   events: CaseEvent[];
-  rehearsal: Pick<RehearsalReport, 'verdict' | 'server' | 'detail' | 'checks' | 'durationMs'> | null;
-  verification: Pick<
-    VerifyReport,
-    'verdict' | 'leader' | 'term' | 'checks' | 'voters' | 'failuresTolerated' | 'durationMs' | 'endpoints'
-  > | null;
+  rehearsal: z.output<typeof rehearsalSchema> | null;
+  verification: z.output<typeof verificationSchema> | null;
   artefacts: { name: string; sha256: string }[];
   /** What could not be read and why, one sentence each: a report says so and is made all the same. */
   problems: string[];
@@ -58,8 +100,7 @@ export async function readCase(
   verificationFile: string,
 ): Promise<CaseRecord> {
   const problems: string[] = [];
-  const lines = (name: string): unknown[] => linesOf(caseDir, name, problems);
-  const result = (name: string): Record<string, unknown> | null => resultOf(caseDir, name, plan.planId, problems);
+  const result = (name: string): unknown => readPlanResult(caseDir, name, plan.planId, problems);
   return {
     caseDir,
     plan,
@@ -67,60 +108,46 @@ export async function readCase(
     // Files of earlier versions may hold a password, and a report is made to be passed on.
     planText: hideSecrets(planText),
     // Telling what was done is no part of it.
-    transcript: lines(CASE_TRANSCRIPT)
-      .flatMap(transcriptLine)
-      .filter((line) => !isVerb(line, 'report')),
-    events: eventsOf(lines(CASE_JOURNAL), plan, problems),
-    rehearsal: hideSecretsIn(rehearsalOf(result(REHEARSAL_FILE))),
-    verification: hideSecretsIn(verificationOf(result(verificationFile))),
-    artefacts: await artefactsOf(caseDir, planFile, problems),
+    transcript: validItems(transcriptSchema, readJsonLines(caseDir, CASE_TRANSCRIPT, problems)).filter(
+      (line) => !isVerb(line, 'report'),
+    ),
+    events: readEvents(caseDir, plan, problems),
+    rehearsal: hideSecretsIn(rehearsalSchema.safeParse(result(REHEARSAL_FILE)).data ?? null),
+    verification: hideSecretsIn(verificationSchema.safeParse(result(verificationFile)).data ?? null),
+    artefacts: await hashArtefacts(caseDir, planFile, problems),
     problems,
   };
 }
 
-/** The case's copy of the journal, or the journal beside the data where that knows more: a case may be read-only. */
-function eventsOf(copied: readonly unknown[], plan: RecoveryPlan, problems: string[]): CaseEvent[] {
-  const known = copied.flatMap((line) => caseEvent(line, plan.planId));
-  if (plan.dataDir === null) return known;
-  const { journal } = workplaceAt(plan.dataDir);
-  const beside = linesOf(path.dirname(journal), path.basename(journal), problems).flatMap((line) =>
-    caseEvent(line, plan.planId),
-  );
-  return beside.length > known.length ? beside : known;
+/** Uses the case's copy of the journal, unless the journal beside the data is longer: the case may be read-only. */
+function readEvents(caseDir: string, plan: RecoveryPlan, problems: string[]): CaseEvent[] {
+  const read = (file: string): CaseEvent[] =>
+    validItems(eventSchema, readJsonLines(path.dirname(file), path.basename(file), problems)).filter(
+      (line) => line.plan === plan.planId,
+    );
+  const copied = read(path.join(caseDir, CASE_JOURNAL));
+  const original = plan.dataDir === null ? [] : read(findWorkArea(plan.dataDir).journal);
+  return original.length > copied.length ? original : copied;
 }
 
-function linesOf(caseDir: string, name: string, problems: string[]): unknown[] {
-  const text = small(caseDir, name, MAX_LINES_BYTES, problems);
-  if (text === null) return [];
-  let broken = 0;
-  const lines = text.split('\n').flatMap((line) => {
-    if (line === '') return [];
-    try {
-      return [JSON.parse(line) as unknown];
-    } catch {
-      broken += 1;
-      return [];
-    }
-  });
-  if (broken > 0) problems.push(`${name}: ${broken} ${broken === 1 ? 'line' : 'lines'} cannot be read, left out.`);
-  return lines;
+function readJsonLines(caseDir: string, name: string, problems: string[]): unknown[] {
+  const lines = readCaseFile(caseDir, name, MAX_LINES_BYTES, problems)?.split('\n') ?? [];
+  const values = lines.filter((line) => line !== '').map((line) => tryParseJson(line));
+  const broken = values.filter((value) => value === undefined).length;
+  if (broken > 0) problems.push(`${name}: ${counted(broken, 'line')} cannot be read, left out.`);
+  return values;
 }
 
-function resultOf(caseDir: string, name: string, planId: string, problems: string[]): Record<string, unknown> | null {
-  const text = small(caseDir, name, MAX_RESULT_BYTES, problems);
-  if (text === null) return null;
-  try {
-    const value = JSON.parse(text) as unknown;
-    if (!isObject(value)) throw new SyntaxError('no object');
-    if (value['planId'] === planId) return value;
-    problems.push(`${name} belongs to another plan, and is left out.`);
-  } catch {
-    problems.push(`${name} is not JSON, and is left out.`);
-  }
+function readPlanResult(caseDir: string, name: string, planId: string, problems: string[]): unknown {
+  const content = readCaseFile(caseDir, name, MAX_RESULT_BYTES, problems);
+  if (content === null) return null;
+  const value = tryParseJson(content);
+  if (isRecord(value) && value['planId'] === planId) return value;
+  problems.push(`${name} ${isRecord(value) ? 'belongs to another plan' : 'is not JSON'}, and is left out.`);
   return null;
 }
 
-function small(caseDir: string, name: string, most: number, problems: string[]): string | null {
+function readCaseFile(caseDir: string, name: string, most: number, problems: string[]): string | null {
   try {
     return readSmallFile(REAL_FILES, path.join(caseDir, name), most)?.toString('utf8') ?? null;
   } catch (error) {
@@ -129,87 +156,11 @@ function small(caseDir: string, name: string, most: number, problems: string[]):
   }
 }
 
-function transcriptLine(raw: unknown): TranscriptLine[] {
-  if (!isObject(raw)) return [];
-  const { at, command, exit, durationMs, by } = raw;
-  if (!isTime(at) || typeof command !== 'string' || typeof exit !== 'number' || !isCount(durationMs)) return [];
-  return [{ at, command: hideSecrets(command), exit, durationMs, by: typeof by === 'string' ? by : '' }];
-}
-
-function caseEvent(raw: unknown, planId: string): CaseEvent[] {
-  if (!isObject(raw) || raw['plan'] !== planId || !isTime(raw['at']) || typeof raw['event'] !== 'string') return [];
-  const text = (name: string): string | null => (typeof raw[name] === 'string' ? raw[name] : null);
-  return [
-    {
-      at: raw['at'],
-      event: raw['event'],
-      step: text('step'),
-      detail: text('detail') ?? '',
-      dataDir: text('dataDir'),
-      backup: text('backup'),
-      overrides: Array.isArray(raw['overrides']) ? raw['overrides'].filter((rule) => typeof rule === 'string') : [],
-    },
-  ];
-}
-
-function rehearsalOf(raw: Record<string, unknown> | null): CaseRecord['rehearsal'] {
-  const verdict = raw?.['verdict'];
-  if (raw === null || (verdict !== 'pass' && verdict !== 'fail' && verdict !== 'unverifiable')) return null;
-  return {
-    verdict,
-    server: words(raw['server']),
-    detail: words(raw['detail']) ?? '',
-    checks: checksOf(raw['checks']),
-    durationMs: isCount(raw['durationMs']) ? raw['durationMs'] : 0,
-  };
-}
-
-function verificationOf(raw: Record<string, unknown> | null): CaseRecord['verification'] {
-  const verdict = raw?.['verdict'];
-  if (raw === null || (verdict !== 'verified' && verdict !== 'failed')) return null;
-  const count = (name: string): number | null => (isCount(raw[name]) ? raw[name] : null);
-  return {
-    verdict,
-    leader: words(raw['leader']),
-    term: count('term'),
-    checks: checksOf(raw['checks']),
-    voters: count('voters'),
-    failuresTolerated: count('failuresTolerated'),
-    durationMs: count('durationMs') ?? 0,
-    endpoints: Array.isArray(raw['endpoints'])
-      ? raw['endpoints'].filter((endpoint) => typeof endpoint === 'string')
-      : [],
-  };
-}
-
-function checksOf(raw: unknown): CheckLine[] {
-  if (!Array.isArray(raw)) return [];
-  return raw.flatMap((check: unknown) =>
-    isObject(check) && typeof check['name'] === 'string'
-      ? [
-          {
-            name: check['name'],
-            ok: typeof check['ok'] === 'boolean' ? check['ok'] : null,
-            detail: words(check['detail']) ?? '',
-          },
-        ]
-      : [],
-  );
-}
-
 /** Digests of the case's files. Two of them grow with each command: their names say how many bytes were hashed. */
-async function artefactsOf(
-  caseDir: string,
-  planFile: string,
-  problems: string[],
-): Promise<{ name: string; sha256: string }[]> {
-  const artefacts: { name: string; sha256: string }[] = [];
+async function hashArtefacts(caseDir: string, planFile: string, problems: string[]): Promise<CaseRecord['artefacts']> {
+  const artefacts: CaseRecord['artefacts'] = [];
   const isElsewhere = path.relative(caseDir, planFile).startsWith('..');
-  const files: { name: string; file: string; bytes: number }[] = (isElsewhere ? [planFile] : []).map((file) => ({
-    name: file,
-    file,
-    bytes: REAL_FILES.facts(file)?.bytes ?? 0,
-  }));
+  const files = isElsewhere ? [{ name: planFile, file: planFile, bytes: REAL_FILES.facts(planFile)?.bytes ?? 0 }] : [];
   for (const found of namesIn(caseDir, problems))
     files.push({ name: found.path, file: path.join(caseDir, found.path), bytes: found.facts.bytes });
   for (const { name, file, bytes } of files.slice(0, MAX_ARTEFACTS)) {
@@ -241,23 +192,75 @@ function namesIn(caseDir: string, problems: string[]): TreeName[] {
   }
 }
 
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
-}
-
-function words(value: unknown): string | null {
-  return typeof value === 'string' ? value : null;
-}
-
-function isCount(value: unknown): value is number {
-  return typeof value === 'number' && Number.isFinite(value) && value >= 0;
-}
-
-function isTime(value: unknown): value is string {
-  return typeof value === 'string' && !Number.isNaN(Date.parse(value));
-}
-
 /** Whether a command of the transcript is `recover <verb>`. */
-export function isVerb(line: Pick<TranscriptLine, 'command'>, verb: string): boolean {
+function isVerb(line: Pick<TranscriptLine, 'command'>, verb: string): boolean {
   return new RegExp(`^\\S+ recover ${verb}(?: |$)`).test(line.command);
+}
+
+/** When the parts of a recovery happened, as far as the case tells; milliseconds since the epoch. */
+export interface Milestones {
+  /** The first command on the case, else the plan. */
+  readonly beganMs: number;
+  readonly plannedMs: number;
+  /** Of the last apply. */
+  readonly applyMs: number | null;
+  readonly appliedMs: number | null;
+  readonly undoneMs: number | null;
+  /** End of the last `recover verify` that ended well. */
+  readonly verifiedMs: number | null;
+  /** The last event of the recovery; looking at the case later is none. */
+  readonly endMs: number;
+}
+
+/** Events of the last apply and what came after it. */
+export function lastRun(events: readonly CaseEvent[]): CaseEvent[] {
+  const start = events.findLastIndex((line) => line.event === 'begin');
+  return start === -1 ? [] : events.slice(start);
+}
+
+/** Whether the last apply was taken back: nothing of it is left to verify, to fence or to undo. */
+export function wasUndone({ appliedMs, undoneMs }: Pick<Milestones, 'appliedMs' | 'undoneMs'>): boolean {
+  return undoneMs !== null && (appliedMs === null || undoneMs >= appliedMs);
+}
+
+export function findMilestones({
+  plan,
+  transcript,
+  events,
+}: Pick<CaseRecord, 'plan' | 'transcript' | 'events'>): Milestones {
+  const run = lastRun(events);
+  const at = (event: string): number | null => {
+    const found = run.findLast((line) => line.event === event);
+    return found === undefined ? null : Date.parse(found.at);
+  };
+  const plannedMs = Date.parse(plan.createdAt);
+  const verify = transcript.findLast((line) => line.exit === 0 && isVerb(line, 'verify'));
+  const verifiedMs = verify === undefined ? null : commandEndMs(verify);
+  const appliedMs = at('applied');
+  const undoneMs = at('undone');
+  const commands = transcript.map((line) => Date.parse(line.at));
+  const deeds = [...events.map((line) => Date.parse(line.at)), ...(verifiedMs === null ? [] : [verifiedMs])];
+  return {
+    beganMs: [...commands, ...deeds].reduce((least, atMs) => Math.min(least, atMs), plannedMs),
+    plannedMs,
+    applyMs: at('begin'),
+    appliedMs,
+    undoneMs,
+    // A verify from before the apply, or from before an undo, says nothing about the result.
+    verifiedMs:
+      verifiedMs !== null &&
+      appliedMs !== null &&
+      verifiedMs >= appliedMs &&
+      (undoneMs === null || undoneMs < appliedMs)
+        ? verifiedMs
+        : null,
+    endMs: (deeds.length > 0 ? deeds : transcript.map(commandEndMs)).reduce(
+      (most, atMs) => Math.max(most, atMs),
+      plannedMs,
+    ),
+  };
+}
+
+function commandEndMs(line: TranscriptLine): number {
+  return Date.parse(line.at) + line.durationMs;
 }

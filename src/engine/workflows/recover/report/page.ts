@@ -1,15 +1,12 @@
 import type { CheckLine } from '../../../model/check-line.ts';
-import type { DrillStep } from '../../../model/drill-record.ts';
-import { showDuration } from '../../../model/measure-words.ts';
+import type { DrillStep, DrillTimeline, LaneState } from '../../../model/drill-record.ts';
 import { kubernetesSteps } from '../../../model/kubernetes.ts';
+import { showDuration, showList } from '../../../model/measure-words.ts';
 import { calledIn, type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
-import { canBeAsked } from '../plan-product.ts';
-import { keepsVoters } from '../targets.ts';
 import { APPLIED, type ReportPage, type ReportTile } from '../../../model/report-page.ts';
-import type { CaseRecord } from './case-record.ts';
-import { isTakenBack, lastRun, type Moments, momentsOf } from './moments.ts';
-import { statementOf } from './statement.ts';
-import { timelineOf } from './timeline.ts';
+import { canBeAsked, ownTools } from '../plan-product.ts';
+import { keepsVoters } from '../targets.ts';
+import { type CaseRecord, findMilestones, lastRun, type Milestones, wasUndone } from './case-record.ts';
 
 const DAY_MS = 86_400_000;
 
@@ -17,15 +14,15 @@ const DAY_MS = 86_400_000;
  * The report of a real recovery: everything its case directory tells, and nothing else. `tool` is the version that
  * writes it, `undo` the way back as it is typed.
  */
-export function pageOfRecovery(
+export function buildRecoveryPage(
   record: CaseRecord,
   tool: string,
   undo = record.plan.rollback.command,
   now = new Date(),
 ): ReportPage {
   const { plan } = record;
-  const moments = momentsOf(record);
-  const failure = failureOf(record, moments);
+  const moments = findMilestones(record);
+  const failure = describeFailure(record, moments);
   return {
     kind: 'recovery',
     verdict: failure === null ? 'RECOVERED' : isOnlyApplied(record, moments) ? APPLIED : 'NOT RECOVERED',
@@ -45,16 +42,16 @@ export function pageOfRecovery(
       { name: 'data', value: dataDirectory(record) ?? 'an archive' },
     ],
     failure,
-    tiles: tilesOf(record, moments),
-    statement: statementOf(record, moments, undo),
-    timeline: timelineOf(record, moments),
+    tiles: buildTiles(record, moments),
+    statement: buildStatement(record, moments, undo),
+    timeline: buildTimeline(record, moments),
     objectives: [],
-    decision: decisionOf(plan),
-    steps: stepsOf(record, moments),
-    checks: checksOf(record, moments),
-    followUps: isTakenBack(moments) ? [] : followUpsOf(plan, now),
+    decision: describeDecision(plan),
+    steps: listSteps(record, moments),
+    checks: listChecks(record, moments),
+    followUps: wasUndone(moments) ? [] : listFollowUps(plan, now),
     trend: null,
-    provenance: provenanceOf(record, tool),
+    provenance: listProvenance(record, tool),
     artefacts: record.artefacts,
     source: { name: 'Plan', text: record.planText },
     controls: [],
@@ -62,17 +59,17 @@ export function pageOfRecovery(
 }
 
 /** Applied, and there is nothing that could tell whether it works: this tool does not speak to such clusters. */
-function isOnlyApplied({ plan, verification }: CaseRecord, moments: Moments): boolean {
-  return moments.appliedMs !== null && !isTakenBack(moments) && verification === null && !canBeAsked(plan);
+function isOnlyApplied({ plan, verification }: CaseRecord, moments: Milestones): boolean {
+  return moments.appliedMs !== null && !wasUndone(moments) && verification === null && !canBeAsked(plan);
 }
 
-function failureOf(record: CaseRecord, moments: Moments): ReportPage['failure'] {
+function describeFailure(record: CaseRecord, moments: Milestones): ReportPage['failure'] {
   const { applyMs, appliedMs, verifiedMs } = moments;
   const { verification, transcript } = record;
   const step = transcript.findLastIndex((line) => line.exit !== 0);
   const at = step === -1 ? null : step + 1;
   if (applyMs === null) return { text: 'The plan has not been applied.', step: null };
-  if (isTakenBack(moments))
+  if (wasUndone(moments))
     return { text: 'The recovery was undone: the original files are in place again.', step: null };
   if (appliedMs === null) {
     const failed = lastRun(record.events).findLast((line) => line.event === 'failed');
@@ -97,10 +94,10 @@ function failureOf(record: CaseRecord, moments: Moments): ReportPage['failure'] 
     : null;
 }
 
-function tilesOf({ plan, verification }: CaseRecord, moments: Moments): ReportTile[] {
+function buildTiles({ plan, verification }: CaseRecord, moments: Milestones): ReportTile[] {
   const { beganMs, applyMs, appliedMs, verifiedMs } = moments;
   const { loss } = plan.why;
-  const isBack = isTakenBack(moments);
+  const isBack = wasUndone(moments);
   const tile = (name: string, measured: string, ok: boolean | null): ReportTile => ({
     name,
     measured,
@@ -125,7 +122,7 @@ function tilesOf({ plan, verification }: CaseRecord, moments: Moments): ReportTi
 }
 
 /** What was known and chosen when the plan was made, in lines as its screens show it. */
-function decisionOf(plan: RecoveryPlan): string[] {
+function describeDecision(plan: RecoveryPlan): string[] {
   const { loss, ranking, quorum } = plan.why;
   const width = Math.max(6, ...ranking.map((member) => member.label.length));
   const rows = ranking.map((member) => {
@@ -162,7 +159,7 @@ function doubtWords({ why, keepTo, inDoubt }: RecoveryPlan): string {
   return `; in doubt ${doubt.from === doubt.to ? doubt.from : `${doubt.from}-${doubt.to}`}, ${fate}`;
 }
 
-function stepsOf({ transcript }: CaseRecord, { beganMs }: Moments): DrillStep[] {
+function listSteps({ transcript }: CaseRecord, { beganMs }: Milestones): DrillStep[] {
   return transcript.map((line, at) => ({
     n: at + 1,
     command: line.command,
@@ -174,7 +171,7 @@ function stepsOf({ transcript }: CaseRecord, { beganMs }: Moments): DrillStep[] 
   }));
 }
 
-function checksOf({ rehearsal, verification, events }: CaseRecord, moments: Moments): CheckLine[] {
+function listChecks({ rehearsal, verification, events }: CaseRecord, moments: Milestones): CheckLine[] {
   const prefixed = (prefix: string, checks: readonly CheckLine[]): CheckLine[] =>
     checks.map((check) => ({ ...check, name: `${prefix}: ${check.name}` }));
   const steps = lastRun(events)
@@ -198,7 +195,7 @@ function checksOf({ rehearsal, verification, events }: CaseRecord, moments: Mome
           ...prefixed('rehearsal', rehearsal.checks),
         ];
   // What ran before the undo is no longer there: its checks say nothing of what is.
-  const verified: CheckLine[] = isTakenBack(moments)
+  const verified: CheckLine[] = wasUndone(moments)
     ? []
     : verification === null
       ? [{ name: 'verify', ok: null, detail: 'recover verify was not run' }]
@@ -207,7 +204,7 @@ function checksOf({ rehearsal, verification, events }: CaseRecord, moments: Mome
 }
 
 /** What is left to people: nobody can see from a case that it was done. */
-function followUpsOf(plan: RecoveryPlan, now: Date): ReportPage['followUps'] {
+function listFollowUps(plan: RecoveryPlan, now: Date): ReportPage['followUps'] {
   const called = calledIn(plan);
   const openedAt = plan.createdAt.slice(0, 10);
   const ageDays = Math.max(0, Math.floor((now.getTime() - Date.parse(plan.createdAt)) / DAY_MS));
@@ -232,7 +229,7 @@ function followUpsOf(plan: RecoveryPlan, now: Date): ReportPage['followUps'] {
   ];
 }
 
-function provenanceOf(record: CaseRecord, tool: string): ReportPage['provenance'] {
+function listProvenance(record: CaseRecord, tool: string): ReportPage['provenance'] {
   const { plan, verification, events, problems } = record;
   const run = lastRun(events);
   const backup = run.find((line) => line.event === 'begin')?.backup ?? null;
@@ -256,4 +253,216 @@ function provenanceOf(record: CaseRecord, tool: string): ReportPage['provenance'
 
 function dataDirectory({ plan, events }: CaseRecord): string | null {
   return events.findLast((line) => line.dataDir !== null)?.dataDir ?? plan.dataDir;
+}
+
+/** What broke, what was done, what is proven, what is not, and what remains: one sentence each, from the case alone. */
+function buildStatement(record: CaseRecord, moments: Milestones, undo: string): string[] {
+  return [
+    whatBroke(record.plan, moments),
+    whatWasDone(record, moments),
+    whatIsProven(record, moments),
+    whatIsNotProven(record, moments),
+    whatRemains(record, moments, undo),
+  ];
+}
+
+function whatBroke(plan: RecoveryPlan, moments: Milestones): string {
+  const { cluster, source } = plan;
+  const dead = plan.dead.map(calledIn(plan));
+  const voters = cluster.members.filter((member) => member.role === 'voter').length;
+  const lost = `${showList(dead)} ${dead.length === 1 ? 'was' : 'were'} lost permanently, which stopped the cluster.`;
+  const stopped = dead.length > 0 && voters > 0 ? lost : 'The cluster had stopped and could not start again by itself.';
+  const isRebuilt = moments.appliedMs !== null && !wasUndone(moments);
+  return `${stopped} ${isRebuilt ? `It was rebuilt from ${source}.` : `${source} was chosen to rebuild it from.`}`;
+}
+
+function whatWasDone({ plan }: CaseRecord, moments: Milestones): string {
+  const { applyMs, appliedMs } = moments;
+  const short = shortPlanId(plan);
+  if (applyMs === null) return `Plan ${short} was made but not applied: no data was changed.`;
+  if (wasUndone(moments)) return `Plan ${short} was applied and then undone: the original files are back in place.`;
+  if (appliedMs === null)
+    return `Plan ${short} is partly applied: finish it with recover apply --execute, or go back with recover undo.`;
+  const deed = keepsVoters(plan) ? 'All voters got new addresses' : `${plan.source} was made a cluster of one`;
+  const id =
+    plan.newClusterId === null ? 'The cluster id stays the same' : `The new cluster id is ${plan.newClusterId}`;
+  return `${deed} in ${showDuration(appliedMs - applyMs)}, after a verified backup (plan ${short}). ${id}.`;
+}
+
+function whatIsProven({ plan, verification, rehearsal }: CaseRecord, moments: Milestones): string {
+  const rehearsed = rehearsal === null ? '' : ` ${REHEARSED[rehearsal.verdict]}`;
+  if (wasUndone(moments)) return `The restored files are identical to the backup (SHA-256).${rehearsed}`;
+  const { verdict, proof, statement } = plan.why.loss;
+  const loss = `Loss ${verdict} (${proof.replaceAll('-', ' ')}): ${sentence(statement)}`;
+  const checked =
+    verification === null
+      ? 'The running cluster was not verified.'
+      : `The running cluster passed ${passed(verification.checks)}.`;
+  return `${loss} ${checked}${rehearsed}`;
+}
+
+const REHEARSED: Readonly<Record<NonNullable<CaseRecord['rehearsal']>['verdict'], string>> = {
+  pass: 'The rehearsal on a copy passed.',
+  fail: 'The rehearsal on a copy failed.',
+  unverifiable: 'The rehearsal on a copy could not start a server.',
+};
+
+function whatIsNotProven({ plan, rehearsal }: CaseRecord, moments: Milestones): string {
+  if (wasUndone(moments))
+    return 'Writes that clients made between apply and undo are not in these files: recover undo kept them apart.';
+  const { quorum, loss } = plan.why;
+  const { missing, inDoubt } = loss;
+  const parts: string[] = [];
+  if (loss.verdict !== 'none' && missing === null) parts.push(sentence(loss.why));
+  if (loss.verdict !== 'none' && missing !== null) {
+    const unread = quorum.voters - quorum.surveyed;
+    const who = unread === 1 ? 'the voter whose disk was not read' : `the ${unread} voters whose disks were not read`;
+    parts.push(`Writes from entry ${missing.from} on are missing if only ${who} held them.`);
+  }
+  if (inDoubt !== null) {
+    const which = inDoubt.entries === 1 ? `Entry ${inDoubt.from}` : `Entries ${inDoubt.from} to ${inDoubt.to}`;
+    const fate = plan.inDoubt === 'keep' ? 'kept' : 'dropped';
+    parts.push(
+      `${which} may or may not have been confirmed to a client, and ${inDoubt.entries === 1 ? 'was' : 'were'} ${fate}.`,
+    );
+  }
+  if (rehearsal === null) parts.push('The plan was not rehearsed.');
+  parts.push('Application owners still have to check their own data.');
+  return parts.join(' ');
+}
+
+function whatRemains(record: CaseRecord, moments: Milestones, undo: string): string {
+  const { plan, verification } = record;
+  if (wasUndone(moments))
+    return (
+      `The cluster still has no majority. Start whichever of ${showList(voterNames(plan))} can run again, ` +
+      'or find more disks and run recover pick again.'
+    );
+  if (moments.appliedMs === null) return 'Apply the plan: recover apply.';
+  const parts: string[] = [];
+  if (verification === null && canBeAsked(plan)) parts.push('Run recover verify before clients come back.');
+  if (verification === null && !canBeAsked(plan))
+    parts.push(`Check the cluster with ${ownTools(plan)} before clients come back.`);
+  if (verification?.failuresTolerated === 0) {
+    const voters = verification.voters === 1 ? 'one voter' : `${verification.voters ?? 'these'} voters`;
+    parts.push(`With ${voters} no member may fail: add members one at a time, up to ${plan.targetMembers}.`);
+  }
+  if (plan.fences.length > 0)
+    parts.push(`Never start ${showList(plan.fences.map((fence) => calledIn(plan)(fence.member)))} with the old data.`);
+  parts.push(`The way back: ${undo}, until ${plan.rollback.until}.`);
+  return parts.join(' ');
+}
+
+function voterNames(plan: RecoveryPlan): string[] {
+  const voters = plan.cluster.members
+    .filter((member) => member.role === 'voter')
+    .map(({ id }) => calledIn(plan)(id))
+    .sort();
+  return voters.length === 0 ? [plan.source] : voters;
+}
+
+/** `8 of 8 checks`, `7 of 8 checks; 1 could not be made`. */
+function passed(checks: readonly CheckLine[]): string {
+  const open = checks.filter((check) => check.ok === null).length;
+  const held = checks.filter((check) => check.ok === true).length;
+  return `${held} of ${checks.length} checks${open === 0 ? '' : `; ${open} could not be made`}`;
+}
+
+function sentence(text: string): string {
+  return /[.!?]$/.test(text) ? text : `${text}.`;
+}
+
+/** What follows the last event by less is no phase of its own. */
+const SHORT_MS = 1000;
+
+/** Converts a time since the epoch to a position on the timeline. */
+type Clock = (atMs: number) => number;
+
+/** The recovery as a picture. Zero is the first command on the case: when the majority was lost is not recorded. */
+function buildTimeline(record: CaseRecord, moments: Milestones): DrillTimeline {
+  const from: Clock = (atMs) => Math.max(0, Math.round(atMs - moments.beganMs));
+  const toMs = Math.max(1000, from(moments.endMs));
+  return {
+    zeroAt: new Date(moments.beganMs).toISOString(),
+    zeroIs: 'first command on the case',
+    fromMs: 0,
+    toMs,
+    phases: buildPhases(record, moments, from),
+    lanes: buildLanes(record.plan, moments, from, toMs),
+    bucketMs: 1000,
+    writes: [],
+    ticks: record.transcript.flatMap(({ at, command }, index) => {
+      if (Date.parse(at) > moments.endMs) return [];
+      const step = index + 1;
+      return { n: step, atMs: from(Date.parse(at)), kind: 'command' as const, label: shortCommand(command), step };
+    }),
+    brackets: buildBrackets(moments, from),
+  };
+}
+
+function buildPhases(record: CaseRecord, moments: Milestones, from: Clock): DrillTimeline['phases'] {
+  const { beganMs, plannedMs, applyMs, appliedMs, undoneMs, verifiedMs, endMs } = moments;
+  const failed = lastRun(record.events).some((line) => line.event === 'failed') && appliedMs === null;
+  const stops: { name: string; atMs: number | null; ok: boolean }[] = [
+    { name: 'survey and plan', atMs: plannedMs, ok: true },
+    { name: 'review', atMs: applyMs, ok: true },
+    { name: 'apply', atMs: appliedMs ?? (applyMs === null ? null : endMs), ok: !failed && appliedMs !== null },
+    { name: 'undo', atMs: undoneMs !== null && appliedMs !== null && undoneMs > appliedMs ? undoneMs : null, ok: true },
+    { name: 'start and verify', atMs: verifiedMs, ok: true },
+    { name: 'afterwards', atMs: endMs, ok: true },
+  ];
+  const phases: DrillTimeline['phases'] = [];
+  let lastMs = beganMs;
+  for (const { name, atMs, ok } of stops) {
+    if (atMs === null || atMs <= lastMs || (name === 'afterwards' && atMs - lastMs < SHORT_MS)) continue;
+    phases.push({ name, fromMs: from(lastMs), toMs: from(atMs), ok });
+    lastMs = atMs;
+  }
+  return phases;
+}
+
+/** What is known of each member: when the source was down, rebuilt and in service; of the others that they are gone. */
+function buildLanes(
+  plan: RecoveryPlan,
+  { applyMs, appliedMs, verifiedMs }: Milestones,
+  from: Clock,
+  toMs: number,
+): DrillTimeline['lanes'] {
+  const spans = (ends: readonly (readonly [LaneState, number | null])[]): DrillTimeline['lanes'][number]['spans'] => {
+    const made: DrillTimeline['lanes'][number]['spans'] = [];
+    let at = 0;
+    for (const [state, end] of ends) {
+      const until = end === null ? toMs : Math.min(toMs, end);
+      if (until > at) made.push({ state, fromMs: at, toMs: until });
+      at = Math.max(at, until);
+    }
+    return made;
+  };
+  const moment = (ms: number | null): number | null => (ms === null ? null : from(ms));
+  const source = spans([
+    ['down', moment(applyMs)],
+    ['rebuilding', moment(appliedMs)],
+    ['down', moment(verifiedMs)],
+    ['leader', null],
+  ]);
+  return [
+    { member: plan.source, spans: source },
+    ...plan.dead.filter((name) => name !== plan.source).map((member) => ({ member, spans: spans([['down', null]]) })),
+  ];
+}
+
+function buildBrackets({ applyMs, appliedMs, verifiedMs }: Milestones, from: Clock): DrillTimeline['brackets'] {
+  const bracket = (name: string, start: number | null, end: number | null, fromEvent: string, toEvent: string) =>
+    start === null || end === null ? [] : [{ name, fromMs: start, toMs: from(end), fromEvent, toEvent }];
+  return [
+    ...bracket('recovery', 0, verifiedMs, 'first command on the case', 'verified'),
+    ...bracket('change of the data', applyMs === null ? null : from(applyMs), appliedMs, 'apply began', 'applied'),
+  ];
+}
+
+/** `recover apply --execute`: what a reader needs to find the step; the whole command stands there. */
+function shortCommand(command: string): string {
+  const words = command.split(' ').slice(1);
+  const verb = words.slice(0, 2).join(' ');
+  return words.includes('--execute') ? `${verb} --execute` : verb;
 }

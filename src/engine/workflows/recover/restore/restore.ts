@@ -1,17 +1,3 @@
-import { RefusedError, UsageError } from '../../../errors.ts';
-import { type FileOps, REAL_FILES } from '../../../system/file-ops.ts';
-import type { CheckLine } from '../../../model/check-line.ts';
-import type { Finding } from '../../../model/finding.ts';
-import { keptAlarmFindings } from '../../../model/kept-alarms.ts';
-import { kubernetesFindings } from '../../../model/kubernetes.ts';
-import { type ManualStep, retireSteps } from '../../../model/old-members.ts';
-import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
-import { openPlainSnapshot, type PlainSnapshot } from '../../snapshot/unpack.ts';
-import { scratchRoom } from '../../../places/unpack-room.ts';
-import { isDirectory } from '../../../system/file-source.ts';
-import { verifySnapshotPath } from '../../snapshot/index.ts';
-import { STORES } from '../../../products/index.ts';
-import { buildWhole, refuseTaken, removeAside } from './aside.ts';
 import type {
   EtcdRestoreFacts,
   Recipe,
@@ -20,7 +6,21 @@ import type {
   RestoreRequest,
 } from '../../../disk/restore-recipe.ts';
 import { isWholeCopy } from '../../../disk/snapshots/check-list.ts';
+import { RefusedError, UsageError } from '../../../errors.ts';
+import type { CheckLine } from '../../../model/check-line.ts';
 import { commandText } from '../../../model/command.ts';
+import type { Finding } from '../../../model/finding.ts';
+import { keptAlarmFindings } from '../../../model/kept-alarms.ts';
+import { kubernetesFindings } from '../../../model/kubernetes.ts';
+import { type ManualStep, retireSteps } from '../../../model/old-members.ts';
+import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
+import { scratchRoom } from '../../../places/unpack-room.ts';
+import { STORES } from '../../../products/index.ts';
+import { type FileOps, REAL_FILES } from '../../../system/file-ops.ts';
+import { isDirectory } from '../../../system/file-source.ts';
+import { verifySnapshotPath } from '../../snapshot/index.ts';
+import { openPlainSnapshot, type PlainSnapshot } from '../../snapshot/unpack.ts';
+import { buildAtomically, cleanUpInterruptedRestore, refuseTaken } from './atomic-build.ts';
 
 export type { RestoreRequest };
 
@@ -56,9 +56,9 @@ export const UNVERIFIED = 'unverified-snapshot';
  */
 export async function restoreSnapshot(request: RestoreRequest, ops: FileOps = REAL_FILES): Promise<RestoreReport> {
   if (!request.act) refuseTaken(request.into, ops);
-  else removeAside(request.into, ops);
-  const snapshot = await verified(request);
-  using plain = await readable(request.file, snapshot);
+  else cleanUpInterruptedRestore(request.into, ops);
+  const snapshot = await verifyForRestore(request);
+  using plain = await openSnapshot(request.file, snapshot);
   const recipe = await findRecipe(snapshot, request, plain.path);
   const report = {
     snapshot,
@@ -72,7 +72,7 @@ export async function restoreSnapshot(request: RestoreRequest, ops: FileOps = RE
   };
   if (!request.act) return { ...report, state: 'preview', checks: [] };
   let checks: CheckLine[] = [];
-  await buildWhole(
+  await buildAtomically(
     request.into,
     (directory) => recipe.build(directory),
     async (directory) => {
@@ -84,12 +84,15 @@ export async function restoreSnapshot(request: RestoreRequest, ops: FileOps = RE
 }
 
 /** The snapshot where it can be read: unpacked where it is packed, and the only one of a directory that was named. */
-async function readable(file: string, snapshot: SnapshotFileReport): Promise<Pick<PlainSnapshot, 'path'> & Disposable> {
+async function openSnapshot(
+  file: string,
+  snapshot: SnapshotFileReport,
+): Promise<Pick<PlainSnapshot, 'path'> & Disposable> {
   const found = isDirectory(file) ? snapshot.path : file;
   return isDirectory(found) ? { path: found, [Symbol.dispose]() {} } : openPlainSnapshot(found);
 }
 
-async function verified({ file, overrides, progress, keys }: RestoreRequest): Promise<SnapshotFileReport> {
+async function verifyForRestore({ file, overrides, progress, keys }: RestoreRequest): Promise<SnapshotFileReport> {
   const { reports, findings } = await verifySnapshotPath(file, {
     depth: 'restore',
     makeRoom: scratchRoom,

@@ -9,7 +9,7 @@ import { comparePairs } from '../../../../../src/engine/workflows/recover/pick/d
 import { surveyDisks } from '../../../../../src/engine/workflows/recover/pick/open-survey.ts';
 import { examine } from '../../../../../src/engine/workflows/recover/pick/pick.ts';
 import { makePlan } from '../../../../../src/engine/workflows/recover/plan/make-plan.ts';
-import type { PlanRequest } from '../../../../../src/engine/workflows/recover/plan/request.ts';
+import type { PlanRequest } from '../../../../../src/engine/workflows/recover/plan/draft-disk.ts';
 import { type Truth, truthOf, unpackCase } from '../../../../helpers/corpus.ts';
 import { scratch } from './recover-directory.ts';
 

@@ -6,7 +6,7 @@ import { type RecoveryPlan, sealPlan, type Swap } from '../../../../../src/engin
 import { applyPlan, prepareApply } from '../../../../../src/engine/workflows/recover/apply/apply.ts';
 import { Journal } from '../../../../../src/engine/workflows/recover/apply/journal.ts';
 import type { OnStep } from '../../../../../src/engine/workflows/recover/apply/run-steps.ts';
-import type { ApplyOptions } from '../../../../../src/engine/workflows/recover/apply/workplace.ts';
+import type { ApplyOptions } from '../../../../../src/engine/workflows/recover/apply/work-area.ts';
 import { recoveryStatus } from '../../../../../src/engine/workflows/recover/apply/status.ts';
 import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
 import {

@@ -7,7 +7,7 @@ import { applyPlan } from '../../../../../src/engine/workflows/recover/apply/app
 import { fence } from '../../../../../src/engine/workflows/recover/apply/fence.ts';
 import { recoveryStatus } from '../../../../../src/engine/workflows/recover/apply/status.ts';
 import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
-import { MOVED_ON } from '../../../../../src/engine/workflows/recover/apply/workplace.ts';
+import { MOVED_ON } from '../../../../../src/engine/workflows/recover/apply/work-area.ts';
 import { FAKE_DATA, FAKE_OPTIONS, fakePlan, plantFake } from '../../../../helpers/fake-recovery.ts';
 import { mountedWorld } from '../../../../helpers/mounts.ts';
 import { SimulatedFiles } from '../../../../helpers/simulated-files.ts';

@@ -8,7 +8,7 @@ import type { FileFacts } from '../../../../../src/engine/system/file-facts.ts';
 import type { RecoveryPlan } from '../../../../../src/engine/model/plan.ts';
 import { applyPlan } from '../../../../../src/engine/workflows/recover/apply/apply.ts';
 import { useOf } from '../../../../../src/engine/places/directory-use.ts';
-import type { ApplyOptions } from '../../../../../src/engine/workflows/recover/apply/workplace.ts';
+import type { ApplyOptions } from '../../../../../src/engine/workflows/recover/apply/work-area.ts';
 import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
 import { type ApplyWorld, OFFLINE_WORLD } from '../../../../../src/engine/workflows/recover/apply/world.ts';
 import { FAKE_OPTIONS, fakePlan, fakeTarget, plantFake, previewApply } from '../../../../helpers/fake-recovery.ts';

@@ -4,7 +4,7 @@ import { DriftError, InspectorError } from '../../../../../src/engine/errors.ts'
 import type { RecoveryPlan } from '../../../../../src/engine/model/plan.ts';
 import { sealPlan } from '../../../../../src/engine/model/plan.ts';
 import { applyPlan } from '../../../../../src/engine/workflows/recover/apply/apply.ts';
-import type { ApplyOptions } from '../../../../../src/engine/workflows/recover/apply/workplace.ts';
+import type { ApplyOptions } from '../../../../../src/engine/workflows/recover/apply/work-area.ts';
 import { recoveryStatus } from '../../../../../src/engine/workflows/recover/apply/status.ts';
 import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
 import type { ApplyWorld } from '../../../../../src/engine/workflows/recover/apply/world.ts';

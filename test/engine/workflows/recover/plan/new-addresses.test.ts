@@ -5,9 +5,8 @@ import { parsePlan, planText } from '../../../../../src/engine/workflows/recover
 import { examine } from '../../../../../src/engine/workflows/recover/pick/pick.ts';
 import { planAt } from '../../../../../src/engine/workflows/recover/plan/copies.ts';
 import { lintPlan } from '../../../../../src/engine/workflows/recover/plan/lint.ts';
-import { makePlan } from '../../../../../src/engine/workflows/recover/plan/make-plan.ts';
-import { addressesById } from '../../../../../src/engine/workflows/recover/plan/new-addresses.ts';
-import { kinOf } from '../../../../../src/engine/workflows/recover/plan/refusals.ts';
+import { makePlan, addressesById } from '../../../../../src/engine/workflows/recover/plan/make-plan.ts';
+import { clusterSurveys } from '../../../../../src/engine/workflows/recover/plan/refusals.ts';
 import { disk } from '../build.ts';
 import { evidenceAt, removeDisks, THREE, writeDisk } from '../made-disks.ts';
 import { FakeTarget, surveyed } from './plan-builder.ts';
@@ -102,7 +101,7 @@ describe('a plan for members that all live at new addresses', () => {
     });
     const members = evidence.report.confState?.members ?? [];
     const address = '10.1.0.1:8300';
-    assert.deepEqual(addressesById({ [id.toUpperCase()]: address }, kinOf(examine([evidence])), members), {
+    assert.deepEqual(addressesById({ [id.toUpperCase()]: address }, clusterSurveys(examine([evidence])), members), {
       [id]: address,
     });
   });

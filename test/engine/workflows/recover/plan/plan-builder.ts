@@ -7,7 +7,7 @@ import type { OperatorFacts } from '../../../../../src/engine/workflows/recover/
 import type { SurveyedDisk } from '../../../../../src/engine/workflows/recover/pick/open-survey.ts';
 import { examine } from '../../../../../src/engine/workflows/recover/pick/pick.ts';
 import { makePlan } from '../../../../../src/engine/workflows/recover/plan/make-plan.ts';
-import type { PlanRequest } from '../../../../../src/engine/workflows/recover/plan/request.ts';
+import type { PlanRequest } from '../../../../../src/engine/workflows/recover/plan/draft-disk.ts';
 import type { Decision, RecoveryTarget, TargetDraft } from '../../../../../src/engine/disk/recovery-target.ts';
 import { disk, type Disk } from '../build.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { buildWhole } from '../../../../../src/engine/workflows/recover/restore/aside.ts';
+import { buildAtomically } from '../../../../../src/engine/workflows/recover/restore/atomic-build.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 describe('a directory that two restores make at once', () => {
@@ -26,8 +26,8 @@ describe('a directory that two restores make at once', () => {
       letGo = resolve;
     });
     // The second one comes while the first is being checked, and has made half of its own.
-    await buildWhole(into, build('whole'), async () => {
-      const half = buildWhole(
+    await buildAtomically(into, build('whole'), async () => {
+      const half = buildAtomically(
         into,
         (directory) => build('half')(directory).then(() => waiting),
         () => Promise.resolve(),

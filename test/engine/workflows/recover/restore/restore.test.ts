@@ -4,7 +4,7 @@ import path from 'node:path';
 import { freePorts } from '../../../../../src/engine/raft/adapters/free-ports.ts';
 import { etcdReader } from '../../../../../src/engine/products/etcd/disk/reader.ts';
 import { verifySnapshotPath } from '../../../../../src/engine/workflows/snapshot/index.ts';
-import { buildWhole } from '../../../../../src/engine/workflows/recover/restore/aside.ts';
+import { buildAtomically } from '../../../../../src/engine/workflows/recover/restore/atomic-build.ts';
 import { etcdIds } from '../../../../../src/engine/products/etcd/recover/restore.ts';
 import { restoreSnapshot, type RestoreRequest } from '../../../../../src/engine/workflows/recover/restore/restore.ts';
 import { consulBinary, consulPorts, startConsul } from '../../../../helpers/consul-server.ts';
@@ -236,7 +236,7 @@ describe('snapshot restore', function () {
           },
           // A finished one is refused, which is how a re-run ends then.
           run: (ops) =>
-            buildWhole(into, build(ops), () => Promise.resolve(), ops).catch((error: Error) => {
+            buildAtomically(into, build(ops), () => Promise.resolve(), ops).catch((error: Error) => {
               if (!error.message.startsWith('not-empty')) throw error;
             }),
           afterCrash(ops, where) {

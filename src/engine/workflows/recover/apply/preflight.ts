@@ -1,66 +1,63 @@
 import path from 'node:path';
 import { DriftError, RefusedError } from '../../../errors.ts';
-import { differences } from '../../../system/tree.ts';
-import type { ApplyRefusal } from '../../../model/apply-report.ts';
-import { type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
-import { lastRehearsal } from '../case/case-results.ts';
-import { lintPlan } from '../plan/lint.ts';
-import { filesNow, holds } from './build.ts';
-import { Journal, type JournalState } from './journal.ts';
-import { othersAreDown } from './others.ts';
-import { enoughSpace, notInUse, rightPlace, type Room, roomsFor } from './place-checks.ts';
-import { Checks, type Found } from './run-steps.ts';
-import { isSwapped, refuseMovedOn } from './swap.ts';
-import { MOVED_ON, someOf } from './workplace.ts';
-import { type ApplyWorld, type Job, jobOf, type LocalWorld, REAL_WORLD } from './world.ts';
+import type { ApplyRefusal, ApplyReport } from '../../../model/apply-report.ts';
 import { command, type Command, commandText, withFlags } from '../../../model/command.ts';
+import { type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
+import { differences } from '../../../system/tree.ts';
+import { lastRehearsal } from '../case/case-results.ts';
 import { undoCommand } from '../commands.ts';
+import { lintPlan } from '../plan/lint.ts';
+import { filesNow, hasExactFiles } from './build.ts';
+import { type ApplyStepId, Journal, type PlanProgress } from './journal.ts';
+import { checkOthersAreDown } from './others.ts';
+import { checkDestinations, checkFreeSpace, checkNotInUse, estimateSpace, type SpaceEstimate } from './place-checks.ts';
+import { type CheckOutcome, Checks } from './run-steps.ts';
+import { isSwapped, refuseMovedOn } from './swap.ts';
+import { listFirstFew, MOVED_ON } from './work-area.ts';
+import { type ApplyWorld, createJob, type LocalWorld, REAL_WORLD, type RecoveryJob } from './world.ts';
 
 /** The result of all checks before an apply. */
-export type Looked = Awaited<ReturnType<typeof lookBeforeApply>>;
+export interface PreflightResult extends Pick<ApplyReport, 'neededBytes' | 'freeBytes'> {
+  readonly checks: Checks;
+  readonly journal: Journal;
+  readonly begun: PlanProgress;
+  /** This plan, or another one with its id, has begun to swap, so the data is no longer as planned. */
+  readonly isPast: boolean;
+  /** The steps that do not have to be repeated. */
+  readonly already: readonly ApplyStepId[];
+}
 
 /** All checks, for the preview as for the run. Nothing is created. */
-export async function lookBeforeApply(job: Job<ApplyWorld>) {
+export async function runPreflight(job: RecoveryJob<ApplyWorld>): Promise<PreflightResult> {
   const { plan, shortId, dataDir, options, world, ops } = job;
   const journal = Journal.read(job.journal, ops);
   const begun = journal.stateOf(plan.planId);
   const checks = new Checks(world);
-  let rooms: readonly Room[] = [];
+  let rooms: readonly SpaceEstimate[] = [];
   const isInPlace = options.into === undefined;
   const hasSwapped = begun.state !== 'undone' && (begun.swapStarted || begun.undo !== null);
-  const isPast = isInPlace && (isOther(plan, begun) || hasSwapped);
+  const isPast = isInPlace && (isOtherPlanWithSameId(plan, begun) || hasSwapped);
   // A backup that is whole is only verified again; what was built before the swap began is built anew.
   const goesOn = isInPlace && !isPast && begun.state === 'applying';
   const already = isPast ? begun.done : begun.done.filter((id) => goesOn && id === 'backup');
-  if (isPast) await checks.add('result', () => lookAtResult(job, begun, checks));
+  if (isPast) await checks.add('result', () => checkSwapProgress(job, begun, checks));
   else {
-    await checks.add('in use', () => notInUse(dataDir, world));
-    if (isInPlace) await checks.add('others', () => othersAreDown(job));
-    const isPlaced = await checks.add('place', () => rightPlace(job, begun));
+    await checks.add('in use', () => checkNotInUse(dataDir, world));
+    if (isInPlace) await checks.add('others', () => checkOthersAreDown(job));
+    const isPlaced = await checks.add('place', () => checkDestinations(job, begun));
     const isEqual = await checks.add('files', () => filesAsPlanned(job, begun));
     await checks.add('member', () => memberAsPlanned(job, isEqual));
-    await checks.add('space', () => enoughSpace((rooms = roomsFor(job, isPlaced ? begun : null))));
+    await checks.add('space', () => checkFreeSpace((rooms = estimateSpace(job, isPlaced ? begun : null))));
     await checks.add('rehearsed', () => lastRehearsal(plan, options.caseDir));
-    await checks.add('plan', () => soundPlan(job));
+    await checks.add('plan', () => checkPlanLint(job));
     await checks.add('source', () => verifiedSource(job));
     await checks.add('loss', () => acceptedLoss(job));
     if (isInPlace) await checks.add('other plans', () => noOtherPlan(job, journal));
     const where = already.length === 0 ? 'with the backup' : 'after the backup';
     if (goesOn) await checks.add('journal', () => `plan ${shortId} was begun and cut off: goes on ${where}`);
   }
-  const [room = { neededBytes: 0, freeBytes: ops.freeBytes(path.dirname(dataDir)) }] = rooms;
-  return {
-    checks,
-    journal,
-    /** What the journal said of the plan. */
-    begun,
-    /** Whether this very plan had begun to swap, so that the data is no longer as planned. */
-    isPast,
-    /** Steps that need not be taken again. */
-    already,
-    neededBytes: room.neededBytes,
-    freeBytes: room.freeBytes,
-  };
+  const [{ neededBytes, freeBytes } = { neededBytes: 0, freeBytes: ops.freeBytes(path.dirname(dataDir)) }] = rooms;
+  return { checks, journal, begun, isPast, already, neededBytes, freeBytes };
 }
 
 /**
@@ -70,10 +67,10 @@ export async function lookBeforeApply(job: Job<ApplyWorld>) {
 export async function predictRefusals(plan: RecoveryPlan, world: LocalWorld = REAL_WORLD): Promise<ApplyRefusal[]> {
   const checks = new Checks(world);
   await checks.add('journal', async () => {
-    const job = jobOf(plan, { caseDir: null, overrides: [] }, world);
+    const job = createJob(plan, { caseDir: null, overrides: [] }, world);
     const journal = Journal.read(job.journal, job.ops);
-    await checks.add('place', () => rightPlace(job, journal.stateOf(plan.planId)));
-    await checks.add('space', () => enoughSpace(roomsFor(job, null)));
+    await checks.add('place', () => checkDestinations(job, journal.stateOf(plan.planId)));
+    await checks.add('space', () => checkFreeSpace(estimateSpace(job, null)));
     await checks.add('other plans', () => noOtherPlan(job, journal));
     return '';
   });
@@ -81,21 +78,21 @@ export async function predictRefusals(plan: RecoveryPlan, world: LocalWorld = RE
 }
 
 /** `recover pick` over the places a plan was made from: the source is where it lies now. */
-function pickCommand({ plan: { why, source }, dataDir }: Job): Command {
+function pickCommand({ plan: { why, source }, dataDir }: RecoveryJob): Command {
   const others = why.ranking.filter((member) => member.label !== source && member.path !== '');
   const places = [`${source}=${dataDir}`, ...others.map((member) => `${member.label}=${member.path}`)];
   return command('recover pick', places);
 }
 
 /** Whether it was another plan, sealed anew under the same id, that was begun here. */
-function isOther(plan: RecoveryPlan, { lines, state }: JournalState): boolean {
+function isOtherPlanWithSameId(plan: RecoveryPlan, { lines, state }: PlanProgress): boolean {
   const begin = lines.find((line) => line.event === 'begin');
   return begin !== undefined && begin.digest !== plan.digest && state !== 'undone';
 }
 
 /** @throws {RefusedError} `other-plan`. */
-export function refuseOther({ plan, shortId, dataDir }: Job, begun: JournalState): void {
-  if (!isOther(plan, begun)) return;
+export function refuseOtherPlanWithSameId({ plan, shortId, dataDir }: RecoveryJob, begun: PlanProgress): void {
+  if (!isOtherPlanWithSameId(plan, begun)) return;
   throw new RefusedError(
     'other-plan',
     `another plan of the same id ${shortId} was begun on ${dataDir}`,
@@ -104,9 +101,13 @@ export function refuseOther({ plan, shortId, dataDir }: Job, begun: JournalState
 }
 
 /** How the swap of this very plan stands. */
-async function lookAtResult(job: Job<ApplyWorld>, begun: JournalState, checks: Checks): Promise<Found> {
+async function checkSwapProgress(
+  job: RecoveryJob<ApplyWorld>,
+  begun: PlanProgress,
+  checks: Checks,
+): Promise<CheckOutcome> {
   const { shortId: name, dataDir, ops } = job;
-  refuseOther(job, begun);
+  refuseOtherPlanWithSameId(job, begun);
   if (begun.state === 'undoing')
     throw new RefusedError(
       'undo-unfinished',
@@ -115,19 +116,19 @@ async function lookAtResult(job: Job<ApplyWorld>, begun: JournalState, checks: C
       { next: [withFlags(job.undo, { execute: true })] },
     );
   if (begun.state === 'applied') {
-    if (begun.result !== null && (await holds(dataDir, begun.result, ops)))
+    if (begun.result !== null && (await hasExactFiles(dataDir, begun.result, ops)))
       return `plan ${name} is applied, and every file is as it left it`;
     const hint = 'The server has run on it, as intended';
     throw new DriftError(MOVED_ON, `plan ${name} was applied, and ${dataDir} has changed since`, hint);
   }
   if (await isSwapped(job, begun.result ?? [])) return `plan ${name} was swapped in, and only its last line is missing`;
-  await checks.add('in use', () => notInUse(dataDir, job.world));
-  await checks.add('others', () => othersAreDown(job, 'begun'));
+  await checks.add('in use', () => checkNotInUse(dataDir, job.world));
+  await checks.add('others', () => checkOthersAreDown(job, 'begun'));
   await refuseMovedOn(job);
   return `the exchange of plan ${name} was cut off, and continues`;
 }
 
-async function filesAsPlanned(job: Job, { state }: JournalState): Promise<Found> {
+async function filesAsPlanned(job: RecoveryJob, { state }: PlanProgress): Promise<CheckOutcome> {
   const { plan, shortId, dataDir, ops } = job;
   if (ops.facts(dataDir)?.kind !== 'directory')
     throw new DriftError(
@@ -141,7 +142,7 @@ async function filesAsPlanned(job: Job, { state }: JournalState): Promise<Found>
   const odd = rows.map((row) => `${row.path} ${row.what}`);
   throw new DriftError(
     'drift',
-    `${dataDir} is not what plan ${shortId} was made for: ${someOf(odd, '; ')}`,
+    `${dataDir} is not what plan ${shortId} was made for: ${listFirstFew(odd, '; ')}`,
     'A server ran on it, or it is another copy. Pick and plan again from what is there now',
     rows.map((row) => row.path),
     // A plan that was begun blocks the next one.
@@ -150,7 +151,7 @@ async function filesAsPlanned(job: Job, { state }: JournalState): Promise<Found>
 }
 
 /** Equal files are the same member; only if they differ is the identity read. */
-async function memberAsPlanned({ plan, dataDir, world }: Job, isEqual: boolean): Promise<Found> {
+async function memberAsPlanned({ plan, dataDir, world }: RecoveryJob, isEqual: boolean): Promise<CheckOutcome> {
   const { source, cluster } = plan;
   const name = `member ${source}${cluster.clusterId === null ? '' : ` of ${cluster.clusterId}`}`;
   if (isEqual) return name;
@@ -168,7 +169,7 @@ async function memberAsPlanned({ plan, dataDir, world }: Job, isEqual: boolean):
   return name;
 }
 
-function soundPlan({ plan, shortId, world }: Job): Found {
+function checkPlanLint({ plan, shortId, world }: RecoveryJob): CheckOutcome {
   // A certain loss has a check of its own, which can be lifted here as well.
   const [wrong, ...more] = lintPlan(plan, world.now()).filter(
     (finding) => finding.severity === 'error' && finding.rule !== 'certain-loss',
@@ -181,7 +182,7 @@ function soundPlan({ plan, shortId, world }: Job): Found {
   );
 }
 
-function verifiedSource(job: Job): Found {
+function verifiedSource(job: RecoveryJob): CheckOutcome {
   const { why, source } = job.plan;
   const ranked = why.ranking.find((member) => member.label === source);
   if (ranked?.disqualified === null) return `source ${source}: ${ranked.health}`;
@@ -193,7 +194,7 @@ function verifiedSource(job: Job): Found {
   );
 }
 
-function acceptedLoss({ plan, lifted }: Job): Found {
+function acceptedLoss({ plan, lifted }: RecoveryJob): CheckOutcome {
   const { loss } = plan.why;
   if (loss.verdict !== 'certain' || lifted.has('certain-loss')) return `loss ${loss.verdict}`;
   throw new RefusedError(
@@ -204,13 +205,13 @@ function acceptedLoss({ plan, lifted }: Job): Found {
 }
 
 /** An earlier recovery that the server has run on is history: undoing it would throw away every write since. */
-async function noOtherPlan({ plan, lifted, dataDir, ops }: Job, journal: Journal): Promise<Found> {
+async function noOtherPlan({ plan, lifted, dataDir, ops }: RecoveryJob, journal: Journal): Promise<CheckOutcome> {
   const other = journal.otherThan(plan.planId);
   if (other === null) return 'no other plan is active here';
   const name = shortPlanId(other);
   const isDone = other.state === 'applied';
   const { result } = journal.stateOf(other.planId);
-  if (isDone && (result === null || !(await holds(dataDir, result, ops))))
+  if (isDone && (result === null || !(await hasExactFiles(dataDir, result, ops))))
     return `plan ${name} was applied here earlier, and the data has changed since`;
   if (isDone && lifted.has('other-plan')) return `after plan ${name}, as --override other-plan says`;
   throw new RefusedError(

@@ -1,12 +1,12 @@
 import path from 'node:path';
-import { DataLock } from '../../../raft/adapters/data-lock.ts';
 import { RefusedError } from '../../../errors.ts';
+import { commandText } from '../../../model/command.ts';
+import { DataLock } from '../../../raft/adapters/data-lock.ts';
 import { makeDirectories, removeTree, syncPath } from '../../../system/durable.ts';
 import { type FileOps, REAL_FILES } from '../../../system/file-ops.ts';
 import { homeFor, homesOf, namesIn, resume, settle, standingOf, waitingIn } from '../../../system/settle.ts';
 import { listTree } from '../../../system/tree.ts';
-import { followLink } from '../apply/workplace.ts';
-import { commandText } from '../../../model/command.ts';
+import { followLink } from '../apply/work-area.ts';
 
 /** Ends the name of the directory where it is built: a run that was killed leaves only that. */
 const SUFFIX = '.restore';
@@ -17,18 +17,18 @@ const SUFFIX = '.restore';
  * and its owner owns the new files. What a killed run left is finished or removed first.
  * @throws {RefusedError} `not-empty` when something is there.
  */
-export async function buildWhole<T>(
+export async function buildAtomically<T>(
   into: string,
   build: (directory: string) => Promise<T>,
   check: (directory: string, built: T) => Promise<void>,
   ops: FileOps = REAL_FILES,
 ): Promise<T> {
   const target = followLink(path.resolve(into));
-  removeAside(target, ops);
+  cleanUpInterruptedRestore(target, ops);
   makeDirectories(ops, path.dirname(target), 0o755);
   const isThere = ops.facts(target) !== null;
   const home = homeFor(ops, target, SUFFIX);
-  const release = soleRun(home, ops);
+  const release = lockRestore(home, ops);
   try {
     const directory = path.join(home, path.basename(target));
     const built = await build(directory);
@@ -54,11 +54,11 @@ export async function buildWhole<T>(
  * for a long time.
  * @throws {RefusedError} `not-empty`, also when it was finished just now.
  */
-export function removeAside(into: string, ops: FileOps = REAL_FILES): void {
+export function cleanUpInterruptedRestore(into: string, ops: FileOps = REAL_FILES): void {
   const target = followLink(path.resolve(into));
   for (const home of homesOf(target, SUFFIX)) {
     if (ops.facts(home) === null) continue;
-    const release = soleRun(home, ops);
+    const release = lockRestore(home, ops);
     try {
       if (resume(ops, home, target, SUFFIX))
         throw new RefusedError(
@@ -95,7 +95,7 @@ function giveTo(directory: string, target: string, ops: FileOps): void {
  * one run only.
  * @throws {RefusedError} `restore-running`.
  */
-function soleRun(home: string, ops: FileOps): () => void {
+function lockRestore(home: string, ops: FileOps): () => void {
   try {
     if (ops.facts(home) === null) ops.makeDirectory(home, 0o700);
     if (ops !== REAL_FILES) return () => undefined;

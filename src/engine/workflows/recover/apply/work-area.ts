@@ -1,25 +1,23 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { DriftError, RefusedError, UsageError } from '../../../errors.ts';
-import type { FileOps } from '../../../system/file-ops.ts';
+import { command, type ToolCommand, withFlags } from '../../../model/command.ts';
 import { type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
 import type { Progress } from '../../../model/reading.ts';
+import type { FileOps } from '../../../system/file-ops.ts';
 import { findMainFile } from '../plan/data-directory.ts';
 import { Journal } from './journal.ts';
 import {
+  containingMount,
   findMounts,
   isBelow,
   listDirectories,
   type Machine,
-  mountOf,
   realPlace,
   THIS_MACHINE,
   unlessDenied,
   workDirectoryIn,
 } from './volumes.ts';
-import { command, type ToolCommand, withFlags } from '../../../model/command.ts';
-
-export { realPlace };
 
 /** The rule that an undo can lift when the data changed since the apply: what is there now is then kept aside. */
 export const MOVED_ON = 'data-moved-on';
@@ -48,21 +46,34 @@ export const JOURNAL = 'journal.ndjson';
 export const STAGING = 'new';
 
 /**
- * Where a recovery works: on the filesystem of the data, so that a rename is one step and the journal and the backup
- * stay with the disk. That is `<data directory>.ri`, or a directory inside the mount point that holds the data.
+ * The place where a recovery keeps its journal, backup and staged files. It is on the filesystem of the data, so that a
+ * rename is atomic and the journal and the backup stay with the disk.
  */
-export type Workplace = Readonly<ReturnType<typeof workplaceAt>>;
-
-/** What is known of the member in a data directory. */
-interface Known {
-  readonly undo?: ApplyOptions['undo'];
-  /** The file that its server opens first, below the data directory. */
-  readonly mainFile?: string | null;
-  /** See `RecoveryPlan.scope`. */
-  readonly scope?: readonly string[] | undefined;
+export interface WorkArea {
+  /** An absolute path. */
+  readonly dataDir: string;
+  /** The mount points among the data directory (`''`) and the member's directories in it. */
+  readonly mounts: readonly string[];
+  /** The directory that holds `work`, relative to the data directory; null if `work` is beside the data. */
+  readonly home: string | null;
+  /** Whether renaming the data directory would take all of the data with it. */
+  readonly canBeRenamed: boolean;
+  /** The file that the server opens first, relative to the data directory. */
+  readonly mainFile: string | null;
+  /** The work directory: `<data directory>.ri`, or a directory inside the mount point that holds the data. */
+  readonly work: string;
+  readonly journal: string;
+  /** Holds the result while it is being built. */
+  readonly staging: string;
+  /** Holds a directory that was swapped out, until it is removed. */
+  readonly away: string;
+  /** The command that undoes the plan. By default it names the directory, and undoes what was last done to it. */
+  readonly undo: ToolCommand<'recover undo'>;
 }
 
-export function workplaceAt(dataDir: string, known: Known = {}, machine: Machine = THIS_MACHINE) {
+type Known = Partial<Pick<WorkArea, 'mainFile'>> & Pick<ApplyOptions, 'undo'> & { scope?: string[] | undefined };
+
+export function findWorkArea(dataDir: string, known: Known = {}, machine: Machine = THIS_MACHINE): WorkArea {
   const { undo = command('recover undo', [], { data: dataDir }), mainFile = null, scope = [''] } = known;
   const root = followLink(path.resolve(dataDir));
   if (root === path.parse(root).root)
@@ -71,25 +82,18 @@ export function workplaceAt(dataDir: string, known: Known = {}, machine: Machine
   const mounts = findMounts(root, directories, machine).filter((mount) =>
     scope.some((part) => isBelow(mount, part) || isBelow(part, mount)),
   );
-  const home = findHome(root, directories, mountOf(mounts, path.dirname(mainFile ?? '')), machine);
+  const home = findHome(root, directories, containingMount(mounts, path.dirname(mainFile ?? '')), machine);
   const work = home === null ? `${root}.ri` : workDirectoryIn(root, home);
   return {
-    /** Absolute. */
     dataDir: root,
-    /** The mount points among the data directory (`''`) and the member's directories in it. */
     mounts,
-    /** The directory that holds the work directory, below the data directory; null if it is beside the data. */
     home,
-    /** Whether the data directory can be given another name, with all of the data in it. */
     canBeRenamed: home === null && mounts.length === 0,
     mainFile,
     work,
     journal: path.join(work, JOURNAL),
-    /** The result while it is being built. */
     staging: path.join(work, STAGING),
-    /** Where a directory that was swapped out waits to be removed. */
     away: path.join(work, 'old'),
-    /** The command that undoes the plan. By default it names the directory, and undoes what was last done to it. */
     undo,
   };
 }
@@ -123,21 +127,21 @@ function findHome(root: string, directories: readonly string[], mount: string | 
 }
 
 /** Whether a file below the data directory is on the filesystem of the work directory. */
-export function isNearWork({ mounts, home }: Workplace, file: string): boolean {
-  return mountOf(mounts, file) === (home === null ? null : mountOf(mounts, home));
+export function isNearWork({ mounts, home }: WorkArea, file: string): boolean {
+  return containingMount(mounts, file) === (home === null ? null : containingMount(mounts, home));
 }
 
 /** A work directory from which a rename reaches a file below the data directory. */
-export function workFor(at: Workplace, file: string): string {
-  return isNearWork(at, file) ? at.work : workDirectoryIn(at.dataDir, mountOf(at.mounts, file) ?? '');
+export function workFor(at: WorkArea, file: string): string {
+  return isNearWork(at, file) ? at.work : workDirectoryIn(at.dataDir, containingMount(at.mounts, file) ?? '');
 }
 
 /** @throws {UsageError} When neither the plan nor the options say where the data is. */
-export function workplaceOf(
+export function findPlanWorkArea(
   plan: RecoveryPlan,
   options: Pick<ApplyOptions, 'dataDir' | 'undo'>,
   machine: Machine = THIS_MACHINE,
-): Workplace {
+): WorkArea {
   const dataDir = options.dataDir ?? plan.dataDir;
   if (dataDir === null)
     throw new UsageError(
@@ -145,17 +149,17 @@ export function workplaceOf(
       'Say where the data of this member is: --data <directory>',
     );
   const mainFile = findMainFile(plan.store, [...plan.files, ...plan.changes]);
-  return workplaceAt(dataDir, { undo: options.undo, mainFile, scope: plan.scope }, machine);
+  return findWorkArea(dataDir, { undo: options.undo, mainFile, scope: plan.scope }, machine);
 }
 
 /**
  * Nothing is written into the data directory, nor where a run builds and cleans up, whatever links lead there.
  * @throws {RefusedError} `backup-inside`.
  */
-export function refuseInside(place: string, at: Workplace, flag: '--backup-dir' | '--into'): void {
+export function refuseInside(place: string, at: WorkArea, flag: '--backup-dir' | '--into'): void {
   const real = realPlace(place);
   const data = flag === '--backup-dir' && isInside(real, realPlace(at.work)) ? [] : [at.dataDir];
-  const own = [...data, at.staging, at.away].find((directory) => isInside(real, realPlace(directory)));
+  const own = directoryHolding(place, [...data, at.staging, at.away]);
   if (own === undefined) return;
   const [what, orNone] =
     flag === '--into'
@@ -177,7 +181,7 @@ export function isInside(file: string, directory: string): boolean {
 }
 
 /** The data is neither as the plan found it nor as it left it: the way out is to abandon the plan. */
-export function movedOn(at: Workplace, message: string, hint: string, files: readonly string[] = []): DriftError {
+export function movedOnError(at: WorkArea, message: string, hint: string, files: readonly string[] = []): DriftError {
   return new DriftError(MOVED_ON, message, hint, files, { next: [withFlags(at.undo, { override: MOVED_ON })] });
 }
 
@@ -189,12 +193,18 @@ export function freeName(name: string, ops: FileOps): string {
 }
 
 /** `1 file`, `4 files`. */
-export function filesOf(count: number): string {
+export function countFiles(count: number): string {
   return `${count} ${count === 1 ? 'file' : 'files'}`;
 }
 
 /** The first few of a list, and how many more there are. */
-export function someOf(names: readonly string[], separator = ', '): string {
+export function listFirstFew(names: readonly string[], separator = ', '): string {
   const more = names.length > 4 ? `${separator}and ${names.length - 4} more` : '';
   return `${names.slice(0, 4).join(separator)}${more}`;
+}
+
+/** The first of `directories` that holds `file`, after links are resolved. */
+export function directoryHolding(file: string, directories: readonly string[]): string | undefined {
+  const real = realPlace(file);
+  return directories.find((directory) => isInside(real, realPlace(directory)));
 }
