@@ -1,6 +1,6 @@
 import path from 'node:path';
 import type { LogDamage, LogEntry, MemberReading, ReadOptions } from '../../src/engine/model/reading.ts';
-import { detectReader } from '../../src/engine/products/readers.ts';
+import { detectReader } from '../helpers/readers.ts';
 import { corpusCases, truthOf, unpackMember } from '../helpers/corpus.ts';
 
 /** Cases of a system that hold members' directories. */

@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { MemberReading } from '../../src/engine/model/reading.ts';
 import type { SnapshotFileReport } from '../../src/engine/model/snapshot-file.ts';
-import { detectReader } from '../../src/engine/products/readers.ts';
+import { detectReader } from '../helpers/readers.ts';
 import { verifySnapshotPath } from '../../src/engine/workflows/snapshot/index.ts';
 import { unpackCase } from '../helpers/corpus.ts';
 import { MutableTree, trimPreallocation } from '../helpers/mutations.ts';

@@ -3,7 +3,7 @@ import crypto from 'node:crypto';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { detectReader } from '../../src/engine/products/readers.ts';
+import { detectReader } from '../helpers/readers.ts';
 import { unpackCase } from '../helpers/corpus.ts';
 import { memberCases, membersOf, placeOf } from '../corpus/case-reading.ts';
 import { ROOT } from '../helpers/cli.ts';

@@ -3,7 +3,7 @@ import { evidenceText } from '../../../../src/engine/model/evidence.ts';
 import { parseEvidence } from '../../../../src/engine/places/evidence-file.ts';
 import type { Evidence } from '../../../../src/engine/model/evidence.ts';
 import type { MemberReading } from '../../../../src/engine/model/reading.ts';
-import { readerFor } from '../../../../src/engine/products/readers.ts';
+import { readerFor } from '../../../helpers/readers.ts';
 import { collectEvidence } from '../../../../src/engine/workflows/recover/pick/collect.ts';
 import { decoderFor } from '../../../../src/engine/workflows/inspect/decoders.ts';
 import { comparePairs } from '../../../../src/engine/workflows/recover/pick/divergence.ts';

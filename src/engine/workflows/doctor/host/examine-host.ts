@@ -1,7 +1,6 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { listDirectory } from '../../../system/file-source.ts';
-import { detectReader } from '../../../products/readers.ts';
 import { readPermitted } from '../../../disk/permission.ts';
 import { PermissionError } from '../../../errors.ts';
 import type { SettingRole } from '../../../model/host-rules.ts';
@@ -23,6 +22,7 @@ import { type ExpectedOwner, judgeOwnership, NEEDS_ROOT, readOwnership } from '.
 import { judgePorts, listenersOn, memberPorts } from './ports.ts';
 import { numberAfter, readProcFile } from '../../../system/proc.ts';
 import { readFileLimit, judgeFileLimit, judgeResources, readHostResources } from './resources.ts';
+import { loadReaders } from '../../../products/index.ts';
 
 /** The result of `doctor host`. */
 export interface HostReport {
@@ -90,14 +90,15 @@ async function checkData(
   const logDir = logDirectory(server, dataDir);
   const disk = tryFileSystem(logDir);
   return [
-    judgeContent(server, dataDir),
+    await judgeContent(server, dataDir),
     judgeSyncs(await syncTimes(logDir, disk, measures), raftTiming(profile, config.settings)),
     ...(disk === null ? [unread('disk-space', 'the directory is not accessible')] : judgeFileSystem(disk, logDir)),
     ...ownership,
   ];
 }
 
-function judgeContent({ kind, config }: HostServer, dataDir: string): DoctorCheck {
+async function judgeContent({ kind, config }: HostServer, dataDir: string): Promise<DoctorCheck> {
+  const { detectReader } = await loadReaders();
   const name = 'data';
   if (kind !== null) return good(name, `the data directory of a member (${kind})`);
   try {

@@ -6,8 +6,7 @@ import { firstSetting, type ServerProfile } from '../../../model/host-rules.ts';
 import { useOf } from '../../../places/directory-use.ts';
 import { readProcessSettings, readSettings, type ServerSettings } from '../../../places/from.ts';
 import { findSetting, HOST_RULES, processProgram, SERVER_PROFILES } from '../../../places/from/launch.ts';
-import { FAMILIES } from '../../../products/index.ts';
-import { detectReader } from '../../../products/readers.ts';
+import { FAMILIES, loadReaders } from '../../../products/index.ts';
 import { listProcesses } from '../../../system/proc.ts';
 
 /** A member on this host, as far as its data, its process and its configuration describe it. */
@@ -48,6 +47,7 @@ export async function findServer(
   proc = '/proc',
   places: readonly string[] = SERVER_PROFILES.flatMap(({ usualDataDirs }) => usualDataDirs),
 ): Promise<HostServer> {
+  const { detectReader } = await loadReaders();
   const configured = from === undefined ? null : await readSettings(from);
   if (dataDir === '') throw new UsageError('the data directory is an empty string', 'Name it, or leave it out');
   const named = dataDir === undefined ? configuredDataDir(configured) : path.resolve(dataDir);
@@ -68,6 +68,7 @@ export async function findServer(
 }
 
 async function describeServer(dataDir: string, configured: ServerSettings | null, proc: string): Promise<HostServer> {
+  const { detectReader } = await loadReaders();
   const { users, hidden } = useOf(dataDir, proc);
   const pids = users.flatMap(({ pid }) => pid ?? []);
   const store = detectReader(dataDir)?.store ?? null;
@@ -84,6 +85,7 @@ async function describeServer(dataDir: string, configured: ServerSettings | null
 
 /** Returns the data directories of the running servers, and the first server whose directory this user cannot find. */
 async function runningServers(proc: string): Promise<{ directories: string[]; unseen: string | undefined }> {
+  const { detectReader } = await loadReaders();
   const directories = new Set<string>();
   let unseen: string | undefined;
   for (const pid of listProcesses(proc).map(Number)) {

@@ -12,8 +12,7 @@ import { command, commandText, helpText } from '../../../model/command.ts';
 import { stoppableLookup } from '../../../live/others/lookup.ts';
 import { hostOf, isLoopback } from '../cluster/host-commands.ts';
 import type { Listener } from '../host/ports.ts';
-import { detectReader } from '../../../products/readers.ts';
-import { productNamed } from '../../../products/index.ts';
+import { productNamed, loadReaders } from '../../../products/index.ts';
 import { run } from '../../../system/process.ts';
 import { listDirectory } from '../../../system/file-source.ts';
 import { readPermitted } from '../../../disk/permission.ts';
@@ -139,7 +138,8 @@ export interface ExistingData {
 }
 
 /** Returns null if this user may not read the directory. */
-export function readExistingData(directory: string): ExistingData | null {
+export async function readExistingData(directory: string): Promise<ExistingData | null> {
+  const { detectReader } = await loadReaders();
   try {
     const names = readPermitted(() => listDirectory(directory));
     const reader = names.length === 0 ? null : detectReader(directory);

@@ -77,7 +77,7 @@ export async function examineJoin(access: ClusterAccess, request: JoinRequest): 
       readClockOffset(access, limit),
     ]);
     const down = list.members.filter((member) => !member.healthy && wasAsked(member, access.endpoints));
-    const contents = request.dataDir === null ? null : readExistingData(request.dataDir);
+    const contents = request.dataDir === null ? null : await readExistingData(request.dataDir);
     const membership = judgeMembership(kind, list, { name, address }, { majorityAnswers, down });
     const isUp = list.members.some((member) => member.healthy && member.addresses.includes(address));
     // These checks do not apply to a member that is already running, since the port and the data are then its own.

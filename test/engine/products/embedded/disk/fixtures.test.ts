@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { LogPosition } from '../../../../../src/engine/raft/core/types.ts';
 import { checkBeforeOpen } from '../../../../../src/engine/raft/native/pages/check-before-open.ts';
-import { detectReader } from '../../../../../src/engine/products/readers.ts';
+import { detectReader } from '../../../../helpers/readers.ts';
 import { verifySnapshotPath } from '../../../../../src/engine/workflows/snapshot/index.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
 import { sampleKeys } from '../../../../helpers/sample-keys.ts';

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { encodeLockRecord } from '../../../../../src/engine/raft/native/lock-record.ts';
 import { decodeNativeEntry } from '../../../../../src/engine/products/embedded/disk/kv-commands.ts';
 import { DataLock } from '../../../../../src/engine/raft/adapters/data-lock.ts';
-import { detectReader } from '../../../../../src/engine/products/readers.ts';
+import { detectReader } from '../../../../helpers/readers.ts';
 import { identityOf, NativeWriter, threeMembers } from '../../../../helpers/native-writer.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
 import { writeMember, read, copyOf, indexesOf, range, LAST } from './sample-member.ts';

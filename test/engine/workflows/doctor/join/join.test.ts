@@ -114,26 +114,26 @@ describe('what doctor join makes of a new member', () => {
     );
   });
 
-  it('whose data lie in its directory', () => {
+  it('whose data lie in its directory', async () => {
     const old = fs.realpathSync(copyMember('etcd/healthy-34', 'n1'));
     const empty = temporaryDirectory('raft-inspector-join-');
     try {
-      const judged = (directory: string, list = three) =>
-        judgeExistingData(directory, readExistingData(directory), list);
-      assert.equal(judged(empty).ok, true);
-      assert.equal(judged(path.join(empty, 'none')).ok, true);
-      assert.match(judged(old).detail, /^data of n1, of another cluster/);
+      const judged = async (directory: string, list = three) =>
+        judgeExistingData(directory, await readExistingData(directory), list);
+      assert.equal((await judged(empty)).ok, true);
+      assert.equal((await judged(path.join(empty, 'none'))).ok, true);
+      assert.match((await judged(old)).detail, /^data of n1, of another cluster/);
       assert.equal(
-        judged(old).fix,
+        (await judged(old)).fix,
         `mkdir -m 700 ${old}.old && find ${old}/ -mindepth 1 -maxdepth 1 ! -name lost+found -exec mv -t ${old}.old {} +`,
       );
-      const life = readExistingData(old)?.member;
+      const life = (await readExistingData(old))?.member;
       const same = { ...three, clusterId: life?.clusterId ?? '' };
-      assert.match(judged(old, same).detail, /^old data of n1, which was removed/);
+      assert.match((await judged(old, same)).detail, /^old data of n1, which was removed/);
       const present = { ...same, members: [{ ...remote('n1', 11), id: life?.id ?? '' }] };
-      assert.match(judged(old, present).detail, /which is still a member/);
+      assert.match((await judged(old, present)).detail, /which is still a member/);
       fs.writeFileSync(path.join(empty, 'notes.txt'), 'x');
-      assert.equal(judged(empty).detail, 'not empty: notes.txt');
+      assert.equal((await judged(empty)).detail, 'not empty: notes.txt');
       assert.equal(checkStatus(judgeExistingData(null, null, three)), 'unknown');
     } finally {
       fs.rmSync(path.dirname(old), { recursive: true, force: true });

@@ -1,0 +1,4 @@
+import { loadReaders } from '../../src/engine/products/index.ts';
+
+export const readers = await loadReaders();
+export const { detectReader, readerFor } = readers;
