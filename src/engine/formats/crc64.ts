@@ -1,6 +1,5 @@
-// CRC-64/XZ, which Go's hash/crc64 calls ECMA: polynomial 0xC96C5795D7870F42 reflected, initial and final value all
-// ones.
-// The 64 bits are kept as two unsigned halves: bigints would be some forty times slower.
+// CRC-64/XZ, which Go's hash/crc64 calls ECMA: the reflected polynomial is 0xC96C5795D7870F42, and the initial and
+// final values are all ones. The 64 bits are kept as two halves, because bigints are about forty times slower.
 const POLY_LOW = 0xd7870f42;
 const POLY_HIGH = 0xc96c5795;
 const SLICES = 8;
@@ -35,7 +34,7 @@ function buildTables(): Tables {
   return { low, high };
 }
 
-/** CRC-64/XZ over chunks as they come, eight bytes at a step. */
+/** Computes CRC-64/XZ incrementally, eight bytes per step. */
 export class Crc64 {
   private low = -1;
   private high = -1;

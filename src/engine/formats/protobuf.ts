@@ -9,15 +9,14 @@ export const WIRE = { varint: 0, fixed64: 1, bytes: 2, fixed32: 5 } as const;
 const TWO_32 = 0x1_0000_0000;
 
 /**
- * Walks the fields of one message inside `buffer[start, end)`; nothing is copied, every length is bounded by `end`
- * before it is believed. Call `next()`, then read the value that fits the wire type; a value that is not read is
- * skipped.
+ * Reads the fields of the message in `buffer[start, end)` without copying, and checks every length against `end`. Call
+ * `next()`, then read the value that matches the wire type. A value that is not read is skipped.
  * @see https://protobuf.dev/programming-guides/encoding/
  */
 export class ProtobufReader {
   field = 0;
   wire = 0;
-  /** Value of a varint field, in two unsigned halves: 64 bits never pass through a double. */
+  /** The value of a varint field in two unsigned halves, because a double cannot hold 64 bits. */
   low = 0;
   high = 0;
   /** Bounds of a length-delimited field in `buffer`. */
@@ -33,7 +32,7 @@ export class ProtobufReader {
     this.at = start;
   }
 
-  /** @throws {ProtobufError} On a field that is cut short or not protobuf. */
+  /** Moves to the next field. @throws {ProtobufError} If it is truncated or invalid. */
   next(): boolean {
     if (this.at >= this.end) return false;
     this.readVarint();
@@ -45,7 +44,7 @@ export class ProtobufReader {
     return true;
   }
 
-  /** The varint as a counter. @throws {ProtobufError} Above 2^53 - 1: no term or index gets there. */
+  /** The varint as a number. @throws {ProtobufError} Above 2^53 - 1, which no term or index reaches. */
   get number(): number {
     this.expect(WIRE.varint);
     if (this.high >= 0x20_0000) throw new ProtobufError(`number ${this.bigint} is outside 0..2^53-1`);
@@ -57,7 +56,7 @@ export class ProtobufReader {
     return (BigInt(this.high) << 32n) | BigInt(this.low);
   }
 
-  /** An identity, spelled as etcd prints it: lower-case hex without leading zeros. */
+  /** An id in the form that etcd prints: lower-case hex without leading zeros. */
   get hex(): string {
     return this.bigint.toString(16);
   }
@@ -82,7 +81,7 @@ export class ProtobufReader {
     return new ProtobufReader(this.buffer, this.from, this.to);
   }
 
-  /** Values of a repeated uint64, packed or not, as hex identities. */
+  /** Reads a repeated uint64, packed or not, as hex ids. */
   hexList(): string[] {
     if (this.wire === WIRE.varint) return [this.hex];
     const packed = this.message;

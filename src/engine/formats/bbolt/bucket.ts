@@ -4,15 +4,12 @@ import { CorruptDataError } from '../../errors.ts';
 import type { BoltBucket, BoltItem, BoltWalk } from './types.ts';
 import { cells, elements, leaves, MAX_DEPTH, type CellVisit, type TreeRoot } from './walk.ts';
 
-/**
- * Size of the header that a bucket's value begins with: u64 root page, u64 sequence. Root 0 means an inline image
- * follows.
- */
-const BUCKET_HEADER_BYTES = 16;
+/** A bucket's value starts with a u64 root page and a u64 sequence. If the root is 0, an inline page follows. */
+export const BUCKET_HEADER_BYTES = 16;
 
 /**
- * Where the tree of a bucket begins, from the value of its element.
- * @throws {CorruptDataError} When the value is too short, or its inline image is not a leaf page.
+ * Finds the root of a bucket's tree from the value of its element.
+ * @throws {CorruptDataError} If the value is too short, or its inline page is not a leaf.
  */
 export function bucketRoot(holder: Page, name: Buffer, value: Buffer): TreeRoot {
   const label = bucketLabel(name);
@@ -27,13 +24,13 @@ export function bucketRoot(holder: Page, name: Buffer, value: Buffer): TreeRoot 
   return root === 0 ? inlinePage(holder, value, label) : root;
 }
 
-/** A bucket's name for messages: as text when it is short and printable, otherwise hexadecimal. */
+/** Formats a name for messages: as text if it is short and printable, otherwise in hexadecimal. */
 export function bucketLabel(name: Buffer): string {
   const text = name.toString('latin1');
   return /^[\x20-\x7e]{1,64}$/.test(text) ? text : `0x${name.subarray(0, 32).toString('hex')}`;
 }
 
-/** A B+tree of keys and values; a page of its own or an image inside its parent. */
+/** A B+tree of keys and values. Its root is either a page of the file or an inline page inside its parent. */
 export class Bucket implements BoltBucket {
   constructor(
     readonly name: string,
@@ -42,9 +39,8 @@ export class Bucket implements BoltBucket {
   ) {}
 
   /**
-   * @throws {CorruptDataError} At the first page or element that cannot be used, unless `walk.onDamage` takes it. Its
-   * bounds are: every lost key is at or after `before` (after it, when `before` was itself delivered) and before
-   * `after`.
+   * Yields the items in key order, without sub-buckets.
+   * @throws {CorruptDataError} At the first damaged page or element, unless `walk.onDamage` is set.
    */
   *items(walk: BoltWalk = {}): IterableIterator<BoltItem> {
     for (const { page, element } of elements(this.pages, this.root, walk)) {
@@ -52,17 +48,14 @@ export class Bucket implements BoltBucket {
     }
   }
 
-  /**
-   * The items without views of their bytes, for the millions of a log: sub-buckets included. @throws {CorruptDataError}
-   * As `items`.
-   */
+  /** Like `items`, but includes sub-buckets and creates no buffers, which matters for a log of millions of entries. */
   cells(walk: BoltWalk = {}): IterableIterator<CellVisit> {
     return cells(this.pages, this.root, walk);
   }
 
   /**
-   * Page by page, for a file whose pages were checked. Both are valid until the iterator moves on. @throws
-   * {CorruptDataError}
+   * Yields the leaves of a file whose pages were already checked. Each result is valid until the next one is requested.
+   * @throws {CorruptDataError}
    */
   *soundLeaves(): IterableIterator<{ page: Page; cells: LeafCells }> {
     const cells = new LeafCells();
@@ -114,7 +107,7 @@ export class Bucket implements BoltBucket {
   }
 }
 
-/** The first index for which `holds` is true, in a sequence where it turns true once. */
+/** Binary search for the first index at which `holds` is true. It must be true for all later indexes too. */
 function lowerBound(count: number, holds: (index: number) => boolean): number {
   let [low, high] = [0, count];
   while (low < high) {

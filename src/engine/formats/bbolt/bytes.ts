@@ -1,21 +1,21 @@
 const TWO_32 = 2 ** 32;
 
 /**
- * A u64 as a number: exact up to 2^53, and still larger than any bound above that. Every caller compares it with a
- * bound before it is used.
+ * Reads a u64 as a number. Above 2^53 the result is inexact, but still exceeds any bound, and every caller checks it
+ * against a bound before using it.
  */
 export function u64(bytes: Buffer, offset: number): number {
   return bytes.readUInt32LE(offset + 4) * TWO_32 + bytes.readUInt32LE(offset);
 }
 
-/** The same value spelled exactly, for messages. */
+/** Formats a u64 exactly, for messages. */
 export function u64Text(bytes: Buffer, offset: number): string {
   return bytes.readBigUInt64LE(offset).toString();
 }
 
 /**
- * Orders `a[aFrom, aTo)` against `b[bFrom, bTo)` as Buffer.compare does. In place, because a view per key costs more
- * than the comparison itself, and files hold millions of keys.
+ * Compares `a[aFrom, aTo)` with `b[bFrom, bTo)` like `Buffer.compare`. It works in place, because creating a view for
+ * each of millions of keys costs more than the comparison.
  */
 export function compareRange(
   a: Uint8Array,
@@ -36,7 +36,9 @@ export function compareRange(
 // The FNV prime is 2^40 + 0x1b3.
 const PRIME_LOW = 0x1b3;
 
-/** FNV-1a, 64 bits, as two halves: a product by the prime is one small product and one shift, so no BigInt per byte. */
+/**
+ * Computes 64-bit FNV-1a in two halves. Multiplying by the prime takes one small product and a shift, and no BigInt.
+ */
 export function fnv1a64(bytes: Uint8Array): { high: number; low: number } {
   let high = 0xcbf29ce4;
   let low = 0x84222325;
@@ -49,7 +51,7 @@ export function fnv1a64(bytes: Uint8Array): { high: number; low: number } {
   return { high, low };
 }
 
-/** A set of page ids that stays small however large the claimed file is: memory grows with the pages really visited. */
+/** A set of page ids. Its memory grows with the pages that were visited, not with the size that the file claims. */
 export class PageSet {
   private readonly blocks = new Map<number, Uint8Array>();
   size = 0;
@@ -60,7 +62,7 @@ export class PageSet {
     return block !== undefined && ((block[bit >>> 3] as number) & (1 << (bit & 7))) !== 0;
   }
 
-  /** False when it was there already. */
+  /** Returns false if the id was already in the set. */
   add(id: number): boolean {
     const number = Math.floor(id / PAGES_PER_BLOCK);
     let block = this.blocks.get(number);

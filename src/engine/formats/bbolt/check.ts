@@ -5,7 +5,7 @@ import {
   LeafCells,
   branchElement,
   FREELIST_FLAG,
-  heldPage,
+  copyPage,
   holdsBuckets,
   leafCell,
   newCell,
@@ -26,38 +26,41 @@ export interface BoltProblem {
 }
 
 /**
- * What a problem means for a program that opens the file. A pointer `outside` the file, a page `shared` by two places,
- * a `broken` page and an unreadable `freelist` end it at once, keys out of `order` only since bbolt 1.3.7; wrong
- * `free-pages` let it open the file and write over pages in use; a `leak` costs room and nothing else.
+ * Classifies a problem by its effect on a program that opens the file. A pointer `outside` the file, a `shared` page, a
+ * `broken` page and an unreadable `freelist` make it exit at once; keys out of `order` do so since bbolt 1.3.7. With
+ * wrong `free-pages` it opens the file and overwrites pages that are in use. A `leak` only wastes space.
  */
 export type PageFault = 'outside' | 'shared' | 'broken' | 'freelist' | 'order' | 'free-pages' | 'leak';
 
 export interface PageProblem extends BoltProblem {
   fault: PageFault;
-  /** Id of the page that is meant; it need not lie in the file. */
+  /** The id of the affected page, which may be outside the file. */
   page: number;
 }
 
 /**
- * Sees the content of the top-level buckets go by while their pages are checked, in the order of their keys: one pass
- * over the file then serves both. What it saw counts only when no problem was found and `skipped` was never called.
+ * Receives the content of the top-level buckets in key order while their pages are checked, which saves a second pass
+ * over the file. The content is complete only if no problem was found and `skipped` was never called.
  */
 export interface ContentVisitor {
   bucket(name: Buffer): void;
   /** The page's bytes and the cells are valid during the call. */
   leaf(page: Page, cells: LeafCells): void;
-  /** A page is not as bbolt writes them, so it was not shown. */
+  /** Called instead of `leaf` for a page that does not have bbolt's usual layout. */
   skipped(): void;
 }
 
-/** Thrown to leave the check once enough is known. */
+/** Ends the check when `MAX_PROBLEMS` is reached. */
 class EnoughProblems extends Error {}
 
 /**
- * What `bbolt check` verifies (bbolt 1.4.3 tx_check.go): no page freed twice; every reachable page used once, below the
- * high-water mark, a branch or leaf, and not free; keys strictly ascending within a page and inside the bounds its
- * parents give; every page reachable or free (only with a synced freelist: otherwise "free" means unreachable). Inline
- * buckets are checked in addition: bbolt's own check leaves them out.
+ * Verifies the same as `bbolt check` (bbolt 1.4.3 tx_check.go):
+ * - No page is freed twice.
+ * - Every reachable page is a branch or leaf below the high-water mark, is used once, and is not free.
+ * - Keys ascend strictly within a page, and stay within the bounds that its parents give.
+ * - Every page is reachable or free. This needs a synced freelist; without one, unreachable pages count as free.
+ *
+ * Unlike bbolt, it also checks inline buckets.
  */
 export function checkPages(pages: PageReader, meta: BoltMeta, visitor: ContentVisitor | null = null): PageProblem[] {
   const checker = new Checker(pages.fresh(), meta, visitor);
@@ -75,7 +78,7 @@ class Checker {
   private readonly free = new PageSet();
   private readonly cells = new LeafCells();
   private freelistRead = false;
-  /** Buckets entered: 0 in the root, 1 in a top-level bucket. */
+  /** The nesting of buckets: 0 in the root, 1 in a top-level bucket. */
   private level = 0;
 
   constructor(
@@ -102,7 +105,7 @@ class Checker {
     if (this.problems.length >= MAX_PROBLEMS) throw new EnoughProblems();
   }
 
-  /** Runs a step; damage it meets becomes a problem. */
+  /** Runs a step, and records any damage that it throws as a problem. */
   private guard(step: () => void, fault?: PageFault, page?: number): void {
     try {
       step();
@@ -124,7 +127,7 @@ class Checker {
       throw this.pages.corrupt(id, `page ${id} has flags 0x${header.flags.toString(16)}, a freelist was expected`);
     const { source, pageSize, highWater } = this.pages;
     const end = (id + 1 + header.overflow) * pageSize;
-    // Bounded before it is walked: it cannot need more room than one id for every page.
+    // Check its size before reading it. A freelist never needs more space than one id for every page.
     if (end > source.size || header.overflow > Math.ceil((highWater * 8) / pageSize) + 1) {
       throw this.pages.corrupt(id, `the freelist claims ${header.overflow} overflow pages, more than there can be`);
     }
@@ -137,7 +140,7 @@ class Checker {
     }
     if (from + count * 8 > end)
       throw this.pages.corrupt(id, `the freelist claims ${count} pages, more than its page holds`);
-    // Chunks are multiples of 8 bytes except where the file shrinks under us.
+    // Chunks are multiples of 8 bytes, unless the file shrinks while it is read.
     for (const chunk of source.chunks(from, from + count * 8)) {
       for (let at = 0; at + 8 <= chunk.length; at += 8) this.addFree(id, u64(chunk, at));
     }
@@ -151,7 +154,7 @@ class Checker {
     else if (!this.free.add(id)) this.add(at, `page ${id} is in the freelist twice`, 'free-pages');
   }
 
-  /** Marks a page and its overflow as used; false when its first page was used already. */
+  /** Marks a page and its overflow as used. Returns false if the page was already used. */
   private reach(id: number, overflow: number): boolean {
     for (let page = id; page <= id + overflow; page++) {
       const isNew = this.reached.add(page);
@@ -172,7 +175,7 @@ class Checker {
       if (typeof root === 'number' && !this.reach(root, page.overflow)) return;
       if (page.kind === 'branch') this.branch(page, depth, lower, upper);
       else if (!this.soundLeaf(page, lower, upper))
-        this.leaf(holdsBuckets(page) ? heldPage(page) : page, depth, lower, upper);
+        this.leaf(holdsBuckets(page) ? copyPage(page) : page, depth, lower, upper);
     };
     if (isOutside) this.guard(step, 'outside', root);
     else this.guard(step);
@@ -192,7 +195,7 @@ class Checker {
     }
   }
 
-  /** A page of which nothing has to be told, as nearly all are. */
+  /** The fast path, which nearly all pages take. Returns false if the page must be checked element by element. */
   private soundLeaf(page: Page, lower: Buffer | null, upper: Buffer | null): boolean {
     const { cells } = this;
     if (!cells.fill(page) || !isWithin(page, cells, lower, upper)) {
@@ -231,7 +234,9 @@ class Checker {
     this.level -= 1;
   }
 
-  /** What `keyOrder` looks at, in place: false sends the key there to be told. `previous.end` is 0 for none. */
+  /**
+   * Makes the comparisons of `keyOrder` in place, without reporting. `previous.end` is 0 if there is no previous cell.
+   */
   private inOrder(
     { bytes }: Page,
     index: number,
@@ -274,7 +279,7 @@ class Checker {
   }
 }
 
-/** Whether its keys lie inside the bounds that its parents give; they ascend, so its first and last tell. */
+/** Returns whether a page's keys are within its parents' bounds. They ascend, so the first and the last suffice. */
 function isWithin({ bytes }: Page, cells: LeafCells, lower: Buffer | null, upper: Buffer | null): boolean {
   const last = cells.count - 1;
   if (last < 0) return true;

@@ -8,14 +8,16 @@ import { elements } from './walk.ts';
 
 /**
  * A bbolt file (format version 2, little-endian: bbolt 1.3 and 1.4, and the older boltdb), read as of the newest
- * transaction whose meta page passes its checks. Reads pages by need; memory does not grow with the file.
+ * transaction whose meta page is valid. Pages are read on demand, so memory does not grow with the file.
  * @see https://github.com/etcd-io/bbolt (v1.4.3, internal/common)
  */
 export class BoltFile implements Bolt {
   readonly pageSize: number;
+  /** The transaction id of the meta page in use. */
   readonly txid: number;
+  /** Pages below this id are in use or free. The rest of the file has no meaning. */
   readonly highWater: number;
-  /** Set when the file is shorter than its high-water mark asks for; sizes in bytes. */
+  /** Set if the file is shorter than its high-water mark requires. The sizes are in bytes. */
   readonly truncated: { have: number; need: number } | null;
   private readonly pages: PageReader;
 
@@ -34,8 +36,8 @@ export class BoltFile implements Bolt {
   }
 
   /**
-   * The source stays the caller's to close, and must stay open as long as this is used.
-   * @throws {CorruptDataError} When neither meta page can be used.
+   * The caller must keep `source` open while it uses the result, and close it afterwards.
+   * @throws {CorruptDataError} If neither meta page is valid.
    * @throws {UnreadableError} On an I/O error.
    */
   static open(source: FileSource): BoltFile {
@@ -65,11 +67,12 @@ export class BoltFile implements Bolt {
     }
   }
 
+  /** Returns at most 100 problems, and none if the file is intact. See `checkPages` for what is checked. */
   check(): BoltProblem[] {
     return [...this.fileProblems(), ...this.checkPages()].slice(0, MAX_PROBLEMS);
   }
 
-  /** The part of `check` that looks at the file as a whole: bad meta pages, a file cut short. */
+  /** The part of `check` that finds bad meta pages and a truncated file. */
   fileProblems(): BoltProblem[] {
     const { truncated } = this;
     const bad = this.metas.filter(({ problem }) => problem !== null);
@@ -85,17 +88,18 @@ export class BoltFile implements Bolt {
     return problems;
   }
 
-  /** The part of `check` that walks the freelist and all trees; `visitor` sees their content meanwhile. */
+  /** The part of `check` that walks the freelist and all trees. It shows their content to `visitor` on the way. */
   checkPages(visitor: ContentVisitor | null = null): PageProblem[] {
     return checkPages(this.pages, this.current, visitor);
   }
 
+  /** Returns true if a running server has committed a transaction since the file was opened. */
   movedOn(): boolean {
     let now: Metas;
     try {
       now = readMetas(this.source);
     } catch {
-      return true; // half-written metas: a server is writing
+      return true; // The meta pages are half written, so a server is writing.
     }
     return now.current.txid !== this.txid;
   }

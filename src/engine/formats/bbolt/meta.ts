@@ -3,23 +3,23 @@ import type { FileSource } from '../../system/file-source.ts';
 import { fnv1a64, u64, u64Text } from './bytes.ts';
 import type { BoltMeta } from './types.ts';
 
-// The meta struct behind the 16-byte page header (bbolt 1.3.11 db.go, 1.4.3 internal/common/meta.go), little-endian:
+// The meta struct after the 16-byte page header (bbolt 1.3.11 db.go, 1.4.3 internal/common/meta.go), little-endian:
 //
 //   0 u32 magic    4 u32 version   8 u32 pageSize  12 u32 flags      16 u64 root page   24 u64 root sequence
 //  32 u64 freelist page (all ones: not synced)     40 u64 high-water page id            48 u64 txid
 //  56 u64 checksum: FNV-1a 64 over bytes 0..55
-const META_AT = 16;
+export const META_AT = 16;
 const META_BYTES = 80;
-const MAGIC = 0xed0cdaed;
+export const MAGIC = 0xed0cdaed;
 const MAGIC_SWAPPED = 0xedda0ced;
-const VERSION = 2;
-const META_FLAG = 0x04;
+export const VERSION = 2;
+export const META_FLAG = 0x04;
 const MIN_PAGE_BYTES = 1024;
 const MAX_PAGE_BYTES = MIN_PAGE_BYTES << 14;
-const USUAL_PAGE_BYTES = 4096;
+export const USUAL_PAGE_BYTES = 4096;
 const FREELIST_NOT_SYNCED = 2 ** 64;
 
-/** The check of a meta page's frame that failed. */
+/** The fixed field of a meta page that has a wrong value. */
 export type FrameFault = 'byte-order' | 'magic' | 'version' | 'checksum' | 'flags';
 
 /** Neither meta page can be used. `faults` lists the frame checks that they fail. */
@@ -33,16 +33,16 @@ export class BadMetasError extends CorruptDataError {
   }
 }
 
-/** Both meta pages, and the one in use: the higher txid among those that pass their checks. */
+/** Both meta pages, and the one in use, which is the valid one with the higher txid. */
 export interface Metas {
   metas: BoltMeta[];
   current: BoltMeta;
 }
 
 /**
- * Reads both meta pages. When meta 0 is damaged the page size is unknown, so a valid meta 1 is looked for at 1024·2^i
- * as bbolt itself does (db.go getPageSize).
- * @throws {CorruptDataError} When neither can be used.
+ * Reads both meta pages. If meta 0 is damaged, the page size is unknown, so meta 1 is searched for at 1024·2^i, as
+ * bbolt itself does (db.go getPageSize).
+ * @throws {CorruptDataError} If neither is valid.
  */
 export function readMetas(source: FileSource): Metas {
   const first = metaAt(source, 0, 0);
@@ -129,7 +129,7 @@ function checkFrame(bytes: Buffer): { fault: FrameFault; problem: string } | nul
     : null;
 }
 
-/** A checksum guards against damage, not against a hostile writer: the values are bounded too. */
+/** A checksum detects damage but not a crafted file, so the values are checked as well. */
 function fieldProblem(bytes: Buffer, meta: BoltMeta, expectedPageSize: number | null): string | null {
   if (!isPageSize(meta.pageSize))
     return `page size ${meta.pageSize} is not a power of two from ${MIN_PAGE_BYTES} to ${MAX_PAGE_BYTES}`;

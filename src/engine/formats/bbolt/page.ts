@@ -3,8 +3,9 @@ import type { FileSource } from '../../system/file-source.ts';
 import { u64, u64Text } from './bytes.ts';
 
 /**
- * Where the elements of one leaf page lie: key `i` from `keys[i]` to `values[i]`, its value from there to `ends[i]`.
- * Filled anew for every page, so that a walk over hundreds of millions of elements makes no object for any of them.
+ * The offsets of all elements of one leaf page: key `i` is `[keys[i], values[i])`, and its value `[values[i],
+ * ends[i])`. One instance is refilled for every page, so that a walk over hundreds of millions of elements creates no
+ * objects.
  */
 export class LeafCells {
   count = 0;
@@ -13,17 +14,17 @@ export class LeafCells {
   ends = new Uint32Array(256);
 
   /**
-   * Takes over a page as bbolt writes it (node.go `write`): no bucket in it, no empty key, keys and values in one run
-   * without gaps, keys strictly ascending. False for any other; what is wrong with that one, if anything, is told
-   * element by element.
+   * Reads a page that has bbolt's usual layout (node.go `write`): no bucket, no empty key, no gaps between keys and
+   * values, and strictly ascending keys. Returns false for any other page, which the caller then checks element by
+   * element.
    */
   fill({ bytes, count }: Page): boolean {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     if (count > this.keys.length) this.grow(count);
     const { keys, values, ends } = this;
     this.count = count;
-    let end = PAGE_HEADER_BYTES + count * LEAF_ELEMENT_BYTES;
-    for (let i = 0, at = PAGE_HEADER_BYTES; i < count; i++, at += LEAF_ELEMENT_BYTES) {
+    let end = PAGE_HEADER_BYTES + count * ELEMENT_BYTES;
+    for (let i = 0, at = PAGE_HEADER_BYTES; i < count; i++, at += ELEMENT_BYTES) {
       const key = at + view.getUint32(at + 4, true);
       const value = key + view.getUint32(at + 8, true);
       if (view.getUint32(at, true) !== 0 || key !== end || value === key) return false;
@@ -37,7 +38,7 @@ export class LeafCells {
     return true;
   }
 
-  /** All keys and values of the page, one after the other; empty when it has none. */
+  /** Returns all keys and values of the page as one buffer. */
   run({ bytes }: Page): Buffer {
     return this.count === 0 ? bytes.subarray(0, 0) : bytes.subarray(this.keys[0], this.ends[this.count - 1]);
   }
@@ -50,7 +51,7 @@ export class LeafCells {
   }
 }
 
-/** As Buffer.compare, four bytes at a time. */
+/** Compares like `Buffer.compare`, four bytes at a time. */
 function isBefore(view: DataView, a: number, aEnd: number, b: number, bEnd: number): boolean {
   const shared = Math.min(aEnd - a, bEnd - b);
   let i = 0;
@@ -68,17 +69,15 @@ function isBefore(view: DataView, a: number, aEnd: number, b: number, bEnd: numb
 
 // Page header (bbolt 1.4.3 internal/common/page.go): 0 u64 id · 8 u16 flags · 10 u16 count · 12 u32 overflow.
 // Elements follow at 16 + 16·i. Branch: 0 u32 pos · 4 u32 ksize · 8 u64 child page.
-// Leaf: 0 u32 flags (1 = bucket) · 4 u32 pos · 8 u32 ksize · 12 u32 vsize. `pos` counts from the element's own first
-// byte.
+// Leaf: 0 u32 flags (1 = bucket) · 4 u32 pos · 8 u32 ksize · 12 u32 vsize. `pos` counts from the start of the element.
 export const PAGE_HEADER_BYTES = 16;
-const ELEMENT_BYTES = 16;
-export const LEAF_ELEMENT_BYTES = ELEMENT_BYTES;
+export const ELEMENT_BYTES = 16;
 export const BRANCH_FLAG = 0x01;
 export const LEAF_FLAG = 0x02;
 export const FREELIST_FLAG = 0x10;
-const BUCKET_FLAG = 0x01;
+export const BUCKET_FLAG = 0x01;
 
-/** A page with its overflow is read whole, so a damaged overflow count must not decide how much memory we take. */
+/** A page is read together with its overflow, so a damaged overflow count must not decide how much is allocated. */
 const MAX_PAGE_BYTES = 256 * 1024 * 1024;
 const CACHED_PAGES = 64;
 const CACHED_BYTES = 16 * 1024 * 1024;
@@ -96,8 +95,8 @@ export interface PageHeader {
 }
 
 /**
- * A branch or leaf page with its overflow, or an inline bucket's image. `bytes` begins with the page header. A leaf's
- * bytes are valid until the next page is asked of the same reader: `heldPage` copies.
+ * A branch or leaf page with its overflow, or the page of an inline bucket. `bytes` begins with the page header. The
+ * bytes of a leaf are valid only until the same reader reads another page; use `copyPage` to keep them.
  */
 export interface Page {
   file: string;
@@ -118,11 +117,11 @@ export interface LeafElement {
   isBucket: boolean;
   key: Buffer;
   value: Buffer;
-  /** Where its bytes end in the page. */
+  /** The offset in the page at which its bytes end. */
   end: number;
 }
 
-/** Where a leaf element lies in its page's bytes: key from `keyStart` to `valueStart`, value from there to `end`. */
+/** The offsets of a leaf element in its page: the key is `[keyStart, valueStart)`, the value `[valueStart, end)`. */
 export interface LeafCell {
   isBucket: boolean;
   keyStart: number;
@@ -134,14 +133,14 @@ export function newCell(): LeafCell {
   return { isBucket: false, keyStart: 0, valueStart: 0, end: 0 };
 }
 
-/** The same page with bytes of its own. */
-export function heldPage(page: Page): Page {
+/** Copies a page, so that it stays valid when its reader moves on. */
+export function copyPage(page: Page): Page {
   return { ...page, bytes: Buffer.from(page.bytes) };
 }
 
 /**
- * Reads pages by id with every bound checked. Branch pages are kept, since every descent goes through them; leaves lie
- * in one buffer that is filled again and again, so a walk over a file of any size allocates next to nothing.
+ * Reads pages by id and checks every bound. Branch pages are cached, because every descent goes through them. Leaves
+ * share one buffer that is reused, so a walk over a file of any size allocates almost nothing.
  */
 export class PageReader {
   private readonly cache = new Map<number, Page>();
@@ -149,7 +148,7 @@ export class PageReader {
   private buffer = Buffer.alloc(0);
   private block: { first: number; bytes: Buffer } = { first: 0, bytes: this.buffer };
   private lastId = 0;
-  /** Grows while pages come in order, so that a scattered file is not read many times over. */
+  /** Grows only while pages are read in order, so that a fragmented file is not read many times over. */
   private aheadBytes = FIRST_READ_AHEAD_BYTES;
 
   constructor(
@@ -158,7 +157,7 @@ export class PageReader {
     readonly highWater: number,
   ) {}
 
-  /** Another reader of the same file with a buffer of its own: for a walk that others may interrupt. */
+  /** Returns a reader of the same file with its own buffer, for a walk that other reads may interrupt. */
   fresh(): PageReader {
     return new PageReader(this.source, this.pageSize, this.highWater);
   }
@@ -167,9 +166,9 @@ export class PageReader {
     return new CorruptDataError(this.source.name, id * this.pageSize, problem);
   }
 
-  /** @throws {CorruptDataError} When the page lies outside the file or does not carry its own id. */
+  /** @throws {CorruptDataError} If the page is outside the file, or its header has another id. */
   header(id: number): PageHeader {
-    return this.headerOf(id, this.rawPage(id));
+    return this.parseHeader(id, this.rawPage(id));
   }
 
   /** A branch or leaf page. @throws {CorruptDataError} */
@@ -177,7 +176,7 @@ export class PageReader {
     const known = this.cache.get(id);
     if (known) return known;
     const first = this.rawPage(id);
-    const header = this.headerOf(id, first);
+    const header = this.parseHeader(id, first);
     const kind = header.flags === BRANCH_FLAG ? 'branch' : header.flags === LEAF_FLAG ? 'leaf' : null;
     if (!kind)
       throw this.corrupt(id, `page ${id} has flags 0x${header.flags.toString(16)}, a branch or leaf page was expected`);
@@ -191,7 +190,7 @@ export class PageReader {
     return page;
   }
 
-  private headerOf(id: number, bytes: Buffer): PageHeader {
+  private parseHeader(id: number, bytes: Buffer): PageHeader {
     const overflow = bytes.readUInt32LE(12);
     if (u64(bytes, 0) !== id) throw this.corrupt(id, `page ${id} carries the id ${u64Text(bytes, 0)}`);
     if (id + overflow >= this.highWater) {
@@ -209,7 +208,7 @@ export class PageReader {
     };
   }
 
-  /** The page's first `pageSize` bytes. Neighbours are read ahead while pages come in order, as they do in a walk. */
+  /** Returns the first `pageSize` bytes of a page. It reads ahead while pages are requested in order, as in a walk. */
   private rawPage(id: number): Buffer {
     const { pageSize, source } = this;
     if (!(id >= 2 && id < this.highWater)) throw this.corrupt(0, `page ${id} lies outside 2..${this.highWater - 1}`);
@@ -235,7 +234,7 @@ export class PageReader {
     this.aheadBytes = ahead ? Math.min(this.aheadBytes * 2, MAX_READ_AHEAD_BYTES) : FIRST_READ_AHEAD_BYTES;
     if (this.buffer.length < length) this.buffer = Buffer.allocUnsafeSlow(length);
     const into = this.buffer.subarray(0, length);
-    this.block = { first: id, bytes: into.subarray(0, 0) }; // nothing to be taken for pages should the read fail
+    this.block = { first: id, bytes: into.subarray(0, 0) }; // Stays empty if the read fails.
     this.block.bytes = into.subarray(0, source.readInto(into, id * pageSize));
   }
 
@@ -286,21 +285,21 @@ export function branchElement(page: Page, index: number): BranchElement {
   return { key: bytes.subarray(start, start + keyBytes), child: u64(bytes, at + 8) };
 }
 
-/** One element of a leaf page, as `leafCell`. @throws {CorruptDataError} */
+/** Like `leafCell`, but returns views of the key and the value. @throws {CorruptDataError} */
 export function leafElement(page: Page, index: number, floor = 0): LeafElement {
-  return elementOf(page, leafCell(page, index, floor, newCell()));
+  return toElement(page, leafCell(page, index, floor, newCell()));
 }
 
-export function elementOf({ bytes }: Page, { isBucket, keyStart, valueStart, end }: LeafCell): LeafElement {
+export function toElement({ bytes }: Page, { isBucket, keyStart, valueStart, end }: LeafCell): LeafElement {
   return { isBucket, key: bytes.subarray(keyStart, valueStart), value: bytes.subarray(valueStart, end), end };
 }
 
 /**
- * Finds one element of a leaf page and writes where it lies into `into`. bbolt packs keys and values in order (node.go
- * write), so bytes that overlap a neighbour's are damage; without this rule a small hostile page could claim one large
- * value thousands of times.
- * @param floor Where the bytes of the last good element before it end; 0 for none.
- * @throws {CorruptDataError} When the element reaches outside its page or into a neighbour.
+ * Writes the offsets of one leaf element to `into`. bbolt packs keys and values in order (node.go write), so an element
+ * that overlaps its neighbour is damaged. Without this rule, a small crafted page could claim one large value thousands
+ * of times.
+ * @param floor The end of the last good element before it, or 0.
+ * @throws {CorruptDataError} If the element reaches outside its page or into a neighbour.
  */
 export function leafCell(page: Page, index: number, floor: number, into: LeafCell): LeafCell {
   const at = PAGE_HEADER_BYTES + index * ELEMENT_BYTES;
@@ -318,7 +317,7 @@ export function leafCell(page: Page, index: number, floor: number, into: LeafCel
   return into;
 }
 
-/** Whether a leaf holds buckets: a walk into them asks for other pages, so it must hold this one. */
+/** Returns whether a leaf holds buckets. Walking into them reads other pages, so such a leaf must be copied first. */
 export function holdsBuckets({ bytes, count }: Page): boolean {
   for (let i = 0; i < count; i++) {
     if ((bytes.readUInt32LE(PAGE_HEADER_BYTES + i * ELEMENT_BYTES) & BUCKET_FLAG) !== 0) return true;
@@ -326,7 +325,7 @@ export function holdsBuckets({ bytes, count }: Page): boolean {
   return false;
 }
 
-/** Where the next element's bytes begin; the page's end when there is none or its position cannot be right. */
+/** Returns the offset of the next element's bytes, or the end of the page if there is none or it is implausible. */
 function nextStart(page: Page, index: number, start: number): number {
   if (index + 1 >= page.count) return page.bytes.length;
   const at = PAGE_HEADER_BYTES + (index + 1) * ELEMENT_BYTES;
@@ -335,11 +334,11 @@ function nextStart(page: Page, index: number, start: number): number {
 }
 
 /**
- * The image of an inline bucket: a leaf page with id 0 behind the 16-byte bucket header, positions relative to itself.
- * @throws {CorruptDataError} When it is not a leaf page.
+ * Returns the page of an inline bucket, which is a leaf with id 0 that follows the 16-byte bucket header.
+ * @throws {CorruptDataError} If it is not a leaf page.
  */
 export function inlinePage(holder: Page, value: Buffer, bucket: string): Page {
-  const bytes = Buffer.from(value.subarray(16)); // outlives the page that holds it
+  const bytes = Buffer.from(value.subarray(16)); // A copy, because it outlives the page that holds it.
   const bad = (why: string) => new CorruptDataError(holder.file, holder.byteOffset, `inline bucket ${bucket} ${why}`);
   if (bytes.length < PAGE_HEADER_BYTES) throw bad(`is ${value.length} bytes long, too short for a page header`);
   const flags = bytes.readUInt16LE(8);

@@ -2,7 +2,7 @@ import { CorruptDataError } from '../../errors.ts';
 import { compareRange, PageSet } from './bytes.ts';
 import {
   branchElement,
-  elementOf,
+  toElement,
   leafCell,
   newCell,
   type LeafCell,
@@ -12,10 +12,10 @@ import {
 } from './page.ts';
 import type { BoltWalk } from './types.ts';
 
-/** A 64-level tree would hold more than any disk: deeper is a loop. */
+/** A tree of 64 levels would not fit on any disk, so a deeper one contains a loop. */
 export const MAX_DEPTH = 64;
 
-/** A leaf as reached from above, with the bounds its parents give. */
+/** A leaf with the bounds on its keys that its parents give. */
 interface LeafVisit {
   page: Page;
   lower: Buffer | null;
@@ -32,13 +32,13 @@ export interface ElementVisit {
   element: LeafElement;
 }
 
-/** The same without views of the bytes. */
+/** Like `ElementVisit`, with offsets instead of views of the bytes. */
 export interface CellVisit {
   page: Page;
   cell: LeafCell;
 }
 
-/** Where a tree begins: a page of its own, or an inline image. */
+/** The id of a tree's root page, or the page of an inline bucket. */
 export type TreeRoot = number | Page;
 
 function asCorrupt(error: unknown): CorruptDataError {
@@ -46,15 +46,15 @@ function asCorrupt(error: unknown): CorruptDataError {
   throw error;
 }
 
-/** All leaf elements below `root`, as `cells`, with their bytes. */
+/** Like `cells`, but with views of the keys and values. */
 export function* elements(pages: PageReader, root: TreeRoot, walk: BoltWalk = {}): Generator<ElementVisit> {
-  for (const { page, cell } of cells(pages, root, walk)) yield { page, element: elementOf(page, cell) };
+  for (const { page, cell } of cells(pages, root, walk)) yield { page, element: toElement(page, cell) };
 }
 
 /**
- * All leaf elements below `root` in key order, sub-buckets included. Each page is visited once: cycles and shared pages
- * end as damage. The same object is handed out each time and is valid until the walk moves on; the walk reads on its
- * own, so other reads of the file do not disturb it.
+ * Yields all leaf elements below `root` in key order, including sub-buckets. Each page is visited once; cycles and
+ * shared pages are reported as damage. The same object is yielded every time, and is valid until the next step. The
+ * walk has its own reader, so other reads of the file do not disturb it.
  */
 export function* cells(pages: PageReader, root: TreeRoot, walk: BoltWalk = {}): Generator<CellVisit> {
   const from = walk.from ?? null;
@@ -70,7 +70,7 @@ export function* cells(pages: PageReader, root: TreeRoot, walk: BoltWalk = {}): 
       try {
         leafCell(page, i, floor, cell);
       } catch (error) {
-        // What fails leaves the cell as it was: the last good one, the bound of what is lost.
+        // After a failure, `cell` still describes the last good element, which is the lower bound of the loss.
         lost ??= asCorrupt(error);
         if (!walk.onDamage) throw lost;
         if (floor > 0) before = page.bytes.subarray(cell.keyStart, cell.valueStart);
@@ -144,14 +144,14 @@ function descend(
   enter(element.child, element.key, upper);
 }
 
-/** The key of the next readable element: the bound of everything below element `index`. */
+/** Returns the key of the next readable element, which is the upper bound of everything below element `index`. */
 function nextKey(frame: Frame, index: number): Buffer | null {
   for (let i = index + 1; i < frame.page.count; i++) {
     try {
       return branchElement(frame.page, i).key;
     } catch (error) {
       asCorrupt(error);
-      if (i - index > 16) return null; // a page of rubbish: looking on would be quadratic
+      if (i - index > 16) return null; // On a page of garbage, searching further would take quadratic time.
     }
   }
   return frame.upper;

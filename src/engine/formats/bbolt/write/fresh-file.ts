@@ -1,14 +1,12 @@
 import fs from 'node:fs';
 import { FREELIST_FLAG, LEAF_FLAG, PAGE_HEADER_BYTES } from '../page.ts';
-import { pageImage, PageWriter, rowBytes, writeTree, type PageRow } from './fresh-pages.ts';
+import { INLINE_SHARE, pageImage, type PageRow, PageWriter, rowBytes, writeTree } from './fresh-pages.ts';
 import { RefusedError } from '../../../errors.ts';
 import { BoltFile } from '../file.ts';
 import { FileSource } from '../../../system/file-source.ts';
+import { BUCKET_HEADER_BYTES } from '../bucket.ts';
+import { USUAL_PAGE_BYTES } from '../meta.ts';
 
-const BUCKET_HEADER_BYTES = 16;
-const USUAL_PAGE_BYTES = 4096;
-/** bbolt keeps a bucket inside its parent while it fits in a quarter of a page (bbolt 1.4.3 bucket.go `inlineable`). */
-const INLINE_SHARE = 4;
 /** bbolt db.go `MaxKeySize`, `MaxValueSize`. */
 const MAX_KEY_BYTES = 32_768;
 const MAX_VALUE_BYTES = 2 ** 31 - 2;
@@ -17,29 +15,26 @@ export type BoltPair = readonly [key: Uint8Array, value: Uint8Array];
 
 export interface FreshBucket {
   name: string;
-  /**
-   * Ascending by key. Read once, so any number of items will do; a pair's bytes are only used until the next one is
-   * asked for.
-   */
+  /** Sorted by key. They are streamed, and the bytes of a pair are used only until the next pair is requested. */
   items: Iterable<BoltPair>;
 }
 
 export interface FreshFileOptions {
-  /** In bytes; that of the file it replaces. Default 4096. */
+  /** In bytes; 4096 by default. Use the page size of the file that is replaced. */
   pageSize?: number;
-  /** Transaction of the newer meta, at least 1. */
+  /** The transaction id of the newer meta page, at least 1. */
   txid?: number;
-  /** `none`: the file says that its freelist is not kept, as with bbolt's `NoFreelistSync`. */
+  /** With `none`, the file is marked as having no freelist, as with bbolt's `NoFreelistSync`. */
   freelist?: 'synced' | 'none';
   mode?: number;
 }
 
 /**
- * Writes a new bbolt file of flat buckets, compact and in key order, as bbolt's own check accepts it: branch levels as
- * needed, overflow pages for large values, small buckets inside the root page, an empty freelist. Memory stays flat:
- * one unfinished page a level. The file is synced; its directory is the caller's to sync.
- * @throws {RangeError} When keys do not ascend or are of no size bbolt takes: a writer's mistake, never what is on a
- * disk.
+ * Writes a new, compact bbolt file of buckets that have no sub-buckets. It passes bbolt's own check: it has branch
+ * levels as needed, overflow pages for large values, small buckets inline, and an empty freelist. Only one unfinished
+ * page per level is held in memory. The file is synced, but the caller must sync its directory.
+ * @throws {RangeError} If the keys are not sorted, or an item has a size that bbolt does not accept. This is a bug in
+ * the caller, and not damage on disk.
  */
 export function writeFreshBolt(
   file: string,
@@ -63,9 +58,11 @@ export function writeFreshBolt(
   }
 }
 
-/** The value of a bucket's element: u64 root page, u64 sequence 0, and with root 0 the bucket's only page. */
+/**
+ * Writes a bucket and returns its value: a u64 root page, a u64 sequence of 0, and the inline page if the root is 0.
+ */
 function bucketValue(writer: PageWriter, { items }: FreshBucket): Buffer {
-  const rows = rowsOf(items);
+  const rows = toRows(items);
   const first: PageRow[] = [];
   let bytes = PAGE_HEADER_BYTES;
   let next = rows.next();
@@ -82,16 +79,16 @@ function bucketValue(writer: PageWriter, { items }: FreshBucket): Buffer {
 
 function* chain(first: readonly PageRow[], row: PageRow, rest: Iterable<PageRow>): Generator<PageRow> {
   yield* first;
-  yield held(row);
-  for (const page of rest) yield held(page);
+  yield copyRow(row);
+  for (const page of rest) yield copyRow(page);
 }
 
-/** A row waits in its page until that is full, and its source moves on meanwhile. */
-function held(row: PageRow): PageRow {
+/** A row is kept until its page is full, while its source reuses the bytes. */
+function copyRow(row: PageRow): PageRow {
   return { ...row, key: Buffer.from(row.key), value: Buffer.from(row.value) };
 }
 
-function* rowsOf(items: Iterable<BoltPair>): Generator<PageRow> {
+function* toRows(items: Iterable<BoltPair>): Generator<PageRow> {
   let before: Buffer | null = null;
   for (const [key, value] of items) {
     if (key.length === 0 || key.length > MAX_KEY_BYTES || value.length > MAX_VALUE_BYTES) {
@@ -104,22 +101,22 @@ function* rowsOf(items: Iterable<BoltPair>): Generator<PageRow> {
   }
 }
 
-/** What becomes of one bucket: its stored items in, the new ones out, both ascending by key. */
+/** Transforms the stored items of one bucket into the new ones. Both are sorted by key. */
 export interface BucketEdit {
   edit: (items: Iterable<BoltPair>) => Iterable<BoltPair>;
   /**
-   * Whether a page that cannot be read may be left out. `last`: the last key read before it, `after`: the first key
-   * behind it, null for none. Default: never.
+   * Returns whether an unreadable page may be left out; by default none may. `last` is the last key before the page and
+   * `after` the first key after it, or null if there is none.
    */
   isSpare?: (last: Uint8Array | null, after: Uint8Array | null) => boolean;
 }
 
 /**
- * Writes a bbolt file anew: the buckets that `edits` names as it says, made if they are not there, all others as they
- * are. Page size and the way of keeping a freelist are those of the source. Without a source the file begins empty.
- * @param from The file as it is, null for none.
- * @param name How the source is named to people.
- * @throws {RefusedError} `bucket-unreadable` when a page that is needed cannot be read.
+ * Writes a new bbolt file from an old one. The buckets in `edits` are transformed, and created if they are missing; all
+ * others are copied. The page size and the freelist setting are kept.
+ * @param from The old file, or null to start with an empty one.
+ * @param name The name of the old file in messages.
+ * @throws {RefusedError} `bucket-unreadable` if a page that is needed cannot be read.
  */
 export function rewriteBolt(
   from: string | null,
@@ -168,7 +165,7 @@ function* storedItems(bolt: BoltFile, name: string, isSpare: NonNullable<BucketE
   }
 }
 
-/** The items with one key set to a value; it takes its place in the order. */
+/** Yields the items with one key added or replaced, in key order. */
 export function* withKey(items: Iterable<BoltPair>, name: string, value: Uint8Array): Generator<BoltPair> {
   const key = Buffer.from(name);
   let isWritten = false;

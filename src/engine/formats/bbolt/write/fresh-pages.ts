@@ -1,19 +1,17 @@
-import fs from 'node:fs';
 import { fnv1a64 } from '../bytes.ts';
-import { BRANCH_FLAG, LEAF_FLAG, PAGE_HEADER_BYTES } from '../page.ts';
+import { BRANCH_FLAG, BUCKET_FLAG, ELEMENT_BYTES, LEAF_FLAG, PAGE_HEADER_BYTES } from '../page.ts';
+import { MAGIC, META_AT, META_FLAG, VERSION } from '../meta.ts';
+import { type BoltMeta } from '../types.ts';
+import { REAL_FILES } from '../../../system/file-ops.ts';
 
-const ELEMENT_BYTES = 16;
-const META_BYTES = 64;
-const META_FLAG = 0x04;
-const MAGIC = 0xed0cdaed;
-const VERSION = 2;
-const BUCKET_ELEMENT = 1;
+/** bbolt stores a bucket inline while it fits in a quarter of a page (bbolt 1.4.3 bucket.go `inlineable`). */
+export const INLINE_SHARE = 4;
 const NO_FREELIST = 2n ** 64n - 1n;
 const WRITE_BYTES = 1 << 20;
 
 /**
- * One element of a page. Leaf: key and value (`isBucket`: the value is a bucket's header); branch: first key and child
- * page.
+ * An element of a page. In a leaf it has a key and a value, which is a bucket's header if `isBucket` is set. In a
+ * branch it has the first key and the id of a child page.
  */
 export interface PageRow {
   key: Uint8Array;
@@ -22,14 +20,14 @@ export interface PageRow {
   isBucket: boolean;
 }
 
-/** The bytes that a row takes in a page, its element included. */
+/** Returns the bytes that a row takes in a page, including its element. */
 export function rowBytes({ key, value }: PageRow): number {
   return ELEMENT_BYTES + key.length + value.length;
 }
 
 /**
- * A page as bbolt lays it out (bbolt 1.4.3 internal/common/page.go): header, all elements, then keys and values in the
- * order of the elements. The result is as long as its content; whoever writes it adds overflow and zeros.
+ * Lays out a page as bbolt does (bbolt 1.4.3 internal/common/page.go): the header, all elements, then the keys and
+ * values in the order of the elements. The result is not padded.
  */
 export function pageImage(id: number, flags: number, rows: readonly PageRow[]): Buffer {
   const dataStart = PAGE_HEADER_BYTES + rows.length * ELEMENT_BYTES;
@@ -39,7 +37,7 @@ export function pageImage(id: number, flags: number, rows: readonly PageRow[]): 
   image.writeUInt16LE(rows.length, 10);
   let at = dataStart;
   for (const [i, row] of rows.entries()) {
-    element(image, PAGE_HEADER_BYTES + i * ELEMENT_BYTES, at, row, flags);
+    writeElement(image, PAGE_HEADER_BYTES + i * ELEMENT_BYTES, at, row, flags);
     image.set(row.key, at);
     image.set(row.value, at + row.key.length);
     at += row.key.length + row.value.length;
@@ -47,8 +45,8 @@ export function pageImage(id: number, flags: number, rows: readonly PageRow[]): 
   return image;
 }
 
-/** Writes one element at `at`; the key lies at `keyAt`, and positions count from the element itself. */
-function element(
+/** Writes one element at `at`, for a key that is stored at `keyAt`. Positions are relative to the element. */
+function writeElement(
   image: Buffer,
   at: number,
   keyAt: number,
@@ -61,7 +59,7 @@ function element(
     image.writeBigUInt64LE(BigInt(child), at + 8);
     return;
   }
-  image.writeUInt32LE(isBucket ? BUCKET_ELEMENT : 0, at);
+  image.writeUInt32LE(isBucket ? BUCKET_FLAG : 0, at);
   image.writeUInt32LE(keyAt - at, at + 4);
   image.writeUInt32LE(key.length, at + 8);
   image.writeUInt32LE(value.length, at + 12);
@@ -69,10 +67,9 @@ function element(
 
 /** Appends pages to a new file, about a megabyte at a time, and its two meta pages last. */
 export class PageWriter {
-  /** Id that the next page gets; in the end the high-water mark. */
+  /** The id of the next page, which at the end is the high-water mark. */
   nextPage = 2;
   private readonly pending: Buffer[] = [];
-  private pendingBytes = 0;
   private written: number;
 
   constructor(
@@ -85,63 +82,48 @@ export class PageWriter {
   /** Appends a page with the overflow it needs; returns its id. */
   write(flags: number, rows: readonly PageRow[]): number {
     const id = this.nextPage;
-    const image = pageImage(id, flags, rows);
-    const pages = Math.max(1, Math.ceil(image.length / this.pageSize));
-    image.writeUInt32LE(pages - 1, 12);
-    this.push(image);
-    const rest = pages * this.pageSize - image.length;
-    if (rest > 0) this.push(Buffer.alloc(rest));
-    this.nextPage += pages;
+    const bytes = padToPages(pageImage(id, flags, rows), this.pageSize);
+    this.pending.push(bytes);
+    this.nextPage += bytes.length / this.pageSize;
+    if (this.nextPage * this.pageSize - this.written >= WRITE_BYTES) this.flush();
     return id;
   }
 
-  /** Both metas name the same tree, the later of them with `txid`: should one be lost, the other says the same. */
+  /** Writes both meta pages with the same tree, so that losing one changes nothing. The newer one gets `txid`. */
   finish(rootPage: number, freelistPage: number | null, txid: number): void {
     this.flush();
     for (const id of [txid - 1, txid]) {
-      this.writeAt(
-        metaPage({ pageSize: this.pageSize, rootPage, freelistPage, highWater: this.nextPage, txid: id }),
-        (id % 2) * this.pageSize,
-      );
+      const page = Buffer.alloc(this.pageSize);
+      page.writeUInt16LE(META_FLAG, 8);
+      page.writeUInt32LE(MAGIC, META_AT);
+      page.writeUInt32LE(VERSION, META_AT + 4);
+      page.writeUInt32LE(this.pageSize, META_AT + 8);
+      updateMeta(page, { rootPage, freelistPage, highWater: this.nextPage, txid: id });
+      REAL_FILES.write(this.fd, page, (id % 2) * this.pageSize);
     }
-  }
-
-  private push(bytes: Buffer): void {
-    this.pending.push(bytes);
-    this.pendingBytes += bytes.length;
-    if (this.pendingBytes >= WRITE_BYTES) this.flush();
   }
 
   private flush(): void {
     const bytes = Buffer.concat(this.pending.splice(0));
-    this.pendingBytes = 0;
-    this.writeAt(bytes, this.written);
+    REAL_FILES.write(this.fd, bytes, this.written);
     this.written += bytes.length;
   }
-
-  private writeAt(bytes: Buffer, offset: number): void {
-    for (let done = 0; done < bytes.length;)
-      done += fs.writeSync(this.fd, bytes, done, bytes.length - done, offset + done);
-  }
 }
 
-interface MetaToWrite {
-  pageSize: number;
-  rootPage: number;
-  freelistPage: number | null;
-  highWater: number;
-  txid: number;
+/** Fills an image up to whole pages with zeros, and records in its header how many overflow pages it takes. */
+export function padToPages(image: Buffer, pageSize: number): Buffer {
+  const pages = Math.ceil(image.length / pageSize);
+  image.writeUInt32LE(pages - 1, 12);
+  return Buffer.concat([image], pages * pageSize);
 }
 
-/** A meta page (layout: readers/bbolt/meta.ts), its checksum over the 56 bytes before it. */
-function metaPage({ pageSize, rootPage, freelistPage, highWater, txid }: MetaToWrite): Buffer {
-  const page = Buffer.alloc(pageSize);
-  const meta = page.subarray(PAGE_HEADER_BYTES, PAGE_HEADER_BYTES + META_BYTES);
+/** Sets the fields of a meta page that a transaction changes, and its checksum. The layout is shown in meta.ts. */
+export function updateMeta(
+  page: Buffer,
+  { rootPage, freelistPage, highWater, txid }: Pick<BoltMeta, 'rootPage' | 'freelistPage' | 'highWater' | 'txid'>,
+): void {
+  const meta = page.subarray(META_AT);
   page.writeBigUInt64LE(BigInt(txid % 2), 0);
-  page.writeUInt16LE(META_FLAG, 8);
-  meta.writeUInt32LE(MAGIC, 0);
-  meta.writeUInt32LE(VERSION, 4);
-  meta.writeUInt32LE(pageSize, 8);
   meta.writeBigUInt64LE(BigInt(rootPage), 16);
   meta.writeBigUInt64LE(freelistPage === null ? NO_FREELIST : BigInt(freelistPage), 32);
   meta.writeBigUInt64LE(BigInt(highWater), 40);
@@ -149,12 +131,11 @@ function metaPage({ pageSize, rootPage, freelistPage, highWater, txid }: MetaToW
   const sum = fnv1a64(meta.subarray(0, 56));
   meta.writeUInt32LE(sum.low, 56);
   meta.writeUInt32LE(sum.high, 60);
-  return page;
 }
 
 /**
- * Writes one tree bottom-up, holding one unfinished page a level; returns its root page. An empty tree is one empty
- * leaf.
+ * Writes a tree bottom-up, holding one unfinished page per level, and returns the id of its root. An empty tree is one
+ * empty leaf.
  */
 export function writeTree(writer: PageWriter, rows: Iterable<PageRow>): number {
   const tree = new TreeWriter(writer);
@@ -175,7 +156,7 @@ class TreeWriter {
     level.bytes += bytes;
   }
 
-  /** `add` flushes only to make room for a row, so a level that was begun has one. */
+  /** `add` flushes only to make room for a row, so every level that exists still has a row. */
   finish(): number {
     for (let depth = 0; ; depth++) {
       const level = this.level(depth);

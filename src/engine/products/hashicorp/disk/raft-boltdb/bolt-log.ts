@@ -8,7 +8,7 @@ import type { LogStore } from '../log-store.ts';
 import { decodeMsgpackLog } from '../msgpack-log.ts';
 import { toLogEntry } from '../raft-log.ts';
 import { finding, type Finding } from '../../../../model/finding.ts';
-import { LEAF_ELEMENT_BYTES, LEAF_FLAG, PAGE_HEADER_BYTES } from '../../../../formats/bbolt/page.ts';
+import { ELEMENT_BYTES, LEAF_FLAG, PAGE_HEADER_BYTES } from '../../../../formats/bbolt/page.ts';
 
 export const LOGS_BUCKET = 'logs';
 
@@ -141,8 +141,8 @@ function newestBehind(source: FileSource, pageSize: number, last: Position): num
 function lastOnPage(source: FileSource, page: Buffer, byteOffset: number, above: number): Position | null {
   const count = page.readUInt16LE(10);
   const isLeaf = page.readUInt16LE(8) === LEAF_FLAG && page.readBigUInt64LE(0) === BigInt(byteOffset / page.length);
-  const element = PAGE_HEADER_BYTES + (count - 1) * LEAF_ELEMENT_BYTES;
-  if (!isLeaf || count === 0 || element + LEAF_ELEMENT_BYTES > page.length) return null;
+  const element = PAGE_HEADER_BYTES + (count - 1) * ELEMENT_BYTES;
+  if (!isLeaf || count === 0 || element + ELEMENT_BYTES > page.length) return null;
   if (page.readUInt32LE(element) !== 0 || page.readUInt32LE(element + 8) !== KEY_BYTES) return null;
   const at = byteOffset + element + page.readUInt32LE(element + 4);
   const key = source.read(at, KEY_BYTES);
