@@ -49,7 +49,7 @@ export function factsOf(flag) {
     flag.options?.length > 0 && !isSpelled ? `One of ${flag.options.join(', ')}.` : '',
     hasDefault ? `Default ${flag.default}.` : '',
     ...(flag.aliases ?? []).map((alias) => `Also spelled --${alias}.`),
-    flag.multiple ? 'May be repeated.' : '',
+    flag.multiple && !/may be repeated/i.test(summary) ? 'May be repeated.' : '',
     flag.required ? 'Required.' : '',
   ].filter(Boolean);
 }

@@ -219,7 +219,7 @@ describe('screens of a recovery where a terminal is narrow', () => {
       '  commit      554 -> 557                 in doubt    555 -> kept',
       '  revision    513, kept; restart watchers, or add --bump-revision',
     ]);
-    assert.match(lines[1] ?? '', /^ {2}LOSS UNKNOWN, accepted \d\d:\d\d \S+ by root on cp-1$/);
+    assert.match(lines[1] ?? '', /^ {2}LOSS UNKNOWN, planned \d\d:\d\d \S+ by root on cp-1$/);
     const backup = lines.findIndex((line) => line.startsWith('  1 backup    1 file, '));
     assert.match(lines[backup + 1] ?? '', /^ {14}\S/);
   });

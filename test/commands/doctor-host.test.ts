@@ -20,7 +20,7 @@ describe('doctor host', function () {
     fs.chmodSync(path.join(dataDir, 'member/snap/db'), 0o400);
     const { stdout, stderr, code } = runCli(['doctor', 'host', dataDir, '--no-write']);
     assert.equal(code, 3);
-    assert.match(stdout, /^ILL {2}\d of \d+ checks failed/);
+    assert.match(stdout, /^UNHEALTHY {2}\d of \d+ checks failed/);
     assert.match(stdout.split('\n')[1] ?? '', /^ {2}FAIL /);
     assert.match(stdout, /FAIL {2}mode +member\/snap\/db: its owner may not read and write it\n +chmod -R u\+rwX /);
     assert.match(stderr, /chmod -R u\+rwX /);

@@ -129,7 +129,7 @@ describe('recover apply, status, undo', function () {
   2 build  done  0.4 s  1 of 4 files differ
   3 check  done  0.4 s  6 of 6 as planned
   4 swap  done  0.4 s  1 file exchanged
-APPLIED  plan 5c2e91 in 1.9 s: n1 is a cluster of one  back: recover undo 5c2e91
+APPLIED  plan 5c2e91 in 1.9 s: n1 is a cluster of one  undo: recover undo 5c2e91
   First, on the hosts of n2 and n3 (or as soon as they are back):
     - Keep the server from starting: move its static pod manifest out of
       /etc/kubernetes/manifests, or stop and disable its unit.
@@ -265,7 +265,7 @@ APPLIED  plan 5c2e91 in 1.9 s: n1 is a cluster of one  back: recover undo 5c2e91
         [7, 'data-moved-on', ['raft-inspector recover undo 5c2e91 --override data-moved-on']],
       );
       const look = run('recover', 'undo', name, '--override', 'data-moved-on');
-      assert.match(look.stdout, /what differs stays[^]*\n {2}Would abandon the plan: it had changed nothing/);
+      assert.match(look.stdout, /what differs stays[^]*\n {2}Would abandon the plan: it changed nothing/);
       assert.equal(
         look.stderr,
         'Next: raft-inspector recover undo 5c2e91 --override data-moved-on --execute --confirm 8c6d8b45\n',
@@ -282,7 +282,7 @@ APPLIED  plan 5c2e91 in 1.9 s: n1 is a cluster of one  back: recover undo 5c2e91
       );
       assert.match(
         abandoned.stdout,
-        /^ABANDONED {2}plan 5c2e91 .*this run changed nothing, but the data has changed since\n/,
+        /^ABANDONED {2}plan 5c2e91 .*this run changed nothing, but \S+ has changed since\n/,
       );
       assert.doesNotMatch(abandoned.stdout, /UNDONE|verified/);
       assert.ok(fs.readFileSync(db()).equals(moved));

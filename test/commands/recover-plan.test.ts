@@ -32,7 +32,7 @@ describe('recover plan', function () {
     const lines = ran.stdout.replaceAll(id, '5c2e91').replaceAll(work, '/w').split('\n');
     assert.match(
       lines[0] ?? '',
-      /^PLAN 5c2e91 {2}make n1 a cluster of one {9}LOSS UNKNOWN, accepted \d\d:\d\d UTC by \S+ on \S+$/,
+      /^PLAN 5c2e91 {2}make n1 a cluster of one {9}LOSS UNKNOWN, planned \d\d:\d\d UTC by \S+ on \S+$/,
     );
     assert.match(lines[4] ?? '', /^ {2}1 backup {4}4 files, \d+ KB on disk -> \/w\/n1\.ri\/5c2e91$/);
     assert.deepEqual(
@@ -46,7 +46,8 @@ describe('recover plan', function () {
         '                + entry 2/556  remove n3 2eb8f3e52eaeab7a',
         '                + entry 2/557  remove n2 b1a6669b84795a1c',
         '                + hard state term 2, commit 557',
-        '  3 check     read it back as etcd would: one voter, 1-557 without a gap; then 4 swap by rename',
+        '  3 check     read it back as etcd would: one voter, 1-557 without a gap',
+        '  4 swap      rename the result into place',
         '  Fences      n2 (127.0.0.1) and n3 (127.0.0.1): Keep each from starting (move its static pod',
         '              manifest out of /etc/kubernetes/manifests, or stop and disable its unit), then set its',
         '              data aside: the cluster id stays the same',
@@ -319,7 +320,7 @@ describe('recover plan', function () {
     const again = recover('fence', work, ['nat/n2']);
     assert.match(
       again.stdout,
-      /^ALREADY FENCED [^]*\/nat\/n2\/FENCED is there: node start refuses; --lift takes it away\n$/,
+      /^ALREADY FENCED [^]*\/nat\/n2\/FENCED exists, so node start refuses to run; --lift removes it\n$/,
     );
     const named = recover('fence', work, ['nat/n3', '--plan', 'case-8c6d8b45/plan.json']);
     assert.deepEqual([named.code, /other-cluster/.test(named.stderr)], [4, true]);

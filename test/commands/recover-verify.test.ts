@@ -139,7 +139,7 @@ describe('recover rehearse and recover verify', function () {
     assert.equal(failed.code, 3);
     assert.match(failed.stdout, /^FAILED {2}7 of 8 /);
     assert.match(failed.stdout, /exit 4: bad\\x1b\[31m/, 'output of the check is escaped');
-    assert.match(failed.stdout, /FRAGILE {2}1 voter, none may fail/);
+    assert.match(failed.stdout, /FRAGILE {2}1 voter, no failure tolerated/);
     assert.equal(kept<VerifyReport>('verification.json').verdict, 'failed');
 
     const again = json('rehearse');

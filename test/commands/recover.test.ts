@@ -35,7 +35,7 @@ describe('recover pick', function () {
           '  -  n3               -        -       -             -  no data',
           '  n1  1 ======== term 2 ======== 465 | 466 == term 3 == 488',
           '  n2  1 ======== term 2 ======== 465 | 466 ------- term 2, never committed ------- 665',
-          '                                       ^ the logs part here',
+          '                                       ^ the logs diverge here',
           '  Proof     2 of 3 voters read, both whole: no committed entry can be missing from the newer of them',
           "  Drops     n2's 466-665: 200 puts under /lostwrite/, provably never committed",
         ],
@@ -49,14 +49,14 @@ describe('recover pick', function () {
     assert.deepEqual(lines.slice(0, 3), [
       'SOURCE n1  LOSS UNKNOWN (best effort)         etcd 3.4  cluster 8c6d8b45601ffaf2  3 voters, quorum 2',
       '  n1  1 ============ safe ============ 554 | 555 ~ in doubt | 556 ? ? ? only n2, n3 could tell ? ? ?',
-      '  Safe      1-554, revision 512: n1 itself knows them committed',
+      '  Safe      1-554, revision 512: n1 itself recorded them as committed',
     ]);
     assert.match(
       lines.join('\n'),
       /In doubt {2}555: put \/seq\/00334, 256 B\. Kept: it may have been acknowledged to a client/,
     );
     assert.match(lines.join(' '), /Unknown {3}what n2 and n3 agreed on without n1: 1 of 3 voters read/);
-    assert.match(lines.join('\n'), /Better {4}Read the dead members' disks too/);
+    assert.match(lines.join('\n'), /Advice {4}Read the dead members' disks too/);
     assert.match(lines.join('\n'), /--seen-revision <n>/);
   });
 
@@ -70,7 +70,7 @@ describe('recover pick', function () {
           'SOURCE n1  LOSS CERTAIN (7 revisions or more)',
           '  etcd 3.4  cluster 8c6d8b45601ffaf2  3 voters, quorum 2',
           '  n1  1 ============ safe ============ 554 | 555 ~ in doubt | 556 xxxxx lost xxxxx | ? ? ?',
-          "  Means     Revisions 514-520 are lost: you saw 520, and n1's log ends at 513. Another disk may",
+          "  Meaning   Revisions 514-520 are lost: you saw 520, and n1's log ends at 513. Another disk may",
         ],
       ],
     );

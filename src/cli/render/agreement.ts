@@ -9,10 +9,10 @@ import { padTo } from './text.ts';
 import { counted, listOf, nameOf, rangeOf } from './words.ts';
 
 const CELL_WIDTH = 40;
-/** Of the longest name of a rule, behind its mark. */
+/** The width of the longest rule name, including its mark. */
 const RULE_WIDTH = 29;
 
-/** The screen of `inspect fsck`: a row a check, a column a member. `isIncomplete`: a named member was not read. */
+/** The screen of `inspect fsck`: one row per check and one column per member. `isIncomplete`: a named member was not read. */
 export function* fsckLines(
   report: FsckReport,
   findings: readonly Finding[],
@@ -25,7 +25,7 @@ export function* fsckLines(
     findings.filter((finding) => finding.severity === severity).length;
   const entries = members.reduce((sum, member) => sum + member.entries, 0);
   const wrong = `${counted(count('error'), 'error')}, ${counted(count('warn'), 'warning')}`;
-  // Sound data that a server would not go on with: what lies beside it has to be put right first.
+  // The data may be intact, but the server will not start until other files in the directory are fixed.
   const isReady = members.every((member) => member.fault === null);
   const verdict = count('error') > 0 ? 'FAIL' : !isReady ? 'NOT READY' : isIncomplete ? 'INCOMPLETE' : 'OK';
   yield* head(style, verdict, `${wrong}, ${counted(entries, 'entry', 'entries')}`, context);
@@ -37,7 +37,7 @@ export function* fsckLines(
     },
   }));
   if (members.length > 0) yield* table(style, [...CHECKS], [{ header: 'CHECK', cell: String }, ...results]);
-  const detail = `${compared} indexes compared, ${conflicts.length} with the same term and other content`;
+  const detail = `${compared} indexes compared, ${conflicts.length} with the same term but different content`;
   if (members.length > 1) yield* checks(style, [{ ok: conflicts.length === 0, detail }]);
   yield* findingLines(findings, style);
   yield* notCheckedLines(notChecked, style);
@@ -69,7 +69,7 @@ export function* membershipLines(view: MembershipView, context: string, withHist
     { header: 'INDEX', cell: (row) => row.index },
     { header: 'VOTERS', cell: (row) => names(row.voters) },
     { header: 'LEARNERS', cell: (row) => names(row.learners) },
-    { header: 'AGREES', cell: (row) => (row.agrees ? 'yes' : style.caution('older or other')) },
+    { header: 'AGREES', cell: (row) => (row.agrees ? 'yes' : style.caution('older or different')) },
   ]);
   if (!withHistory) return;
   yield '';
@@ -82,7 +82,7 @@ export function* membershipLines(view: MembershipView, context: string, withHist
   ]);
 }
 
-/** What limits a comparison. */
+/** The reasons why a comparison is incomplete. */
 export interface CompareDoubts {
   /** Members that could not be read in full. */
   incomplete: readonly string[];
@@ -99,7 +99,7 @@ export function* compareScreen(
 ): Lines {
   const broken = invariants.filter((rule) => rule.holds === false).map((rule) => rule.name);
   const parted = pairs.filter((pair) => pair.divergesAt !== null).length;
-  const words = parted === 0 ? 'no logs part' : `${parted} of ${pairs.length} pairs part`;
+  const words = parted === 0 ? 'no logs diverge' : `${parted} of ${pairs.length} pairs diverge`;
   if (broken.length > 0) yield* head(style, 'BROKEN', `${broken.join(', ')}  ${words}`);
   else if (incomplete.length > 0)
     yield* head(style, 'INCOMPLETE', `${listOf(incomplete)} could not be read in full; ${words}`);
@@ -108,7 +108,7 @@ export function* compareScreen(
     yield* table(style, pairs, [
       { header: 'PAIR', cell: (pair) => `${pair.a}, ${pair.b}` },
       { header: 'SAME UP TO', cell: (pair) => pair.commonPrefixEnd },
-      { header: 'PART AT', cell: (pair) => pair.divergesAt && style.caution(`${pair.divergesAt}`), align: 'right' },
+      { header: 'DIVERGE AT', cell: (pair) => pair.divergesAt && style.caution(`${pair.divergesAt}`), align: 'right' },
       { header: 'TERMS', cell: (pair) => pair.divergesAt && `${pair.aTerm} and ${pair.bTerm}` },
       { header: 'ONLY IN FIRST', cell: (pair) => pair.onlyInA && rangeOf(pair.onlyInA), align: 'right', drop: 1 },
       { header: 'ONLY IN SECOND', cell: (pair) => pair.onlyInB && rangeOf(pair.onlyInB), align: 'right', drop: 2 },

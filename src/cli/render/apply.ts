@@ -13,10 +13,10 @@ import { counted, lossWords, nameOf, showMinute } from './words.ts';
 import { undoCommand } from '../../engine/workflows/recover/commands.ts';
 import { formatArguments } from '../../engine/model/command.ts';
 
-/** Checks that are always shown; the others only where they are not as they should be. */
+/** Checks that are always shown. The others are shown only if they did not pass. */
 const SHOWN_CHECKS: readonly string[] = ['in use', 'files', 'member', 'space', 'rehearsed', 'result', 'journal'];
 const SHOWN_EVENTS = 12;
-/** Copying, hashing and reading back, with what a slow disk does in a second. */
+/** The speed of copying, hashing and reading back on a slow disk, for the time estimate. */
 const BYTES_A_SECOND = 60_000_000;
 const KEEP_AWAY =
   'Keep its unit or static pod disabled until it is configured to join the recovered cluster. ' +
@@ -33,7 +33,7 @@ export function* rehearseLines(report: RehearsalReport, plan: RecoveryPlan, styl
   yield* steps(style, shown);
   yield* checks(style, report.checks);
   if (verdict !== 'pass') yield* hang(style, '  ', detail);
-  yield style.dim('  The source was only read; the copy is gone.');
+  yield style.dim('  The source was only read; the copy has been removed.');
 }
 
 /** The screen of `recover apply`: what would be done, or what was. `undo` is the command that reverses it. */
@@ -54,19 +54,19 @@ export function* applyLines(report: ApplyReport, plan: RecoveryPlan, style: Styl
     const goesOn = already.length > 0 || report.checks.some((check) => check.name === 'journal');
     const left = report.steps.filter((step) => step.status !== 'already').map((step) => step.id);
     const verbs = left.map((id) => (id === 'backup' && !goesOn ? 'back up' : id)).join(', ');
-    const what = isInto ? `build, check in ${result}, the source stays as it is` : verbs;
+    const what = isInto ? `build and check the result in ${result}, leaving the source unchanged` : verbs;
     const bytes = plan.files.reduce((sum, file) => sum + file.bytes, 0);
     const time = round(showDuration(1000 * Math.ceil(1 + bytes / BYTES_A_SECOND)));
-    const text = `Would ${goesOn ? 'go on with ' : ''}${what}: about ${time}; interrupt and resume at any time`;
+    const text = `Would ${goesOn ? 'continue with ' : ''}${what}: about ${time}; interrupt and resume at any time`;
     return yield* hang(style, '  ', text);
   }
   const isThere = state === 'already-applied';
   if (!isThere) yield* steps(style, report.steps);
-  const word = state === 'partial' ? 'CUT OFF' : `${isThere ? 'ALREADY ' : ''}${isInto ? 'BUILT' : 'APPLIED'}`;
+  const word = state === 'partial' ? 'INTERRUPTED' : `${isThere ? 'ALREADY ' : ''}${isInto ? 'BUILT' : 'APPLIED'}`;
   const time = isThere ? '' : ` in ${showDuration(report.durationMs)}${state === 'resumed' ? ', resumed' : ''}`;
-  const deed = keepsVoters(plan) ? 'knows the new addresses' : 'is a cluster of one';
-  const what = isInto ? `${result} ${deed}, ${dataDir} as it was` : `${plan.source} ${deed}`;
-  const back = isInto ? '' : style.dim(`back: ${formatArguments(undo)}`);
+  const deed = keepsVoters(plan) ? 'has the new addresses' : 'is a cluster of one';
+  const what = isInto ? `${result} ${deed}, ${dataDir} is unchanged` : `${plan.source} ${deed}`;
+  const back = isInto ? '' : style.dim(`undo: ${formatArguments(undo)}`);
   yield* head(style, word, `${name}${time}: ${what}`, back);
 }
 
@@ -79,30 +79,26 @@ export function* undoLines(report: UndoReport, plan: RecoveryPlan, style: Style)
     yield* previewLines(report, plan, style, `undo of ${name}`);
     const what =
       report.steps.length === 0
-        ? 'abandon the plan: it had changed nothing, so there is nothing to bring back'
-        : `bring back the ${files} as before, verified; interrupt and resume at any time`;
+        ? 'abandon the plan: it changed nothing, so there is nothing to restore'
+        : `restore and verify the ${files} from the backup; interrupt and resume at any time`;
     if (refusals.length === 0) yield* hang(style, '  ', `Would ${what}`);
     return;
   }
   yield* steps(style, report.steps);
   const isThere = state === 'already-undone';
   const time = isThere ? '' : ` in ${showDuration(report.durationMs)}`;
-  // Nothing was compared that could be called equal: the operator abandoned the plan over it.
+  // The data differs from the backup, and the operator abandoned the plan for that reason.
   const differs = report.checks.filter((check) => check.name === 'files' && check.ok === null);
   if (differs.length > 0) {
-    yield* head(
-      style,
-      'ABANDONED',
-      `${name}${time}: ${dataDir} this run changed nothing, but the data has changed since`,
-    );
+    yield* head(style, 'ABANDONED', `${name}${time}: this run changed nothing, but ${dataDir} has changed since`);
     return yield* checks(style, differs);
   }
   const what = `${name}${time}: ${dataDir} is as it was before, ${files} verified`;
   yield* head(style, isThere ? 'ALREADY UNDONE' : 'UNDONE', what);
-  if (setAside !== null) yield* hang(style, '  ', `What was there before is kept in ${setAside}`);
+  if (setAside !== null) yield* hang(style, '  ', `The data that was replaced is kept in ${setAside}`);
 }
 
-/** What was checked, and what stands in the way. */
+/** The checks of a preview, and its refusals. */
 function* previewLines(report: ApplyReport | UndoReport, plan: RecoveryPlan, style: Style, what: string): Lines {
   const { dataDir, refusals, checks: list } = report;
   const [first] = refusals;
@@ -123,7 +119,7 @@ function round(measure: string): string {
   return measure.replace('.0 ', ' ');
 }
 
-/** What can be taken back, where no plan was named. */
+/** The screen of `recover undo` without a plan: the plans that can be undone. */
 export function* undoableLines(
   found: readonly Undoable[],
   caseDir: string,
@@ -174,7 +170,7 @@ export function* verifyLines(report: VerifyReport, plan: RecoveryPlan, style: St
   yield* head(style, capitals(report.verdict), object, context);
   yield* checks(style, report.checks);
   if (report.failuresTolerated === 0)
-    yield* head(style, 'FRAGILE', `${counted(report.voters ?? 0, 'voter')}, none may fail`);
+    yield* head(style, 'FRAGILE', `${counted(report.voters ?? 0, 'voter')}, no failure tolerated`);
 }
 
 /** The screen of `recover fence`. */
@@ -188,9 +184,9 @@ export function* fenceLines(report: FenceReport, lift: boolean, style: Style): L
   const move = verb('move', 'moved');
   const words = {
     file: {
-      there: `${fence} is there: node start refuses; --lift takes it away`,
+      there: `${fence} exists, so node start refuses to run; --lift removes it`,
       lifted: `${verb('remove', 'removed')} ${fence}: node start works again`,
-      laid: `${verb('lay', 'laid')} ${fence}: node start refuses while it is there; no other file is touched`,
+      laid: `${verb('create', 'created')} ${fence}: node start refuses to run while it exists; no other file is touched`,
     },
     rename: {
       there: `the data of ${dataDir} is in ${fence} now; --lift moves it back`,

@@ -21,7 +21,7 @@ import { counted } from './words.ts';
 
 const CATCHING_UP_ENTRIES = 100;
 
-/** How the cluster stands, in one word. */
+/** The health of the cluster, as the first word of the screen. */
 export function healthOf(list: MemberList): string {
   if (list.leader === null) return 'NO LEADER';
   if (list.alarms !== undefined) return 'ALARM';
@@ -30,12 +30,18 @@ export function healthOf(list: MemberList): string {
   return list.unreadEndpoints === undefined ? 'HEALTHY' : 'UNVERIFIED';
 }
 
-/** The screen of `member list`; with `--watch` also how the lag of each member went, and what happened. */
+/** The screen of `member list`; with `--watch` it also shows each member's recent lag, and events. */
 export function* memberListLines(list: MemberList, kind: string, style: Style, watch?: WatchMemory): Lines {
   const { members, pendingChange, quorum, failuresTolerated } = list;
   const down = members.filter((member) => !member.healthy).length;
   const voters = counted(members.filter((member) => member.role === 'voter').length, 'voter');
-  const margin = `quorum ${quorum}${down > 0 ? `, ${down} down` : ''}, ${failuresTolerated || 'none'} may fail`;
+  const isQuorumLost = members.filter(({ role, healthy }) => role === 'voter' && healthy).length < quorum;
+  const tolerance = isQuorumLost
+    ? 'quorum lost'
+    : failuresTolerated === 0
+      ? 'no failure tolerated'
+      : `${failuresTolerated} may fail`;
+  const margin = `quorum ${quorum}${down > 0 ? `, ${down} down` : ''}, ${tolerance}`;
   const generation = (list.generation ?? 1) > 1 ? `  generation ${list.generation}` : '';
   const context = `${kind}  cluster ${list.clusterId}${generation}  term ${list.term}  commit ${list.commitIndex}`;
   yield* head(style, healthOf(list), `${voters}, ${margin}`, context);
@@ -65,7 +71,7 @@ export function* memberListLines(list: MemberList, kind: string, style: Style, w
     for (const remark of [member.problem, certificateWarning(member)])
       if (remark !== null) yield* hang(style, `  ${member.name}  `, remark);
   for (const setting of list.unequalSettings ?? []) yield* hang(style, `  ${style.caution('WARN')}  `, setting);
-  // Where a member is down, its own line says the same.
+  // If a member is down, its own line already reports this.
   for (const unread of down === 0 ? (list.unreadEndpoints ?? []) : [])
     yield* hang(style, '  ', `${showUnread(unread)}. ${UNREAD_FIX}`);
   for (const alarm of list.alarms ?? [])
@@ -86,11 +92,11 @@ export interface MembershipChangeScreen {
   readonly needsConfirm: boolean;
   /** How a joining member is started. */
   readonly start?: readonly string[];
-  /** What to know beside it; left out: the warnings of the run. */
+  /** Findings to show. The default is the warnings of the run. */
   readonly findings?: readonly Finding[];
 }
 
-/** What a change of membership would do, or did: members with their signs, the majority before and after, the steps. */
+/** The preview or result of a membership change: the members, the quorum before and after, and the steps. */
 export function* membershipChangeLines(screen: MembershipChangeScreen, style: Style): Lines {
   const { plan, state, run, start = [], needsConfirm, findings = run?.warnings ?? [] } = screen;
   const notes = findings.filter(({ severity }) => severity === 'warn');
@@ -117,7 +123,7 @@ export function* membershipChangeLines(screen: MembershipChangeScreen, style: St
   });
   if (shown.length > 1 || state === 'partial') yield* steps(style, shown);
   yield* paragraphs(style, [['stopped', run?.failure?.message ?? null]]);
-  // Not wrapped: they are copied.
+  // These lines are not wrapped, so that they can be copied.
   yield* paragraphs(unwrapped(style), [['start it', start]]);
   const confirm = needsConfirm ? `. To continue: --confirm ${plan.clusterId.slice(0, 8)}` : '';
   yield* paragraphs(style, [
@@ -169,9 +175,9 @@ export function stepdownLines(
   ];
 }
 
-/** An answered `kv get`: the value alone into a pipe; on a terminal also how fresh it is. */
+/** An answered `kv get`: a pipe gets only the value, and a terminal also shows how fresh it is. */
 export function kvGetLines({ found, index, leaderContactMs }: KvRead, level: string, style: Style): string[] {
-  const contact = leaderContactMs === null ? '' : `, leader heard ${showDuration(leaderContactMs)} ago`;
+  const contact = leaderContactMs === null ? '' : `, last leader contact ${showDuration(leaderContactMs)} ago`;
   const what = found === null ? 'no such key' : `revision ${found.revision}`;
   return [
     ...(found === null ? [] : [escapeBytes(found.value)]),

@@ -7,10 +7,10 @@ import { capitals, hang, head, steps } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { padTo } from './text.ts';
 
-/** The screen of `doctor`: what is wrong first, then what would help. */
+/** The screen of `doctor`: the failed checks first, then the steps that would fix them. */
 export function* doctorLines(report: DoctorReport, style: Style): Lines {
-  yield* head(style, capitals(report.state), verdict(report.checks), `${report.kind}  cluster ${report.clusterId}`);
-  // Without a leader the checks are questions in their order: the first that fails is the one to settle.
+  yield* head(style, healthWord(report), verdict(report.checks), `${report.kind}  cluster ${report.clusterId}`);
+  // Without a leader the checks keep their order, because the first failure is the one to fix.
   const hasLeader = report.checks.find(({ name }) => name === 'leader')?.ok !== false;
   yield* checkRows(hasLeader ? worstFirst(report.checks) : report.checks, style);
   if (report.steps.length > 0)
@@ -23,7 +23,7 @@ export function* doctorLines(report: DoctorReport, style: Style): Lines {
 /** The screen of `doctor host`. */
 export function* hostLines({ state, kind, dataDir, pid, checks }: HostReport, style: Style): Lines {
   const member = dataDir === null ? 'this host' : `${kind ?? 'member'}  ${dataDir}`;
-  yield* head(style, capitals(state), verdict(checks), `${member}${pid === null ? '' : `  pid ${pid}`}`);
+  yield* head(style, healthWord({ state, checks }), verdict(checks), `${member}${pid === null ? '' : `  pid ${pid}`}`);
   yield* checkRows(worstFirst(checks), style);
 }
 
@@ -31,6 +31,11 @@ export function* hostLines({ state, kind, dataDir, pid, checks }: HostReport, st
 export function* joinLines({ state, kind, clusterId, name, address, checks }: JoinReport, style: Style): Lines {
   yield* head(style, capitals(state), `${name} at ${address}`, `${kind}  cluster ${clusterId}`);
   yield* checkRows(worstFirst(checks), style);
+}
+
+function healthWord({ state, checks }: Pick<DoctorReport, 'state' | 'checks'>): string {
+  if (state === 'well') return checks.some(({ ok, fix }) => ok === null && fix !== undefined) ? 'WARNING' : 'HEALTHY';
+  return state === 'ill' ? 'UNHEALTHY' : capitals(state);
 }
 
 function verdict(checks: readonly DoctorCheck[]): string {
@@ -44,7 +49,7 @@ function verdict(checks: readonly DoctorCheck[]): string {
   return [
     wrong === 0
       ? unread === 0
-        ? 'nothing is wrong'
+        ? 'no check failed'
         : `${counted(unread, 'required check')} could not be made`
       : `${wrong} of ${checks.length} checks failed`,
     count('warning') === 0 ? [] : counted(count('warning'), 'warning'),
@@ -61,7 +66,7 @@ const MARKS = {
   good: (style: Style) => style.good('ok'),
 };
 
-/** A row for each check, and below it what helps. */
+/** A row for each check, with its fix below it. */
 export function* checkRows(checks: readonly DoctorCheck[], style: Style): Lines {
   const width = Math.max(0, ...checks.map(({ name }) => name.length));
   for (const check of checks) {

@@ -9,7 +9,7 @@ export function* renderLab(status: LabStatus, style: Style): Lines {
   const verdict = !isRunning ? 'DOWN' : leader === null ? 'NO LEADER' : 'UP';
   const leads = leader === null ? '' : `  leader ${style.strong(leader)}`;
   const context = `cluster ${status.clusterId}  ${status.dir}`;
-  yield* head(style, verdict, `${running} of ${members.length} members run${leads}`, context);
+  yield* head(style, verdict, `${running} of ${members.length} members running${leads}`, context);
   yield* table(style, members, [
     { header: 'MEMBER', cell: (row) => row.id },
     { header: 'STATE', cell: ({ state, role }) => style.state((state === 'running' && role) || state) },
@@ -22,11 +22,11 @@ export function* renderLab(status: LabStatus, style: Style): Lines {
     { header: 'FAULTS', cell: (row) => row.faults.join('; ') || null },
   ]);
   const broken = links.filter((link) => link.fault !== null);
-  const whole = isRunning ? `${links.length}, all whole` : null;
+  const whole = isRunning ? `${links.length}, all intact` : null;
   yield* paragraphs(style, [
     ...members.map(({ id, ended }) => [id, ended?.error ? `ended: ${ended.error.message}` : null, style.bad] as const),
     broken.length > 0 ? ['links', linkWords(broken), style.caution] : ['links', whole],
-    ['ends', supervisor && `by itself at ${supervisor.endsAt} (supervisor ${supervisor.pid})`],
+    ['ends', supervisor && `automatically at ${supervisor.endsAt} (supervisor ${supervisor.pid})`],
   ]);
 }
 

@@ -5,7 +5,7 @@ import { jsonKey, type Redaction, showKey, showValue } from '../redact.ts';
 import type { Lines, Style } from './style.ts';
 import { columns } from './table.ts';
 
-/** A row of `inspect log`: an entry, or a damaged place, of which no operation is known. */
+/** A row of `inspect log`: an entry, or a damaged range, which has no operation. */
 export interface LogRow extends Omit<ReturnType<typeof decodedFields>, 'op'> {
   op: string | null;
   index: number | null;
@@ -23,7 +23,7 @@ export interface LogRow extends Omit<ReturnType<typeof decodedFields>, 'op'> {
 /** Below this width a damaged row keeps its reason and drops how its index is known. */
 const ROOM_FOR_WHOLE_REASON = 90;
 
-/** What decoding gave, as far as `--redact` lets it out. */
+/** The fields of a decoded entry that `--redact` allows to be shown. */
 export function decodedFields(entry: DecodedEntry, redaction: Redaction) {
   const { op, valueBytes, nested, undecodable } = entry;
   const key = jsonKey(entry.key, redaction);
@@ -41,7 +41,7 @@ export function decodedFields(entry: DecodedEntry, redaction: Redaction) {
   };
 }
 
-/** The rows as they come, under their head lines. */
+/** The heading, followed by the rows as they are read. */
 export function* logLines(head: readonly string[], rows: Iterable<LogRow>, redaction: Redaction, style: Style): Lines {
   yield* head;
   yield* columns(rows, [

@@ -9,7 +9,7 @@ import { contextOf, counted, healthWords, listOf, nameOf, positionOf, rangeOf, s
 
 export type ShownMember = MemberReport | UnreadableMember;
 
-/** What is wrong, by the state that all sick members have; anything else is damage. */
+/** The verdict if all faulty members have this health. Any other combination is DAMAGED. */
 const SICK: Readonly<Record<string, string>> = { unreadable: 'UNREADABLE', ok: 'NOT READY' };
 
 /** The screen of `inspect member`. `usedBy` says what has the files of a member open. */
@@ -47,7 +47,7 @@ export function* memberLines(
   const note = (label: string, text: string): string[] => hang(style, `  ${style.strong(label)}  `, text);
   for (const { label } of shown) {
     const user = usedBy(label);
-    if (user !== null) yield* note(label, `open in: ${user}. Its files change while they are read`);
+    if (user !== null) yield* note(label, `open in: ${user}. Its files may change while they are read`);
   }
   yield* findingLines(findings, style);
   for (const member of read.filter((report) => shown.includes(report)))
@@ -71,15 +71,16 @@ function verdictOf(members: readonly ShownMember[], findings: readonly Finding[]
   const torn = members.filter((member) => member.health === 'torn-tail').length;
   const locked = members.filter((member) => member.health === 'encrypted').length;
   if (sick.length === 0 && findings.some(({ severity }) => severity === 'error'))
-    return ['CONFLICT', `${all} that are intact, and contradict each other`];
-  if (sick.length === 0 && locked > 0) return ['ENCRYPTED', `${locked} of ${all}: checksums hold, content not read`];
+    return ['CONFLICT', `${all} are intact but contradict each other`];
+  if (sick.length === 0 && locked > 0)
+    return ['ENCRYPTED', `${locked} of ${all}: checksums are valid, content not read`];
   if (sick.length === 0) return ['OK', `${all}${torn > 0 ? `, ${torn} with a torn tail (harmless)` : ''}`];
   const states = new Set(sick.map((member) => (member.health === 'encrypted' ? 'ok' : member.health)));
   const verdict = SICK[[...states].join(' ')] ?? 'DAMAGED';
   return [verdict, `${sick.length} of ${all}: ${sick.map((member) => member.label).join(' ')}`];
 }
 
-/** Nothing where it was read up to damage only: then it is not the member's last one. */
+/** Empty if reading stopped at damage, because the hard state is then not the member's latest. */
 function hardStateOf({ health, damage, hardState }: ShownMember): Partial<MemberReport['hardState']> {
   const isCut = health === 'damaged' && damage.some(({ tail }) => tail !== null);
   return isCut || hardState.currentTerm === 0 ? {} : hardState;
@@ -89,7 +90,7 @@ function endsInSnapshot({ store, lastEntry: { index }, log }: ShownMember): bool
   return store !== null && index > 0 && (log.entries === 0 || index > log.lastIndex);
 }
 
-/** Which members hold what is lost here. */
+/** Says which other members have the entries that this one has lost. */
 function holders(member: MemberReport, from: number, to: number, read: readonly MemberReport[]): string {
   const what = from === to ? `entry ${from}` : `entries ${from} to ${to}`;
   const others = read.filter((other) => other !== member && other.clusterId === member.clusterId);
@@ -98,10 +99,10 @@ function holders(member: MemberReport, from: number, to: number, read: readonly 
   const past = others
     .filter((member) => member.commitFloor >= to && member.log.firstIndex > from)
     .map((member) => member.label);
-  return `no member here holds ${what}${past.length === 0 ? '' : `; ${listOf(past)} went past it with a snapshot`}`;
+  return `no member here holds ${what}${past.length === 0 ? '' : `; ${listOf(past)} compacted it into a snapshot`}`;
 }
 
-/** One time where it is the same for all. */
+/** When the files were last written. A time that all members share is shown once. */
 function writtenWords(read: readonly MemberReport[]): string {
   const known = read.filter((member) => member.lastWritten !== null);
   const times = known.map((member) => showMinute(member.lastWritten ?? ''));

@@ -10,7 +10,7 @@ interface Part {
   to?: number | null;
   /** `=` known, `~` in doubt, `-` never committed, `x` lost, `?` unknown. */
   fill: '=' | '~' | '-' | 'x' | '?';
-  /** What is said of it, and if that is another, what where there is less room. */
+  /** Its label, optionally followed by a shorter one for narrow screens. */
   texts: readonly string[];
   /** Fill characters on each side of the text when there is room. */
   half: number;
@@ -18,10 +18,10 @@ interface Part {
 
 const BETWEEN = ' | ';
 const MOST_WIDTH = 100;
-/** What is tried, the most telling first: which of the texts, and how much of the fill. */
+/** The combinations of label and fill length to try, the most informative first. */
 const SIZES = [0, 1, 2].flatMap((wording) => [1, 0.75, 0.5, 0.25, 0].map((scale) => ({ wording, scale })));
 
-/** The logs as bars: against each other where they part, else the source's by what is known of it. */
+/** Draws two logs as bars if they diverge. Otherwise draws the source's log, divided by what is known about it. */
 export function* pickBars(outcome: PickOutcome, which: 'all' | 'source', style: Style): Lines {
   const { loss, source: label } = outcome.report;
   const source = outcome.surveys.find((survey) => survey.member.label === label);
@@ -38,7 +38,7 @@ export function* pickBars(outcome: PickOutcome, which: 'all' | 'source', style: 
   else if (loss.verdict !== 'none' || loss.inDoubt) yield* bars([source], [knownParts(outcome, source)], style);
 }
 
-/** All at the one scale at which they fit, so that what they share lines up. */
+/** Draws all bars at the same scale, so that their common part lines up. */
 function* bars(surveys: readonly Survey[], rows: readonly Part[][], style: Style): Lines {
   const paint = { '=': style.good, '~': style.caution, '-': String, x: style.bad, '?': style.caution };
   const labels = surveys.map((survey) => survey.member.label);
@@ -51,7 +51,7 @@ function* bars(surveys: readonly Survey[], rows: readonly Part[][], style: Style
     yield `  ${(labels[at] ?? '').padEnd(indent - 2)}${painted.join(BETWEEN)}`;
   }
   const shared = drawn[0]?.[0]?.length ?? 0;
-  if (rows.length > 1) yield `${' '.repeat(indent + shared + BETWEEN.length)}^ the logs part here`;
+  if (rows.length > 1) yield `${' '.repeat(indent + shared + BETWEEN.length)}^ the logs diverge here`;
 }
 
 function partText({ from, to, fill, texts, half }: Part, { wording, scale }: (typeof SIZES)[number]): string {
@@ -82,7 +82,7 @@ function knownParts({ report: { loss }, unread }: PickOutcome, { member }: Surve
   return parts.flatMap((part) => part ?? []);
 }
 
-/** Two logs, up to where they part and from there on. */
+/** Two logs, each divided at the index where they diverge. */
 function partingParts(surveys: readonly [Survey, Survey], pair: PairComparison, isProven: boolean): Part[][] {
   const [{ evidence }] = surveys;
   const [shared, at] = [pair.commonPrefixEnd ?? 0, pair.divergesAt ?? 0];

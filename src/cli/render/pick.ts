@@ -30,7 +30,7 @@ export function* pickScreen(screen: PickScreen, style: Style): Lines {
   const { loss, advice, nothingToRecover: present } = report;
   const source = surveys.find((survey) => survey.member.label === report.source);
   const isCertain = loss.verdict === 'certain';
-  // A width that was asked for holds for a pipe as well.
+  // A requested width also applies to a pipe.
   const fitted = { ...style, terminal: true };
   if (present !== undefined) yield* head(fitted, 'NOTHING TO RECOVER', present.statement);
   const words = source && lossWords(style, loss, isCertain ? certainWords(screen, source) : undefined);
@@ -45,7 +45,7 @@ export function* pickScreen(screen: PickScreen, style: Style): Lines {
   yield* pickBars(outcome, explain ? 'all' : 'source', style);
   const facts = findings.filter((finding) => FACT_RULES.some((rule) => rule === finding.rule));
   const isLive = report.preliminary && present === undefined;
-  const live = isLive ? 'preliminary: a surveyed member is running. Stop it and ask again' : null;
+  const live = isLive ? 'preliminary: one of these members is running. Stop it and run this command again' : null;
   const meaning = source !== undefined && (isCertain || !explain) ? loss.statement : null;
   const fault = source && !explain && present === undefined ? faultInShort(source) : null;
   const unread = findings.filter(({ rule }) => rule === 'state-not-read').map(({ message }) => message);
@@ -55,11 +55,11 @@ export function* pickScreen(screen: PickScreen, style: Style): Lines {
     ['You said', facts.map(({ message, fix }) => (fix === null ? message : `${message}. ${fix}`)), style.caution],
     ['Running', source ? live : null, style.caution],
     ['Unread', unread, style.caution],
-    ['Means', meaning, isCertain ? style.bad : undefined],
-    ['Start', fault && `not as it is: ${fault}`, style.caution],
+    ['Meaning', meaning, isCertain ? style.bad : undefined],
+    ['Start', fault && `it cannot start unchanged: ${fault}`, style.caution],
     ['Rebuilt', source && salvage ? `from ${salvageWords(salvage)}, as the last resort` : null],
     ...(source && explain ? [...reasoning(screen, source), ...drops(screen, source)] : []),
-    [present === undefined ? 'Better' : 'Do', source && !explain ? null : advice],
+    ['Advice', source && !explain ? null : advice],
   ];
   yield* paragraphs(style, list, LABEL_WIDTH);
 }
@@ -89,7 +89,7 @@ function* rankingLines({ report, surveys, unread }: PickOutcome, style: Style): 
     { header: 'LAST ENTRY', cell: (row) => positionOf(row.lastEntry), align: 'right' },
     { header: 'ENTRIES', cell: ({ disk }) => disk && showSpans(readableSpans(disk)), align: 'right', drop: 2 },
     { header: 'COMMIT', cell: ({ disk }) => disk?.hardState.commitIndex, when: isStored },
-    { header: 'FLOOR', cell: (row) => row.commitFloor, when: !isStored },
+    { header: 'MIN COMMIT', cell: (row) => row.commitFloor, when: !isStored },
     { header: 'CURRENT TERM', cell: (row) => (row.health === 'unreadable' ? null : row.currentTerm), drop: 1 },
     { header: 'HEALTH', cell: (row) => healthWords(style, row.health) },
   ];
@@ -100,18 +100,18 @@ function* rankingLines({ report, surveys, unread }: PickOutcome, style: Style): 
   for (const { label, reason } of shortList(style, rows)) if (reason !== '') yield* hang(style, `  ${label}  `, reason);
 }
 
-/** What is known committed, what may be, and what cannot be known. */
+/** The paragraphs of `--explain`: what is committed, what is in doubt, and what cannot be known. */
 function reasoning({ outcome, showKey }: PickScreen, { member, evidence }: Survey): Paragraph[] {
   const { loss, quorum } = outcome.report;
   const { label } = member;
   const { doubt } = evidence;
   const { provenBy } = outcome.ranking.floor;
   const by = provenBy.includes(label)
-    ? `${label} itself knows them committed`
-    : `${provenBy.join(', ') || 'you'} proved them committed`;
+    ? `${label} itself recorded them as committed`
+    : `${provenBy.join(', ') || 'you'} proved that they are committed`;
   const revisions = doubt?.from === loss.safeTo + 1 ? doubt.revisions : null;
   const revision = revisions ? `, revision ${revisions.exact ? '' : 'about '}${revisions.before}` : '';
-  const safe = loss.safeTo > 0 ? `1-${loss.safeTo}${revision}: ${by}` : 'nothing is known committed';
+  const safe = loss.safeTo > 0 ? `1-${loss.safeTo}${revision}: ${by}` : 'no entry is known to be committed';
   const unread = outcome.unread.map((voter) => voter.name);
   const isOnly = quorum.voters === 1 && unread.length === 0 && member.role === 'voter';
   const others =
@@ -121,8 +121,8 @@ function reasoning({ outcome, showKey }: PickScreen, { member, evidence }: Surve
   const promised =
     loss.verdict === 'none' ? 'it was never acknowledged to a client' : 'it may have been acknowledged to a client';
   const fate = keepsNoCommit(evidence)
-    ? 'Kept: the store has no commit index, and most was surely committed. --in-doubt drop is almost never right'
-    : `Kept: ${promised}; at worst that adds what was never acknowledged. --in-doubt drop would cut it`;
+    ? 'Kept: the store has no commit index, and most of these entries were almost certainly committed. --in-doubt drop is almost never right'
+    : `Kept: ${promised}; at worst, that keeps a write that no client saw succeed. --in-doubt drop removes it`;
   return [
     loss.verdict === 'none' ? ['Proof', loss.why] : ['Safe', safe],
     ['In doubt', range && `${rangeOf(range)}${what === null ? '' : `: ${what}`}. ${fate}`],
@@ -140,13 +140,13 @@ function drops({ outcome, showKey }: PickScreen, source: Survey): Paragraph[] {
     const [other, only] = a === label ? [b, onlyInB] : b === label ? [a, onlyInA] : [null, null];
     const survey = outcome.surveys.find(({ member }) => member.label === other);
     const isRanked = outcome.ranking.order.some((ranked) => ranked.member === survey?.member);
-    // What the source's state machine has passed is held by its effects, or was never committed.
+    // An entry below the source's applied index is either part of its state or was never committed.
     const range = only && { from: Math.max(only.from, reach + 1), to: only.to };
     if (range === null || range.from > range.to || survey === undefined || !isRanked) return [];
     const { doubt } = survey.evidence;
     const isWhole = doubt?.from === range.from && doubt.to === range.to;
     const what = (isWhole ? contentWords(doubt, showKey) : null) ?? `${range.to - range.from + 1} entries`;
-    // The theorem speaks of disks of one history only.
+    // The proof applies only to members with the same history.
     const isProven = outcome.report.loss.proof === 'proven' && survey.isApart !== true;
     const fate = isProven ? 'provably never committed' : 'not in the source';
     return [['Drops', `${other}'s ${range.from}-${range.to}: ${what}, ${fate}`]];

@@ -18,35 +18,38 @@ const INDENT = ' '.repeat(14);
 const SHORT_DATE_MS = 12 * 3_600_000;
 
 /**
- * A plan on one screen: what it makes of what, step by step, what has to stay away, and the way back. `undo` takes it
- * back, as it is typed here.
+ * A plan on one screen: the state before and after, the steps, the members to fence, and how to undo it. `undo` is the
+ * command for that.
  */
 export function* planScreen(plan: RecoveryPlan, style: Style, now = new Date(), undo = plan.rollback.command): Lines {
   const { steps, files, notes, overrides, why, keepTo, rollback } = plan;
   const deed = keepsVoters(plan)
     ? `give all voters their new addresses, on ${counted(1 + (plan.copies?.length ?? 0), 'disk')}`
     : `make ${style.strong(plan.source)} a cluster of one`;
-  yield* head(style, `PLAN ${shortPlanId(plan)}`, deed, acceptedWords(plan, style, now));
+  yield* head(style, `PLAN ${shortPlanId(plan)}`, deed, headlineContext(plan, style, now));
   yield* grid(style, facts(plan));
   const [backup, build, check] = ['backup', 'build', 'check'].map((kind) => steps.find((step) => step.kind === kind));
   const allocated = backup?.before?.['allocatedBytes'];
   const bytes = typeof allocated === 'number' ? allocated : files.reduce((sum, file) => sum + file.bytes, 0);
-  // Paths stay whole where something else reads them.
+  // Paths are not wrapped in a pipe, where a program may read them.
   const whole = style.terminal ? style : unwrapped(style);
   yield* paragraphs(whole, [
     ['1 backup', `${counted(files.length, 'file')}, ${showSize(bytes)} on disk -> ${backup?.target ?? ''}`],
-    ['2 build', `in ${build?.target ?? ''}; ${changeWords(plan)}:`],
+    ['2 build', `${plan.dataDir === null ? 'next to the data' : `in ${build?.target ?? ''}`}; ${changeWords(plan)}:`],
   ]);
   const changes = plan.changes.flatMap((change) => changeLines(change, style));
   yield* shortList(style, changes, SHOWN_CHANGES);
   yield* rest(style, changes.length - SHOWN_CHANGES, 'more lines');
   const lifted = new Map(overrides.map(({ rule, by }) => [rule, `${rule}, by ${by.replace('@', ' on ')}`]));
-  yield* paragraphs(whole, [['3 check', `${checkWords(plan, check?.before?.['firstIndex'])}; then 4 swap by rename`]]);
+  yield* paragraphs(whole, [
+    ['3 check', checkWords(plan, check?.before?.['firstIndex'])],
+    ['4 swap', 'rename the result into place'],
+  ]);
   yield* paragraphs(style, [
     ['Also', copyWords(plan)],
     ['Fences', fenceWords(plan)],
     ['Kubernetes', plan.kubernetes === undefined ? null : RESTART_KUBERNETES],
-    ['Lifted', [...lifted.values()]],
+    ['Overrides', [...lifted.values()]],
     ['Note', shortList(style, notes, SHOWN_NOTES)],
   ]);
   yield* rest(style, notes.length - SHOWN_NOTES, 'more notes');
@@ -66,16 +69,16 @@ export function* planScreen(plan: RecoveryPlan, style: Style, now = new Date(), 
   ]);
 }
 
-/** `LOSS UNKNOWN, accepted 03:21 +01:00 by root on cp-1`. */
-function acceptedWords({ why: { loss }, createdAt, madeBy }: RecoveryPlan, style: Style, now: Date): string {
+/** `LOSS UNKNOWN, planned 03:21 +01:00 by root on cp-1`. */
+function headlineContext({ why: { loss }, createdAt, madeBy }: RecoveryPlan, style: Style, now: Date): string {
   const minute = showMinute(createdAt);
   const at = now.getTime() - Date.parse(createdAt) < SHORT_DATE_MS ? minute.slice(11) : minute;
   const by = madeBy === undefined ? '' : ` by ${madeBy.replace('@', ' on ')}`;
-  if (loss.verdict === 'none') return `${lossWords(style, loss)}  made ${at}${by}`;
-  return `${lossWords(style, loss, '')}, accepted ${at}${by}`;
+  if (loss.verdict === 'none') return `${lossWords(style, loss)}  planned ${at}${by}`;
+  return `${lossWords(style, loss, '')}, planned ${at}${by}`;
 }
 
-/** What is before, and what after. */
+/** The facts of the cluster before and after the recovery. */
 function facts(plan: RecoveryPlan): string[] {
   const { outcome, why, cluster, newClusterId, keepTo } = plan;
   const { commitIndex, generation, revision, lastEntry } = outcome;
@@ -106,7 +109,7 @@ function revisionWords(plan: RecoveryPlan): string | null {
   return `${outcome.revision === null ? '' : `${outcome.revision}, `}kept${advice}`;
 }
 
-/** Each by its name, else by the disk it was read from; two never share a name. */
+/** The voters before and after. Each is shown by its name or else its label, and no two get the same name. */
 function voterWords({ outcome, cluster, copies = [], source }: RecoveryPlan): string {
   const before = cluster.members.filter((member) => member.role === 'voter').map((member) => member.id);
   const own = outcome.memberId ?? (outcome.voters.length === 1 ? outcome.voters[0] : undefined);
@@ -173,23 +176,23 @@ function fenceWords({ fences, outcome, cluster }: RecoveryPlan): string[] {
   const all = listOf(fenced.map(({ shown }) => shown));
   if (outcome.generation !== null)
     return [`keep ${all} off: their data is of an older generation; set it aside before they join under new ids`];
-  // One action for all is said once.
+  // If all have the same action, it is shown once.
   const [each, ...others] = new Set(fenced.map(({ name, action }) => action.replace(` ${name} `, ' each ')));
   if (fenced.length > 1 && others.length === 0) return [`${all}: ${each}`];
   return fenced.map(({ shown, action }) => `${shown}: ${action}`);
 }
 
-/** What may or may not have been committed, in the words of the data. */
+/** Describes the contents of the entries in doubt. */
 function doubtWords({ doubt, why, store }: RecoveryPlan): string | null {
   const { inDoubt, verdict } = why.loss;
   if (inDoubt === null || doubt?.from !== inDoubt.from) return null;
   const what = contentWords(doubt, (key) => key) ?? counted(inDoubt.entries, 'entry', 'entries');
   if (!storeNamed(store).traits.alwaysSavesCommitIndex)
-    return `${what}: the store does not say whether it was committed, and as a rule it was`;
+    return `${what}: the store does not say whether it was committed, but it usually was`;
   return `${what}: ${verdict === 'none' ? 'it was never acknowledged to a client' : 'it may have been acknowledged to a client'}`;
 }
 
-/** Two plans side by side: only what they decide differently. */
+/** The screen of `recover diff`. */
 export function* planDiffScreen(plans: RecoveryPlan[], differences: readonly PlanDifference[], style: Style): Lines {
   const names = plans.map((plan) => `plan ${shortPlanId(plan)}`).join(' and ');
   if (differences.length === 0) return yield* head(style, 'EQUAL', `${names} decide the same`);

@@ -10,7 +10,7 @@ export function* prometheusLines({ members, ...list }: MemberList, kind: string)
   const metrics: [name: string, help: string, value: Value | ((member: LiveMember) => Value)][] = [
     ['has_leader', 'Whether the cluster has a leader.', list.leader !== null],
     ['term', 'Current term.', list.term],
-    ['commit_index', 'Highest entry known committed.', list.commitIndex],
+    ['commit_index', 'Highest entry that is known to be committed.', list.commitIndex],
     ['voters', 'Voting members.', members.filter((member) => member.role === 'voter').length],
     ['quorum', 'Voters that make a majority.', list.quorum],
     ['failures_tolerated', 'Voters that may still fail.', list.failuresTolerated],
@@ -19,7 +19,7 @@ export function* prometheusLines({ members, ...list }: MemberList, kind: string)
     ['member_is_leader', 'Whether the member leads.', (member) => member.isLeader],
     ['member_match_index', 'Highest entry known to be on its disk.', (member) => member.matchIndex],
     ['member_lag_entries', 'Entries behind the commit index.', (member) => member.lag],
-    ['member_last_contact_seconds', 'When the leader heard of it last.', secondsSince],
+    ['member_last_contact_seconds', 'Time since the leader last heard from the member.', secondsSince],
   ];
   for (const [name, help, value] of metrics) {
     const samples: [labels: Readonly<Record<string, string>>, value: Value][] =
@@ -43,8 +43,8 @@ function secondsSince({ lastContactMs }: LiveMember): number | null {
 }
 
 /**
- * The format knows three escapes only, and readers refuse the whole file for any other: what else is unsafe on a
- * terminal is spelled out first, as text of the label.
+ * The format has only three escapes, and parsers reject the whole file for any other. Other characters that are unsafe
+ * on a terminal are therefore spelled out first, as ordinary text of the label.
  */
 function escapeLabel(text: string): string {
   const safe = text.split('\n').map(escapeControl).join('\n');

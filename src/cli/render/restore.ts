@@ -13,10 +13,10 @@ export function* restoreLines(report: RestoreReport, style: Style): Lines {
   const isPreview = report.state === 'preview';
   const last = term === null ? (index ?? '?') : positionOf(snapshot);
   const context = `${format}  last entry ${last}  ${showSize(snapshot.bytes)}`;
-  const object = `${into}${isPreview ? ', nothing made' : ''}`;
+  const object = `${into}${isPreview ? ', nothing created' : ''}`;
   yield* head(style, capitals(report.state), object, context);
   const held = `${state?.keys ?? '?'} keys at revision ${state?.revision}, hash ${state?.hash ?? '?'}`;
-  // etcd's ids are drawn when it is made: those of a preview are not those of the result.
+  // etcd's ids are random, so those of a preview differ from those of the result.
   const isDrawn = isPreview && format === 'etcd-db';
   const id = isDrawn ? 'a new id' : (member.id ?? 'a new id, in a new generation');
   const name = member.name === null || member.name === member.id ? id : `${member.name} (${id})`;
@@ -25,7 +25,7 @@ export function* restoreLines(report: RestoreReport, style: Style): Lines {
   const at = member.addresses.length === 0 ? '' : `, at ${member.addresses.join(' ')}`;
   yield* paragraphs(style, [
     ['from', `${snapshot.path}, ${snapshot.verdict}`],
-    ['holds', state?.revision == null ? null : `${held}; what was written after it is not here`],
+    ['holds', state?.revision == null ? null : `${held}; later writes are not included`],
     [
       'revision',
       report.bumpedRevision === undefined ? null : `bumped to ${report.bumpedRevision}, so that watchers start over`,
@@ -54,7 +54,7 @@ export function* restoreLines(report: RestoreReport, style: Style): Lines {
     afterwards.map((text) => ({ text: `${text}.` })),
     style,
   );
-  // A line of its own, never wrapped: it is copied.
+  // The command gets its own line and is never wrapped, so that it can be copied.
   if (!isPreview)
     yield* ['  On this host, point its usual unit or manifest at this directory, or start it:', report.start];
 }

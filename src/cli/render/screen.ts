@@ -20,7 +20,7 @@ export function capitals(state: string): string {
   return state.replaceAll('-', ' ').toUpperCase();
 }
 
-/** The first line: verdict, object, and what they are about, which stands below where a terminal is narrow. */
+/** The first line of a screen: verdict, subject and context. On a narrow terminal the context moves to the next line. */
 export function head(style: Style, verdict: string, object: string, context = ''): string[] {
   const left = escapePart(`${style.strong(style.state(verdict))}  ${object}`).trimEnd();
   const lines = [padTo(left, CONTEXT_COLUMN - 2), left].map((part) => `${part}  ${escapePart(context)}`.trimEnd());
@@ -50,7 +50,7 @@ export function shortList<Row>(style: Style, rows: readonly Row[], most = SHOWN_
   return style.verbose ? rows : rows.slice(0, most);
 }
 
-/** How much was left out. */
+/** The line that says how many items were left out. */
 export function rest(style: Style, count: number, what = 'more'): string[] {
   return count <= 0 || style.verbose ? [] : [style.dim(`  ${count} ${what}: --verbose`)];
 }
@@ -67,12 +67,12 @@ export function grid(style: Style, cells: readonly string[]): string[] {
   return lines;
 }
 
-/** Whether something is as it should be; null: it could not be looked at. */
+/** The mark for the result of a check. Null means that the check could not be made. */
 export function mark(style: Style, ok: boolean | null): string {
   return ok === null ? style.dim('-') : style.state(ok ? 'ok' : 'FAIL');
 }
 
-/** Checks by what they found; one that failed, or has much to say, has lines of its own. */
+/** Checks, side by side. A failed check or one with a long text gets its own lines. */
 export function* checks(style: Style, list: readonly { ok: boolean | null; detail: string }[]): Lines {
   let row: string[] = [];
   for (const { ok, detail } of list) {
@@ -103,7 +103,7 @@ export function* findingLines(findings: readonly Finding[], style: Style): Lines
   yield* rest(style, sorted.length - shown.length);
 }
 
-/** A label and what there is to say under it; null or an empty list says nothing. */
+/** A label and its text. Nothing is printed for null or an empty list. */
 export type Paragraph = readonly [label: string, text: string | readonly string[] | null, paint?: Paint | undefined];
 
 /** Labels with their text wrapped beside them. */
@@ -113,12 +113,12 @@ export function paragraphs(style: Style, list: readonly Paragraph[], width = LAB
   );
 }
 
-/** For what is copied or read by a program: every line whole. */
+/** A style that never wraps, for text that is copied or read by a program. */
 export function unwrapped(style: Style): Style {
   return { ...style, terminal: false, width: Infinity };
 }
 
-/** Text behind `before`, as wide as is easy to read. */
+/** Wraps the text after `before` with a hanging indent, at a width that is easy to read. */
 export function hang(style: Style, before: string, text: string): string[] {
   return wrapAfter(before, text, style.terminal ? Math.min(style.width, TEXT_WIDTH) : style.width);
 }
@@ -131,7 +131,7 @@ export interface ShownStep {
   readonly detail?: string;
 }
 
-/** The steps of a change, numbered: how far each came, how long it took, what it did. */
+/** The steps of a change, numbered: the status, duration and detail of each. */
 export function steps(style: Style, list: readonly ShownStep[]): string[] {
   const cells = list.map(({ id, status = '', durationMs }, at) => {
     const time = durationMs !== undefined && /done|failed/.test(status) ? secondsWords(durationMs) : '';

@@ -31,7 +31,7 @@ function* judgedLines<Row extends Judged>(
     { header: 'LAST ENTRY', cell: positionOf, align: 'right' },
     { header: 'SIZE', cell: (row) => showSize(row.bytes), align: 'right', drop: 2 },
     { header: 'AGE', cell: showAge, align: 'right', drop: 4 },
-    { header: 'PAST', cell: (row) => row.entriesPast },
+    { header: 'ENTRIES SINCE', cell: (row) => row.entriesPast },
     last,
   ]);
 }
@@ -69,7 +69,7 @@ export function* inspectScreen(reports: readonly SnapshotFileReport[], style: St
     const { entriesPast, confState, state, parts } = report;
     const name = `${style.strong(path.basename(report.path))}  ${report.format}`;
     yield* head(style, capitals(report.verdict), name);
-    const past = entriesPast === null ? '' : `, ${entriesPast} entries past it in the log`;
+    const past = entriesPast === null ? '' : `, ${entriesPast} later entries in the log`;
     const learners = confState?.learners.length ? `, learners ${confState.learners.join(' ')}` : '';
     const hash = `${typeof state?.hash === 'string' ? 'state hash' : 'HashKV'} ${state?.hash ?? '-'}`;
     yield* paragraphs(style, [
@@ -101,17 +101,23 @@ export function* listScreen(
 ): Lines {
   const where = members === 0 ? '' : ` on ${counted(members, 'member')}`;
   const fileOf = (row: SnapshotRow): string => path.basename(row.file);
-  // A backup belongs to no member: only its name tells it from the others.
+  // A backup belongs to no member: only its file name identifies it.
   const names = [
     { header: members === 0 ? 'BACKUP' : 'MEMBER', cell: (row: SnapshotRow) => row.member ?? fileOf(row) },
     { header: 'SNAPSHOT', cell: fileOf, drop: 1, when: members > 0 },
   ];
   if (rows.length === 0) yield* head(style, 'NONE', `no snapshot${where}`);
-  else yield* judgedLines(style, rows, where, names, { header: 'INTERVAL', cell: intervalOf, align: 'right', drop: 3 });
+  else
+    yield* judgedLines(style, rows, where, names, {
+      header: 'AFTER PREVIOUS',
+      cell: intervalOf,
+      align: 'right',
+      drop: 3,
+    });
   for (const warning of warnings) yield* hang(style, '  ', warning);
 }
 
 function intervalOf({ intervalEntries, intervalMs }: SnapshotRow): string | null {
-  const time = intervalMs === null || intervalMs <= 0 ? '' : ` in ${showDuration(intervalMs)}`;
-  return intervalEntries === null ? null : `${intervalEntries}${time}`;
+  const time = intervalMs === null || intervalMs <= 0 ? '' : `, ${showDuration(intervalMs)}`;
+  return intervalEntries === null ? null : `${counted(intervalEntries, 'entry', 'entries')}${time}`;
 }

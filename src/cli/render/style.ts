@@ -3,18 +3,18 @@ import { colourSequence } from '../escape.ts';
 /** A screen, line by line. */
 export type Lines = Generator<string>;
 export type Paint = (text: string) => string;
-/** How text may look on this terminal. Colour never stands alone: each coloured thing has its word. */
+/** How text is formatted on this terminal. Colour only ever repeats what a word already says. */
 export type Style = ReturnType<typeof createStyle>;
 
-/** Words of a state by what they mean for the eye, on every screen the same. */
+/** The words for states, by colour, so that every screen colours them in the same way. */
 const STATES = {
   good:
     '+ ok ready pass passed verified healthy up leader done already applied already-applied built already-built undone already-undone ' +
     'fenced already-fenced not-fenced lifted restored consistent equal nothing-to-recover loss-none',
   caution:
-    '~ preview incomplete partly-done cut-off let-go could-not-run unverifiable unverified degraded fragile due different applying undoing now ' +
+    '~ preview incomplete warning partly-done interrupted could-not-run unverifiable unverified degraded fragile due different applying undoing now ' +
     'catching-up starting paused killed stopped torn-tail encrypted worse loss-possible loss-unknown',
-  bad: '- fail conflict failed bad none damaged unreadable not-ready broken down silent no-leader no-source refused drift loss-certain',
+  bad: '- unhealthy fail conflict failed bad none damaged unreadable not-ready broken down silent no-leader no-source refused drift loss-certain',
 };
 
 /**
@@ -28,7 +28,7 @@ export function wantsColour(env: NodeJS.ProcessEnv, asked: { noColour: boolean; 
   return asked.terminal && env['TERM'] !== 'dumb';
 }
 
-/** Without anything said: no colour, 80 columns, what a pipe or a test gets. */
+/** The defaults are those of a pipe: no colour and 80 columns. */
 export function createStyle({ colour = false, width = 80, terminal = false, verbose = false } = {}) {
   const paint =
     (on: number, off: number): Paint =>
@@ -40,14 +40,14 @@ export function createStyle({ colour = false, width = 80, terminal = false, verb
     width,
     /** Whether the screen goes to a terminal; a pipe gets plain columns. */
     terminal,
-    /** Whether long lists are shown whole. */
+    /** Whether long lists are shown in full. */
     verbose,
     ...tones,
     /** A command to type. */
     command: paint(36, 39),
     strong: paint(1, 22),
     dim: paint(2, 22),
-    /** A state in the colour of its word; one that means nothing for the eye stays as it is. */
+    /** Colours the word for a state. A word that has no colour is returned unchanged. */
     state(word: string): string {
       const state = word.toLowerCase().replaceAll(' ', '-');
       const tone = (['good', 'caution', 'bad'] as const).find((tone) => STATES[tone].split(' ').includes(state));

@@ -6,7 +6,7 @@ import { counted } from './words.ts';
 const MOST_COLUMNS = 60;
 const SHOWN_SPLITS = 5;
 
-/** The screen of `inspect timeline`: one band a member, a mark a column. */
+/** The screen of `inspect timeline`: one band per member, and one mark per column. */
 export function* timelineLines(timeline: Timeline, context: string, style: Style): Lines {
   const { lanes, splits, elections, terms, electionsPerMinute } = timeline;
   const width = Math.max(6, ...lanes.map((lane) => lane.label.length));
@@ -29,12 +29,12 @@ export function* timelineLines(timeline: Timeline, context: string, style: Style
   }
   const digit = lanes.some((lane) => lane.runs.some((run) => run.term > 9)) ? 'last digit of the term' : 'term';
   const marks = 'S snapshot   C membership change   ~ on no other member   x damage';
-  yield* hang(style, '  ', style.dim(`digit = ${digit}   ${marks}   ${scale.per} a column`));
+  yield* hang(style, '  ', style.dim(`digit = ${digit}   ${marks}   ${scale.per} per column`));
 }
 
 type Scale = ReturnType<typeof scaleOf>;
 
-/** 1, 2, 5, 10, 20, ... entries a column, so that all fit. */
+/** 1, 2, 5, 10, 20, ... entries per column, so that all fit. */
 function scaleOf({ first, last }: Timeline, columns: number) {
   const entries = Math.max(1, last - first + 1);
   for (let power = 1; ; power *= 10)
@@ -46,7 +46,7 @@ function position(index: number, scale: Scale): number {
   return Math.max(0, Math.min(scale.end, Math.round((index - scale.first) / scale.per)));
 }
 
-/** The indexes where something is, as many as have room. */
+/** The axis: as many notable indexes as there is room for. */
 function labels({ first, last, splits, lanes }: Timeline, scale: Scale): string {
   const wanted = [
     first,

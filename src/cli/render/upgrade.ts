@@ -21,19 +21,19 @@ export function* upgradePlanLines(plan: UpgradePlan, { checks: looked }: Preflig
   yield* table(style, plan.members, [
     { header: '', cell: (row) => String(plan.members.indexOf(row) + 1) },
     { header: 'MEMBER', cell: (row) => row.name },
-    { header: 'RUNS', cell: (row) => row.version },
+    { header: 'VERSION', cell: (row) => row.version },
     { header: 'ADDRESS', cell: (row) => row.address, drop: 1 },
     {
       header: '',
       cell: (row) => {
         const isLast = plan.members.indexOf(row) === last;
-        return `${isLast ? 'leader' : row.role}${isThere(row) ? ', stays as it is' : isLast ? ', last' : ''}`;
+        return `${isLast ? 'leader' : row.role}${isThere(row) ? ', already upgraded' : isLast ? ', last' : ''}`;
       },
     },
   ]);
   yield* paragraphs(style, [
     ['restart', restartOf(plan)],
-    ['way back', plan.wayBack],
+    ['rollback', plan.wayBack],
     ...(plan.from === plan.to && plan.snapshot === null ? [] : [['snapshot', snapshotOf(plan)] as const]),
   ]);
 }
@@ -67,7 +67,7 @@ export function* upgradeReportLines(
       },
     },
     { header: 'MEMBER', cell: (row) => row.name },
-    { header: 'RUNS', cell: (row) => row.version ?? (row.isMember ? 'no answer' : 'not a member') },
+    { header: 'VERSION', cell: (row) => row.version ?? (row.isMember ? 'no answer' : 'not a member') },
     {
       header: 'GAP',
       cell: (row) => (row.gapMs === null ? null : showDuration(row.gapMs)),
@@ -78,8 +78,8 @@ export function* upgradeReportLines(
   yield* paragraphs(style, [
     ...(left === 0 || isOver ? [] : [['restart', restartOf(plan)] as const]),
     // Where nothing is under way there is nothing to stop.
-    [isOver ? 'as it is' : 'stop now', (done === 0 || left === 0) && report.isSafeToStop ? null : report.safeToStop],
-    ['way back', report.wayBack],
+    [isOver ? 'left as is' : 'pausing', (done === 0 || left === 0) && report.isSafeToStop ? null : report.safeToStop],
+    ['rollback', report.wayBack],
     ...(plan.snapshot === null ? [] : [['snapshot', snapshotOf(plan)] as const]),
   ]);
 }

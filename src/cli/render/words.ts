@@ -7,7 +7,7 @@ export { nameOf } from '../../engine/model/member-report.ts';
 export { showList as listOf } from '../../engine/model/measure-words.ts';
 export { counted } from '../../engine/report/words.ts';
 
-/** Names longer than this together would break the line: their number stands for them. */
+/** If the names together are longer than this, only their number is shown. */
 const MOST_NAMES = 40;
 
 /** `466-665`, or `555` for one entry. */
@@ -24,7 +24,7 @@ export function lossWords(style: Style, { verdict, proof }: LossReport, detail?:
   return `${style.state(`LOSS ${verdict.toUpperCase()}`)}${detail ?? known}`;
 }
 
-/** What a member's data is like, in its colour. */
+/** The health of a member's data, coloured. */
 export function healthWords(style: Style, health: string): string {
   return style.state(health === 'damaged' ? 'DAMAGED' : health);
 }
@@ -46,7 +46,7 @@ export function contextOf(reports: readonly MemberReport[], voters = votersOf(re
     .join('  ');
 }
 
-/** Of the newest configuration. */
+/** The voters of the newest configuration. */
 function votersOf(reports: readonly MemberReport[]): string[] {
   const [newest] = reports.flatMap(({ confState }) => confState ?? []).sort((a, b) => b.index - a.index);
   const names = newest?.voters.map((id) => nameOf(id, newest.members)).sort() ?? [];
@@ -54,7 +54,7 @@ function votersOf(reports: readonly MemberReport[]): string[] {
   return [names.join(' ').length <= MOST_NAMES ? `voters ${names.join(' ')}` : `${names.length} voters`];
 }
 
-/** What each server is called: the first of its names that none of the others has, or else its id. */
+/** A unique name for each server: the first of its names that no other server has, or else its id. */
 export function uniqueNames(ids: readonly string[], namesOf: (id: string) => (string | null | undefined)[]) {
   const names = new Map(ids.map((id) => [id, [...namesOf(id), id.slice(0, 8), `..${id.slice(-8)}`]]));
   const isTaken = (name: string, id: string): boolean =>

@@ -22,9 +22,10 @@ export interface SnapshotListData {
 }
 
 export default class SnapshotList extends BaseCommand<SnapshotListData> {
-  static override summary = 'List snapshots and backups, and whether they are good';
-  static override description = `Takes members' data directories, and files or folders of backups. Newest first, with
-age, size and the entries written since. Exit 3 when one is damaged, or when the log names one that is missing.
+  static override summary = 'List snapshots and backups, and whether they are intact';
+  static override description = `Accepts data directories, backup files and directories of backups. It lists the newest
+first, with their age, their size and the number of entries written since. Exits 3 if a snapshot is damaged, or if the
+log refers to one that is missing.
 
 A data directory can be read over ssh ([user@]host:path). Backups must be on this machine.`;
   static override examples = [
@@ -112,7 +113,7 @@ async function collect(
   const { report } = member.reading;
   const root = fs.statSync(member.path, { throwIfNoEntry: false })?.isDirectory() ? member.path : null;
   const listed = snapshotRows(report, root, nowMs);
-  // Inside an archive a snapshot has no path of its own to verify: the reader's verdict stands.
+  // Inside an archive a snapshot has no path of its own to verify: the reader's verdict is used.
   const own = root === null ? { rows: listed, findings: [] } : await judgeRows(report, listed, options);
   rows.push(...own.rows);
   findings.push(
@@ -135,7 +136,7 @@ function pathToVerify({ member, path: place, file }: SnapshotRow): string {
   return isInside ? path.join(place, file) : place;
 }
 
-/** The path of a word of the command line; a host's is no file here. */
+/** The path in an argument, without its label. */
 function pathOf(word: string): string {
   return parsePlace(word).path;
 }

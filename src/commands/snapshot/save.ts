@@ -29,9 +29,11 @@ const TIMEOUT_MS = 5 * 60_000;
 
 export default class SnapshotSave extends BaseCommand<SnapshotSaveReport> {
   static override summary = 'Take a snapshot of a running cluster';
-  static override description = `Writes a new file and never overwrites one. The file gets its name only after it was
-verified to the last byte, so a file of that name is always complete. The time is recorded inside an
-etcd snapshot, in bytes that etcd does not use, so that its age is known after it was copied.`;
+  static override description = `Writes a new file and never overwrites one. The file gets its final name only after it
+has been fully verified, so a file with that name is always complete.
+
+For etcd, the time is recorded in bytes of the snapshot that etcd does not use, so that its age is still known after it
+is copied.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> -o backup.snap --lab ./lab',
     '<%= config.bin %> <%= command.id %> -o backup.snap --endpoint 10.0.0.11:7001 ' +
@@ -84,7 +86,7 @@ etcd snapshot, in bytes that etcd does not use, so that its age is known after i
   }
 }
 
-/** What arrived has to be a whole snapshot, and the one that was offered. @throws {CorruptDataError} When it is not. */
+/** @throws {CorruptDataError} Unless the download is complete and is the snapshot that the member announced. */
 async function check(
   aside: string,
   file: string,

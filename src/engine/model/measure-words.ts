@@ -16,11 +16,13 @@ export function showList(names: readonly string[], conjunction: 'and' | 'or' = '
 
 /** `340 ms`, `1.9 s`, `2 min 10 s`, `3 h 5 min` for people. */
 export function showDuration(ms: number): string {
+  // Round before choosing the unit, so that 659.6 s is not shown as "10 min 60 s".
+  const [seconds, minutes, hours] = [Math.round(ms / 1000), Math.round(ms / 60_000), Math.round(ms / 3_600_000)];
   if (ms < 1000) return `${Math.round(ms)} ms`;
-  if (ms < 60_000) return `${ms < 10_000 ? (ms / 1000).toFixed(1) : Math.round(ms / 1000)} s`;
-  if (ms < 3_600_000) return `${Math.floor(ms / 60_000)} min ${Math.round((ms % 60_000) / 1000)} s`;
-  if (ms < 86_400_000) return `${Math.floor(ms / 3_600_000)} h ${Math.round((ms % 3_600_000) / 60_000)} min`;
-  return `${Math.floor(ms / 86_400_000)} d ${Math.round((ms % 86_400_000) / 3_600_000)} h`;
+  if (seconds < 60) return `${ms < 10_000 ? (ms / 1000).toFixed(1) : seconds} s`;
+  if (seconds < 3600) return `${Math.floor(seconds / 60)} min ${seconds % 60} s`;
+  if (minutes < 1440) return `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
+  return `${Math.floor(hours / 24)} d ${hours % 24} h`;
 }
 
 /** Milliseconds of `250ms`, `5s`, `2m`, `1h30m`, `7d`. A bare number is refused: the unit is what gets mistaken. */

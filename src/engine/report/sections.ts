@@ -125,7 +125,7 @@ function objectives(page: ReportPage): Table {
     objectiveTitle(objective.name),
     objectiveValue(objective.name, objective.limit),
     objectiveValue(objective.name, objective.measured),
-    objective.ok ? good('held') : bad('MISSED'),
+    objective.ok ? good('met') : bad('MISSED'),
     `${objective.from} → ${objective.to}`,
     objective.clock,
   ]);

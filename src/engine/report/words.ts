@@ -31,7 +31,7 @@ const OBJECTIVES: Readonly<
 /** Whether a figure kept its limit, in a word; none without a limit. */
 export function tileWord({ measured, ok }: ReportTile): string {
   if (measured === NOT_MEASURED) return 'not measured';
-  return ok === null ? '' : ok ? 'held' : 'missed';
+  return ok === null ? '' : ok ? 'met' : 'missed';
 }
 
 /** `Electing a new leader took 1.6 s; the limit is 1 s`. */

@@ -102,10 +102,13 @@ describe('plans of membership changes', () => {
   });
 
   it('asks for confirmation exactly where no further failure is tolerated afterwards', () => {
-    assert.match(planMembership({ kind: 'remove', id: 'n3' }, three).severe ?? '', /^with 2 voters, both must stay up/);
+    assert.match(
+      planMembership({ kind: 'remove', id: 'n3' }, three).severe ?? '',
+      /^with 2 voters, the cluster stops if either/,
+    );
     assert.match(
       planMembership({ kind: 'remove', id: 'n3' }, oneDown).severe ?? '',
-      /^with 2 voters, both must stay up/,
+      /^with 2 voters, the cluster stops if either/,
     );
     const five = listOf(['n1', 'n2', 'n3', 'n4', 'n5'].map((id) => member(id)));
     assert.equal(planMembership({ kind: 'remove', id: 'n5' }, five).severe, null);

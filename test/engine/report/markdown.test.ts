@@ -44,7 +44,7 @@ describe('report: Markdown', () => {
     );
     assert.match(
       text,
-      /\| RTO \| 60 s \| 3\.8 s \| held \| 2nd member killed → first acknowledged write \| monotonic, drill runner \|/,
+      /\| RTO \| 60 s \| 3\.8 s \| met \| 2nd member killed → first acknowledged write \| monotonic, drill runner \|/,
     );
     assert.match(
       text,

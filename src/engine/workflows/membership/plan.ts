@@ -360,7 +360,7 @@ export function explainRisk(members: readonly LiveMember[], steps: readonly Plan
     const { voters, quorum, failuresTolerated } = toleranceOf(now);
     if ((change.kind === 'promote' || change.kind === 'remove') && failuresTolerated === 0) {
       if (voters === 1) return 'with 1 voter, the cluster stops when that member does';
-      if (voters === 2) return 'with 2 voters, both must stay up until you add a third';
+      if (voters === 2) return 'with 2 voters, the cluster stops if either one fails';
       return `with ${voters} voters, ${quorum} must be up, and no more than that are`;
     }
   }

@@ -2,6 +2,7 @@ import { finding, type Finding } from '../../../model/finding.ts';
 import type { DamageReport } from '../../../model/member-report.ts';
 import type { LogSurvey } from './log-survey.ts';
 import type { WalDamage } from './wal-scan.ts';
+import { commandText, placeholder } from '../../../model/command.ts';
 
 /** Findings listed one by one; a thoroughly damaged log would bury everything else. */
 const LISTED = 20;
@@ -74,7 +75,7 @@ export function droppedFindings({ dropped }: LogSurvey, voters: number): Finding
   const message =
     `${what} dropped when this member was made the only one of its cluster (etcd ` +
     '--force-new-cluster, or a recovery): they may have been acknowledged to clients';
-  const fix = `The disks of the former members may still hold them: \`inspect log <dir> --from ${from} --to ${to}\``;
+  const fix = `The disks of the former members may still hold them: ${commandText('inspect log', [placeholder('dir')], { 'from-index': from, 'to-index': to })}`;
   return [finding('entries-dropped', voters === 1 ? 'warn' : 'info', message, { fix })];
 }
 
