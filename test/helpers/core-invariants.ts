@@ -1,7 +1,6 @@
-import { activeConfiguration, activePlaced } from '../../src/engine/raft/core/active-configuration.ts';
+import { activeConfiguration, activePlaced, type RaftState } from '../../src/engine/raft/core/state.ts';
 import { memberOf } from '../../src/engine/raft/core/configuration.ts';
 import { lastPosition, termAt } from '../../src/engine/raft/core/log.ts';
-import type { RaftState } from '../../src/engine/raft/core/state.ts';
 
 /** A property of the protocol that does not hold. `rule` is its id (I7). */
 interface Violation {

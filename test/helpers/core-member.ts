@@ -9,10 +9,9 @@ import {
 import type { Entry, HardState } from '../../src/engine/raft/core/entry.ts';
 import type { Input } from '../../src/engine/raft/core/input.ts';
 import type { Message, SnapshotPosition } from '../../src/engine/raft/core/message.ts';
-import type { Start } from '../../src/engine/raft/core/start-state.ts';
+import { type Start, startRaft } from '../../src/engine/raft/core/start.ts';
 import type { Ready, Write } from '../../src/engine/raft/core/ready.ts';
 import { FAST, type Settings } from '../../src/engine/raft/core/settings.ts';
-import { startRaft } from '../../src/engine/raft/core/start.ts';
 import type { RaftState } from '../../src/engine/raft/core/state.ts';
 import { step } from '../../src/engine/raft/core/step.ts';
 import type { LogIndex, LogPosition, MemberId } from '../../src/engine/raft/core/types.ts';

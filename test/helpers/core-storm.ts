@@ -1,4 +1,4 @@
-import { activePlaced } from '../../src/engine/raft/core/active-configuration.ts';
+import { activePlaced } from '../../src/engine/raft/core/state.ts';
 import { compactionIndex } from '../../src/engine/raft/core/compaction.ts';
 import { learnersOf, votersOf, type MembershipChange } from '../../src/engine/raft/core/configuration.ts';
 import type { Message } from '../../src/engine/raft/core/message.ts';

@@ -1,4 +1,4 @@
-import { activePlaced } from '../../src/engine/raft/core/active-configuration.ts';
+import { activePlaced, type RaftState } from '../../src/engine/raft/core/state.ts';
 import {
   decodeConfiguration,
   memberOf,
@@ -11,7 +11,6 @@ import { violationsBetween, violationsOf } from './core-invariants.ts';
 import { termAt } from '../../src/engine/raft/core/log.ts';
 import type { Message } from '../../src/engine/raft/core/message.ts';
 import type { Ready, Write } from '../../src/engine/raft/core/ready.ts';
-import type { RaftState } from '../../src/engine/raft/core/state.ts';
 import { quorumOf, type LogIndex, type MemberId } from '../../src/engine/raft/core/types.ts';
 import { digestOf, type CoreMember, type MemberObserver } from './core-member.ts';
 

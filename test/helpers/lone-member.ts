@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import type { Entry } from '../../src/engine/raft/core/entry.ts';
 import type { AppendReply, HeartbeatReply, Message } from '../../src/engine/raft/core/message.ts';
-import type { Progress } from '../../src/engine/raft/core/progress.ts';
+import type { Progress } from '../../src/engine/raft/core/state.ts';
 import { FAST, type Settings } from '../../src/engine/raft/core/settings.ts';
 import { configurationOf, CoreMember, initialDisk } from './core-member.ts';
 

@@ -1,11 +1,10 @@
-import { activePlaced } from '../../src/engine/raft/core/active-configuration.ts';
+import { activePlaced, type RaftState } from '../../src/engine/raft/core/state.ts';
 import type { MembershipChange } from '../../src/engine/raft/core/configuration.ts';
 import type { Entry } from '../../src/engine/raft/core/entry.ts';
 import { lastPosition } from '../../src/engine/raft/core/log.ts';
 import type { Message } from '../../src/engine/raft/core/message.ts';
 import type { Ready } from '../../src/engine/raft/core/ready.ts';
 import { FAST, type Settings } from '../../src/engine/raft/core/settings.ts';
-import type { RaftState } from '../../src/engine/raft/core/state.ts';
 import { statusOf } from '../../src/engine/raft/core/status.ts';
 import { configurationOf, CoreMember, initialDisk, type MemberObserver, type TestDisk } from './core-member.ts';
 import { CoreTruth } from './core-truth.ts';

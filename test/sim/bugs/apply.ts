@@ -50,7 +50,7 @@ export const APPLY_BUGS: PlantedBugs = {
   },
   'confirms-what-was-replaced': {
     what: 'a write is confirmed though another entry took its place',
-    edits: [edit('runtime/append-calls.ts', 'if (expected === term) call', 'if (expected > 0) call')],
+    edits: [edit('runtime/proposals.ts', 'if (expected === term) call', 'if (expected > 0) call')],
     harmless: {
       why: 'a member that loses leadership ends all its calls at once',
       without: ['keeps-calls-after-leading'],

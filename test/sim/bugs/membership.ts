@@ -15,7 +15,7 @@ export const MEMBERSHIP_BUGS: PlantedBugs = {
     what: 'a new configuration is in force once committed, not once appended',
     edits: [
       edit(
-        'core/active-configuration.ts',
+        'core/state.ts',
         'return state.configurations.at(-1) ?? NOWHERE;',
         'return state.configurations.findLast((placed) => placed.index <= state.commit) ?? NOWHERE;',
       ),
@@ -72,7 +72,7 @@ export const MEMBERSHIP_BUGS: PlantedBugs = {
   },
   'tells-no-removed-member': {
     what: 'a removed member is not told, and campaigns on',
-    edits: [edit('core/removed.ts', "  send(out, { kind: 'removed'", "  if (index < 0) send(out, { kind: 'removed'")],
+    edits: [edit('core/commit.ts', "  send(out, { kind: 'removed'", "  if (index < 0) send(out, { kind: 'removed'")],
   },
   'hands-over-too-early': {
     what: 'tells the next leader to stand before it has the whole log',

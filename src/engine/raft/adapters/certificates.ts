@@ -1,6 +1,6 @@
 import { webcrypto } from 'node:crypto';
 import type * as X509 from '@peculiar/x509';
-import { uriOf } from './grpc/identity.ts';
+import { uriOf } from './grpc/credentials.ts';
 import { provideMetadataReflection } from './metadata-reflection.ts';
 
 /**

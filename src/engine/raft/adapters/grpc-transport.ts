@@ -11,7 +11,7 @@ import { PROTOCOL_VERSION, type Envelope, type Lane, type Transport, laneOf } fr
 import type { MayCall } from '../ports/caller.ts';
 import type { Tokens } from '../ports/tokens.ts';
 import { GrpcService } from './grpc-service.ts';
-import { certificateEndsMs, contextOf, securityOf, type TlsMaterial } from './grpc/credentials.ts';
+import { certificateEndsMs, contextOf, securityOf, type TlsMaterial, identityOf } from './grpc/credentials.ts';
 import { type Dialer, introductionOf } from './grpc/dialer.ts';
 import { type Founders, NO_FOUNDERS, compareFounders, SUSPECT_FOUNDERS } from './grpc/founders.ts';
 import { SERVER_OPTIONS } from './grpc/limits.ts';
@@ -19,7 +19,6 @@ import { Listener, type RefusalObserver } from './grpc/listener.ts';
 import { NO_LINEAGE, type OwnLineage, mismatchOf } from './grpc/peer-match.ts';
 import { OutgoingLane, DELIVER_PATH } from './grpc/lane.ts';
 import { DeliverResponse } from './generated/raft_inspector/v1/peer.ts';
-import { identityOf } from './grpc/identity.ts';
 import { toBuffer } from './grpc/bytes.ts';
 import { toStatus } from './grpc/failure.ts';
 import { decodeFrame, type Frame } from './grpc/peer-codec.ts';

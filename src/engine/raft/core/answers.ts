@@ -1,7 +1,5 @@
-import { withProgress } from './copies.ts';
+import { withProgress, type CatchUp, type Progress, type RaftState } from './state.ts';
 import { toProbe } from './peers.ts';
-import type { CatchUp, Progress } from './progress.ts';
-import type { RaftState } from './state.ts';
 import type { LogIndex } from './types.ts';
 
 /** A message of this number was answered. An answer already seen proves no contact: networks repeat messages. */

@@ -1,12 +1,9 @@
-import { activeConfiguration } from './active-configuration.ts';
-import { quorumValue } from './configuration.ts';
-import { withFields } from './copies.ts';
+import { activeConfiguration, withFields, type RaftState, configurationAt } from './state.ts';
+import { quorumValue, memberOf } from './configuration.ts';
 import { termAt } from './log.ts';
-import type { Outbox } from './outbox.ts';
+import { type Outbox, send } from './outbox.ts';
 import { peerOf, withLeading } from './peers.ts';
-import { tellRemoved } from './removed.ts';
 import { broadcastHeartbeat } from './rounds.ts';
-import type { RaftState } from './state.ts';
 import type { LogIndex, MemberId } from './types.ts';
 
 /** After so many in a row, commits are told once a tick: a round for each lone write doubles the messages. */
@@ -44,4 +41,25 @@ export function advanceCommit(state: RaftState, out: Outbox): RaftState {
 /** Applying must stop here: no state machine may be ahead of its own durable log (Ongaro thesis 10.2.1). */
 export function applicableIndex(state: RaftState): LogIndex {
   return Math.min(state.commit, state.disk.durable);
+}
+
+/** Whether a committed configuration says that this id was removed: forever, ids are not used again. */
+export function wasRemoved(state: RaftState, id: MemberId): boolean {
+  if (memberOf(activeConfiguration(state), id) !== undefined) return false;
+  return configurationAt(state, state.commit)?.configuration.tombstones.includes(id) ?? false;
+}
+
+/** A committed removal is told to whom it concerns: it would otherwise campaign forever (Ongaro thesis 4.2.3). */
+function tellRemoved(before: RaftState, after: RaftState, out: Outbox): void {
+  for (const [at, placed] of after.configurations.entries()) {
+    if (placed.index <= before.commit || placed.index > after.commit) continue;
+    for (const member of after.configurations[at - 1]?.configuration.members ?? []) {
+      if (memberOf(placed.configuration, member.id) === undefined) tellOne(after, member.id, out);
+    }
+  }
+}
+
+export function tellOne(state: RaftState, id: MemberId, out: Outbox): void {
+  const index = configurationAt(state, state.commit)?.index ?? 0;
+  send(out, { kind: 'removed', from: state.id, to: id, term: state.term, configurationIndex: index });
 }

@@ -1,6 +1,5 @@
-import { activeConfiguration } from './active-configuration.ts';
+import { activeConfiguration, withFields, type Campaign, type RaftState } from './state.ts';
 import { hasQuorum, memberOf } from './configuration.ts';
-import { withFields } from './copies.ts';
 import { appendOwn } from './entries.ts';
 import { failReads } from './reads.ts';
 import { lastPosition } from './log.ts';
@@ -9,7 +8,6 @@ import { send, sendAfterWrite, type Outbox } from './outbox.ts';
 import { newProgress } from './peers.ts';
 import { replicateToAll } from './replication.ts';
 import { becomeFollower, isInContact, resetElection } from './roles.ts';
-import type { Campaign, RaftState } from './state.ts';
 import { comparePositions } from './types.ts';
 
 const NO_PAYLOAD = new Uint8Array(0);

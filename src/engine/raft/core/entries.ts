@@ -1,9 +1,8 @@
 import { decodeConfiguration, type PlacedConfiguration } from './configuration.ts';
-import { withFields } from './copies.ts';
+import { withFields, type RaftState } from './state.ts';
 import type { Entry } from './entry.ts';
 import { appendToLog, lastPosition, truncateLog } from './log.ts';
 import type { Outbox } from './outbox.ts';
-import type { RaftState } from './state.ts';
 import type { EntryKind, LogIndex } from './types.ts';
 
 /** Adds entries behind the last. A configuration among them is in force from here on (Ongaro thesis 4.1). */

@@ -1,10 +1,9 @@
-import { withFields } from './copies.ts';
+import { withFields, type RaftState } from './state.ts';
 import { appendEntries, truncateEntries } from './entries.ts';
 import type { Entry } from './entry.ts';
 import { termAt, firstOfTermAt, type Log } from './log.ts';
 import type { AppendReply, AppendRequest } from './message.ts';
 import { send, sendAfterWrite, type Outbox } from './outbox.ts';
-import type { RaftState } from './state.ts';
 import type { LogIndex } from './types.ts';
 import { EXIT, InspectorError } from '../../errors.ts';
 

@@ -1,14 +1,12 @@
 import { noteIncarnation, noteAnswer, noteMatch } from './answers.ts';
-import { withFields, withProgress } from './copies.ts';
+import { withFields, withProgress, type RaftState, type Progress } from './state.ts';
 import type { Heartbeat, HeartbeatReply, AppendReply } from './message.ts';
 import { send, type Outbox } from './outbox.ts';
 import { peerOf, withPeer, toProbe } from './peers.ts';
 import { replicateTo } from './replication.ts';
 import { confirmReads } from './rounds.ts';
-import type { RaftState } from './state.ts';
 import { advanceCommit } from './commit.ts';
 import { lastOfTerm } from './log.ts';
-import type { Progress } from './progress.ts';
 import { tellTransferTarget } from './transfer.ts';
 import type { LogIndex } from './types.ts';
 

@@ -1,4 +1,4 @@
-import type { LogOutline } from './start-state.ts';
+import type { LogOutline } from './start.ts';
 import type { LogIndex, LogPosition, Term } from './types.ts';
 
 const CHUNK = 1024;

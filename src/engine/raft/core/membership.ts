@@ -1,4 +1,4 @@
-import { activePlaced, activeConfiguration } from './active-configuration.ts';
+import { activePlaced, activeConfiguration, type RaftState } from './state.ts';
 import { advanceCommit } from './commit.ts';
 import {
   MAX_CHANGES,
@@ -19,7 +19,6 @@ import { isReachable, newProgress, peerOf, withLeading } from './peers.ts';
 import type { Refusal } from './ready.ts';
 import { replicateToAll } from './replication.ts';
 import { hasCommittedInTerm } from './rounds.ts';
-import type { RaftState } from './state.ts';
 import { bestTarget, startTransfer } from './transfer.ts';
 import type { MemberId } from './types.ts';
 

@@ -1,9 +1,7 @@
-import { activeConfiguration } from './active-configuration.ts';
-import { withFields } from './copies.ts';
+import { activeConfiguration, withFields, type PendingWrite, type RaftState } from './state.ts';
 import type { Entry } from './entry.ts';
 import type { Message } from './message.ts';
 import type { Ready, Refusal, Step, Write } from './ready.ts';
-import type { PendingWrite, RaftState } from './state.ts';
 import type { LogIndex, MemberId } from './types.ts';
 
 type Growing<T> = T extends readonly (infer One)[] ? One[] : T;

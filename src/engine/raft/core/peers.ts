@@ -1,6 +1,4 @@
-import { withFields, withProgress } from './copies.ts';
-import type { Progress } from './progress.ts';
-import type { Leading, RaftState } from './state.ts';
+import { withFields, withProgress, type Progress, type Leading, type RaftState } from './state.ts';
 import type { LogIndex, MemberId } from './types.ts';
 
 /** What a leader assumes of a member that has not answered yet. */

@@ -1,12 +1,10 @@
-import { activeConfiguration } from './active-configuration.ts';
+import { activeConfiguration, type Leading, type RaftState, type ReadTicket, withFields } from './state.ts';
 import { inOrder, lengthOf, push } from './chain.ts';
 import { memberOf } from './configuration.ts';
 import type { ReadIndexRequest, ReadIndexReply } from './message.ts';
 import { refusal, type Outbox, send } from './outbox.ts';
 import { withLeading } from './peers.ts';
 import { hasCommittedInTerm, broadcastHeartbeat, answerRead } from './rounds.ts';
-import type { Leading, RaftState, ReadTicket } from './state.ts';
-import { withFields } from './copies.ts';
 
 /** A read of this member's own runtime. */
 export function onRead(state: RaftState, id: number, out: Outbox): RaftState {

@@ -1,9 +1,7 @@
-import { withFields, withProgress } from './copies.ts';
+import { withFields, withProgress, type Progress, type RaftState } from './state.ts';
 import { bytesBetween, stretchEnd, termAt } from './log.ts';
 import type { Outbox } from './outbox.ts';
 import { peerOf, toProbe, wasHeard, withPeer } from './peers.ts';
-import type { Progress } from './progress.ts';
-import type { RaftState } from './state.ts';
 import type { LogIndex, MemberId } from './types.ts';
 
 export function replicateToAll(state: RaftState, out: Outbox): RaftState {

@@ -1,7 +1,6 @@
-import { withFields } from './copies.ts';
+import { withFields, type RaftState } from './state.ts';
 import { failReads, failLeaderReads } from './reads.ts';
 import type { Outbox } from './outbox.ts';
-import type { RaftState } from './state.ts';
 import type { MemberId, Term } from './types.ts';
 
 /**

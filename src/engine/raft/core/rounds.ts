@@ -1,11 +1,9 @@
-import { activeConfiguration } from './active-configuration.ts';
+import { activeConfiguration, withFields, type ReadTicket, type RaftState } from './state.ts';
 import { inOrder } from './chain.ts';
 import { quorumValue } from './configuration.ts';
-import { withFields } from './copies.ts';
 import { termAt } from './log.ts';
 import { send, type Outbox } from './outbox.ts';
 import { peerOf, withLeading } from './peers.ts';
-import type { ReadTicket, RaftState } from './state.ts';
 import type { LogIndex } from './types.ts';
 
 /**

@@ -1,6 +1,6 @@
 import { noteIncarnation, noteMatch } from './answers.ts';
 import { advanceCommit } from './commit.ts';
-import { withFields, withProgress } from './copies.ts';
+import { withFields, withProgress, type RaftState } from './state.ts';
 import { clipDisk } from './entries.ts';
 import type { Input } from './input.ts';
 import { emptyLog, termAt, trimLog } from './log.ts';
@@ -9,7 +9,6 @@ import { sendAfterWrite, type Outbox } from './outbox.ts';
 import { peerOf, toProbe, withPeer } from './peers.ts';
 import { replicateTo } from './replication.ts';
 import { becomeFollower } from './roles.ts';
-import type { RaftState } from './state.ts';
 import type { LogIndex } from './types.ts';
 
 /** A whole snapshot from a leader lies ready (Raft §7). */

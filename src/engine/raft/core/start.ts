@@ -1,7 +1,10 @@
 import { lastPosition, logOf, termAt } from './log.ts';
 import { resetElection } from './roles.ts';
-import type { Start } from './start-state.ts';
 import type { RaftState } from './state.ts';
+import type { PlacedConfiguration } from './configuration.ts';
+import type { HardState } from './entry.ts';
+import type { Settings } from './settings.ts';
+import type { LogIndex, LogPosition, MemberId, Term } from './types.ts';
 
 /** Attempts are told apart over restarts: 2^21 starts of 2^32 attempts each are safe integers. */
 const ATTEMPTS_A_LIFE = 2 ** 32;
@@ -77,4 +80,34 @@ export function startRaft(start: Start): RaftState {
     handover: null,
   };
   return resetElection(state);
+}
+
+/** What the log holds, without its content: terms and payload sizes are all the protocol needs. */
+export interface LogOutline {
+  /**
+   * Where the log begins: the newest snapshot's position or what compaction left; 0/0 for a log from the first entry
+   * on.
+   */
+  readonly base: LogPosition;
+  /** Neighbouring entries of one term, oldest first, both ends included. */
+  readonly termRuns: readonly { readonly term: Term; readonly first: LogIndex; readonly last: LogIndex }[];
+  /** Payload bytes of each entry after `base`, in order. */
+  readonly sizes: readonly number[];
+}
+
+/** What a member starts from: all of it read back from its storage. */
+export interface Start {
+  readonly id: MemberId;
+  readonly settings: Settings;
+  /** Seed of the election timeouts, 32 bits. */
+  readonly seed: number;
+  /** Starts of this member's process, durable, from 1. */
+  readonly incarnation: number;
+  readonly hardState: HardState;
+  readonly log: LogOutline;
+  /** Newest durable snapshot; 0/0 when there is none. */
+  readonly snapshot: LogPosition;
+  /** Oldest first: that of the snapshot (if any), then each in the log. Empty for a member that joins. */
+  readonly configurations: readonly PlacedConfiguration[];
+  readonly lastApplied: LogIndex;
 }

@@ -1,7 +1,6 @@
-import type { PlacedConfiguration } from './configuration.ts';
+import { type PlacedConfiguration, NO_CONFIGURATION, type Configuration } from './configuration.ts';
 import type { HardState } from './entry.ts';
 import type { Log } from './log.ts';
-import type { Progress } from './progress.ts';
 import type { Settings } from './settings.ts';
 import type { LogIndex, LogPosition, MemberId, Term } from './types.ts';
 
@@ -130,7 +129,7 @@ export interface RaftState {
   readonly disk: Disk;
   /** Told that it was removed: never campaigns again. */
   readonly isRemoved: boolean;
-  /** Members that lost what they had acknowledged: nothing of theirs counts (see amnesia.ts). */
+  /** Members that lost what they had acknowledged: nothing of theirs counts (see heartbeat.ts). */
   readonly amnesiacs: readonly MemberId[];
 
   readonly electionElapsed: number;
@@ -162,3 +161,147 @@ export interface RaftState {
 }
 
 export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader';
+
+/** An append under way. */
+interface Inflight {
+  readonly number: number;
+  readonly prev: LogIndex;
+  readonly last: LogIndex;
+  readonly bytes: number;
+}
+
+/**
+ * How fast a learner follows (Ongaro thesis 4.2.1): a round ends when it stores what the leader held at the round's
+ * start.
+ */
+export interface CatchUp {
+  readonly target: LogIndex;
+  readonly startedTick: number;
+  /** Null until the first round ended. */
+  readonly lastRoundTicks: number | null;
+}
+
+/**
+ * What the leader knows of another member. Invariants: next > match; match never falls in a term (but for amnesia).
+ * probe: one message at a time until the logs are known to meet; replicate: pipelined; snapshot: too far behind for the
+ * log.
+ */
+export interface Progress {
+  readonly id: MemberId;
+  readonly state: 'probe' | 'replicate' | 'snapshot';
+  readonly match: LogIndex;
+  readonly next: LogIndex;
+  readonly inflight: readonly Inflight[];
+  readonly inflightBytes: number;
+  /** probe: first message number sent from the present `next`; 0: none is under way. */
+  readonly probeNumber: number;
+  /** Newest message number sent and answered. */
+  readonly sentNumber: number;
+  readonly answeredNumber: number;
+  readonly answeredRound: number;
+  /** Newest number and round when `match` and `incarnation` last changed: what answers later ones, came after. */
+  readonly matchNumber: number;
+  readonly matchRound: number;
+  readonly incarnationRound: number;
+  readonly incarnation: number;
+  /** When something was last sent that waits for an answer, or answered: what the retry timer runs from. */
+  readonly activeTick: number;
+  /** When the member last answered something new, as of the last tick; null: not in this leadership. */
+  readonly contactTick: number | null;
+  readonly isHeard: boolean;
+  readonly snapshotIndex: LogIndex;
+  readonly hasAmnesia: boolean;
+  readonly catchUp: CatchUp;
+}
+
+// Every field by name, where `{ ...state, change }` would do: V8 copies objects of this size by spread more than ten
+// times slower, and a step makes several copies. The type of `copy` makes a forgotten field a compile error.
+
+/** The state with some fields changed. */
+export function withFields(state: RaftState, change: Partial<RaftState>): RaftState {
+  const copy: RaftState = {
+    id: state.id,
+    settings: state.settings,
+    incarnation: state.incarnation,
+    rng: state.rng,
+    now: state.now,
+    wallClockMs: state.wallClockMs,
+    role: state.role,
+    term: state.term,
+    vote: state.vote,
+    leader: state.leader,
+    commit: state.commit,
+    lastApplied: state.lastApplied,
+    appliedTick: state.appliedTick,
+    log: state.log,
+    snapshot: state.snapshot,
+    configurations: state.configurations,
+    disk: state.disk,
+    isRemoved: state.isRemoved,
+    amnesiacs: state.amnesiacs,
+    electionElapsed: state.electionElapsed,
+    electionTimeout: state.electionTimeout,
+    contactTick: state.contactTick,
+    isHeard: state.isHeard,
+    heardRound: state.heardRound,
+    heardNumber: state.heardNumber,
+    verified: state.verified,
+    lastCampaign: state.lastCampaign,
+    campaign: state.campaign,
+    leading: state.leading,
+    lastRound: state.lastRound,
+    lastNumber: state.lastNumber,
+    lastAttempt: state.lastAttempt,
+    asked: state.asked,
+    unasked: state.unasked,
+    handover: state.handover,
+  };
+  return Object.assign(copy, change);
+}
+
+/** A member's progress with some fields changed. */
+export function withProgress(peer: Progress, change: Partial<Progress>): Progress {
+  const copy: Progress = {
+    id: peer.id,
+    state: peer.state,
+    match: peer.match,
+    next: peer.next,
+    inflight: peer.inflight,
+    inflightBytes: peer.inflightBytes,
+    probeNumber: peer.probeNumber,
+    sentNumber: peer.sentNumber,
+    answeredNumber: peer.answeredNumber,
+    answeredRound: peer.answeredRound,
+    matchNumber: peer.matchNumber,
+    matchRound: peer.matchRound,
+    incarnationRound: peer.incarnationRound,
+    incarnation: peer.incarnation,
+    activeTick: peer.activeTick,
+    contactTick: peer.contactTick,
+    isHeard: peer.isHeard,
+    snapshotIndex: peer.snapshotIndex,
+    hasAmnesia: peer.hasAmnesia,
+    catchUp: peer.catchUp,
+  };
+  return Object.assign(copy, change);
+}
+
+const NOWHERE: PlacedConfiguration = { index: 0, configuration: NO_CONFIGURATION };
+
+/** The newest configuration in the log, committed or not, else the snapshot's (Ongaro thesis 4.1). */
+export function activePlaced(state: RaftState): PlacedConfiguration {
+  return state.configurations.at(-1) ?? NOWHERE;
+}
+
+export function activeConfiguration(state: RaftState): Configuration {
+  return activePlaced(state).configuration;
+}
+
+/** The configuration that held at `index`: what a snapshot there must carry. Null before the oldest one known. */
+export function configurationAt(state: RaftState, index: LogIndex): PlacedConfiguration | null {
+  return state.configurations.findLast((placed) => placed.index <= index) ?? null;
+}
+
+export function isChangePending(state: RaftState): boolean {
+  return activePlaced(state).index > state.commit;
+}

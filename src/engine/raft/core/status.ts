@@ -1,10 +1,8 @@
-import { activePlaced, isChangePending } from './active-configuration.ts';
+import { activePlaced, isChangePending, type Progress, type Role, type RaftState } from './state.ts';
 import type { Configuration, Member } from './configuration.ts';
 import { firstIndexOf, lastPosition } from './log.ts';
 import { peerOf } from './peers.ts';
-import type { Progress } from './progress.ts';
-import { wasRemoved } from './removed.ts';
-import type { Role, RaftState } from './state.ts';
+import { wasRemoved } from './commit.ts';
 import type { LogIndex, LogPosition, MemberId, Term } from './types.ts';
 
 /** One member as this one sees it. Ticks are 10 ms; nulls where this member does not lead. */

@@ -1,12 +1,10 @@
-import { activeConfiguration } from './active-configuration.ts';
+import { activeConfiguration, withFields, type Handover, type RaftState } from './state.ts';
 import { memberOf, votersOf, type Configuration } from './configuration.ts';
-import { withFields } from './copies.ts';
 import type { Input } from './input.ts';
 import { refusal, send, type Outbox } from './outbox.ts';
 import { isReachable, peerOf, withLeading } from './peers.ts';
 import type { Refusal } from './ready.ts';
 import { replicateTo } from './replication.ts';
-import type { Handover, RaftState } from './state.ts';
 import type { MemberId } from './types.ts';
 
 /** Moves leadership on purpose (Ongaro thesis 3.10). */

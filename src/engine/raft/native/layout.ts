@@ -7,7 +7,7 @@ export const SNAPSHOT_DIRECTORY = 'snapshots';
 export const STATE_DIRECTORY = 'state';
 export const LOCK_FILE = 'LOCK';
 export const BALLAST_FILE = 'ballast';
-/** Digest of the initial members: see node/founders.ts. Not there in members that joined, or were made by 0.1.0. */
+/** Digest of the initial members: see node/environment.ts. Not there in members that joined, or were made by 0.1.0. */
 export const FOUNDERS_FILE = 'founders';
 /** There only when the directory must not be started any more: see fence-record.ts. */
 export const FENCE_FILE = 'FENCED';

@@ -1,8 +1,16 @@
 import type { SnapshotManifest } from '../ports/snapshot-files.ts';
 import { decoded, undecodable, type Decoded } from './decoded.ts';
-import { type ContentKey, contentOverhead, keyOfFile, frameContent, unframeContent } from './content-frame.ts';
+import {
+  type ContentKey,
+  contentOverhead,
+  keyOfFile,
+  frameContent,
+  unframeContent,
+  chunkOffset,
+  decodeChunk,
+  SNAPSHOT_HEADER_BYTES,
+} from './snapshot-layout.ts';
 import { NO_KEYS } from './keyring.ts';
-import { chunkOffset, decodeChunk, SNAPSHOT_HEADER_BYTES } from './snapshot-layout.ts';
 import { CHUNK_BYTES, chunkBytes } from './snapshot-manifest.ts';
 import { ByteBuilder, ByteCursor } from './byte-cursor.ts';
 

@@ -1,11 +1,20 @@
 import fs from 'node:fs';
 import path from 'node:path';
+import { createHash } from 'node:crypto';
 import { DataLock } from '../adapters/data-lock.ts';
 import { LmdbKvStore } from '../adapters/lmdb-kv-store.ts';
 import { NodeDisk } from '../adapters/node-disk.ts';
-import type { Configuration } from '../core/configuration.ts';
+import { type Configuration, decodeConfiguration } from '../core/configuration.ts';
 import { RefusedError } from '../../errors.ts';
-import { FENCE_FILE, META_DATABASE, META_KEY, RAFT_DIRECTORY } from '../native/layout.ts';
+import {
+  FENCE_FILE,
+  META_DATABASE,
+  META_KEY,
+  RAFT_DIRECTORY,
+  FOUNDERS_FILE,
+  indexKey,
+  segmentName,
+} from '../native/layout.ts';
 import { MAX_FENCE_BYTES, parseFence } from '../native/fence-record.ts';
 import { decodeIdentity, decodeSnapshotNames } from '../native/named-records.ts';
 import { checkBeforeOpen } from '../native/pages/check-before-open.ts';
@@ -19,6 +28,10 @@ import { readMeta } from '../storage/meta.ts';
 import { readStore } from '../storage/stored-state.ts';
 import { WriteAheadStore } from '../storage/write-ahead-store.ts';
 import type { NodeConfig } from './config.ts';
+import { type Founders, NO_FOUNDERS } from '../adapters/grpc/founders.ts';
+import { decodeBatch } from '../native/batch-record.ts';
+
+const DIGEST = /^[0-9a-f]{32}$/;
 
 /**
  * Opens an LMDB environment after looking at its pages: what is damaged would end the process inside the library,
@@ -165,4 +178,25 @@ export function checkIdentity(
  */
 export async function checkSnapshots(reader: KvReader, files: SnapshotFiles): Promise<void> {
   for (const { id } of readMeta(reader, 'snapshots', decodeSnapshotNames)) await (await files.open(id)).close();
+}
+
+/** Names are left out: they are for people, and may differ. */
+export function foundersDigest({ members }: Configuration): string {
+  const lines = members.map(({ id, address }) => `${id} ${address}\n`).sort();
+  return createHash('sha256').update(lines.join('')).digest('hex').slice(0, 32);
+}
+
+/** What `node init` noted, or the first entry of the log of a member that is older than the note. */
+export function readFounders(dataDir: string, raft: KvReader): Founders {
+  try {
+    const digest = fs.readFileSync(path.join(dataDir, FOUNDERS_FILE), 'latin1').trim();
+    if (DIGEST.test(digest)) return { digest, isNoted: true };
+  } catch {
+    // Older than the note, or it cannot be read: the log may tell.
+  }
+  const first = raft.databases().includes(segmentName(1)) ? raft.get(segmentName(1), indexKey(1)) : undefined;
+  const batch = first === undefined ? null : decodeBatch(first);
+  const entry = batch?.ok === true ? batch.value.entries[0]?.entry : undefined;
+  if (entry?.kind !== 'confChange' || entry.index !== 1) return NO_FOUNDERS;
+  return { digest: foundersDigest(decodeConfiguration(entry.payload)), isNoted: false };
 }

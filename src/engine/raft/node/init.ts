@@ -10,10 +10,9 @@ import { FOUNDERS_FILE, RAFT_DIRECTORY, SNAPSHOT_DIRECTORY, STATE_DIRECTORY } fr
 import type { Identity } from '../ports/storage.ts';
 import { initialise } from '../storage/initialise.ts';
 import { keepBallast } from './ballast.ts';
-import { foundersDigest } from './founders.ts';
+import { foundersDigest, openEnvironment } from './environment.ts';
 import { ConfigError } from './config-error.ts';
 import type { NodeConfig } from './config.ts';
-import { openEnvironment } from './environment.ts';
 import { keysOf } from './member-keys.ts';
 
 export interface Initialised {

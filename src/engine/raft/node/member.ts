@@ -23,12 +23,8 @@ import { LogStorage } from '../storage/log-storage.ts';
 import { SnapshotFileStore } from '../storage/snapshot-files.ts';
 import { toStorageFailure } from '../storage/storage-failure.ts';
 import { keepBallast } from './ballast.ts';
-import { readFounders } from './founders.ts';
-import { ConfigError } from './config-error.ts';
-import type { NodeConfig } from './config.ts';
-import { DataLock } from '../adapters/data-lock.ts';
-import type { Decorators } from './decorators.ts';
 import {
+  readFounders,
   checkFence,
   checkIdentity,
   checkInitialised,
@@ -36,6 +32,10 @@ import {
   openEnvironment,
   openLog,
 } from './environment.ts';
+import { ConfigError } from './config-error.ts';
+import type { NodeConfig } from './config.ts';
+import { DataLock } from '../adapters/data-lock.ts';
+import type { Decorators } from './decorators.ts';
 import type { Log } from './line-log.ts';
 import { splitAddress, toListenError } from './listen.ts';
 import { openKeys } from './member-keys.ts';
@@ -43,11 +43,10 @@ import { type Closers, openTelemetry } from './member-telemetry.ts';
 import type { OwnLineage } from '../adapters/grpc/peer-match.ts';
 import { decodeIdentity, encodeIdentity } from '../native/named-records.ts';
 import { decodeHardState } from '../native/position-records.ts';
-import { planLineage } from '../storage/begin-lineage.ts';
+import { planLineage } from '../storage/bootstrap.ts';
 import { putMeta, readMeta } from '../storage/meta.ts';
 import { readTextFile } from '../../system/text-file.ts';
-import { certificateEndsMs, contextOf, type TlsMaterial } from '../adapters/grpc/credentials.ts';
-import { identityOf } from '../adapters/grpc/identity.ts';
+import { certificateEndsMs, contextOf, type TlsMaterial, identityOf } from '../adapters/grpc/credentials.ts';
 
 const MAX_PEM_BYTES = 1024 * 1024;
 const DAY_MS = 86_400_000;

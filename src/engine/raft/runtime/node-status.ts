@@ -1,8 +1,7 @@
-import { activeConfiguration } from '../core/active-configuration.ts';
+import { activeConfiguration, type RaftState } from '../core/state.ts';
 import { quorumValue } from '../core/configuration.ts';
 import { peerOf } from '../core/peers.ts';
 import { TICK_MS } from '../core/settings.ts';
-import type { RaftState } from '../core/state.ts';
 import { leaderContactTicks, statusOf } from '../core/status.ts';
 import type { NodeStatus } from '../ports/node-api.ts';
 import type { Identity } from '../ports/storage.ts';

@@ -5,7 +5,7 @@ import type { RaftState } from '../core/state.ts';
 import { CallError, type ReadLevel } from '../ports/node-api.ts';
 import type { NodePorts } from './contract.ts';
 import type { Driver } from './driver.ts';
-import type { RefusalError } from './append-calls.ts';
+import type { RefusalError } from './proposals.ts';
 import { leaderContactMs } from './node-status.ts';
 import { PendingCall } from './pending-call.ts';
 import type { Clock } from '../ports/clock.ts';

@@ -1,4 +1,4 @@
-import { configurationAt } from '../core/active-configuration.ts';
+import { configurationAt } from '../core/state.ts';
 import { compactionIndex, USUAL_MARGIN } from '../core/compaction.ts';
 import { FEATURE_LEVELS } from '../core/configuration.ts';
 import { bytesBetween, termAt } from '../core/log.ts';

@@ -1,4 +1,4 @@
-import type { Start } from '../core/start-state.ts';
+import type { Start } from '../core/start.ts';
 import type { LogIndex } from '../core/types.ts';
 import { StorageDamagedError } from '../ports/damage.ts';
 import type { NamedSnapshot, StoredState } from '../ports/storage.ts';

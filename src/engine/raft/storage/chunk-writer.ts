@@ -1,7 +1,13 @@
 import { createHash, type Hash } from 'node:crypto';
-import { type ContentKey, contentOverhead } from '../native/content-frame.ts';
+import {
+  type ContentKey,
+  contentOverhead,
+  chunkOffset,
+  encodeChunk,
+  encodeSnapshotEnd,
+  encodeSnapshotHeader,
+} from '../native/snapshot-layout.ts';
 import { CHUNK_BYTES, MAX_MANIFEST_BYTES, underKey } from '../native/snapshot-manifest.ts';
-import { chunkOffset, encodeChunk, encodeSnapshotEnd, encodeSnapshotHeader } from '../native/snapshot-layout.ts';
 import type { DiskFile } from '../ports/disk.ts';
 import type { SnapshotManifest } from '../ports/snapshot-files.ts';
 

@@ -1,9 +1,7 @@
 import { createHash } from 'node:crypto';
-import { keyForFile, type ContentKey } from '../native/content-frame.ts';
-import { type Keyring, NO_KEYS } from '../native/keyring.ts';
-import { SNAPSHOT_DIRECTORY } from '../native/layout.ts';
-import { SnapshotContent, encodePatch, type Piece } from '../native/snapshot-content.ts';
 import {
+  keyForFile,
+  type ContentKey,
   contentEnd,
   encodeChunk,
   encodeSnapshotEnd,
@@ -16,6 +14,9 @@ import {
   SNAPSHOT_HEADER_BYTES,
   TRAILER_BYTES,
 } from '../native/snapshot-layout.ts';
+import { type Keyring, NO_KEYS } from '../native/keyring.ts';
+import { SNAPSHOT_DIRECTORY } from '../native/layout.ts';
+import { SnapshotContent, encodePatch, type Piece } from '../native/snapshot-content.ts';
 import {
   asFull,
   indexOfSnapshot,

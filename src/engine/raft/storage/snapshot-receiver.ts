@@ -1,7 +1,13 @@
 import { createHash } from 'node:crypto';
 import { frameLength } from '../native/record-frame.ts';
-import { checkSnapshotHeader, chunkOffset, decodeChunk, SNAPSHOT_HEADER_BYTES } from '../native/snapshot-layout.ts';
-import { type ContentKey, contentOverhead } from '../native/content-frame.ts';
+import {
+  checkSnapshotHeader,
+  chunkOffset,
+  decodeChunk,
+  SNAPSHOT_HEADER_BYTES,
+  type ContentKey,
+  contentOverhead,
+} from '../native/snapshot-layout.ts';
 import { CHUNK_BYTES, chunkBytes } from '../native/snapshot-manifest.ts';
 import { StorageDamagedError, StorageMisuseError } from '../ports/damage.ts';
 import type { DiskFile } from '../ports/disk.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto';
 import { issueClient, issueMember, makeAuthority } from '../../../../src/engine/raft/adapters/certificates.ts';
-import { identityOf, isIdentityName, uriOf } from '../../../../src/engine/raft/adapters/grpc/identity.ts';
+import { identityOf, isIdentityName, uriOf } from '../../../../src/engine/raft/adapters/grpc/credentials.ts';
 
 const DAY_MS = 86_400_000;
 

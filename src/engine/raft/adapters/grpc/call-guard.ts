@@ -6,8 +6,7 @@ import { ANY_KEY, bearerOf, expiredToken, type Grant, TokenError, type Tokens } 
 import { PROTOCOL_VERSION } from '../../ports/transport.ts';
 import type { RequestHeader } from '../generated/raft_inspector/v1/client.ts';
 import { wallClockAlarm } from '../wall-clock-alarm.ts';
-import type { Security } from './credentials.ts';
-import { identityOf } from './identity.ts';
+import { type Security, identityOf } from './credentials.ts';
 import type { RefusalObserver } from './listener.ts';
 import { OF_OTHER_LINEAGE } from './peer-match.ts';
 

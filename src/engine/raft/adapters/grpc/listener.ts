@@ -1,8 +1,7 @@
 import net from 'node:net';
 import tls from 'node:tls';
 import { ServerCredentials, type Server } from '@grpc/grpc-js';
-import { isLoopback, type Security, type TlsMaterial } from './credentials.ts';
-import { identityOf } from './identity.ts';
+import { isLoopback, type Security, type TlsMaterial, identityOf } from './credentials.ts';
 
 /** Told of each connection that was refused: which rule, and from which address. */
 export type RefusalObserver = (rule: string, from: string) => void;
