@@ -3,7 +3,7 @@ import os from 'node:os';
 import { UsageError } from '../engine/errors.ts';
 import { plainText } from '../engine/model/markdown-text.ts';
 import { renderMarkdown } from '../engine/workflows/runbook/markdown.ts';
-import { blanksIn, introOf, type Runbook } from '../engine/workflows/runbook/runbook.ts';
+import { blanksIn, plainIntro, type Runbook } from '../engine/workflows/runbook/runbook.ts';
 import { renderScript } from '../engine/workflows/runbook/shell-script.ts';
 import { toYaml } from './yaml-output.ts';
 import { commandText, placeholder } from '../engine/model/command.ts';
@@ -35,12 +35,12 @@ export async function runbookText(runbook: Runbook, format: RunbookFormat): Prom
   const directory = process.cwd();
   if (format === 'md') return renderMarkdown(runbook, { host: os.hostname(), directory });
   if (format === 'sh') return renderScript(runbook, { directory });
-  const { fileOf } = await import('../engine/workflows/runbook/runbook-file.ts');
+  const { toRunbookFile } = await import('../engine/workflows/runbook/runbook-file.ts');
   const blanks = blanksIn(runbook);
   const head = [
     `Runbook: ${plainText(runbook.title)}`,
     '',
-    ...introOf(runbook),
+    ...plainIntro(runbook),
     `Look at it with: ${commandText('runbook run', [placeholder('this file')])}. It acts with --execute.`,
     ...(blanks.length === 0
       ? []
@@ -50,6 +50,6 @@ export async function runbookText(runbook: Runbook, format: RunbookFormat): Prom
     .join('\n')
     .replaceAll(/\n{3,}/g, '\n\n')
     .split('\n');
-  const body = await toYaml(fileOf(runbook, { id: crypto.randomUUID(), directory }), { folds: false });
+  const body = await toYaml(toRunbookFile(runbook, { id: crypto.randomUUID(), directory }), { folds: false });
   return `${comments.map((line) => `# ${line}`.trimEnd()).join('\n')}\n${body}`;
 }

@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { thisHost } from '../../src/engine/raft/adapters/host-facts.ts';
-import type { RunbookStanding } from '../../src/engine/workflows/runbook/runbook-report.ts';
+import type { RunbookReport } from '../../src/engine/workflows/runbook/runbook-journal.ts';
 import { ensureBuilt, type Ran, runCli, runJson } from '../helpers/cli.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
@@ -40,7 +40,7 @@ describe('runbook run', function () {
     assert.match(asking.stderr, /Next: raft-inspector runbook run r\.yaml --execute --answer 'off=<answer>'/);
     assert.equal(run('--execute', '--answer', 'off=<answer>').code, 2);
 
-    const done = runJson<RunbookStanding>(['runbook', 'run', 'r.yaml', '--execute', '--answer', 'off=yes, Ann'], {
+    const done = runJson<RunbookReport>(['runbook', 'run', 'r.yaml', '--execute', '--answer', 'off=yes, Ann'], {
       cwd: work,
       env: { WHERE: 'west' },
     });
@@ -52,7 +52,7 @@ describe('runbook run', function () {
 
   it('a step that fails ends in exit 8, with its last words and what to do', () => {
     write(`${HEAD}steps: [{ id: move, run: echo no disk; exit 3, otherwise: call Ann }]\n`);
-    const { code, envelope } = runJson<RunbookStanding>(['runbook', 'run', 'r.yaml', '--execute'], { cwd: work });
+    const { code, envelope } = runJson<RunbookReport>(['runbook', 'run', 'r.yaml', '--execute'], { cwd: work });
     assert.deepEqual([code, envelope.data.steps[0]?.state], [8, 'failed']);
     assert.deepEqual(
       [envelope.findings[0]?.rule, envelope.findings[0]?.message],

@@ -1,12 +1,12 @@
 import type { Finding } from '../../engine/model/finding.ts';
 import type { FileStep } from '../../engine/workflows/runbook/runbook-file.ts';
-import type { RunbookStanding, StepReport } from '../../engine/workflows/runbook/runbook-report.ts';
+import type { RunbookReport, StepReport } from '../../engine/workflows/runbook/runbook-journal.ts';
 import { capitals, findingLines, hang, head, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 
 /** `runbook run`: every step and how far it is; in full the one that comes next, or all of them with `--verbose`. */
 export function* runbookLines(
-  standing: RunbookStanding,
+  standing: RunbookReport,
   steps: readonly FileStep[],
   style: Style,
   findings: readonly Finding[] = [],

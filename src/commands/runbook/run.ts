@@ -16,11 +16,12 @@ import {
   refuseEdited,
   type RunbookEvent,
   RunbookJournal,
+  type RunbookReport,
+  runbookReport,
 } from '../../engine/workflows/runbook/runbook-journal.ts';
-import { type RunbookStanding, standingOfRunbook } from '../../engine/workflows/runbook/runbook-report.ts';
 import { command, type Command, withFlags } from '../../engine/model/command.ts';
 
-interface RunbookRunReport extends RunbookStanding {
+interface RunbookRunReport extends RunbookReport {
   file: string;
 }
 
@@ -83,7 +84,7 @@ recorded in the journal.`;
       const open = missing.map((what) =>
         finding('not-filled-in', 'warn', what, { fix: `Write it in ${args.runbook}` }),
       );
-      const standing = standingOfRunbook(runbook, events);
+      const standing = runbookReport(runbook, events);
       return this.answer(args.runbook, opened, standing, open, standing.next === null ? [] : [again(events)]);
     }
     if (missing.length > 0)
@@ -94,7 +95,7 @@ recorded in the journal.`;
 
     const journal = RunbookJournal.open(file, runbook);
     let failure: InspectorError | null = null;
-    this.changing(again(events), () => ({ file: args.runbook, ...standingOfRunbook(runbook, journal.events) }));
+    this.changing(again(events), () => ({ file: args.runbook, ...runbookReport(runbook, journal.events) }));
     try {
       journal.add({ event: 'run', by: operatorName() });
       await runRunbook(runbook, {
@@ -116,7 +117,7 @@ recorded in the journal.`;
     } finally {
       journal.close();
     }
-    const standing = standingOfRunbook(runbook, journal.events);
+    const standing = runbookReport(runbook, journal.events);
     const resume = again(journal.events);
     if (failure === null)
       return this.answer(args.runbook, opened, standing, [], standing.next === null ? [] : [resume]);
@@ -134,7 +135,7 @@ recorded in the journal.`;
   private answer(
     file: string,
     { runbook }: OpenedRunbook,
-    standing: RunbookStanding,
+    standing: RunbookReport,
     findings: Finding[],
     next: Command[],
   ): Answer<RunbookRunReport> {

@@ -6,12 +6,12 @@ import { REAL_FILES } from '../../system/file-ops.ts';
 import type { PlannedStep } from './plan.ts';
 import type { StepJournal, StepReport } from './run.ts';
 
-/** A journal that keeps nothing: for changes of one step, which the cluster itself remembers by their id. */
+/** For changes of a single step, which the cluster itself remembers by their id. */
 export const NO_JOURNAL: StepJournal = { started: () => undefined, ended: () => undefined };
 
 /**
- * A journal file, a JSON document a line, each durable before the run goes on. It says what was begun and what came of
- * it; where a run has to go on is read from the cluster, never from here.
+ * Records the start and the result of each step. An interrupted run reads its progress from the cluster, never from
+ * here.
  */
 export class StepJournalFile implements StepJournal {
   private constructor(

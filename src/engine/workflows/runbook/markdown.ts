@@ -5,8 +5,8 @@ import type { Blank, Runbook, RunbookStep } from './runbook.ts';
 const LINE = '____________________';
 
 /**
- * A runbook for people at three in the morning, to print or to keep in the ticket.
- * @param place Where the commands are typed: they name files there.
+ * Renders a runbook as a page to print or to keep in a ticket.
+ * @param place The host and directory where the commands must be typed, because they refer to files there.
  */
 export function renderMarkdown(
   { title, before, steps, after, blanks }: Runbook,
@@ -21,7 +21,7 @@ export function renderMarkdown(
     ...(place === undefined
       ? []
       : [
-          `Type the commands on ${mdText(place.host)}, where the files lie that they name:`,
+          `Type the commands on ${mdText(place.host)}, where the files that they use are stored:`,
           '',
           ...mdBlock([`cd ${shellQuote(place.directory)}`], 'sh'),
           '',

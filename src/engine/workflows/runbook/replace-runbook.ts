@@ -9,7 +9,7 @@ import type { Blank, Runbook, RunbookStep } from './runbook.ts';
 import { CATCH_UP, type LiveWords, saveStep, startedBy, WITH_CATCH_UP } from './words.ts';
 import { command, commandText, formatCommand, withFlags } from '../../model/command.ts';
 
-/** A member that gives way to a new one, as the cluster stands now. */
+/** The replacement of a member, planned from the current state of the cluster. */
 export interface Replacement {
   readonly kind: ClusterKind;
   readonly list: MemberList;
@@ -18,7 +18,7 @@ export interface Replacement {
   readonly address: string;
   /** The steps that the cluster takes, in the order that keeps the majority. */
   readonly plan: MembershipPlan;
-  /** The command that starts the new member; empty where a practice cluster does it. */
+  /** The command that starts the new member. It is empty for a practice cluster, which starts members itself. */
   readonly start: readonly string[];
 }
 
@@ -28,7 +28,7 @@ interface Words extends LiveWords {
   readonly start?: string | undefined;
 }
 
-/** The replacement of one member of this very cluster: its real names, ids and addresses are in the commands. */
+/** Builds the runbook for a replacement, with the real names, ids and addresses in its commands. */
 export function replaceRunbook(replacement: Replacement, words: Words): Runbook {
   const { kind, list, old, name, address, plan } = replacement;
   const oldName = nameOf(list, old.id);
@@ -97,7 +97,7 @@ function changes(replacement: Replacement, words: Words): RunbookStep[] {
   const vote: RunbookStep = {
     id: 'vote',
     title: `Make ${mdText(name)} a voter`,
-    text: ['Once it holds what the others hold.'],
+    text: ['Promote it once it has caught up with the others.'],
     commands: [
       commandText('member wait', [name], { timeout: CATCH_UP, ...connection }),
       commandText('member promote', [name], { execute: true, confirm, ...connection }),
@@ -152,7 +152,10 @@ function start({ name, kind, start: lines }: Replacement, words: Words): Runbook
   };
 }
 
-/** One that is up leaves last: where gossip would bring it back, its server is stopped before, else after. */
+/**
+ * A running member is removed last. Its server is stopped first if gossip would bring it back, and otherwise
+ * afterwards.
+ */
 function remove(old: LiveMember, target: string, { kind, list }: Replacement, words: Words): RunbookStep[] {
   const name = mdText(nameOf(list, old.id));
   const leave = productNamed(kind).membership.beforeRemoval;
@@ -169,7 +172,7 @@ function remove(old: LiveMember, target: string, { kind, list }: Replacement, wo
     id: 'remove',
     title: `Remove ${name}`,
     text: [],
-    // By its id: a new member may have its name by now.
+    // It is named by its id, because the new member may have its name by now.
     commands: [formatCommand(withFlags(removal, { execute: true, confirm: words.confirm, ...words.connection }))],
     isResumable: true,
     expect: 'it is no longer a member, exit 0',

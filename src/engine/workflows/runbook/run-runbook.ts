@@ -1,29 +1,29 @@
 import { CheckFailedError, DeclinedError, RefusedError, UnreachableError } from '../../errors.ts';
 import { showDuration } from '../../model/measure-words.ts';
-import { lastWordsIn, lastWordsOf, runOnce, standingOf } from '../steps/command-once.ts';
+import { outputTail, readOutputTail, runOnce, readCommandState } from '../steps/command-once.ts';
 import { runShell, type ShellResult } from '../../system/process.ts';
 import { waitUntil } from '../../system/wait.ts';
 import type { FileStep, RunbookFile } from './runbook-file.ts';
-import { digestOf, isOver, keyOf, type RunbookEvent, type RunbookJournal } from './runbook-journal.ts';
+import { stepDigest, isOver, commandKey, type RunbookEvent, type RunbookJournal } from './runbook-journal.ts';
 import { waitCommand } from './words.ts';
 
-/** How one run of a runbook goes. */
+/** The options and callbacks of one run. */
 export interface RunbookRun {
   readonly journal: RunbookJournal;
   /** Variables of the runbook, filled in. */
   readonly values: Readonly<Record<string, string>>;
-  /** What the commands find besides. */
+  /** Further environment variables for the commands. */
   readonly env: Readonly<Record<string, string>>;
   readonly directory: string;
   /** Take one step and stop. */
   readonly oneStep: boolean;
   /** Steps that the operator did by hand. */
   readonly skip: readonly string[];
-  /** Steps to run again although nobody knows how far they came. */
+  /** Steps to run again although they were interrupted at an unknown point. */
   readonly repeat: readonly string[];
   /** Who answers, for the journal. */
   readonly by: string;
-  /** A person's answer; null when there is nobody to ask. */
+  /** Asks the operator. Returns null if there is no terminal. */
   readonly ask: (step: FileStep, question: string) => Promise<string | null>;
   readonly begun: (step: FileStep) => void;
   readonly command: (text: string) => void;
@@ -37,17 +37,19 @@ const CHECK_MS = 5 * 60_000;
 const HEALTHY = 'raft-inspector member list';
 
 /**
- * Takes the steps in order. What is done is in the journal before the next one begins, and a command that an earlier
- * run began is waited for, so that nothing runs twice however often this is killed.
- * @throws {CheckFailedError} When a step fails. @throws {DeclinedError} When a question has no answer.
- * @throws {UnreachableError} When something did not come in time. @throws {RefusedError} `cut-off`.
+ * Runs the steps in order. Each result is journaled before the next step begins, and a command that an earlier run
+ * started is waited for, so nothing runs twice however often this process is killed.
+ * @throws {CheckFailedError} When a step fails.
+ * @throws {DeclinedError} When a question is not answered.
+ * @throws {UnreachableError} After a timeout.
+ * @throws {RefusedError} `cut-off`.
  */
 export async function runRunbook({ steps }: RunbookFile, run: RunbookRun): Promise<void> {
   const { journal } = run;
   for (const step of steps) {
     if (isOver(journal.events, step.id)) continue;
     if (run.skip.includes(step.id)) {
-      refuseAtWork(step, run);
+      refuseIfRunning(step, run);
       journal.add({ event: 'skipped', step: step.id, by: run.by });
     } else {
       run.begun(step);
@@ -57,15 +59,17 @@ export async function runRunbook({ steps }: RunbookFile, run: RunbookRun): Promi
   }
 }
 
-/** The next step must not begin beside a command that outlived its run. @throws {RefusedError} `runbook-running`. */
-function refuseAtWork(step: FileStep, { journal, values }: RunbookRun): void {
+/**
+ * The next step must not begin while a command of an earlier run is active. @throws {RefusedError} `runbook-running`.
+ */
+function refuseIfRunning(step: FileStep, { journal, values }: RunbookRun): void {
   for (const command of step.run) {
-    const standing = standingOf(journal.commandFile(step, keyOf(command, values)));
-    if (standing.state === 'running')
+    const current = readCommandState(journal.commandFile(step, commandKey(command, values)));
+    if (current.state === 'running')
       throw new RefusedError(
         'runbook-running',
-        `${step.id}: its command is still at work (process ${standing.pid})`,
-        `Wait for it, or end it before you skip the step: kill -- -${standing.pid}`,
+        `${step.id}: its command is still running (process ${current.pid})`,
+        `Wait for it, or end it before you skip the step: kill -- -${current.pid}`,
       );
   }
 }
@@ -74,12 +78,12 @@ async function takeStep(step: FileStep, run: RunbookRun): Promise<void> {
   const { journal } = run;
   const { id, ask } = step;
   const own = journal.events.filter((event) => event.step === id);
-  const digest = digestOf(step, run.values);
+  const digest = stepDigest(step, run.values);
   if (own.findLast((event) => event.digest !== undefined)?.digest !== digest)
     journal.add({ event: 'begun', step: id, digest });
   await checkBefore(step, own, run);
   for (const command of step.run) {
-    const key = keyOf(command, run.values);
+    const key = commandKey(command, run.values);
     if (!own.some((event) => event.event === 'ran' && event.key === key)) await takeCommand(step, command, key, run);
   }
   if (step.wait !== undefined) await waitFor(step, step.wait, run);
@@ -93,21 +97,21 @@ async function takeStep(step: FileStep, run: RunbookRun): Promise<void> {
   journal.add({ event: 'done', step: id });
 }
 
-/** What holds before a step may not hold any more once its commands began: it is not asked again. One that is new is. */
+/** A precondition may stop holding once the step's commands have begun, so only new checks are run after that. */
 async function checkBefore(step: FileStep, own: readonly RunbookEvent[], run: RunbookRun): Promise<void> {
   const begun = own.slice(0, own.findLastIndex(({ event }) => event === 'started') + 1);
   const open = step.before.filter(
-    (command) => !begun.some(({ event, key }) => event === 'checked' && key === keyOf(command, run.values)),
+    (command) => !begun.some(({ event, key }) => event === 'checked' && key === commandKey(command, run.values)),
   );
   await check(step, open, run);
   for (const command of open)
-    run.journal.add({ event: 'checked', step: step.id, command, key: keyOf(command, run.values) });
+    run.journal.add({ event: 'checked', step: step.id, command, key: commandKey(command, run.values) });
 }
 
 async function takeCommand(step: FileStep, command: string, key: string, run: RunbookRun): Promise<void> {
   const { journal } = run;
   const { id } = step;
-  if (standingOf(journal.commandFile(step, key)).state === 'cut-off') {
+  if (readCommandState(journal.commandFile(step, key)).state === 'cut-off') {
     if (!step.resumable && !run.repeat.includes(id)) throw cutOff(step);
     journal.add({ event: 'failed', step: id, detail: 'cut off' });
   }
@@ -126,12 +130,12 @@ async function takeCommand(step: FileStep, command: string, key: string, run: Ru
   if (end.state === 'running')
     throw new UnreachableError(
       `${id}: the command is still running after ${showDuration(timeoutMs)}`,
-      `Run the runbook again to wait on, or end the command first: kill -- -${end.pid}`,
+      `Run the runbook again to keep waiting, or end the command first: kill -- -${end.pid}`,
     );
   if (end.state !== 'ended') throw cutOff(step);
   if (end.code !== 0) {
     journal.add({ event: 'failed', step: id, detail: `exit ${end.code}` });
-    throw failed(step, `exit ${end.code}`, lastWordsOf(file));
+    throw failed(step, `exit ${end.code}`, readOutputTail(file));
   }
   journal.add({ event: 'ran', step: id, command, key });
 }
@@ -139,7 +143,7 @@ async function takeCommand(step: FileStep, command: string, key: string, run: Ru
 function cutOff({ id, resumable }: FileStep): RefusedError {
   return new RefusedError(
     'cut-off',
-    `${id}: its command was killed, and nobody knows how far it came`,
+    `${id}: its command was killed, and it is not known how far it got`,
     resumable
       ? 'Run the runbook again: the command continues where it stopped'
       : `Look at what it changed. Then run it again with --repeat ${id}, or go on without it with --skip ${id}`,
@@ -163,7 +167,7 @@ async function check(step: FileStep, commands: readonly string[], run: RunbookRu
       throw failed(
         step,
         `the check ${command} ${code === null ? 'took too long' : `ended with ${code}`}`,
-        lastWordsIn(output),
+        outputTail(output),
       );
   }
 }
@@ -184,7 +188,7 @@ async function waitFor(step: FileStep, wait: string, run: RunbookRun): Promise<v
   if (await waitUntil(succeeds, { timeoutMs, intervalMs: 1000, endsEarly: true })) return;
   throw new UnreachableError(
     `${step.id}: not within ${showDuration(timeoutMs)}${firstLine === '' ? '' : `: ${firstLine}`}`,
-    'Run the runbook again to wait on',
+    'Run the runbook again to keep waiting',
   );
 }
 

@@ -9,7 +9,7 @@ export const RUNBOOK_FORMAT = 'raft-inspector/runbook/v1';
 const MAX_CHARS = 20_000;
 const text = z.string().max(MAX_CHARS);
 const command = text.min(1, 'is empty').regex(/^[^\0]*$/, 'is not a command');
-/** One command may stand without a list. */
+/** A single command may be given without a list. */
 const commands = z
   .preprocess((value) => (typeof value === 'string' ? [value] : value), z.array(command).max(50))
   .default([]);
@@ -28,16 +28,16 @@ const timeout = z
 
 const step = z
   .strictObject({
-    /** What answers and the journal call it. */
+    /** Identifies the step in answers and in the journal. */
     id: z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/, 'takes letters, digits, dots, dashes and underscores'),
     title: text.optional(),
     text: text.optional(),
-    /** Each has to exit with 0, else the step does not begin. */
+    /** Checks that must exit with 0 before the step begins. */
     before: commands,
     run: commands,
-    /** Tried until it exits with 0; `healthy`: until the cluster of the environment is. */
+    /** Repeated until it exits with 0. `healthy` waits for the cluster that the environment names. */
     wait: command.optional(),
-    /** Each has to exit with 0, else the step has failed. */
+    /** Checks that must exit with 0, or the step fails. */
     after: commands,
     /** A question that a person answers before the next step. */
     ask: text.min(1, 'is empty').optional(),
@@ -45,7 +45,7 @@ const step = z
     otherwise: text.optional(),
     /** For each command, and for `wait`. */
     timeout: timeout.optional(),
-    /** Whether `run` may be run again when it was cut off and nobody knows how far it came. */
+    /** Whether `run` may be repeated after it was interrupted at an unknown point. */
     resumable: z.boolean().default(false),
   })
   .refine(
@@ -57,13 +57,13 @@ const step = z
     message: 'has the same command twice: give it a step of its own',
   });
 
-/** A runbook that `runbook run` executes, as people may write one too. */
+/** The file that `runbook run` executes. It can be generated or written by hand. */
 export const RUNBOOK_FILE = z.strictObject({
   format: z.literal(RUNBOOK_FORMAT, `is not ${RUNBOOK_FORMAT}`),
-  /** Tells a new runbook from an older one of the same file name. */
+  /** Distinguishes a new runbook from an older one with the same file name. */
   id: z.uuid().optional(),
   title: text,
-  /** Where the commands run; left out: where the file lies. */
+  /** The working directory of the commands. The default is the directory of the file. */
   directory: command.optional(),
   /** Variables of every command. */
   values: z.record(z.string().regex(/^[A-Za-z_][A-Za-z0-9_]*$/, 'is not a name for a variable'), text).default({}),
@@ -82,19 +82,19 @@ export const RUNBOOK_FILE = z.strictObject({
 export type RunbookFile = z.output<typeof RUNBOOK_FILE>;
 export type FileStep = RunbookFile['steps'][number];
 
-/** A value that nobody has filled in. */
+/** Whether a value still has to be filled in. */
 export function isPlaceholder(value: string): boolean {
   return /^\s*<[^>]*>\s*$/.test(value);
 }
 
-/** A place to fill in as pages show it, `<data directory>`: a shell would take it for a file to read and one to write. */
+/** Finds a placeholder such as `<data directory>`, which a shell would take for two redirections. */
 export function placeholderIn(command: string): string | null {
   const bare = command.replaceAll(/'[^']*'|"(?:\\.|[^"\\])*"/g, "''");
   return /<[A-Za-z][A-Za-z0-9 :_-]*>(?=\s|$)/.exec(bare)?.[0] ?? null;
 }
 
 /** The steps as a file for `runbook run`, before it is written as YAML. */
-export function fileOf(runbook: Runbook, { id, directory }: { id: string; directory: string }): object {
+export function toRunbookFile(runbook: Runbook, { id, directory }: { id: string; directory: string }): object {
   const blanks = blanksIn(runbook);
   return {
     format: RUNBOOK_FORMAT,

@@ -4,25 +4,24 @@ import { canonicalDigest } from '../../model/evidence.ts';
 import { readRunEvents, type RunEvent, RunJournal } from '../steps/run-journal.ts';
 import type { FileStep, RunbookFile } from './runbook-file.ts';
 
-/** One thing that happened in a run. */
 export interface RunbookEvent extends RunEvent {
-  /** `checked`: a command of `before`; `started` and `ran`: one of `run`. */
+  /** `checked` refers to a command in `before`. `started` and `ran` refer to one in `run`. */
   readonly event: 'run' | 'begun' | 'checked' | 'started' | 'ran' | 'failed' | 'answered' | 'done' | 'skipped';
   readonly step?: string;
-  /** What the step was when it began. */
+  /** The digest of the step when it began. */
   readonly digest?: string;
   readonly command?: string;
-  /** That command with the values it names, see {@link keyOf}. */
+  /** Identifies the command together with the values that it uses; see {@link commandKey}. */
   readonly key?: string;
   readonly answer?: string;
   readonly by?: string;
   readonly detail?: string;
 }
 
-/** Runbooks that people write have no id: the place of the file tells them apart. */
+/** Hand-written runbooks have no id. The location of the file tells them apart. */
 const BY_HAND = 'runbook';
 
-/** What became of a runbook so far. */
+/** The progress of a runbook. */
 export class RunbookJournal extends RunJournal<RunbookEvent> {
   static read(file: string, { id = BY_HAND }: RunbookFile): RunbookEvent[] {
     return readRunEvents(file, id);
@@ -42,23 +41,23 @@ export class RunbookJournal extends RunJournal<RunbookEvent> {
     );
   }
 
-  /** Where a command notes how it stands; another place after each failure of its step. */
+  /** The file in which a command records its state. Each failure of the step leads to a new file. */
   commandFile({ id }: FileStep, key: string): string {
     const failures = this.events.filter(({ event, step }) => event === 'failed' && step === id).length;
     return path.join(this.directory, `${this.planId.slice(0, 8)}-${id}-${key}-${failures + 1}`);
   }
 }
 
-/** Whether a step needs nothing more. */
+/** Whether a step is done or was skipped. */
 export function isOver(events: readonly RunbookEvent[], id: string): boolean {
   return events.some(({ event, step }) => step === id && (event === 'done' || event === 'skipped'));
 }
 
 /**
- * Tells a command from every other one of its step, wherever it stands there: the same words with another value do
- * something else.
+ * Identifies a command within its step, independent of its position. The same text with a different value for one of
+ * its variables counts as a different command.
  */
-export function keyOf(command: string, values: Readonly<Record<string, string>>): string {
+export function commandKey(command: string, values: Readonly<Record<string, string>>): string {
   return canonicalDigest({ command, values: namedIn(command, values) }).slice(0, 12);
 }
 
@@ -66,8 +65,10 @@ function namedIn(typed: string, values: Readonly<Record<string, string>>): Recor
   return Object.fromEntries(Object.entries(values).filter(([name]) => new RegExp(`\\b${name}\\b`).test(typed)));
 }
 
-/** What a step does, and the values that its commands name: its words may be corrected at any time. */
-export function digestOf(
+/**
+ * A digest of what a step does, including the values that its commands use. Its descriptions may change at any time.
+ */
+export function stepDigest(
   { before, run, wait, after, ask }: FileStep,
   values: Readonly<Record<string, string>>,
 ): string {
@@ -83,7 +84,7 @@ export function digestOf(
 }
 
 /**
- * What is done was done by the steps as they were. Those to come may be edited, also one that failed.
+ * Finished steps must stay as they were. Steps that have not begun, or have failed, may be edited.
  * @throws {RefusedError} `runbook-edited`.
  */
 export function refuseEdited(
@@ -95,7 +96,7 @@ export function refuseEdited(
     throw new RefusedError(
       'runbook-edited',
       `the runbook was edited: ${what}`,
-      'Undo that; steps that have not begun may be changed. To begin anew, move the directory <runbook>.run away',
+      'Undo that; steps that have not begun may be changed. To start over, move the directory <runbook>.run away',
     );
   };
   const over = [...new Set(events.flatMap(({ step }) => step ?? []))].filter((id) => isOver(events, id));
@@ -108,9 +109,55 @@ export function refuseEdited(
     const digest = own.findLast((event) => event.digest !== undefined)?.digest;
     const last = own.at(-1)?.event;
     const isFixed = last === 'done' || last === 'started' || last === 'answered';
-    if (isFixed && digest !== undefined && digest !== digestOf(step, values))
-      refuse(
-        `step ${step.id} ${last === 'started' ? 'has a command under way' : 'was done'} and said something else then`,
-      );
+    if (isFixed && digest !== undefined && digest !== stepDigest(step, values))
+      refuse(`step ${step.id} ${last === 'started' ? 'has a running command' : 'is done'}, and was changed afterwards`);
   }
+}
+
+export interface StepReport {
+  readonly id: string;
+  readonly title: string;
+  /** An `open` step has not begun. A command of a `begun` step may still be running. */
+  readonly state: 'done' | 'skipped' | 'failed' | 'begun' | 'open';
+  /** The operator's answer, and who gave it. */
+  readonly answer: string | null;
+  readonly by: string | null;
+  /** When it was done, in RFC 3339, or null if it is not. */
+  readonly doneAt: string | null;
+}
+
+/** The state of a runbook and of its steps. */
+export interface RunbookReport {
+  readonly title: string;
+  readonly state: 'preview' | 'partial' | 'done';
+  readonly steps: readonly StepReport[];
+  /** The step that comes next; null when all are done. */
+  readonly next: string | null;
+}
+
+export function runbookReport({ title, steps }: RunbookFile, events: readonly RunbookEvent[]): RunbookReport {
+  const next = steps.find(({ id }) => !isOver(events, id));
+  const isBegun = events.some(({ step }) => step !== undefined);
+  return {
+    title,
+    state: next === undefined ? 'done' : isBegun ? 'partial' : 'preview',
+    steps: steps.map((step) => stepReport(step, events)),
+    next: next?.id ?? null,
+  };
+}
+
+function stepReport({ id, title = id }: FileStep, events: readonly RunbookEvent[]): StepReport {
+  const own = events.filter(({ step }) => step === id);
+  const end = own.find(({ event }) => event === 'done' || event === 'skipped');
+  const answered = own.find(({ event }) => event === 'answered');
+  const last = own.at(-1)?.event;
+  const unfinished = last === undefined ? 'open' : last === 'failed' ? 'failed' : 'begun';
+  return {
+    id,
+    title,
+    state: end?.event === 'skipped' ? 'skipped' : end === undefined ? unfinished : 'done',
+    answer: answered?.answer ?? null,
+    by: answered?.by ?? end?.by ?? null,
+    doneAt: end?.at ?? null,
+  };
 }

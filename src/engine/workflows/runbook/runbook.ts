@@ -2,42 +2,45 @@ import { printable } from '../../model/control-characters.ts';
 import { plainText } from '../../model/markdown-text.ts';
 
 /**
- * One thing to do: the command to type, what it must answer, and what to do when it does not. Text is Markdown; the
- * other formats take the markup off.
+ * One step: the commands, their expected result, and what to do otherwise. All text is Markdown, and the other formats
+ * strip the markup.
  */
 export interface RunbookStep {
-  /** What answers and the journal call it: `stop-writes`. */
+  /** Identifies the step in answers and in the journal, for example `stop-writes`. */
   id: string;
   title: string;
-  /** Why, or what to look at. */
+  /** Paragraphs that explain the step. */
   text: string[];
-  /** Lines for a shell, each complete; values that only the operator knows are variables, see {@link Blank}. */
+  /** Complete shell commands. Values that only the operator knows are variables; see {@link Blank}. */
   commands?: string[];
-  /** What a good run answers. */
+  /** The expected result. */
   expect?: string;
-  /** What to do when it does not. */
+  /** What to do if the result is different. */
   otherwise?: string;
-  /** A question that somebody answers, with name and time, before the next step. */
+  /** A question that must be answered, with a name and a time, before the next step. */
   gate?: string;
-  /** For work without a command: the question with which a program hears that it is done. A page has a line for that. */
+  /** For manual work, the question that a program asks to confirm it. The Markdown page has a line to sign instead. */
   isDone?: string;
-  /** A command that is tried until it exits with 0. Says `healthy` where the environment names the cluster. */
+  /** A command that is repeated until it exits with 0. `healthy` waits for the cluster that the environment names. */
   wait?: string;
-  /** Longest time for each command, and for `wait`: `30m`. */
+  /** The timeout of each command and of `wait`, for example `30m`. */
   timeout?: string;
-  /** Whether its commands go on where they were cut off, so that they may be run again. */
+  /** Set if its commands continue where they were interrupted, so that they can be run again. */
   isResumable?: true;
-  /** What a program takes in place of this step: where a person acts between two commands, or the program knows itself. */
+  /**
+   * The steps that scripts and YAML runbooks use in place of this one, for example when a person has to act between two
+   * commands.
+   */
   pieces?: RunbookStep[];
 }
 
-/** Something that only the operator knows: a variable in programs, a place to fill in on a page. */
+/** A value that only the operator knows. It is a variable in scripts, and a placeholder on the Markdown page. */
 export interface Blank {
   readonly name: string;
   readonly what: string;
-  /** As it stands in commands: `"$ENDPOINT"`. */
+  /** Its form in commands, such as `"$ENDPOINT"`. */
   readonly typed: string;
-  /** As a page shows it: `<host:port>`. */
+  /** Its form on the page, such as `<host:port>`. */
   readonly shown: string;
   readonly isOptional?: true;
 }
@@ -57,20 +60,20 @@ export function blank(name: string, shown: string, what: string): Blank {
   return { name, what: printable(what), shown, typed: `"$${name}"` };
 }
 
-/** The steps as programs take them: those in which there is something to do, run or ask. */
+/** The steps for a script or a YAML runbook: those that run, wait for or ask something. */
 export function stepsToRun({ steps }: Pick<Runbook, 'steps'>): RunbookStep[] {
   return steps
     .flatMap((step) => step.pieces ?? [step])
     .filter(({ commands = [], gate, isDone, wait }) => commands.length > 0 || (gate ?? isDone ?? wait) !== undefined);
 }
 
-/** The blanks that its commands name. */
+/** The blanks that the runbook's commands use. */
 export function blanksIn(runbook: Runbook): Blank[] {
   const typed = stepsToRun(runbook).flatMap(({ commands = [], wait = '' }) => [...commands, wait]);
   return runbook.blanks.filter((known) => typed.some((line) => line.includes(known.typed)));
 }
 
-/** What stands before the steps, for the head of a program: the same words without markup. */
-export function introOf({ before }: Runbook): string[] {
+/** The introduction as plain text, for the header of a script or a YAML runbook. */
+export function plainIntro({ before }: Runbook): string[] {
   return plainText(before.join('\n')).split('\n');
 }

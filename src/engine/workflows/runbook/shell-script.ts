@@ -1,12 +1,12 @@
 import { plainText } from '../../model/markdown-text.ts';
 import { parseDuration } from '../../model/measure-words.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
-import { blanksIn, introOf, type Runbook, type RunbookStep, stepsToRun } from './runbook.ts';
+import { blanksIn, plainIntro, type Runbook, type RunbookStep, stepsToRun } from './runbook.ts';
 import { waitCommand } from './words.ts';
 
 const WAIT = '10m';
 
-/** What the steps of the script are made of. POSIX sh has no way to ask but on a terminal, and no journal. */
+/** The helper functions of the script. It can ask questions only on a terminal, and keeps no journal. */
 const FUNCTIONS = String.raw`
 first=${'$'}{1:-1}
 at=$first
@@ -65,7 +65,7 @@ need() {
 }
 `;
 
-/** The steps as a POSIX shell script. It stops at the first command that fails, and can be begun at any step. */
+/** Renders a runbook as a POSIX shell script, which stops at the first failed command and can start at any step. */
 export function renderScript(runbook: Runbook, { directory }: { directory: string }): string {
   const steps = stepsToRun(runbook);
   const used = new Set([
@@ -78,7 +78,7 @@ export function renderScript(runbook: Runbook, { directory }: { directory: strin
   ]);
   const lines = [
     '#!/bin/sh',
-    ...[`Runbook: ${plainText(runbook.title)}`, '', ...introOf(runbook)].map((line) => `# ${line}`.trimEnd()),
+    ...[`Runbook: ${plainText(runbook.title)}`, '', ...plainIntro(runbook)].map((line) => `# ${line}`.trimEnd()),
     '# Run it with sh on a terminal. It stops at the first command that fails, and says how to go on from there.',
     '# shellcheck disable=SC2016',
     'set -eu',

@@ -5,14 +5,14 @@ import type { Runbook, RunbookStep } from './runbook.ts';
 import { saveStep, type LiveWords } from './words.ts';
 import { commandText } from '../../model/command.ts';
 
-/** What `upgrade run` waits for at most: a person who restarts a member, or the restart command. */
-const BY_PEOPLE = '5h';
-const BY_COMMAND = '30m';
+/** The timeout of a step, if the operator restarts the member and if the restart command does. */
+const MANUAL_TIMEOUT = '5h';
+const HOOK_TIMEOUT = '30m';
 
 /**
- * The upgrade of an upgrade plan, a step for each member. Each says how many members are to be done after it, so that
- * a step that is taken again never goes on to the next member.
- * @param file The plan, quoted.
+ * Builds the runbook for an upgrade plan, with one step for each member. Each step states how many members are done
+ * after it, so a repeated step never moves on to the next member.
+ * @param words `file` is the quoted path of the plan.
  */
 export function upgradeRunbook(plan: UpgradePlan, words: LiveWords & { file: string }): Runbook {
   const { members, from, to, kind } = plan;
@@ -26,13 +26,13 @@ export function upgradeRunbook(plan: UpgradePlan, words: LiveWords & { file: str
       id: `member-${at + 1}`,
       title: `${isRestart ? 'Restart' : 'Upgrade'} member ${count}`,
       text: [
-        `As planned this is ${mdText(member.name)}. Whoever leads when it runs comes last.`,
+        `As planned this is ${mdText(member.name)}. The member that leads at that time is restarted last.`,
         ...(plan.hookRestart === null ? ['The command says which member to restart, and waits for it.'] : []),
       ],
       commands: [commandText('upgrade run', [words.file], { execute: true, members: at + 1, confirm })],
       expect: `${count} done, exit 0`,
-      otherwise: 'the others still serve. Mend what it names, and repeat the command',
-      timeout: plan.hookRestart === null ? BY_PEOPLE : BY_COMMAND,
+      otherwise: 'the others still serve. Fix the problem that it reports, and repeat the command',
+      timeout: plan.hookRestart === null ? MANUAL_TIMEOUT : HOOK_TIMEOUT,
       isResumable: true,
     };
   });
@@ -60,7 +60,7 @@ export function upgradeRunbook(plan: UpgradePlan, words: LiveWords & { file: str
       {
         id: 'healthy',
         title: 'The cluster is healthy',
-        text: ['An upgrade takes one member away at a time: no other may be missing.'],
+        text: ['An upgrade stops one member at a time, so all the others must be up.'],
         wait: commandText('member list', [], words.connection),
         timeout: '5m',
         expect: 'one leader, every member up',

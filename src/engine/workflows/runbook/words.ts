@@ -4,7 +4,7 @@ import { shellQuote } from '../../model/shell-quote.ts';
 import type { PlanName } from '../recover/commands.ts';
 import { commandText, type ConnectionFlags } from '../../model/command.ts';
 
-/** How long a new member may take to start and to catch up; and the step in which it does. */
+/** The time that a new member gets to start and catch up, and the timeout of the step that waits for it. */
 export const CATCH_UP = '1h';
 export const WITH_CATCH_UP = '2h';
 
@@ -13,13 +13,13 @@ export interface LiveWords {
   connection: ConnectionFlags;
   /** What `--confirm` takes. */
   confirm: string;
-  /** Part of the names of its files: those of an earlier runbook are not taken for them. */
+  /** A timestamp in file names, so that the files of an earlier runbook are not mistaken for this one's. */
   made: string;
 }
 
 /**
- * The command of a `wait` as it is tried. The endpoints of a runbook may include that of the member which it removes.
- * `member list` then exits with 11 once all members are up, and that ends the wait as well.
+ * Adapts the command of a `wait`. The endpoints of a runbook may include that of the member that it removes. `member
+ * list` then exits with 11 once all members are up, which has to end the wait too.
  */
 export function waitCommand(wait: string): string {
   return new RegExp(`^${commandText('member list')}(?: [^;&|#\\n]*)?$`).test(wait)
@@ -27,18 +27,18 @@ export function waitCommand(wait: string): string {
     : wait;
 }
 
-/** When a runbook was made, as file names have it: `20261224-112313`. */
+/** Formats a time for file names, as in `20261224-112313`. */
 export function madeAt(now: Date): string {
   return now.toISOString().slice(0, 19).replaceAll(/[-:]/g, '').replace('T', '-');
 }
 
-/** A snapshot before anything changes. Its file is complete once it has its name, so it is not taken twice. */
+/** Saves a snapshot. The file gets its name only when it is complete, so an existing one is not saved again. */
 export function saveStep(name: string, words: LiveWords): RunbookStep {
   const file = `${name}-${words.made}.snap`;
   return {
     id: 'snapshot',
     title: 'Save a snapshot',
-    text: ['Nothing else brings the data back when all goes wrong. Copy it to another machine.'],
+    text: ['It is the only way to get the data back if everything goes wrong. Copy it to another machine.'],
     commands: [
       `test -e ${file} || ${commandText('snapshot save', [], { o: file, ...words.connection })}`,
       commandText('snapshot verify', [file]),
@@ -58,7 +58,7 @@ export interface RunbookWords {
   made: string;
   /** The flags that reach the recovered cluster. Null if this tool cannot query that kind of cluster. */
   connection: ConnectionFlags | null;
-  /** The operator's command that starts a member; left out: people start them. */
+  /** The operator's command that starts a member. If absent, members are started by hand. */
   start?: string | undefined;
   /** A practice cluster knows the addresses of its members. */
   isLab?: boolean;
@@ -66,7 +66,7 @@ export interface RunbookWords {
   blanks?: readonly Blank[];
 }
 
-/** Its server is started by the operator's command, or by a person who says so. */
+/** Starts a server with the operator's command, or asks the operator to confirm that it was started. */
 export function startedBy(
   member: string,
   { start }: Pick<RunbookWords, 'start'>,

@@ -4,34 +4,34 @@ import { thisHost } from '../../raft/adapters/host-facts.ts';
 import { startDetached } from '../../system/process.ts';
 import { waitUntil } from '../../system/wait.ts';
 
-/** A command of the operator's that must not run twice, however often this process is killed. */
+/** An operator's command that must not run twice, however often this process is killed. */
 export interface OnceCommand {
   /** For `sh -c`. */
   readonly command: string;
   /** Added to this process's environment. */
   readonly env: Readonly<Record<string, string>>;
   readonly cwd?: string;
-  /** Where it notes its process and its exit code; what it prints goes to `<file>.log`. */
+  /** The file that records its process and exit code. Its output goes to `<file>.log`. */
   readonly file: string;
-  /** How long to wait. The command itself goes on after that. */
+  /** How long to wait. The command keeps running after that. */
   readonly timeoutMs: number;
-  /** What it prints, as it comes. */
+  /** Receives the output as it is written. */
   readonly onOutput?: (text: string) => void;
 }
 
-/** How a command stands. `cut-off`: it was killed, or its host was, and nobody knows how far it came. */
-export type CommandStanding =
+/** The state of a command. `cut-off` means that it was killed, or its host went down, at an unknown point. */
+export type CommandState =
   | { readonly state: 'none' | 'cut-off' }
   | { readonly state: 'running'; readonly pid: string }
   | { readonly state: 'ended'; readonly code: number };
 
-const LAST_WORDS = 200;
+const TAIL_CHARS = 200;
 
 /**
- * Takes the file for itself before anything else, with its process and when that began, and notes the exit code at the
- * end. The file appears whole or not at all, and for one of several: a wrapper whose parent was killed before it came
- * this far, and the one that the next run starts, cannot both go on. It is on disk before the command begins, so that a
- * power cut cannot hide that it did; by dd, since some versions of sync wait for every file system of the host.
+ * The wrapper first creates the state file with its pid and start time, and appends the exit code at the end. The file
+ * is created atomically and by one wrapper only, so a wrapper left by a killed run and that of the next run cannot both
+ * proceed. It is synced before the command begins, so that a power cut cannot hide the start. `dd` does that, because
+ * some versions of `sync` wait for every file system of the host.
  */
 const WRAPPER = `
 began=$(cut -d ' ' -f 22 "/proc/$$/stat" 2>/dev/null)
@@ -45,11 +45,11 @@ code=$?
 echo "$code" >>"$1"
 exit "$code"`;
 
-/** Starts the command unless an earlier run did, and waits for its end. It goes on when this process ends. */
-export async function runOnce(once: OnceCommand): Promise<CommandStanding> {
+/** Starts the command unless an earlier run did, and waits for it to end. The command outlives this process. */
+export async function runOnce(once: OnceCommand): Promise<CommandState> {
   const { file, timeoutMs } = once;
-  const { state } = standingOf(file);
-  // Where there is none it may come at any moment, from a wrapper that an earlier run left: only an old one is removed.
+  const { state } = readCommandState(file);
+  // A missing file may still be created by the wrapper of an earlier run, so only a stale one is removed.
   if (state === 'cut-off') forgetCommand(file);
   const hasExited = state === 'running' || state === 'ended' ? (): boolean => false : await start(once);
   const endsAt = performance.now() + timeoutMs;
@@ -60,16 +60,16 @@ export async function runOnce(once: OnceCommand): Promise<CommandStanding> {
     shown += text.length;
     if (text.length > 0) once.onOutput(text.toString());
   };
-  const finalState = (): CommandStanding | null => {
-    const isOver = hasExited(); // before the file is read, which is written first
-    const standing = standingOf(file);
+  const finalState = (): CommandState | null => {
+    const isOver = hasExited(); // Checked first, because the wrapper writes the file before it exits.
+    const current = readCommandState(file);
     show();
-    if (standing.state === 'none' && isOver) return { state: 'cut-off' };
-    if (standing.state === 'ended' || standing.state === 'cut-off') return standing;
-    return standing.state === 'running' && performance.now() > endsAt ? standing : null;
+    if (current.state === 'none' && isOver) return { state: 'cut-off' };
+    if (current.state === 'ended' || current.state === 'cut-off') return current;
+    return current.state === 'running' && performance.now() > endsAt ? current : null;
   };
   // The timeout applies only once the wrapper has recorded its process.
-  return (await waitUntil(finalState, { timeoutMs: Infinity, intervalMs: 50 })) as CommandStanding;
+  return (await waitUntil(finalState, { timeoutMs: Infinity, intervalMs: 50 })) as CommandState;
 }
 
 async function start({ command, env, cwd, file }: OnceCommand): Promise<() => boolean> {
@@ -79,40 +79,40 @@ async function start({ command, env, cwd, file }: OnceCommand): Promise<() => bo
   return () => child.exitCode !== null || child.signalCode !== null;
 }
 
-/** What became of a command that this or an earlier run started. */
-export function standingOf(file: string): CommandStanding {
+/** Reads the state of a command that this run or an earlier one started. */
+export function readCommandState(file: string): CommandState {
   const [process = ''] = linesIn(file);
   if (process === '') return { state: 'none' };
   const [pid = '', began = ''] = process.split(' ');
   const ticks = thisHost.startTicksOf(Number(pid));
   const isAlive = ticks !== null && (began === '' || ticks === 0 || ticks === Number(began));
-  const [, code = ''] = linesIn(file); // read after that: it is written just before the end
+  const [, code = ''] = linesIn(file); // Read again, because the code is written just before the process exits.
   if (/^\d+$/.test(code)) return { state: 'ended', code: Number(code) };
   return isAlive ? { state: 'running', pid } : { state: 'cut-off' };
 }
 
-/** The next run starts it again. */
+/** Deletes the state of a command, so that the next run starts it again. */
 export function forgetCommand(file: string): void {
   fs.rmSync(file, { force: true });
 }
 
 /** The end of what a command printed. */
-export function lastWordsOf(file: string): string {
-  return lastWordsIn(readText(`${file}.log`).toString());
+export function readOutputTail(file: string): string {
+  return outputTail(readText(`${file}.log`).toString());
 }
 
-/** The last lines as one, without the next steps that this tool prints at its end. */
-export function lastWordsIn(output: string): string {
+/** Joins the last lines into one, without the suggested commands that this tool prints at the end. */
+export function outputTail(output: string): string {
   const lines = output
     .replace(/^Next: [^]*$/m, '')
     .split('\n')
     .map((line) => line.trim().replaceAll(/\s+/g, ' '));
   let words = '';
   for (const line of lines.filter((text) => text !== '').toReversed()) {
-    if (words !== '' && line.length + words.length > LAST_WORDS) break;
+    if (words !== '' && line.length + words.length > TAIL_CHARS) break;
     words = `${line} ${words}`;
   }
-  return words.trim().slice(-LAST_WORDS);
+  return words.trim().slice(-TAIL_CHARS);
 }
 
 function linesIn(file: string): string[] {
@@ -126,3 +126,5 @@ function readText(file: string): Buffer {
     return Buffer.alloc(0);
   }
 }
+
+export { readCommandState as standingOf, readOutputTail as lastWordsOf };

@@ -9,28 +9,29 @@ import { thisHost } from '../../raft/adapters/host-facts.ts';
 
 const JOURNAL = 'journal.ndjson';
 
-/** One thing that happened in a run. */
+/** An event in the journal of a run. */
 export interface RunEvent {
-  /** The plan or runbook it belongs to: another one may have had the same file name. */
+  /** The id of the plan or runbook, because an earlier one may have had the same file name. */
   readonly planId: string;
   readonly at: string;
 }
 
 /**
- * What became so far of a file that is run: a directory beside it with a journal, each line durable before the run goes
- * on, and what each command left behind. One run at a time holds it.
+ * The progress of a plan or runbook, kept in a directory beside its file. The directory holds the journal, whose lines
+ * are synced before the run continues, and the state of each command. Only one run can hold it at a time.
  */
 export class RunJournal<Event extends RunEvent> {
   readonly directory: string;
   readonly events: Event[];
-  /** What tells this run from one with a copy of the same file. */
+  /** Distinguishes this run from one that uses a copy of the same file. */
   readonly place: string;
   private readonly lock: DataLock;
   private readonly log: AppendLog<Event>;
 
   /**
-   * @param inUse The refusal when another run holds it; is told who.
-   * @throws {RefusedError} That one. @throws {UsageError} When the place cannot be written.
+   * @param inUse Builds the refusal for the case that another run holds the journal.
+   * @throws {RefusedError} That refusal.
+   * @throws {UsageError} When the directory cannot be written.
    */
   constructor(
     planFile: string,
@@ -50,7 +51,7 @@ export class RunJournal<Event extends RunEvent> {
     }
   }
 
-  /** @throws {UsageError} When the place cannot be written any more: the disk is full, for one. */
+  /** @throws {UsageError} When the journal can no longer be written, for example because the disk is full. */
   add(event: Omit<Event, keyof RunEvent>): void {
     const line = { at: new Date().toISOString(), planId: this.planId, ...event } as unknown as Event;
     try {
@@ -72,8 +73,8 @@ function notWritable(directory: string, cause: unknown): UsageError {
   return new UsageError(
     `${directory} cannot be written: ${(cause as NodeJS.ErrnoException).code ?? String(cause)}`,
     journal === undefined || journal.size === 0
-      ? 'The journal lies beside the plan: copy the plan to a writable directory'
-      : 'Make room there and run it again. To go on elsewhere, copy this directory with the plan: it says what is done',
+      ? 'The journal is stored beside the plan: copy the plan to a writable directory'
+      : 'Make room there and run it again. To continue elsewhere, copy this directory with the plan, because it records what is done',
     { cause },
   );
 }

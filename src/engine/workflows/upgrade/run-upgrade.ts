@@ -4,7 +4,7 @@ import { mayPass } from '../../live/failures.ts';
 import { handOver as transfer, longestGap, startProbing } from '../../live/leader-gap.ts';
 import { type LiveMember, type MemberList, memberOf, nameOf } from '../../live/member-list.ts';
 import { claimCluster } from './claim.ts';
-import { standingOf, forgetCommand, lastWordsOf, runOnce } from '../steps/command-once.ts';
+import { readCommandState, forgetCommand, readOutputTail, runOnce } from '../steps/command-once.ts';
 import { waitUntilRestarted, waitUntilStable, waitForReplication } from './waits.ts';
 import { restartRecord, type UpgradeEvent } from './upgrade-journal.ts';
 import type { UpgradeRun } from './upgrade-run.ts';
@@ -88,7 +88,7 @@ async function finishRestart(
   run: UpgradeRun,
 ): Promise<void> {
   const file = run.journal.restartFile(member.id);
-  if (plan.hookRestart !== null && ['running', 'ended'].includes(standingOf(file).state)) {
+  if (plan.hookRestart !== null && ['running', 'ended'].includes(readCommandState(file).state)) {
     run.progress(`waiting for the restart command of ${name}`);
     const subject = { member: name, id: member.id, from: plan.from, to: plan.to };
     await restartByHook(plan.hookRestart, subject, { file, timeoutMs: run.restartMs });
@@ -142,7 +142,8 @@ async function restart(
   // A command that an earlier run began, or the operator, may have restarted the member already.
   const mayBeDone =
     begun !== undefined &&
-    (plan.hookRestart === null || ['running', 'ended'].includes(standingOf(journal.restartFile(member.id)).state));
+    (plan.hookRestart === null ||
+      ['running', 'ended'].includes(readCommandState(journal.restartFile(member.id)).state));
   // A run that was killed before it started the command has already journaled the restart.
   const isNoted = begun !== undefined && begun === journal.events.findLast(({ member: id }) => id === member.id);
   if (!mayBeDone && !isNoted) journal.add({ event: 'restart', member: member.id });
@@ -237,7 +238,7 @@ async function restartByHook(
       `Its output is in ${file}.log. Run the same command again to keep waiting, or end it first: kill -- -${end.pid}`,
     );
   forgetCommand(file); // the next run tries again
-  const words = lastWordsOf(file);
+  const words = readOutputTail(file);
   const how = end.state === 'ended' ? `ended with ${end.code}` : 'was killed';
   throw new CheckFailedError(
     `the restart command for ${subject.member} ${how}${words === '' ? '' : `: ${words}`}`,

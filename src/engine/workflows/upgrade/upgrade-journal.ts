@@ -2,7 +2,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { RefusedError } from '../../errors.ts';
 import { cutHexNameFor, hexNameFor } from '../../model/file-names.ts';
-import { standingOf } from '../steps/command-once.ts';
+import { readCommandState } from '../steps/command-once.ts';
 import { readRunEvents, type RunEvent, RunJournal } from '../steps/run-journal.ts';
 import type { UpgradePlan } from './upgrade-plan.ts';
 
@@ -58,8 +58,8 @@ export class UpgradeJournal extends RunJournal<UpgradeEvent> {
   /** Finds a restart command that is still running. Such a command outlives the run that started it. */
   restartUnderWay(members: UpgradePlan['members']): { name: string; pid: string } | null {
     for (const { id, name } of members) {
-      const standing = standingOf(this.restartFile(id));
-      if (standing.state === 'running') return { name, pid: standing.pid };
+      const current = readCommandState(this.restartFile(id));
+      if (current.state === 'running') return { name, pid: current.pid };
     }
     return null;
   }

@@ -57,7 +57,7 @@ function replacement(old = down('n3')): Runbook {
   return replaceRunbook(facts, LIVE);
 }
 
-async function fileOf(runbook: Runbook): Promise<ReturnType<typeof RUNBOOK_FILE.parse>> {
+async function toRunbookFile(runbook: Runbook): Promise<ReturnType<typeof RUNBOOK_FILE.parse>> {
   const { load } = await import('js-yaml');
   return RUNBOOK_FILE.parse(load(await runbookText(runbook, 'yaml')));
 }
@@ -66,7 +66,7 @@ describe('the formats of a runbook', () => {
   const all = { recovery: recovery(), upgrade: upgrade(), replacement: replacement(), hostile: recovery(HOSTILE) };
   for (const [name, runbook] of Object.entries(all))
     it(`${name}: YAML is what runbook run takes, sh is what every shell takes`, async () => {
-      const { steps } = await fileOf(runbook);
+      const { steps } = await toRunbookFile(runbook);
       const text = await runbookText(runbook, 'sh');
       assert.equal([...text.matchAll(/^if step /gm)].length, steps.length);
       for (const { run } of steps) for (const command of run) assert.ok(text.includes(`\n  ${command}\n`), command);
@@ -81,7 +81,7 @@ describe('the formats of a runbook', () => {
     ] as const) {
       const plan = samplePlan({ connection: null, dataDir: '/no/such', ...change });
       const runbook = await runbookOfRecovery(plan, { plan: 'plan.json' }, {}, undefined);
-      const { values, steps } = await fileOf(runbook);
+      const { values, steps } = await toRunbookFile(runbook);
       assert.match(values['ENDPOINT'] ?? '', /^<where the recovered member takes clients/);
       for (const { run, wait = '' } of steps)
         assert.doesNotMatch([...run, wait].join(' ').replaceAll('--endpoint "$ENDPOINT"', ''), /--endpoint/);
@@ -90,7 +90,7 @@ describe('the formats of a runbook', () => {
   });
 
   it('an upgrade asks before the last member where there is no way back, and only there', async () => {
-    const ids = async (runbook: Runbook): Promise<string[]> => (await fileOf(runbook)).steps.map(({ id }) => id);
+    const ids = async (runbook: Runbook): Promise<string[]> => (await toRunbookFile(runbook)).steps.map(({ id }) => id);
     const steps = ['healthy', 'snapshot', 'look', 'member-1', 'member-2', 'member-3', 'done'];
     assert.deepEqual(await ids(upgrade()), steps.toSpliced(5, 0, 'no-return'));
     assert.deepEqual(await ids(upgrade('3.4.24')), steps);
@@ -98,7 +98,7 @@ describe('the formats of a runbook', () => {
 
   it('a member that is up leaves last, one that is down first', async () => {
     const ids = async (runbook: Runbook): Promise<string> =>
-      (await fileOf(runbook)).steps.map(({ id }) => id).join(' ');
+      (await toRunbookFile(runbook)).steps.map(({ id }) => id).join(' ');
     assert.equal(await ids(replacement()), 'gone snapshot preview remove start add vote healthy');
     assert.equal(await ids(replacement(member('n3'))), 'snapshot preview start add vote remove stop-old healthy');
   });

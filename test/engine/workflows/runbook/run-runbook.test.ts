@@ -6,8 +6,11 @@ import {
   RUNBOOK_FORMAT,
   type RunbookFile,
 } from '../../../../src/engine/workflows/runbook/runbook-file.ts';
-import { refuseEdited, RunbookJournal } from '../../../../src/engine/workflows/runbook/runbook-journal.ts';
-import { standingOfRunbook } from '../../../../src/engine/workflows/runbook/runbook-report.ts';
+import {
+  refuseEdited,
+  RunbookJournal,
+  runbookReport,
+} from '../../../../src/engine/workflows/runbook/runbook-journal.ts';
 import { runRunbook, type RunbookRun } from '../../../../src/engine/workflows/runbook/run-runbook.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
@@ -23,7 +26,7 @@ describe('a runbook that runs', function () {
     fs.existsSync(path.join(root, 'ran')) ? fs.readFileSync(path.join(root, 'ran'), 'utf8') : '';
   /** What each step has come to: `a done, b failed`. */
   const standing = (runbook: RunbookFile): string =>
-    standingOfRunbook(runbook, RunbookJournal.read(file(), runbook))
+    runbookReport(runbook, RunbookJournal.read(file(), runbook))
       .steps.map(({ id, state }) => `${id} ${state}`)
       .join(', ');
 
@@ -81,7 +84,7 @@ describe('a runbook that runs', function () {
     await assert.rejects(run(runbook, { ask: async () => 'No' }), /the answer to a was no/);
     await run(runbook, { ask: async () => 'yes, Ann', oneStep: true });
     assert.equal(ran(), 'a');
-    const [step] = standingOfRunbook(runbook, RunbookJournal.read(file(), runbook)).steps;
+    const [step] = runbookReport(runbook, RunbookJournal.read(file(), runbook)).steps;
     assert.deepEqual([step?.answer, step?.by], ['yes, Ann', 'test']);
   });
 
@@ -107,7 +110,7 @@ describe('a runbook that runs', function () {
     const slow = 'printf a >>ran; while [ ! -e go ]; do sleep 0.05; done';
     const runbook = made({ id: 'a', run: slow, timeout: '200ms' }, { id: 'b', run: 'printf b >>ran' });
     await assert.rejects(run(runbook), /a: the command is still running after 200 ms/);
-    await assert.rejects(run(runbook, { skip: ['a'] }), /runbook-running: a: its command is still at work/);
+    await assert.rejects(run(runbook, { skip: ['a'] }), /runbook-running: a: its command is still running/);
     fs.writeFileSync(path.join(root, 'go'), '');
     await run(runbook);
     assert.equal(ran(), 'ab');

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import { type OnceCommand, runOnce, standingOf } from '../../../../src/engine/workflows/steps/command-once.ts';
+import { type OnceCommand, runOnce, readCommandState } from '../../../../src/engine/workflows/steps/command-once.ts';
 import { until } from '../../../helpers/lab.ts';
 import { ROOT } from '../../../helpers/cli.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
@@ -53,7 +53,7 @@ describe('a command that runs once', function () {
   it('that was killed is known to be cut off; a process that has its number now is not taken for it', async () => {
     assert.deepEqual(await runOnce(once('kill -9 $PPID')), { state: 'cut-off' });
     fs.writeFileSync(path.join(root, 'step'), `${process.pid} 1\n`);
-    assert.equal(standingOf(path.join(root, 'step')).state, 'cut-off');
+    assert.equal(readCommandState(path.join(root, 'step')).state, 'cut-off');
   });
 
   it('is known on disk before it begins', async () => {
