@@ -3,12 +3,31 @@ import { UsageError } from '../errors.ts';
 import { isRecord } from '../model/is-record.ts';
 import { withoutCredentials } from '../model/secrets.ts';
 import { isDirectory, isFile } from '../system/file-source.ts';
-import { readPermitted } from '../disk/permission.ts';
+import { readPermitted } from '../system/permission.ts';
 import { firstSetting, type Settings } from '../model/host-rules.ts';
 import { readPodLaunch } from './from/containers.ts';
 import { extractSettings, parseDocument, readConfiguration, readSettingsFiles } from './from/documents.ts';
-import { findSetting, type Launch, NAME_IT, parseCommand, PROGRAMS, readProcessLaunch, resolved, splitWords, SWITCHES, toKey } from './from/launch.ts';
-import { findTemplate, foreignRoot, isUnit, openUnit, parseEnvironmentFile, readUnitLaunch, underRoot } from './from/systemd.ts';
+import {
+  findSetting,
+  type Launch,
+  NAME_IT,
+  parseCommand,
+  PROGRAMS,
+  readProcessLaunch,
+  resolved,
+  splitWords,
+  SWITCHES,
+  toKey,
+} from './from/launch.ts';
+import {
+  findTemplate,
+  foreignRoot,
+  isUnit,
+  openUnit,
+  parseEnvironmentFile,
+  readUnitLaunch,
+  underRoot,
+} from './from/systemd.ts';
 
 /** What a manifest, unit or configuration says about the server on this machine. */
 export interface ServerFacts {
@@ -160,7 +179,8 @@ async function fromLaunch(launch: Launch): Promise<ServerSettings> {
   const files = given.filter(({ name }) => CONFIG_FLAGS.includes(name));
   // If the program is unknown, as in an environment file, its flags show which kind of configuration it has.
   const style = program?.configFiles ?? (files.every(({ name }) => name === 'config-file') ? 'exclusive' : 'merged');
-  if (style === 'self-contained' && files[0] !== undefined) return readSettings(requireExisting(locate(files[0].value), file));
+  if (style === 'self-contained' && files[0] !== undefined)
+    return readSettings(requireExisting(locate(files[0].value), file));
   const settings =
     style === 'exclusive' ? await readFileOrFlags(launch, flags) : await mergeFilesAndFlags(launch, flags, files);
   program?.addImpliedSettings(settings, launch);
@@ -200,7 +220,8 @@ async function mergeFilesAndFlags(launch: Launch, flags: Settings, files: Launch
   }
   refuseMissing(launch, flags);
   for (const [name, value] of flags) settings.set(name, value);
-  for (const { name, value } of launch.flags) if (SWITCHES.includes(name)) settings.set(name, String(value !== 'false'));
+  for (const { name, value } of launch.flags)
+    if (SWITCHES.includes(name)) settings.set(name, String(value !== 'false'));
   return settings;
 }
 

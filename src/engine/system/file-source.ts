@@ -3,7 +3,7 @@ import path from 'node:path';
 import { UnreadableError } from '../errors.ts';
 import { isNotData } from './not-data.ts';
 import { openProblem } from './text-file.ts';
-import { noteDenied } from '../disk/denied-files.ts';
+import { noteDenied } from './permission.ts';
 
 /**
  * A regular file opened read-only, read at offsets. Opening never blocks (a FIFO is refused, not waited for), takes no

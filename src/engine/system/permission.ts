@@ -3,6 +3,46 @@ import path from 'node:path';
 import { PermissionError } from '../errors.ts';
 import { commandText, formatCommand, placeholder, PROGRAM, shellCommand } from '../model/command.ts';
 
+/** Files that could not be looked at for want of permission, while a caller watches. */
+let watched: Set<string> | null = null;
+
+export interface Watched<T> {
+  /** What may not be read, in the order it was met. */
+  readonly denied: readonly string[];
+  /** What the work gave. Throws what it threw. */
+  readonly result: () => T;
+}
+
+/**
+ * Runs `work` and tells which files it wanted and was not allowed to. Readers take a file that cannot be opened for a
+ * lost one and go on, which is right for damage: only here is it known that the data may be whole and merely belongs to
+ * another user.
+ */
+function watchDenied<T>(work: () => T): Watched<T> {
+  const before = watched;
+  const own = new Set<string>();
+  watched = own;
+  try {
+    const value = work();
+    return { denied: [...own], result: () => value };
+  } catch (error) {
+    return {
+      denied: [...own],
+      result: () => {
+        throw error;
+      },
+    };
+  } finally {
+    watched = before;
+  }
+}
+
+/** Called wherever a file, a directory or a name in one is looked at and the system refuses. */
+export function noteDenied(file: string, cause: unknown): void {
+  const { code } = cause as NodeJS.ErrnoException;
+  if (code === 'EACCES' || code === 'EPERM') watched?.add(file);
+}
+
 /** Where the way to `file` ends for this user: a directory that may not be entered, or the file itself. */
 export function permissionError(file: string, cause?: unknown): PermissionError {
   const blocker = blockerOf(file);
@@ -75,4 +115,16 @@ function typedCommand(): string {
   return isTool
     ? formatCommand(shellCommand(PROGRAM, ...words))
     : commandText('inspect member', [placeholder('place')]);
+}
+
+/**
+ * What `read` gives, unless this user was not allowed to read something of it: then what was read says nothing about
+ * the data.
+ * @throws {PermissionError} Names the first file or directory in the way and who may read it.
+ */
+export function readPermitted<T>(read: () => T): T {
+  const { denied, result } = watchDenied(read);
+  const [first] = denied.filter((file) => !file.split('/').includes('lost+found'));
+  if (first !== undefined) throw permissionError(first);
+  return result();
 }

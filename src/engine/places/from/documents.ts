@@ -5,7 +5,7 @@ import { withBoundedAliases } from '../../system/yaml-aliases.ts';
 import type { Settings } from '../../model/host-rules.ts';
 import { isRecord } from '../../model/is-record.ts';
 import { isDirectory, listDirectory } from '../../system/file-source.ts';
-import { readPermitted } from '../../disk/permission.ts';
+import { readPermitted } from '../../system/permission.ts';
 import { parseHcl } from './hcl.ts';
 import { HOST_RULES, NAME_IT, SWITCHES, toKey } from './launch.ts';
 

@@ -3,7 +3,7 @@ import path from 'node:path';
 import os from 'node:os';
 import { UsageError } from '../../errors.ts';
 import { isDirectory, isFile, listDirectory } from '../../system/file-source.ts';
-import { readPermitted } from '../../disk/permission.ts';
+import { readPermitted } from '../../system/permission.ts';
 import { parseContainerRun } from './containers.ts';
 import { readConfiguration } from './documents.ts';
 import {
@@ -47,7 +47,10 @@ export function readUnitLaunch(unit: UnitFile): Launch {
     ...known,
     environment: new Map([...environment, ...(inContainer?.environment ?? []), ...known.assigned]),
     // A missing file matters if the program may read settings from variables, or if the command line uses one.
-    missing: known.program === null || known.program.variablePrefix !== null || usesUnsetVariable(unit, environment) ? missing : [],
+    missing:
+      known.program === null || known.program.variablePrefix !== null || usesUnsetVariable(unit, environment)
+        ? missing
+        : [],
     hasWorkingDirectory: inContainer === null,
     locate(name) {
       const outside = inContainer === null ? name : inContainer.onHost(name, unit.file);

@@ -9,8 +9,7 @@ import type { Finding } from '../../model/finding.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { openInsideArchive } from '../../places/archive.ts';
 import { FileSource, isDirectory, isFile } from '../../system/file-source.ts';
-import { permissionError } from '../../system/permission.ts';
-import { readPermitted } from '../../disk/permission.ts';
+import { permissionError, readPermitted } from '../../system/permission.ts';
 import { SnapshotFinder } from './find.ts';
 import { describeStranger } from './stranger.ts';
 

@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { listDirectory } from '../../../system/file-source.ts';
-import { readPermitted } from '../../../disk/permission.ts';
+import { readPermitted } from '../../../system/permission.ts';
 import { PermissionError } from '../../../errors.ts';
 import type { SettingRole } from '../../../model/host-rules.ts';
 import { findSetting, SERVER_PROFILES } from '../../../places/from/launch.ts';

@@ -15,7 +15,7 @@ import type { Listener } from '../host/ports.ts';
 import { productNamed, loadReaders } from '../../../products/index.ts';
 import { run } from '../../../system/process.ts';
 import { listDirectory } from '../../../system/file-source.ts';
-import { readPermitted } from '../../../disk/permission.ts';
+import { readPermitted } from '../../../system/permission.ts';
 import { setAsideCommand } from '../../../model/old-members.ts';
 
 /** The address of a new member, as this host resolves it. */

@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { readPermitted } from '../../../disk/permission.ts';
+import { readPermitted } from '../../../system/permission.ts';
 import { RefusedError, UsageError } from '../../../errors.ts';
 import { commandText } from '../../../model/command.ts';
 import type { StoreName } from '../../../model/member-report.ts';

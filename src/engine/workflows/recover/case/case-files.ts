@@ -1,6 +1,6 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { readPermitted } from '../../../disk/permission.ts';
+import { readPermitted } from '../../../system/permission.ts';
 import { InspectorError, UsageError } from '../../../errors.ts';
 import { commandText, placeholder } from '../../../model/command.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
