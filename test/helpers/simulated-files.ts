@@ -1,6 +1,5 @@
 import path from 'node:path';
-import type { FileOps } from '../../src/engine/system/file-ops.ts';
-import type { FileFacts } from '../../src/engine/system/file-facts.ts';
+import type { FileOps, FileFacts } from '../../src/engine/system/file-ops.ts';
 import { systemError } from './memory-disk.ts';
 
 interface Node {

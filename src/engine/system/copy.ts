@@ -1,6 +1,5 @@
 import { syncPath } from './durable.ts';
-import { type FileOps, REAL_FILES } from './file-ops.ts';
-import type { FileFacts } from './file-facts.ts';
+import { type FileOps, REAL_FILES, type FileFacts } from './file-ops.ts';
 
 const CHUNK_BYTES = 1 << 20;
 const HOLE_BYTES = 4096;

@@ -1,9 +1,7 @@
 import crypto from 'node:crypto';
 import path from 'node:path';
 import { RefusedError } from '../errors.ts';
-import { type FileOps, REAL_FILES } from './file-ops.ts';
-import type { FileFacts } from './file-facts.ts';
-import { waitBeforeMs } from './known-digests.ts';
+import { type FileOps, REAL_FILES, type FileFacts, waitBeforeMs } from './file-ops.ts';
 import { isNotData } from './not-data.ts';
 
 const CHUNK_BYTES = 1 << 20;
