@@ -7,8 +7,7 @@ import {
   type SnapshotReader,
 } from '../../disk/snapshots/reader.ts';
 import { UnreadableError } from '../../errors.ts';
-import { type Packed, packingOf } from '../../formats/archives/packing.ts';
-import { detectFormat, type Signature } from '../../formats/archives/signature.ts';
+import { type Packed, packingOf, detectFormat, type Signature } from '../../formats/archives/signature.ts';
 import type { UnpackRoom } from '../../formats/archives/unpack.ts';
 import { finding, type Finding } from '../../model/finding.ts';
 import { STORES } from '../../products/index.ts';
