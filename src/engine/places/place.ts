@@ -1,4 +1,6 @@
+import path from 'node:path';
 import { UsageError } from '../errors.ts';
+import { shellQuote } from '../model/shell-quote.ts';
 
 /** A word of the command line, understood: what to open and what to call it. Nothing was looked at yet. */
 export type Place =
@@ -48,6 +50,65 @@ export function localPlace(label: string | null, path: string): Place {
 }
 
 /** The name of an archive without its ending. */
-export function withoutArchiveEnding(name: string): string {
+function withoutArchiveEnding(name: string): string {
   return name.replace(ARCHIVE, '');
+}
+
+/** What a label is made of. */
+export interface Nameable {
+  /** Given as `label=path`. */
+  given: string | null;
+  /** The member's own name in its data. */
+  own: string | null;
+  path: string;
+}
+
+/**
+ * Labels in the order of `members`: as given, else the member's own name, else the shortest distinct part of its path.
+ * @throws {UsageError} When two labels are equal.
+ */
+export function labelsOf(members: readonly Nameable[]): string[] {
+  const unnamed = members.filter((member) => member.given === null && member.own === null);
+  const parts = distinctParts(unnamed.map((nameable) => nameable.path));
+  const labels = members.map((member) => member.given ?? member.own ?? parts[unnamed.indexOf(member)] ?? member.path);
+  labels.forEach((label, at) => {
+    const first = labels.indexOf(label);
+    if (first === at) return;
+    const [a, b] = [members[first]?.path ?? '', members[at]?.path ?? ''];
+    const stem = label.replaceAll(/[^A-Za-z0-9._-]+/g, '-').replace(/^[^A-Za-z0-9]+/, '') || 'n';
+    const words = [a, b].map((text, place) => shellQuote(`${stem.slice(0, 60)}-${'ab'[place]}=${text}`));
+    throw new UsageError(`two places are called ${label}: ${a} and ${b}`, `Give each a label: ${words.join(' ')}`);
+  });
+  return labels;
+}
+
+/** For each path the shortest run of its components that no other path has at the same place, counted from the end. */
+export function distinctParts(paths: readonly string[]): string[] {
+  const split = paths.map((path) =>
+    withoutArchiveEnding(componentsText(path))
+      .split('/')
+      .filter((part) => part !== ''),
+  );
+  const shared = split.length > 1 ? commonEnding(split) : 0;
+  const trimmed = split.map((parts) =>
+    shared > 0 && shared < parts.length ? parts.slice(0, parts.length - shared) : parts,
+  );
+  return trimmed.map((parts, at) => {
+    for (let length = 1; length <= parts.length; length += 1) {
+      const tail = parts.slice(-length).join('/');
+      if (trimmed.every((other, otherAt) => otherAt === at || other.slice(-length).join('/') !== tail)) return tail;
+    }
+    return parts.slice(-1)[0] ?? '/';
+  });
+}
+
+function componentsText(place: string): string {
+  return /^[^/]*:/.test(place) ? place.replace(':', '/') : path.resolve(place);
+}
+
+function commonEnding(split: readonly string[][]): number {
+  const [first = [], ...others] = split;
+  let length = 0;
+  while (length < first.length && others.every((parts) => parts.at(-1 - length) === first.at(-1 - length))) length += 1;
+  return length;
 }

@@ -4,9 +4,8 @@ import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { PermissionError, UsageError } from '../../../src/engine/errors.ts';
-import { distinctParts, labelsOf } from '../../../src/engine/places/label.ts';
+import { distinctParts, labelsOf, parsePlace } from '../../../src/engine/places/place.ts';
 import { openPlaces } from '../../../src/engine/places/open.ts';
-import { parsePlace } from '../../../src/engine/places/place.ts';
 import { CORPUS, unpackMember } from '../../helpers/corpus.ts';
 import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 
