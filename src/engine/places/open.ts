@@ -9,7 +9,7 @@ import { permissionError, readPermitted } from '../system/permission.ts';
 import { findMember, isArchive, unpackArchive } from './archive.ts';
 import { looksLikeEvidence, openEvidence } from './evidence-file.ts';
 import { labelsOf, localPlace, type Place, parsePlace } from './place.ts';
-import { scratchDirectory } from './scratch.ts';
+import { scratchDirectory } from './unpack-room.ts';
 import { fetchRemote } from './ssh.ts';
 import { loadReaders } from '../products/index.ts';
 import { REAL_FILES } from '../system/file-ops.ts';

@@ -1,11 +1,46 @@
 import fs from 'node:fs';
 import path from 'node:path';
+import os from 'node:os';
 import { CorruptDataError, UnreadableError } from '../errors.ts';
 import { type ArchiveEntry, DISCARD, type EntrySink } from '../formats/archives/entry.ts';
 import { refuseBomb } from '../formats/archives/gzip.ts';
 import type { MakeRoom, UnpackRoom } from '../formats/archives/unpack.ts';
 import type { FileSource } from '../system/file-source.ts';
-import { removeScratch, scratchDirectory } from './scratch.ts';
+
+const SIGNALS = ['SIGTERM', 'SIGHUP'] as const;
+const scratch = new Set<string>();
+let isWatching = false;
+
+/** A private directory (mode 0700) for unpacked archives, removed when the process ends, by a signal too. */
+export function scratchDirectory(): string {
+  const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-'));
+  fs.chmodSync(directory, 0o700);
+  scratch.add(directory);
+  watch();
+  return directory;
+}
+
+function removeScratch(directory: string): void {
+  scratch.delete(directory);
+  fs.rmSync(directory, { recursive: true, force: true, maxRetries: 2 });
+}
+
+function removeAll(): void {
+  for (const directory of scratch) removeScratch(directory);
+}
+
+function watch(): void {
+  if (isWatching) return;
+  isWatching = true;
+  process.on('exit', removeAll);
+  for (const signal of SIGNALS) {
+    // Clean up, then die of the signal as if it had never been caught.
+    process.once(signal, () => {
+      removeAll();
+      process.kill(process.pid, signal);
+    });
+  }
+}
 
 const MAX_ENTRIES = 20_000;
 /** The limit on the bytes that an archive stores, which does not count the holes of sparse files. */
