@@ -4,31 +4,31 @@ import { type Markup, markup, round, when } from './markup.ts';
 import { offsetWords, secondsWords, writesWords } from './words.ts';
 import { NO_SERVICE } from '../model/drill-names.ts';
 
-/** The picture in units of its view box: names stand left of the time line. Text can be read at 178 mm on paper. */
+/** The layout in units of the view box, with names to the left of the timeline. It is legible at a width of 178 mm. */
 const [WIDTH, LEFT, RIGHT] = [960, 180, 948];
-/** Height of a lane, and of the marks above the first one; width of a mark. */
+/** The height of a lane, the height of the marks above the first lane, and the width of a mark. */
 const [LANE, TOP, MARK] = [27, 40, 22];
-/** Bars of a lane, the longest of them, and columns of the writes. */
-const [MOST_BARS, MOST_COLUMNS] = [40, 400];
+/** A lane shows only its longest bars, and the writes are merged into a limited number of columns. */
+const [MAX_BARS, MAX_COLUMNS] = [40, 400];
 
 /**
- * How high the bar of a member is: the less it does for the cluster, the lower. That tells the states apart on grey
- * paper too. In the order of the legend.
+ * The height of a member's bar, in the order of the legend. The less a member does for the cluster, the lower its bar,
+ * so that the states can be told apart in greyscale too.
  */
 const HEIGHTS: Readonly<Record<LaneState, number>> = { leader: 22, voter: 16, learner: 11, rebuilding: 6, down: 2 };
 
 type Scale = (value: number) => number;
 
-/** A row of stretches: outages, phases, or the states of a member. */
+/** A row of intervals: outages, phases, or the states of a member. */
 interface Lane {
   name: string;
-  bars: { fromMs: number; toMs: number; word: string; look: string; height: number }[];
+  bars: { fromMs: number; toMs: number; word: string; cssClass: string; height: number }[];
 }
 
-/** The run as a picture. Each bar has its facts as a title, and the tables below hold them again. */
+/** Draws the timeline. Each bar has a tooltip, and the tables below the chart repeat the same facts. */
 export function timelineChart(timeline: DrillTimeline): Markup {
   const x = linear(timeline.fromMs, timeline.toMs, LEFT, RIGHT);
-  const lanes = lanesOf(timeline);
+  const lanes = buildLanes(timeline);
   const end = TOP + lanes.length * LANE;
   const bottom = end + (timeline.writes.length > 0 ? 108 : 0);
   return markup`<figure><div class="scroll">
@@ -39,29 +39,34 @@ ${when(timeline.writes.length > 0, () => writesRow(timeline, x, end))}
 </svg></div>${legend(timeline)}</figure>`;
 }
 
-/** A linear scale; everything outside the domain is drawn at its edge. */
+/** Returns a linear scale that clamps values outside its domain. */
 export function linear(from: number, to: number, low: number, high: number): Scale {
   const length = to > from ? to - from : 1;
   return (value) => round(low + Math.min(1, Math.max(0, (value - from) / length)) * (high - low));
 }
 
-function lengthOf({ fromMs, toMs }: { fromMs: number; toMs: number }): number {
+function durationMs({ fromMs, toMs }: { fromMs: number; toMs: number }): number {
   return toMs - fromMs;
 }
 
-function lanesOf({ brackets, phases, lanes }: DrillTimeline): Lane[] {
+function buildLanes({ brackets, phases, lanes }: DrillTimeline): Lane[] {
   const outages = [...new Set(brackets.map((bracket) => bracket.name))].map((name) => {
     const all = brackets.filter((bracket) => bracket.name === name);
-    const look = name === NO_SERVICE ? 'outage' : 'bracket';
+    const cssClass = name === NO_SERVICE ? 'outage' : 'bracket';
     return {
-      name: `${name} ${secondsWords(all.reduce((sum, bracket) => sum + lengthOf(bracket), 0))}`,
-      bars: all.map((bar) => ({ ...bar, look, height: 16, word: `${bar.fromEvent} → ${bar.toEvent}` })),
+      name: `${name} ${secondsWords(all.reduce((sum, bracket) => sum + durationMs(bracket), 0))}`,
+      bars: all.map((bar) => ({ ...bar, cssClass, height: 16, word: `${bar.fromEvent} → ${bar.toEvent}` })),
     };
   });
-  const steps = phases.map((bar) => ({ ...bar, look: bar.ok ? 'phase' : 'phase failed', height: 22, word: bar.name }));
+  const steps = phases.map((bar) => ({
+    ...bar,
+    cssClass: bar.ok ? 'phase' : 'phase failed',
+    height: 22,
+    word: bar.name,
+  }));
   const members = lanes.map(({ member, spans }) => ({
     name: member,
-    bars: spans.map((bar) => ({ ...bar, look: `s-${bar.state}`, height: HEIGHTS[bar.state], word: bar.state })),
+    bars: spans.map((bar) => ({ ...bar, cssClass: `s-${bar.state}`, height: HEIGHTS[bar.state], word: bar.state })),
   }));
   return [
     ...capped(outages, 6),
@@ -70,34 +75,34 @@ function lanesOf({ brackets, phases, lanes }: DrillTimeline): Lane[] {
   ];
 }
 
-/** The word of a bar stands in it, or behind it where nothing follows; where it has no room it is left out. */
+/** A bar's label is drawn inside it, or after it if there is a gap. A label that fits in neither place is left out. */
 function laneRow({ name, bars }: Lane, x: Scale, y: number): Markup {
-  const shortest = bars.map(lengthOf).sort((a, b) => b - a)[MOST_BARS] ?? 0;
-  const shown = capped(bars, MOST_BARS, (bar) => lengthOf(bar) > shortest);
+  const shortest = bars.map(durationMs).sort((a, b) => b - a)[MAX_BARS] ?? 0;
+  const shown = capped(bars, MAX_BARS, (bar) => durationMs(bar) > shortest);
   const pieces = shown.map((bar, at) => {
     const [from, to] = [x(bar.fromMs), x(bar.toMs)];
     const needed = bar.word.length * 7 + 14;
     const start = needed <= to - from ? from : to;
     const fits = start + needed <= (start === from ? to : x(shown[at + 1]?.fromMs ?? Infinity));
-    const stretch = `from ${offsetWords(bar.fromMs)} to ${offsetWords(bar.toMs)}, ${secondsWords(lengthOf(bar))}`;
+    const stretch = `from ${offsetWords(bar.fromMs)} to ${offsetWords(bar.toMs)}, ${secondsWords(durationMs(bar))}`;
     return markup`<g><title>${name}: ${bar.word} ${stretch}</title>
-${rect(bar.look, from, y + 11, Math.max(1, round(to - from - 1)), bar.height)}
+${rect(bar.cssClass, from, y + 11, Math.max(1, round(to - from - 1)), bar.height)}
 ${when(fits, () => markup`<text class="word" x="${start + 7}" y="${y + 15}">${bar.word}</text>`)}</g>`;
   });
   const label = name.length > 24 ? `${name.slice(0, 23)}…` : name;
   return markup`<text class="lane" x="${LEFT - 10}" y="${y + 15}" text-anchor="end">${label}</text>${pieces}`;
 }
 
-function rect(look: string, x: number, middle: number, width: number, height: number): Markup {
-  return markup`<rect class="${look}" x="${x}" y="${middle - height / 2}" width="${width}" height="${height}" rx="2"/>`;
+function rect(cssClass: string, x: number, middle: number, width: number, height: number): Markup {
+  return markup`<rect class="${cssClass}" x="${x}" y="${middle - height / 2}" width="${width}" height="${height}" rx="2"/>`;
 }
 
-/** Numbered marks of commands and faults. Where they crowd they stand side by side, each with a line to its moment. */
+/** Draws the numbered marks of commands and faults. Crowded marks are spread out, each with a line to its time. */
 function marks(timeline: DrillTimeline, x: Scale, bottom: number): Markup {
   const ticks = capped(timeline.ticks, 24, (tick) => tick.kind === 'fault').sort(
     (a, b) => a.atMs - b.atMs || a.n - b.n,
   );
-  const places = sideBySide(ticks.map((tick) => x(tick.atMs)));
+  const places = spreadOut(ticks.map((tick) => x(tick.atMs)));
   const pieces = ticks.map(({ n, kind, atMs, label, step }, at) => {
     const middle = round(places[at] ?? 0);
     const end = kind === 'fault' ? bottom : TOP;
@@ -109,8 +114,8 @@ function marks(timeline: DrillTimeline, x: Scale, bottom: number): Markup {
   return markup`${pieces}`;
 }
 
-/** The same places, moved as little as it takes for marks not to cover each other. */
-function sideBySide(wanted: readonly number[]): number[] {
+/** Moves the positions as little as possible so that the marks do not overlap. */
+function spreadOut(wanted: readonly number[]): number[] {
   const places = [...wanted];
   for (let at = 1; at < places.length; at += 1) places[at] = Math.max(places[at] ?? 0, (places[at - 1] ?? 0) + MARK);
   for (let at = places.length - 1; at >= 0; at -= 1)
@@ -125,10 +130,10 @@ function mark(kind: 'fault' | 'command', x: number): Markup {
     : markup`<circle class="mark command" cx="${x}" cy="12" r="9"/>`;
 }
 
-/** Acknowledged writes per second as an area, and failed ones as red ticks under it. */
+/** Draws the acknowledged writes per second as an area, and the failed ones as red ticks below it. */
 function writesRow(timeline: DrillTimeline, x: Scale, top: number): Markup {
   const { writes, bucketMs, counts = 'writes' } = timeline;
-  const size = Math.ceil(writes.length / MOST_COLUMNS);
+  const size = Math.ceil(writes.length / MAX_COLUMNS);
   const columns = Array.from({ length: Math.ceil(writes.length / size) }, (_, at) => {
     const part = writes.slice(at * size, (at + 1) * size);
     const sum = (what: 'acknowledged' | 'failed'): number => part.reduce((total, bucket) => total + bucket[what], 0);
@@ -152,7 +157,7 @@ const STEPS_MS = [
   1, 5, 20, 100, 500, 1000, 2000, 5000, 10_000, 30_000, 60_000, 300_000, 900_000, 3_600_000, 14_400_000,
 ];
 
-/** Round moments between two, ten of them at most, always with zero when it lies between. */
+/** Returns about ten round times in a range, which always include zero if the range does. */
 export function moments(fromMs: number, toMs: number): number[] {
   const tenth = Math.max(1, toMs - fromMs) / 10;
   const step = STEPS_MS.find((length) => length >= tenth) ?? Math.ceil(tenth / 86_400_000) * 86_400_000;
@@ -160,19 +165,19 @@ export function moments(fromMs: number, toMs: number): number[] {
   return Array.from({ length: Math.floor(toMs / step) - first + 1 }, (_, at) => (first + at) * step);
 }
 
-/** Seconds from the zero event, whose line is the strong one. */
+/** Draws the time axis, relative to the event at zero, whose line is emphasised. */
 function timeAxis({ fromMs, toMs, zeroIs }: DrillTimeline, x: Scale, y: number): Markup {
   const all = moments(fromMs, toMs).map((at) => {
     const text = at === 0 ? '0' : offsetWords(at).replace('.0 s', ' s');
     return markup`<path class="grid${when(at === 0, () => markup` now`)}" d="M${x(at)} ${TOP}V${y + 4}"/>
 <text class="tick" x="${x(at)}" y="${y + 16}" text-anchor="${x(at) > RIGHT - 16 ? 'end' : 'middle'}">${text}</text>`;
   });
-  // Near an edge the words begin or end at the line instead of lying around it.
+  // Near an edge, the label begins or ends at the line instead of being centred on it.
   const anchor = x(0) < LEFT + 130 ? 'start' : x(0) > RIGHT - 130 ? 'end' : 'middle';
   return markup`${all}<text class="zero" x="${x(0)}" y="${y + 33}" text-anchor="${anchor}">0 = ${zeroIs}</text>`;
 }
 
-/** What the bars and marks mean, only those that are used. */
+/** Explains the kinds of bars and marks that the chart uses. */
 function legend({ lanes, ticks, writes, counts = 'writes' }: DrillTimeline): Markup {
   const used = new Set(lanes.flatMap((lane) => lane.spans.map((span) => span.state)));
   const states = (Object.keys(HEIGHTS) as LaneState[]).filter((state) => used.has(state));

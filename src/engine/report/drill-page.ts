@@ -7,7 +7,7 @@ const DAY_MS = 86_400_000;
 const SHOWN_RUNS = 8;
 const SHOWN_QUARTERS = 6;
 
-/** The report of a drill, with what earlier drills add to it: changes, trend, and what became of their follow-ups. */
+/** Builds the report of a drill. Earlier drills supply the changes, the trend and the history of the follow-ups. */
 export function pageOfDrill(record: DrillRecord, past: readonly DrillRecord[]): ReportPage {
   const earlier = past
     .filter((drill) => drill.drillId !== record.drillId && drill.startedAt < record.startedAt)
@@ -28,16 +28,16 @@ export function pageOfDrill(record: DrillRecord, past: readonly DrillRecord[]): 
       { name: 'cluster', value: record.cluster?.id ?? null },
       { name: 'seed', value: record.seed },
     ].flatMap(({ name, value }) => (value === null ? [] : [{ name, value }])),
-    failure: failureOf(record),
-    tiles: tilesOf(record, before),
+    failure: describeFailure(record),
+    tiles: buildTiles(record, before),
     statement: record.statement,
     timeline: record.timeline,
     objectives: record.objectives,
     decision: record.decision,
     steps: record.steps,
     checks: record.checks,
-    followUps: followUpsOf(record, before),
-    trend: trendOf([...earlier, record], record),
+    followUps: trackFollowUps(record, before),
+    trend: buildTrend([...earlier, record], record),
     provenance: record.provenance,
     artefacts: record.artefacts,
     source: { name: 'Drill file', text: record.drillFile },
@@ -45,7 +45,7 @@ export function pageOfDrill(record: DrillRecord, past: readonly DrillRecord[]): 
   };
 }
 
-function failureOf({ verdict, problem, steps, objectives, checks }: DrillRecord): ReportPage['failure'] {
+function describeFailure({ verdict, problem, steps, objectives, checks }: DrillRecord): ReportPage['failure'] {
   if (verdict === 'pass') return null;
   const missed = objectives.find((objective) => !objective.ok);
   const check = checks.find(({ ok }) => ok === false);
@@ -58,19 +58,19 @@ function failureOf({ verdict, problem, steps, objectives, checks }: DrillRecord)
   return { text: problem ?? found, step: steps.find((step) => !step.ok)?.n ?? null };
 }
 
-function tilesOf(record: DrillRecord, before: DrillRecord | null): ReportTile[] {
+function buildTiles(record: DrillRecord, before: DrillRecord | null): ReportTile[] {
   const tile = (name: DrillObjective['name'], read: (run: DrillRecord) => number | null): ReportTile => {
     const objective = record.objectives.find((objective) => objective.name === name);
-    // Nothing lost of nothing written is no measurement: where there is an objective, it says whether there was one.
+    // Zero lost writes is not a measurement if nothing was written. The objective records whether there was one.
     const measured = objective === undefined ? read(record) : objective.measured;
     const last = before === null ? null : read(before);
     const limit = objective?.limit ?? null;
-    const ofNone = (measured ?? 0) > 0 ? 2 : 0;
+    const ratioToZeroLimit = (measured ?? 0) > 0 ? 2 : 0;
     return {
       name: objectiveTitle(name),
       measured: measured === null ? NOT_MEASURED : objectiveValue(name, measured),
       limit: limit === null ? null : objectiveValue(name, limit),
-      ratio: limit === null || measured === null ? null : limit > 0 ? measured / limit : ofNone,
+      ratio: limit === null || measured === null ? null : limit > 0 ? measured / limit : ratioToZeroLimit,
       ok: objective?.ok ?? null,
       change: measured === null || last === null ? null : changeWords(name, measured, last),
     };
@@ -83,11 +83,11 @@ function tilesOf(record: DrillRecord, before: DrillRecord | null): ReportTile[] 
   ];
 }
 
-/** The follow-ups of this drill, and those of the last one that are no longer among them. */
-function followUpsOf(record: DrillRecord, before: DrillRecord | null): ReportPage['followUps'] {
+/** Returns the follow-ups of this drill, and the open ones of the previous drill that it no longer lists. */
+function trackFollowUps(record: DrillRecord, before: DrillRecord | null): ReportPage['followUps'] {
   const endMs = Date.parse(record.startedAt) + record.durationMs;
   const last = new Map(before?.followUps.map((followUp) => [followUp.id, followUp]));
-  const fateOf = ({ id, state }: FollowUp): string => {
+  const describeFate = ({ id, state }: FollowUp): string => {
     const old = last.get(id);
     if (old === undefined) return 'new';
     if (state === 'open') return 'carried over from the last drill';
@@ -97,21 +97,21 @@ function followUpsOf(record: DrillRecord, before: DrillRecord | null): ReportPag
     ({ id, state }) => state === 'open' && !record.followUps.some((followUp) => followUp.id === id),
   );
   return [
-    ...record.followUps.map((followUp) => ({ ...followUp, fate: fateOf(followUp) })),
+    ...record.followUps.map((followUp) => ({ ...followUp, fate: describeFate(followUp) })),
     ...gone.map((followUp) => ({ ...followUp, fate: 'open in the last drill, not listed in this one' })),
   ].map((row) => ({ ...row, ageDays: Math.max(0, Math.floor((endMs - Date.parse(row.openedAt)) / DAY_MS)) || 0 }));
 }
 
-/** @param runs This one and all before it, oldest first. */
-function trendOf(runs: readonly DrillRecord[], record: DrillRecord): ReportPage['trend'] {
+/** @param runs This run and all earlier ones, oldest first. */
+function buildTrend(runs: readonly DrillRecord[], record: DrillRecord): ReportPage['trend'] {
   const [year, month] = [Number(record.startedAt.slice(0, 4)), Number(record.startedAt.slice(5, 7))];
   const quarters = Array.from({ length: SHOWN_QUARTERS }, (_, at) =>
-    quarterOf(new Date(Date.UTC(year, month - 1 - 3 * (SHOWN_QUARTERS - 1 - at))).toISOString()),
+    formatQuarter(new Date(Date.UTC(year, month - 1 - 3 * (SHOWN_QUARTERS - 1 - at))).toISOString()),
   );
-  // The last run of a quarter is what counts: a failure that was mended and drilled again is a pass.
+  // The last run of a quarter counts, so a failure that was fixed and drilled again shows as a pass.
   const cells = new Map(
     runs.map((run) => {
-      const cell = { scenario: drillName(run), quarter: quarterOf(run.startedAt), verdict: run.verdict };
+      const cell = { scenario: drillName(run), quarter: formatQuarter(run.startedAt), verdict: run.verdict };
       return [`${cell.scenario}\n${cell.quarter}`, cell];
     }),
   );
@@ -134,18 +134,18 @@ function trendOf(runs: readonly DrillRecord[], record: DrillRecord): ReportPage[
 
 type DrilledOn = Pick<DrillRecord, 'scenario' | 'engine' | 'nodes' | 'cluster'>;
 
-/** Runs of other servers, of another size or on another cluster say nothing about this one. */
+/** Runs are comparable only if they have the same scenario, product, size and cluster. */
 export function isSameDrill(a: DrilledOn, b: DrilledOn): boolean {
   return a.scenario === b.scenario && a.engine === b.engine && a.nodes === b.nodes && a.cluster?.id === b.cluster?.id;
 }
 
-/** `quorum-loss-3`, `quorum-loss-3 (etcd)`, `failover (etcd 51ae4641)`: with the cluster where it is the operator's. */
+/** For example `quorum-loss-3`, `quorum-loss-3 (etcd)`, or `failover (etcd 51ae4641)` on the operator's cluster. */
 export function drillName({ scenario, engine, cluster }: Omit<DrilledOn, 'nodes'>): string {
   const id = cluster?.id.slice(0, 8);
   const where = [engine === 'native' && id === undefined ? [] : engine, id ?? []].flat();
   return where.length === 0 ? scenario : `${scenario} (${where.join(' ')})`;
 }
 
-function quarterOf(rfc3339: string): string {
+function formatQuarter(rfc3339: string): string {
   return `${rfc3339.slice(0, 4)} Q${Math.ceil(Number(rfc3339.slice(5, 7)) / 3)}`;
 }

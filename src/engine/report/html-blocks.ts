@@ -2,13 +2,13 @@ import { printableLines } from '../model/control-characters.ts';
 import { clip, type Markup, markup, NOTHING, round, when } from './markup.ts';
 import type { Block, Cell, Section, Table } from './sections.ts';
 
-/** Lines of a file or a screen that a page shows. */
-const MOST_LINES = 100;
+/** The number of lines of a file or a screen that a page shows. */
+const MAX_LINES = 100;
 
-/** Texts of so many characters are never broken: names, dates, states. */
+/** Texts up to this length, such as names, dates and states, are never wrapped. */
 const SHORT = 16;
 
-/** A part of the page; `figure` stands above its tables. */
+/** Renders one section, with `figure` above its tables. */
 export function section({ id, title, blocks }: Section, figure: Markup): Markup {
   return markup`<section id="${id}"><h2>${title}</h2>${figure}${blocks.map(block)}</section>\n`;
 }
@@ -21,12 +21,12 @@ function block(given: Block): Markup {
       return markup`<dl class="pairs">${capped(given.facts, 40).map(pair)}</dl>${rest(given.facts, 40, 'facts')}`;
     case 'lines': {
       const lines = printableLines(given.text);
-      const shown = lines.slice(0, MOST_LINES).map((line) => markup`<span>${clip(line, 300) || ' '}</span>`);
+      const shown = lines.slice(0, MAX_LINES).map((line) => markup`<span>${clip(line, 300) || ' '}</span>`);
       const title = given.title === null ? NOTHING : markup`<h3>${given.title}</h3>`;
-      return markup`${title}<pre tabindex="0">${shown}</pre>${rest(lines, MOST_LINES, 'lines')}`;
+      return markup`${title}<pre tabindex="0">${shown}</pre>${rest(lines, MAX_LINES, 'lines')}`;
     }
     case 'table':
-      return listOf(given);
+      return renderTable(given);
   }
 }
 
@@ -34,7 +34,7 @@ export function pair({ name, value }: { name: string; value: string }): Markup {
   return markup`<div><dt>${name}</dt><dd>${value}</dd></div>`;
 }
 
-function listOf(table: Table): Markup {
+function renderTable(table: Table): Markup {
   const isNumber = (at: number): Markup => when(table.numbers.includes(at), () => markup` class="num"`);
   const shape = (given: string | Cell, at: number): Markup => {
     const { length } = typeof given === 'string' ? given : given.text;
@@ -65,7 +65,7 @@ function hasFailed(row: readonly (string | Cell)[]): boolean {
   return row.some((cell) => typeof cell !== 'string' && cell.tone === 'bad');
 }
 
-/** At most so many of a list, in their order; those that matter are kept before the others. */
+/** Returns at most `most` entries in their original order, preferring those that matter. */
 export function capped<T>(all: readonly T[], most: number, matters: (entry: T) => boolean = () => false): T[] {
   if (all.length <= most) return [...all];
   const first = all.filter(matters).slice(0, most);
@@ -79,10 +79,10 @@ function rest(all: readonly unknown[], most: number, of: string): Markup {
 }
 
 const TRACK = 200;
-/** The limit stands at four fifths of the track, so that a miss can be seen to pass it. */
+/** The limit is at four fifths of the track, so that a value above it is visible. */
 const LIMIT_AT = 160;
 
-/** How much of a limit was used; an empty track where that is not known. */
+/** Draws how much of a limit was used, or an empty track if that is unknown. */
 export function limitBar(ratio: number | null, label: string): Markup {
   const used = Math.min(TRACK, round((ratio ?? 0) * LIMIT_AT));
   const line = (name: string, width: number): Markup =>

@@ -7,8 +7,8 @@ import { sectionsOf } from './sections.ts';
 import { styleSheet } from './style.ts';
 import { headFacts, tileWord, toneOf } from './words.ts';
 
-/** Longer texts are cut on a page; the record holds them in full. */
-const MOST_CHARACTERS = 400;
+/** Longer texts are truncated on the page. The record keeps them in full. */
+const MAX_CHARACTERS = 400;
 
 const STATEMENT_HEADS: Readonly<Record<ReportPage['kind'], readonly string[]>> = {
   drill: ['What broke', 'What was done', 'What is proven', 'Not tested', 'Objectives'],
@@ -16,12 +16,12 @@ const STATEMENT_HEADS: Readonly<Record<ReportPage['kind'], readonly string[]>> =
 };
 
 /**
- * A report as one file: no script, nothing fetched, every string from data escaped. Its content security policy allows
- * the one style sheet in it, by hash, and nothing else. Long lists and texts are cut, so that it stays small.
+ * Renders a report as one self-contained file without scripts, in which every string from the data is escaped. The
+ * content security policy allows only the embedded style sheet, by its hash. Long lists and texts are truncated.
  */
 export function renderHtml(given: ReportPage): string {
   const { source } = given;
-  const page: ReportPage = { ...cut({ ...given, source: null }), source };
+  const page: ReportPage = { ...truncateStrings({ ...given, source: null }), source };
   const { kind, verdict, title, failure, timeline } = page;
   const tone = toneOf(verdict);
   const step = failure?.step == null ? NOTHING : markup` <a href="#step-${failure.step}">Step ${failure.step}</a>`;
@@ -58,11 +58,11 @@ ${sections.map((part) => section(part, part.id === 'timeline' ? chart : NOTHING)
 </body>
 </html>
 `;
-  // The style sheet is ours alone, and goes in as it is: its hash is over exactly these bytes.
+  // The style sheet is inserted unescaped, because its hash covers exactly these bytes. Its footer is sanitised.
   return `${head.text}<style>${css}</style>\n${body.text}`;
 }
 
-/** One of the first figures: the number large, its unit small, and how much of the limit it took. */
+/** Renders one headline figure: the number, its unit, and how much of its limit it used. */
 function tile(figures: ReportTile, kind: ReportPage['kind']): Markup {
   const { name, measured, ratio, change } = figures;
   const [, number = measured, unit] = /^([−+-]?[\d.]+)\s+(\S.*)$/.exec(measured) ?? [];
@@ -70,7 +70,7 @@ function tile(figures: ReportTile, kind: ReportPage['kind']): Markup {
   const limit = figures.limit === null ? 'no limit' : `limit ${figures.limit}`;
   const earlier = kind === 'drill' ? 'no earlier value' : '';
   const since = change === null ? earlier : `${change.replace(/^-/, '−')} since the last run`;
-  // A recovery has no limits: it was not planned.
+  // A real recovery was not planned, so it has no limits.
   const hasBar = kind === 'drill' || figures.limit !== null;
   return markup`<div class="tile t-${word.split(' ')[0] ?? ''}"><h2>${name}</h2>
 <p class="measured">${number}${unit === undefined ? NOTHING : markup`<small>${unit}</small>`}</p>
@@ -79,10 +79,10 @@ ${when(hasBar, () => markup`<p class="limit">${limit} <b>${word}</b></p>`)}
 ${when(since !== '', () => markup`<p class="change">${since}</p>`)}</div>`;
 }
 
-/** The same with every text in it cut to a length that a page has room for. */
-function cut<T>(value: T): T {
-  if (typeof value === 'string') return clip(value, MOST_CHARACTERS) as T;
-  if (Array.isArray(value)) return value.map(cut) as T;
+/** Truncates every string in a value to a length that fits on a page. */
+function truncateStrings<T>(value: T): T {
+  if (typeof value === 'string') return clip(value, MAX_CHARACTERS) as T;
+  if (Array.isArray(value)) return value.map(truncateStrings) as T;
   if (value === null || typeof value !== 'object') return value;
-  return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, cut(field)])) as T;
+  return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, truncateStrings(field)])) as T;
 }

@@ -4,15 +4,16 @@ import { objectiveTitle, objectiveValue } from './words.ts';
 
 interface TestCase {
   name: string;
-  /** Null: it was not run. */
+  /** Null if it was not run. */
   ok: boolean | null;
   message: string;
   seconds: number;
 }
 
 /**
- * A report for a build server: checks, objectives and steps as test cases of three suites, whose names are the same in
- * every run. What was not run is `skipped`; so are the objectives of a drill that could not run.
+ * Renders a report for a CI server. Checks, objectives and steps become the test cases of three suites, with names that
+ * are the same in every run. Anything that was not run is `skipped`, including the objectives of a drill that could not
+ * run.
  */
 export function renderJunit(page: ReportPage): string {
   const { kind, verdict, title, failure } = page;
@@ -32,7 +33,7 @@ export function renderJunit(page: ReportPage): string {
   const filled = suites.filter((suite) => suite.cases.length > 0);
   return markup`<?xml version="1.0" encoding="UTF-8"?>
 <testsuites name="${kind} ${title}"${counts(filled.flatMap((suite) => suite.cases))}>
-${filled.map(({ name, cases }) => suiteOf(page, name, cases))}</testsuites>
+${filled.map(({ name, cases }) => renderSuite(page, name, cases))}</testsuites>
 `.text;
 }
 
@@ -45,7 +46,9 @@ function objectiveCases({ objectives, verdict }: ReportPage): TestCase[] {
   }));
 }
 
-/** Named by program and verb, and numbered where one is run again: addresses and ids differ from run to run. */
+/**
+ * A step is named by its program and verb, and numbered if it repeats, because addresses and ids differ between runs.
+ */
 function stepCases({ steps }: ReportPage): TestCase[] {
   const times = new Map<string, number>();
   return steps.map(({ command, ok, exit, durationMs }) => {
@@ -57,7 +60,7 @@ function stepCases({ steps }: ReportPage): TestCase[] {
   });
 }
 
-function suiteOf({ id, title, verdict }: ReportPage, name: string, cases: readonly TestCase[]): Markup {
+function renderSuite({ id, title, verdict }: ReportPage, name: string, cases: readonly TestCase[]): Markup {
   const classname = `${title}.${name}`;
   const rows = cases.map((test) => {
     const place = markup`classname="${classname}" name="${test.name}" time="${test.seconds.toFixed(3)}"`;

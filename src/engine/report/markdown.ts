@@ -3,7 +3,9 @@ import type { ReportPage } from '../model/report-page.ts';
 import { type Block, type Cell, sectionsOf } from './sections.ts';
 import { headFacts, tileWord } from './words.ts';
 
-/** A report as Markdown, for a ticket or a repository: everything the record holds, in the order of the page. */
+/**
+ * Renders a report as Markdown for a ticket or a repository. It has the order of the HTML page, but is not truncated.
+ */
 export function renderMarkdown(page: ReportPage): string {
   const lines = [
     ...head(page),

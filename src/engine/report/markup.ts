@@ -9,7 +9,7 @@ const HTML_SPECIAL: Readonly<Record<string, string>> = {
   '`': '&#96;',
 };
 
-/** Text of HTML or XML that was made here, and may stand in a page as it is. */
+/** HTML or XML that this module built, and that can be inserted into a page without escaping. */
 export class Markup {
   constructor(readonly text: string) {}
 }
@@ -17,8 +17,8 @@ export class Markup {
 export type MarkupValue = string | number | Markup | readonly Markup[];
 
 /**
- * A piece of HTML or XML. Whatever is filled in is text and is escaped, but for pieces made by this same function:
- * a string from data cannot become markup by an oversight.
+ * A template tag for HTML or XML. It escapes every value that is not itself `Markup`, so that a string from the data
+ * cannot become markup by mistake.
  */
 export function markup(parts: TemplateStringsArray, ...values: MarkupValue[]): Markup {
   let text = parts[0] ?? '';
@@ -26,19 +26,18 @@ export function markup(parts: TemplateStringsArray, ...values: MarkupValue[]): M
   return new Markup(text);
 }
 
-/** A piece or nothing. */
 export function when(condition: boolean, piece: () => Markup): Markup {
   return condition ? piece() : NOTHING;
 }
 
 export const NOTHING = new Markup('');
 
-/** Two decimals of a coordinate: the file stays small, and the eye sees no difference. */
+/** Rounds a coordinate to two decimals, which keeps the file small without a visible difference. */
 export function round(value: number): number {
   return Math.round(value * 100) / 100;
 }
 
-/** At most so many characters, and how many are gone. Never ends within a surrogate pair. */
+/** Truncates a text and says how many characters were removed. It never splits a surrogate pair. */
 export function clip(text: string, maxCharacters: number): string {
   if (text.length <= maxCharacters) return text;
   const kept = text.slice(0, maxCharacters).replace(/[\ud800-\udbff]$/, '');

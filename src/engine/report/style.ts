@@ -1,11 +1,11 @@
-/** The style sheet of a report; the footer of its printed pages names it, in signs that cannot end a CSS string. */
+/** Returns the style sheet. `footer` is printed on every page, limited to characters that cannot end a CSS string. */
 export function styleSheet(footer: string): string {
   return `${COLOURS}${SCREEN}${PRINT}
 @page{margin:16mm;@bottom-left{content:"${footer.replace(/[^A-Za-z0-9 ._-]/g, '?')}";font:7.5pt sans-serif;color:#444}
 @bottom-right{content:"page " counter(page) " of " counter(pages);font:7.5pt sans-serif;color:#444}}`;
 }
 
-/** Colours by meaning. Contrast on the page's ground is 4.5 to 1 or more for all that is read. */
+/** The colours are named by meaning. All text has a contrast of at least 4.5:1 against the background. */
 const COLOURS = `
 :root{--ground:#f6f6f3;--paper:#fff;--ink:#191d22;--soft:#55606c;--rule:#dcdfe3;--hair:#e9ebee;--code:#f3f4f2;
 --good:#116b3c;--good-wash:#e7f3eb;--bad:#b3211b;--bad-wash:#fbeae8;--caution:#855400;--caution-wash:#fbf1dc;
@@ -15,7 +15,7 @@ const COLOURS = `
 --good:#56c98d;--good-wash:#15291f;--bad:#ff8078;--bad-wash:#331a1b;--caution:#e5b353;--caution-wash:#2e2513;
 --link:#82b4f5;--leader:#5b94e6;--voter:#2c4a70;--learner:#2f7567}}`;
 
-/** In the order of the page. */
+/** The rules are in the order of the page. */
 const SCREEN = `
 *,*::before,*::after{box-sizing:border-box}
 html{color-scheme:light dark;scroll-padding-top:4rem;-webkit-text-size-adjust:100%}
@@ -123,7 +123,7 @@ dl.pairs{columns:1}
 .list{overflow-x:auto}th,td{overflow-wrap:normal}
 td:not(.num,.short){min-width:15rem}td small{min-width:10rem}}`;
 
-/** Paper, A4 and Letter: black on white also from a dark screen, nothing cut through. */
+/** For A4 and Letter paper: black on white even in dark mode, with no page breaks inside rows or figures. */
 const PRINT = `
 @media print{
 :root{--ground:#fff;--paper:#fff;--ink:#000;--soft:#3d444b;--rule:#9aa1a8;--hair:#cfd3d7;--code:#fff;--link:#000;
