@@ -151,8 +151,6 @@ const WORDING_READERS: Readonly<Record<string, number>> = {
   'engine/raft/adapters/lmdb-kv-store.ts': 1,
   // These look for a value (a file, a member, a quotation) in a message, so that a screen does not show it twice.
   'cli/render/drill.ts': 1,
-  'cli/render/screen.ts': 2,
-  'engine/products/hashicorp/disk/startable.ts': 1,
 };
 
 function countWordingReads(text: string): number {

@@ -1,4 +1,4 @@
-import type { Finding } from '../../engine/model/finding.ts';
+import { type Finding, NAMES_PLACE } from '../../engine/model/finding.ts';
 import { secondsWords } from '../../engine/report/words.ts';
 import { escapePart } from '../escape.ts';
 import type { Lines, Paint, Style } from './style.ts';
@@ -93,10 +93,11 @@ export function* findingLines(findings: readonly Finding[], style: Style): Lines
   const sorted = Object.keys(words).flatMap((severity) => findings.filter((finding) => finding.severity === severity));
   const telling = sorted.filter(({ severity }) => style.verbose || severity !== 'info');
   const shown = shortList(style, telling, SHOWN_FINDINGS);
-  for (const { severity, member, file, byteOffset, message, fix } of shown) {
+  for (const { severity, member, file, byteOffset, message, fix, [NAMES_PLACE]: namesPlace = false } of shown) {
     const where = [file ?? [], byteOffset === null ? [] : `byte ${byteOffset}`].flat().join(', ');
-    const place = where === '' || message.includes(where) ? '' : `${where}: `;
-    const whose = member === null || message.startsWith(`${member}:`) ? '' : `${member}  `;
+    const place = where === '' || namesPlace ? '' : `${where}: `;
+    // A place that could not be read is both the member and the file.
+    const whose = member === null || (namesPlace && member === where) ? '' : `${member}  `;
     const text = `${whose}${place}${message}${fix === '' ? '' : `. ${fix}`}`;
     yield* hang(style, `  ${words[severity]}  `, text);
   }

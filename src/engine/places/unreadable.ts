@@ -48,5 +48,10 @@ export function unreadableFinding(label: string, error: InspectorError): Finding
         : error.code === 'CORRUPT_DATA'
           ? 'place-corrupt'
           : 'place-unreadable';
-  return finding(rule, 'error', error.message, { ...where, member: label, fix: error.hint });
+  return finding(rule, 'error', error.message, {
+    ...where,
+    member: label,
+    fix: error.hint,
+    namesPlace: 'file' in where,
+  });
 }

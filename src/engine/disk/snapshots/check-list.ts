@@ -26,6 +26,7 @@ export class CheckList {
       finding(`snapshot-${name}`, 'error', `${this.file}: ${detail}`, {
         file: where.file ?? this.file,
         byteOffset,
+        namesPlace: where.file === undefined && byteOffset === null,
         fix: where.fix ?? TAKE_ANOTHER,
       }),
     );
@@ -34,7 +35,9 @@ export class CheckList {
   /** A check that could not be made: neither good nor bad. */
   unknown(name: string, detail: string, fix: string): void {
     this.checks.push({ name, ok: null, detail });
-    this.findings.push(finding('snapshot-unverifiable', 'warn', `${this.file}: ${detail}`, { file: this.file, fix }));
+    this.findings.push(
+      finding('snapshot-unverifiable', 'warn', `${this.file}: ${detail}`, { file: this.file, namesPlace: true, fix }),
+    );
   }
 
   /** A check that this tool can never make. */
@@ -43,7 +46,7 @@ export class CheckList {
   }
 
   note(rule: string, severity: 'info' | 'warn', message: string, fix: string): void {
-    this.findings.push(finding(rule, severity, `${this.file}: ${message}`, { file: this.file, fix }));
+    this.findings.push(finding(rule, severity, `${this.file}: ${message}`, { file: this.file, namesPlace: true, fix }));
   }
 
   verdict(): SnapshotFileReport['verdict'] {

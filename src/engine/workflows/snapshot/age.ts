@@ -39,6 +39,7 @@ export function judgeAge(reports: SnapshotFileReport[], target: string, maxAgeMs
       findings: doubtful.map((report) =>
         finding('snapshot-age-unknown', 'warn', `${report.path}: the age is ${whyUnknown(report)}`, {
           file: report.path,
+          namesPlace: true,
           fix:
             report.takenAt === null
               ? `Take snapshots with ${commandText('snapshot save')}, or name each with its time in UTC, as in 2026-12-26T055125Z.snap`

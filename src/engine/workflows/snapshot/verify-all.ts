@@ -57,7 +57,9 @@ async function verifyOne(target: string, paths: number, options: VerifyAllOption
     if (paths === 1 || !(error instanceof InspectorError)) throw error;
     return {
       reports: [],
-      findings: [finding('snapshot-unreadable', 'error', error.message, { file: target, fix: error.hint })],
+      findings: [
+        finding('snapshot-unreadable', 'error', error.message, { file: target, namesPlace: true, fix: error.hint }),
+      ],
     };
   }
 }
@@ -101,7 +103,9 @@ function asMemberSays(
   if (own?.status !== 'bad' || report.verdict === 'bad') return report;
   const reported = known.find((finding) => finding.severity === 'error' && finding.file?.startsWith(own.file));
   const detail = reported?.message ?? 'the member it lies in cannot use it';
-  findings.push(reported ?? finding('snapshot-member', 'error', `${own.file}: ${detail}`, { file: own.file }));
+  findings.push(
+    reported ?? finding('snapshot-member', 'error', `${own.file}: ${detail}`, { file: own.file, namesPlace: true }),
+  );
   const checks = [...report.checks, { name: 'member', ok: false, detail }];
   return { ...report, checks, verdict: verdictOf(checks) };
 }

@@ -53,7 +53,8 @@ export function boltFindings(
   const behind = Math.max(0, source.size - bolt.highWater * bolt.pageSize);
   const freeBytes = bolt.current.freelistPage === null ? null : freeCount(source, bolt) * bolt.pageSize + behind;
   // Pages in disorder may lie where the server never looks.
-  const opening = freelist ?? (damaged ? { starts: null, says: null } : null);
+  const unknown = damaged ? { starts: null, says: null } : null;
+  const opening = freelist === null ? unknown : { ...freelist, isReported: isFreelistTold };
   return { torn: lost.length > 0, damaged, opening, freeBytes };
 }
 
@@ -130,5 +131,5 @@ export function grownFinding(file: LogFile, { log, first }: ScannedLog, voters =
   // With fewer than three voters, the others have no majority to give the data back.
   const fix =
     voters < 3 ? compact : `${compact}. Or, while all other voters are healthy: ${helpText('member replace')}`;
-  return [finding('store-grown', 'warn', message, { file: file.name, fix })];
+  return [finding('store-grown', 'warn', message, { file: file.name, namesPlace: true, fix })];
 }

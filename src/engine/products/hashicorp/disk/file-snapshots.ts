@@ -88,7 +88,7 @@ function unfinishedFinding(name: string, ids: readonly string[]): Finding {
     ids.length === 1
       ? `${file} is a snapshot that was being written when the process stopped; raft skips it`
       : `${ids.length} snapshots in ${name} were being written when the process stopped; raft skips them`;
-  return finding('snapshot-unfinished', 'info', message, { file });
+  return finding('snapshot-unfinished', 'info', message, { file, namesPlace: true });
 }
 
 function tooMany(name: string, count: number, read: number): Finding {
@@ -97,6 +97,7 @@ function tooMany(name: string, count: number, read: number): Finding {
     `cannot remove the old ones. The newest ${read} were read`;
   return finding('snapshots-pile-up', 'warn', message, {
     file: name,
+    namesPlace: true,
     fix: 'Check owner, mode and attributes of the directory; the oldest can be moved away while the server is stopped',
   });
 }
@@ -114,7 +115,7 @@ function readOne(
   if (typeof meta === 'string') return withoutMeta(id, file, meta, findings);
   if (meta.ID !== id && isDirectory(path.join(path.dirname(directory), meta.ID)) && SNAPSHOT_NAME.test(meta.ID)) {
     const message = `${file} is a copy of ${meta.ID}: raft lists it as well, and opens ${meta.ID} for it`;
-    findings.push(finding('snapshot-copy', 'info', message, { file }));
+    findings.push(finding('snapshot-copy', 'info', message, { file, namesPlace: true }));
     return null;
   }
   const snapshot: FileSnapshot = {
@@ -181,7 +182,9 @@ function readMeta(file: string, name: string): SnapshotMeta | string {
 function withoutMeta(id: string, file: string, problem: string, findings: Finding[]): FileSnapshot | null {
   const [, term, index] = SNAPSHOT_NAME.exec(id) ?? [];
   if (term === undefined || index === undefined) {
-    findings.push(finding('snapshot-stray', 'info', `${file} is not a snapshot; raft skips it`, { file }));
+    findings.push(
+      finding('snapshot-stray', 'info', `${file} is not a snapshot; raft skips it`, { file, namesPlace: true }),
+    );
     return null;
   }
   findings.push(

@@ -45,8 +45,8 @@ export function gossipFiles({ root, program, raft }: RaftLayout): { findings: Fi
 function refused(name: string, file: string, how: string, says: string, fix: string): ReturnType<typeof gossipFiles> {
   const message = `${file} ${how}: ${name} does not start: "${says}"`;
   return {
-    findings: [finding('gossip-files-refused', 'error', message, { file, fix })],
-    start: { starts: false, says },
+    findings: [finding('gossip-files-refused', 'error', message, { file, namesPlace: true, fix })],
+    start: { starts: false, says, isReported: true },
   };
 }
 

@@ -28,6 +28,7 @@ export function keystoreFiles({ root, program, raft }: RaftLayout): { findings: 
     .map(({ file }) =>
       finding('keystore-refused', 'error', `${file} is damaged, so Nomad does not start`, {
         file,
+        namesPlace: true,
         fix:
           'Copy the file from another server or from a backup. If there is no copy, move it out of the directory and ' +
           'keep it: variables that were encrypted with this key may then be unreadable',

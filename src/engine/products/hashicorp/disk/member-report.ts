@@ -60,7 +60,7 @@ export function readMember(
   const report = assemble(facts, owner.memberId);
   const start = serverStart({ ...facts, ...owner });
   if (report.running === null) [report.serverStarts, report.serverSays] = [start.starts, start.says];
-  findings.push(...startFindings(report, layout.program, findings));
+  findings.push(...startFindings(report, layout.program, start, findings));
   // What keeps the server down is no mere note, whatever file it lies in.
   if (report.health === 'ok' && findings.some((finding) => finding.severity === 'error')) report.health = 'damaged';
   if (usable !== undefined && isFromRecovery(usable) && !fit.isBornAlone) findings.push(fromRecovery(usable));

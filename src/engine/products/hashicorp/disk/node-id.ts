@@ -63,7 +63,7 @@ function absent(file: string, program: 'consul' | 'nomad', servers: readonly Raf
     servers.length === 1
       ? `Before you start it, write ${servers[0]?.id} into ${file}`
       : `Before you start it, write its id into ${file}. The servers are ${choices(servers)}`;
-  return { ...NONE, findings: [finding('node-id-missing', 'warn', message, { file, fix })] };
+  return { ...NONE, findings: [finding('node-id-missing', 'warn', message, { file, namesPlace: true, fix })] };
 }
 
 /**
@@ -84,7 +84,7 @@ export function strangerFinding(
   const fix =
     `If this is the disk of ${servers.length === 1 ? 'the' : 'a'} listed server, write its ` +
     `id into ${file}: ${choices(servers)}`;
-  return [finding('node-id-unlisted', 'warn', message, { file, fix })];
+  return [finding('node-id-unlisted', 'warn', message, { file, namesPlace: true, fix })];
 }
 
 function choices(servers: readonly RaftServer[]): string {
@@ -95,9 +95,13 @@ function inTheWay(file: string, program: 'consul' | 'nomad'): NodeId {
   const says = program === 'consul' ? 'failed to setup node ID' : 'setting up server node ID failed';
   const message = `${file} is a directory: ${PROGRAM_NAMES[program]} does not start: "${says}"`;
   const findings = [
-    finding('node-id-invalid', 'error', message, { file, fix: 'Put the file with the id in its place' }),
+    finding('node-id-invalid', 'error', message, {
+      file,
+      namesPlace: true,
+      fix: 'Put the file with the id in its place',
+    }),
   ];
-  return { id: null, findings, start: { starts: false, says } };
+  return { id: null, findings, start: { starts: false, says, isReported: true } };
 }
 
 function refused(file: string, program: 'consul' | 'nomad', text: string): NodeId {
@@ -115,7 +119,7 @@ function refused(file: string, program: 'consul' | 'nomad', text: string): NodeI
   const fix = `Write the server's id into it, as the newest configuration names it`;
   return {
     id: null,
-    findings: [finding('node-id-invalid', 'error', message, { file, fix })],
-    start: { starts: false, says },
+    findings: [finding('node-id-invalid', 'error', message, { file, namesPlace: true, fix })],
+    start: { starts: false, says, isReported: true },
   };
 }

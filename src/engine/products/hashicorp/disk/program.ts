@@ -94,6 +94,8 @@ function headOf(file: string, bytes: number): Buffer {
 export interface ServerStart {
   starts: boolean | null;
   says: string | null;
+  /** Set if an error finding already quotes `says`. */
+  isReported?: boolean;
 }
 
 const PROBED_ENTRIES = 64;

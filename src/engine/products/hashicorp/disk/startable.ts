@@ -139,14 +139,17 @@ function configurationRefused({ configuration }: StartFacts): string | null {
  * That a recovery cannot begin here, and that the server does not come up: the second is an error wherever it stands,
  * with what the server prints. `known` are the findings so far; the one that says it already is not repeated.
  */
-export function startFindings(report: MemberReport, program: Program, known: readonly Finding[]): Finding[] {
+export function startFindings(
+  report: MemberReport,
+  program: Program,
+  start: ServerStart,
+  known: readonly Finding[],
+): Finding[] {
   const { startable, serverStarts, serverSays = null } = report;
   const words = serverSays === null ? '' : `: "${serverSays}"`;
   const name = PROGRAM_NAMES[program];
   if (serverStarts !== false) return startableFindings(report);
-  const isTold = known.some(
-    (finding) => finding.severity === 'error' && (serverSays === null || finding.message.includes(serverSays)),
-  );
+  const isTold = serverSays === null ? known.some(({ severity }) => severity === 'error') : start.isReported === true;
   if (startable.ok) {
     const cause = known.find(({ rule }) => rule === 'bolt-structure')?.message;
     const why = words === '' && cause !== undefined ? `: ${cause}` : words;

@@ -29,6 +29,7 @@ export function logMissing(
   return finding('log-missing', 'error', `${name} data, ${log} is ${isThere ? 'empty' : 'missing'}: ${rest}`, {
     file: log,
     byteOffset: isThere ? 0 : null,
+    namesPlace: !isThere,
     fix,
   });
 }
@@ -41,6 +42,7 @@ function logElsewhere(link: Pick<RaftLayout, 'program' | 'log'> & { target: stri
     : `${name} would start without complaint, and without everything after its newest snapshot`;
   return finding('log-missing', 'error', `${link.log} is a link to ${link.target}, which does not exist: ${does}`, {
     file: link.log,
+    namesPlace: true,
     fix: `Mount what belongs at ${link.target}, and check again`,
   });
 }
@@ -56,6 +58,7 @@ export function otherStore({ other, program, log }: RaftLayout): Finding[] {
         `${file} beside ${log} is an older store that the server no longer uses; it was not read`,
         {
           file,
+          namesPlace: true,
           fix: `Move ${file} away, so that it is not taken for the current log`,
         },
       ),
@@ -71,6 +74,7 @@ export function otherStore({ other, program, log }: RaftLayout): Finding[] {
   return [
     finding('two-stores', 'warn', `both ${log} and ${file} are there; ${log} was read: ${why}`, {
       file,
+      namesPlace: true,
       fix: 'Find out which one the server last ran with, and move the other away',
     }),
   ];

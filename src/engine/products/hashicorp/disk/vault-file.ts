@@ -108,7 +108,9 @@ function readContent(
     const message = `${file} changed while it was read, so its content was not checked`;
     return {
       ...sound,
-      findings: [finding('state-not-read', 'warn', message, { file, fix: 'Stop Vault and ask again' })],
+      findings: [
+        finding('state-not-read', 'warn', message, { file, namesPlace: true, fix: 'Stop Vault and ask again' }),
+      ],
     };
   }
   if (pages.problems.length > 0)
@@ -173,7 +175,13 @@ function lagFindings(file: string, lag: VaultLag | null): Finding[] {
   if (lag === null) return [];
   const applies = `Vault applies the rest after it is unsealed with the keys that were valid when ${file} was written`;
   const fix = lag.isFault ? `Use the newer ${file} or another member if there is one. Otherwise ${applies}` : applies;
-  return [finding('vault-state-behind', lag.isFault ? 'error' : 'warn', `${file} ${lag.what}`, { file, fix })];
+  return [
+    finding('vault-state-behind', lag.isFault ? 'error' : 'warn', `${file} ${lag.what}`, {
+      file,
+      namesPlace: true,
+      fix,
+    }),
+  ];
 }
 
 function older(file: string, { what }: VaultLag): Loss {
@@ -250,7 +258,7 @@ function lost(file: string, loss: Loss, replay: VaultReplay, appliedIndex: numbe
     start: { starts: loss.starts, says: null },
     whyNotStartable: obstacle && `${file} ${loss.what}, and it cannot be rebuilt because ${obstacle}`,
     findings: loss.details.map(({ message, byteOffset }) =>
-      finding(loss.rule, 'error', message, { file, byteOffset, fix }),
+      finding(loss.rule, 'error', message, { file, byteOffset, namesPlace: byteOffset === null, fix }),
     ),
   };
 }

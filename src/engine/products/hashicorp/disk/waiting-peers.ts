@@ -47,7 +47,7 @@ export function waitingPeers(layout: RaftLayout, facts: PeersFacts): WaitingPeer
     const message =
       `${PROGRAM_NAMES[program]} deletes ${file} unread at its next start, ` + `because ${sentinel} is missing`;
     const fix = `To have it read, create ${sentinel} as well, which may be empty`;
-    return { findings: [finding('peers-json-unread', 'warn', message, { file, fix })], start: null };
+    return { findings: [finding('peers-json-unread', 'warn', message, { file, namesPlace: true, fix })], start: null };
   }
   if (isInTheWay) return refused(file, program, PARSE_WORDS[program]);
   const text = textOf(path.join(root, file), file);
@@ -81,7 +81,10 @@ type PeersProgram = keyof typeof PARSE_WORDS;
 function refused(file: string, program: PeersProgram, says: string): WaitingPeers {
   const message = `${PROGRAM_NAMES[program]} does not start while ${file} exists: "${says}"`;
   const fix = `Move ${file} away, or rewrite it: [{"id": "<server id>", "address": "<host>:<Raft port>"}]`;
-  return { findings: [finding('peers-json-refused', 'error', message, { file, fix })], start: { starts: false, says } };
+  return {
+    findings: [finding('peers-json-refused', 'error', message, { file, namesPlace: true, fix })],
+    start: { starts: false, says, isReported: true },
+  };
 }
 
 /**
@@ -94,7 +97,10 @@ function overChunks(file: string): WaitingPeers {
     `Consul panics at every start while ${file} exists, because a command of ` +
     `more than 512 KiB comes after the newest snapshot: "${says}"`;
   const fix = `Move ${file} away: recover plan makes a cluster of one without it`;
-  return { findings: [finding('peers-json-refused', 'error', message, { file, fix })], start: { starts: false, says } };
+  return {
+    findings: [finding('peers-json-refused', 'error', message, { file, namesPlace: true, fix })],
+    start: { starts: false, says, isReported: true },
+  };
 }
 
 /**
@@ -108,7 +114,7 @@ function listOfAddresses(file: string, program: PeersProgram, { servers }: Peers
     `protocol 2 only; with protocol 3, its default, it does not start: "${says}"`;
   const fix = 'Look up raft_protocol in the configuration of the server';
   return {
-    findings: [finding('peers-json-form', 'warn', message, { file, fix })],
+    findings: [finding('peers-json-form', 'warn', message, { file, namesPlace: true, fix })],
     start: { starts: null, says: null },
   };
 }
@@ -126,8 +132,8 @@ function judged(file: string, program: PeersProgram, servers: RaftServer[], fact
       `${PROGRAM_NAMES[program]} would empty its log and then wait forever: "${says}"`;
     const fix = `Do not start it. Move ${file} away, or name ${facts.memberId} in it as a voter`;
     return {
-      findings: [finding('peers-json-without-self', 'error', message, { file, fix })],
-      start: { starts: false, says },
+      findings: [finding('peers-json-without-self', 'error', message, { file, namesPlace: true, fix })],
+      start: { starts: false, says, isReported: true },
     };
   }
   const known = new Set(facts.servers.map(({ id }) => id));
@@ -137,7 +143,7 @@ function judged(file: string, program: PeersProgram, servers: RaftServer[], fact
       `${[...known].join(', ')}. A server that is not named waits forever`;
     const fix = 'Compare the ids with the one that the server is started with';
     return {
-      findings: [finding('peers-json-unknown-ids', 'warn', message, { file, fix })],
+      findings: [finding('peers-json-unknown-ids', 'warn', message, { file, namesPlace: true, fix })],
       start: { starts: null, says: null },
     };
   }
@@ -146,7 +152,7 @@ function judged(file: string, program: PeersProgram, servers: RaftServer[], fact
   const message =
     `${file} waits: at its next start ${PROGRAM_NAMES[program]} commits ` +
     `its whole log and takes ${names} for the whole cluster`;
-  return { findings: [finding('peers-json-waits', 'info', message, { file })], start: null };
+  return { findings: [finding('peers-json-waits', 'info', message, { file, namesPlace: true })], start: null };
 }
 
 function isOtherQuorum(voters: readonly string[], servers: readonly RaftServer[]): boolean {
@@ -169,7 +175,10 @@ function otherCluster(
     `${file} waits: at its next start ${PROGRAM_NAMES[program]} commits its whole log and takes ` +
     `${names} for the whole cluster, which is ${now} by the newest configuration`;
   const fix = `Move ${file} away before the server is started, unless this change is what you want`;
-  return { findings: [finding('peers-json-other-cluster', 'error', message, { file, fix })], start: null };
+  return {
+    findings: [finding('peers-json-other-cluster', 'error', message, { file, namesPlace: true, fix })],
+    start: null,
+  };
 }
 
 /** The reason as raft gives it (configuration.go `checkConfiguration`); rqlite also looks at the addresses. */
@@ -198,7 +207,9 @@ function misplaced({ root, raft, program }: RaftLayout, right: string): WaitingP
   if (file === undefined || raft === '') return NOTHING;
   const message = `${PROGRAM_NAMES[program]} never reads ${file}: it looks for ${right}`;
   return {
-    findings: [finding('peers-json-misplaced', 'warn', message, { file, fix: `Move it to ${right}` })],
+    findings: [
+      finding('peers-json-misplaced', 'warn', message, { file, namesPlace: true, fix: `Move it to ${right}` }),
+    ],
     start: null,
   };
 }

@@ -109,7 +109,7 @@ function listSnapshotDirectories(directory: string, folder: string, findings: Fi
 }
 
 function skipped(rule: string, file: string, reason: string): Finding {
-  return finding(rule, 'info', `${file} ${reason}`, { file });
+  return finding(rule, 'info', `${file} ${reason}`, { file, namesPlace: true });
 }
 
 /** A later snapshot never has a lower index. */

@@ -19,7 +19,7 @@ export function lintPlan(plan: RecoveryPlan, now = new Date()): Finding[] {
   const found: Finding[] = [];
   const fix = `Make the plan again: ${commandText('recover plan')}`;
   const bad: ReportError = (rule, message, file = null) =>
-    void found.push(finding(rule, 'error', message, { member: plan.source, file, fix }));
+    void found.push(finding(rule, 'error', message, { member: plan.source, file, namesPlace: file !== null, fix }));
   checkRange(plan, bad);
   checkMembers(plan, bad);
   checkFiles(plan, bad);

@@ -52,7 +52,7 @@ function withoutLog({ root, log }: RaftLayout, parts: StoreParts): StoreParts {
   // Bolt makes the file where the link leads, if there is a directory for it.
   const target = danglingLink(path.join(root, log));
   if (target !== null && !isDirectory(path.dirname(path.resolve(root, path.dirname(log), target))))
-    noteOpening(parts, { starts: false, says: 'no such file or directory' });
+    noteOpening(parts, { starts: false, says: 'no such file or directory', isReported: true });
   const stable = { ...lostStableState('not read'), problem: null };
   const none: LogStore = { newestFile: log, records: () => [].values() };
   return Object.assign(parts, { log: none, stable, isLogGone: true, damaged: true });
@@ -100,7 +100,7 @@ function noteSecondHalf(bolt: BoltFile, layout: RaftLayout, findings: Finding[])
       'two-stable-stores',
       'warn',
       `${layout.log} holds a term and vote as well; those in ${layout.stable} were read`,
-      { file: layout.log },
+      { file: layout.log, namesPlace: true },
     ),
   );
 }
