@@ -15,7 +15,7 @@ export const APPLY_BUGS: PlantedBugs = {
     ],
   },
   'reads-the-older-layer': {
-    what: 'what is being stored hides what was written since',
+    what: 'a value that is being stored hides a newer write',
     edits: [
       edit(
         STATE,
@@ -25,7 +25,7 @@ export const APPLY_BUGS: PlantedBugs = {
     ],
   },
   'brings-deleted-keys-back': {
-    what: 'a deleted key is found again in what lies below',
+    what: 'a deleted key is found again in an older layer',
     edits: [
       edit(
         STATE,
@@ -57,7 +57,7 @@ export const APPLY_BUGS: PlantedBugs = {
     },
   },
   'keeps-calls-after-leading': {
-    what: 'calls go on waiting when leadership is lost',
+    what: 'calls keep waiting when leadership is lost',
     edits: [
       edit(
         'runtime/node.ts',
@@ -113,7 +113,7 @@ export const APPLY_BUGS: PlantedBugs = {
     edits: [edit(RING, 'for (const watcher of ended) this.tell(watcher, () => watcher.emit(lost));', '')],
   },
   'promises-events-it-has-dropped': {
-    what: 'a watch may begin where changes are no longer kept',
+    what: 'a watch can start at changes that are no longer kept',
     edits: [edit(RING, 'if (from !== null && from <= this.floor)', 'if (from !== null && from < 0)')],
   },
 };

@@ -6,15 +6,15 @@ const WATCH = 'client/watch.ts';
 
 export const CLIENT_BUGS: PlantedBugs = {
   'repeats-unknown-writes': {
-    what: 'sends a write again whose outcome is unknown',
+    what: 'a client resends a write whose outcome is unknown',
     edits: [edit('client/retry.ts', "return error.outcome === 'failed' && (PASSING", 'return (PASSING')],
   },
   'fails-what-was-sent': {
-    what: 'a connection that breaks makes its writes failed, not unknown',
+    what: 'writes on a broken connection are reported as failed, not as unknown',
     edits: [edit('client/link.ts', "this.failed(channel, error, 'possible'),", "this.failed(channel, error, 'none'),")],
   },
   'forgets-what-it-saw': {
-    what: 'keeps no token: its reads may go back',
+    what: 'a client keeps no token, so its reads can go backwards',
     edits: [edit(CLIENT, 'index <= (this.token?.index ?? 0)) return;', 'index >= 0) return;')],
   },
   'forgets-its-doubts': {
@@ -22,19 +22,19 @@ export const CLIENT_BUGS: PlantedBugs = {
     edits: [edit(CLIENT, "if (error.outcome === 'unknown') isDoubtful = true;", '')],
   },
   'stays-with-a-lost-leader': {
-    what: 'goes on asking the leader that does not answer',
+    what: 'a client keeps asking a leader that does not answer',
     edits: [edit(BOOK, 'if (this.leaderAddress === link.address) this.leaderAddress = null;', '')],
   },
   'learns-no-addresses': {
-    what: 'knows only the members it was given',
+    what: 'a client knows only the members it was given',
     edits: [edit(BOOK, 'this.learned = [...new Set([...this.learned, ...fresh])].slice(-MAX_LEARNED);', '')],
   },
   'tells-the-last-event-again': {
-    what: 'a watch that moves on tells its last event again',
+    what: 'a watch that changes members repeats its last event',
     edits: [edit(WATCH, 'if (index !== null) next = index + 1;', 'if (index !== null) next = index;')],
   },
   'skips-an-event': {
-    what: 'a watch that moves on leaves one index out',
+    what: 'a watch that changes members skips one index',
     edits: [edit(WATCH, 'if (index !== null) next = index + 1;', 'if (index !== null) next = index + 2;')],
   },
   'skips-the-end-of-a-watch': {
@@ -52,7 +52,7 @@ export const CLIENT_BUGS: PlantedBugs = {
     edits: [edit(WATCH, 'isBehind && behindAt === appliedIndex', 'false')],
   },
   'watches-a-removed-member': {
-    what: 'a watch stays with a member that nobody tells anything any more',
+    what: 'a watch stays with a member that no longer receives any messages',
     edits: [
       edit(
         WATCH,

@@ -60,7 +60,7 @@ export const ELECTION_BUGS: PlantedBugs = {
     edits: [edit('core/roles.ts', '  if (isNewTerm)\n', "  if (isNewTerm || state.role !== 'follower')\n")],
   },
   'counts-polls-as-votes': {
-    what: 'what was granted in the poll counts as votes',
+    what: 'pre-votes count as votes',
     edits: [edit(ELECTION, '    granted: [],\n', '    granted: state.campaign?.granted ?? [],\n')],
   },
   'wins-with-half': {
@@ -83,7 +83,7 @@ export const ELECTION_BUGS: PlantedBugs = {
     edits: [edit(ELECTION, "state.id)?.role === 'voter';", 'state.id) !== undefined;')],
   },
   'grants-polls-in-its-own-term': {
-    what: 'grants a poll with its own, lower term, which looks stale',
+    what: 'grants a pre-vote with its own, lower term, which looks stale',
     edits: [edit(ELECTION, 'isGranted ? request.term : state.term));', 'state.term));')],
   },
   'votes-against-a-leader-it-hears': {
@@ -101,7 +101,7 @@ export const ELECTION_BUGS: PlantedBugs = {
     what: 'numbers its campaigns from 1 again after a restart',
     edits: [edit('core/start.ts', 'lastCampaign: start.incarnation * 2 ** 20', 'lastCampaign: 0')],
     harmless: {
-      why: 'a vote counts in its term only, and a poll decides nothing',
+      why: 'a vote counts in its term only, and a pre-vote decides nothing',
       without: ['counts-votes-of-other-terms'],
     },
   },
@@ -118,11 +118,11 @@ export const ELECTION_BUGS: PlantedBugs = {
     edits: [edit('core/step.ts', '      : becomeFollower(state, message.term, null, out);', '      : state;')],
   },
   'leads-without-a-quorum': {
-    what: 'a leader that no quorum answers goes on leading',
+    what: 'a leader that no quorum answers keeps leading',
     edits: [edit('core/step.ts', 'if (!hasContact(next, leading) || ', 'if (')],
   },
   'keeps-its-timeout': {
-    what: 'draws its election timeout once and not anew at each reset',
+    what: 'draws its election timeout only once, not at each reset',
     edits: [
       edit(
         'core/roles.ts',
@@ -132,11 +132,11 @@ export const ELECTION_BUGS: PlantedBugs = {
     ],
   },
   'leads-with-a-hanging-disk': {
-    what: 'a leader whose disk hangs goes on leading',
+    what: 'a leader whose disk hangs keeps leading',
     edits: [edit('core/step.ts', '|| isDiskStalled(next) ||', '||')],
   },
   'leads-without-applying': {
-    what: 'a leader whose state machine hangs goes on leading',
+    what: 'a leader whose state machine hangs keeps leading',
     edits: [
       edit('core/step.ts', '|| isApplyStalled(next))\n    return becomeFollower', ')\n    return becomeFollower'),
     ],

@@ -85,7 +85,7 @@ export function renderFindings(findings: Findings): string {
       '',
       `## ${mechanism[0]?.toUpperCase()}${mechanism.slice(1)}`,
       '',
-      '| id | the engine | caught by | seed | steps |',
+      '| id | what the engine does wrong | caught by | seed | steps |',
       '|---|---|---|---|---|',
     );
     for (const [id, { what }] of Object.entries(bugs)) lines.push(rowOf(id, what, findings[id]));

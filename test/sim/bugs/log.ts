@@ -35,7 +35,7 @@ export const LOG_BUGS: PlantedBugs = {
     edits: [edit(FOLLOWER, "{ kind: 'stored', match: last }", "{ kind: 'stored', match: stored.log.last }")],
   },
   'compares-no-terms': {
-    what: 'takes entries behind one of another term than the leader has there',
+    what: 'accepts entries although the previous entry has a different term than on the leader',
     edits: [
       edit(FOLLOWER, 'termAt(heard.log, prevIndex) !== request.prev.term)', 'termAt(heard.log, prevIndex) === null)'),
     ],
@@ -51,7 +51,7 @@ export const LOG_BUGS: PlantedBugs = {
     ],
   },
   'cuts-for-late-messages': {
-    what: 'a late append cuts off the entries behind it',
+    what: 'a late append cuts off the entries after it',
     edits: [edit(FOLLOWER, 'while (at < entries.length) {', 'while (at < 0) {')],
   },
   'commits-to-its-own-end': {
@@ -59,7 +59,7 @@ export const LOG_BUGS: PlantedBugs = {
     edits: [edit(FOLLOWER, 'Math.min(request.commit, last)', 'Math.min(request.commit, stored.log.last)')],
   },
   'follows-any-commit-index': {
-    what: 'a follower commits by a heartbeat what was never compared',
+    what: 'a heartbeat makes a follower commit entries that were never compared',
     edits: [
       edit(
         'core/heartbeat.ts',
@@ -93,7 +93,7 @@ export const LOG_BUGS: PlantedBugs = {
     edits: [edit(COMMIT, 'if (index <= state.commit) return state;', '')],
   },
   'hears-earlier-lives': {
-    what: 'takes the answers of a process that has ended since',
+    what: 'accepts answers from a process that has since ended',
     edits: [edit('core/answers.ts', 'if (incarnation < peer.incarnation) return null;', '')],
   },
   'keeps-count-of-cut-entries': {
@@ -101,7 +101,7 @@ export const LOG_BUGS: PlantedBugs = {
     edits: [edit('core/entries.ts', 'disk: clipDisk(disk, from - 1),', 'disk,')],
   },
   'sends-without-a-window': {
-    what: 'any number of messages is under way to one member',
+    what: 'there is no limit on the messages in flight to one member',
     edits: [edit('core/replication.ts', 'peer.inflight.length < state.settings.maxInflightMessages &&', '')],
   },
   'never-asks-again': {

@@ -8,7 +8,7 @@ export const MEMBERSHIP_BUGS: PlantedBugs = {
     edits: [edit(MEMBERSHIP, 'if (active.index > state.commit)', 'if (active.index < 0)')],
   },
   'changes-before-its-first-commit': {
-    what: 'a leader changes the membership before it has committed anything (the error of 2015)',
+    what: 'a leader changes the membership before it has committed anything (the single-server change bug of 2015)',
     edits: [edit(MEMBERSHIP, 'if (!hasCommittedInTerm(state)) return no(', 'if (state.term < 0) return no(')],
   },
   'waits-for-the-commit-of-a-change': {
@@ -42,7 +42,7 @@ export const MEMBERSHIP_BUGS: PlantedBugs = {
     ],
   },
   'does-not-know-a-change-again': {
-    what: 'a change that is asked for again is judged anew',
+    what: 'a repeated change is checked as if it were new',
     edits: [edit(MEMBERSHIP, 'change.changeId === changeId) : undefined;', "change.changeId === '') : undefined;")],
   },
   'removes-itself': {
@@ -71,15 +71,15 @@ export const MEMBERSHIP_BUGS: PlantedBugs = {
     harmless: { why: 'each kind of change has its own checks', without: ['takes-removed-ids'] },
   },
   'tells-no-removed-member': {
-    what: 'a removed member is not told, and campaigns on',
+    what: 'a removed member is not told, and keeps campaigning',
     edits: [edit('core/commit.ts', "  send(out, { kind: 'removed'", "  if (index < 0) send(out, { kind: 'removed'")],
   },
   'hands-over-too-early': {
-    what: 'tells the next leader to stand before it has the whole log',
+    what: 'tells the next leader to campaign before it has the whole log',
     edits: [edit('core/transfer.ts', '|| peerOf(state, transfer.to)?.match !== state.log.last) return', ') return')],
   },
   'never-ends-a-transfer': {
-    what: 'a leader whose successor does not stand refuses everything from then on',
+    what: 'a leader whose successor does not campaign refuses everything from then on',
     edits: [
       edit(
         'core/transfer.ts',

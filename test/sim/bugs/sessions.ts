@@ -4,11 +4,11 @@ const TABLE = 'machines/table/session-table.ts';
 
 export const SESSION_BUGS: PlantedBugs = {
   'executes-repeats': {
-    what: 'does a call again that is in the log twice',
+    what: 'executes a call twice if it is in the log twice',
     edits: [edit(TABLE, 'if (earlier !== null) return earlier;', '')],
   },
   'serves-ended-sessions': {
-    what: 'does the call of a session that has ended',
+    what: 'executes the call of a session that has ended',
     edits: [edit(TABLE, "return { kind: 'expired' };", "return { kind: 'done', result: execute() };")],
   },
   'evicts-by-age': {

@@ -23,13 +23,13 @@ export const SNAPSHOT_BUGS: PlantedBugs = {
     harmless: { why: 'the core drops it', without: ['installs-old-snapshots'] },
   },
   'keeps-what-a-snapshot-contradicts': {
-    what: 'keeps its log when a snapshot says otherwise',
+    what: 'keeps its log although a snapshot contradicts it',
     edits: [
       edit(SNAPSHOTS, 'if (isOld || termAt(state.log, index) === term) {', 'if (isOld || state.log.last >= index) {'),
     ],
   },
   'drops-what-a-snapshot-confirms': {
-    what: 'drops its log though the snapshot fits in',
+    what: 'drops its log although it matches the snapshot',
     edits: [edit(SNAPSHOTS, 'if (isOld || termAt(state.log, index) === term) {', 'if (isOld) {')],
   },
   'restores-no-configuration': {
@@ -43,7 +43,7 @@ export const SNAPSHOT_BUGS: PlantedBugs = {
     ],
   },
   'answers-in-the-term-of-the-snapshot': {
-    what: 'confirms a snapshot with its term instead of the own one',
+    what: 'confirms a snapshot with its term instead of the current term',
     edits: [
       edit(
         SNAPSHOTS,

@@ -4,7 +4,7 @@ const QUEUE = 'runtime/write-queue.ts';
 
 export const STORAGE_BUGS: PlantedBugs = {
   'durable-too-early': {
-    what: 'what waits for the newest write goes out after the one before it',
+    what: 'messages that wait for the newest write are sent after the previous one',
     edits: [
       edit(
         QUEUE,
@@ -48,22 +48,22 @@ export const STORAGE_BUGS: PlantedBugs = {
     ],
   },
   'applies-what-is-not-stored': {
-    what: 'applies entries that the own disk does not hold yet',
+    what: 'applies entries that are not on its own disk yet',
     edits: [edit('runtime/node.ts', 'applicableIndex(driver.state)', 'driver.state.commit')],
   },
   'counts-no-starts': {
-    what: 'a restart is not told apart from the life before',
+    what: 'a restarted process cannot be told from the previous one',
     edits: [edit('storage/log-storage.ts', 'store.incarnation + 1;', 'Math.max(1, store.incarnation);')],
   },
   'keeps-cut-batches-in-memory': {
-    what: 'batches that were removed or written anew stay in the cache',
+    what: 'batches that were removed or rewritten stay in the cache',
     edits: [
       edit('storage/log-storage.ts', 'for (const first of edit.removed()) this.#cache.delete(first);', ''),
       edit('storage/log-storage.ts', 'for (const batch of edit.added) this.#cache.delete(batch.first);', ''),
     ],
   },
   'trims-one-entry-too-many': {
-    what: 'the batch that is cut by compaction loses one entry more',
+    what: 'the batch that is cut by compaction loses one more entry',
     edits: [edit('storage/log-edit.ts', 'entries.slice(until - first)];', 'entries.slice(until - first + 1)];')],
   },
   'stores-the-commit-index-unclipped': {
