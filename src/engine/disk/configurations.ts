@@ -2,17 +2,17 @@ import type { LogIndex } from '../raft/core/types.ts';
 import type { ConfState, MemberInfo } from '../model/member-report.ts';
 import type { ConfigurationChange } from '../model/reading.ts';
 
-/** A configuration that a store keeps as a whole, and where it was found. */
+/** A complete list of members as a store keeps it, and where it was found. */
 export type StoredConfiguration = Pick<ConfigurationChange, 'index' | 'term' | 'source' | 'effective'> & {
   readonly members: MemberInfo[];
 };
 
-/** The configuration in force: the newest of log and snapshot, committed or not (Ongaro thesis 4.1). */
+/** The configuration in force is the newest one in the log or a snapshot, committed or not (Ongaro thesis 4.1). */
 export function toConfState({ index, members }: StoredConfiguration, commitFloor: LogIndex): ConfState {
   return { ...votesOf(members), index, pending: index > commitFloor, members };
 }
 
-/** The history for people: each configuration with what it changed against the one before. */
+/** Describes each configuration by its difference from the previous one. */
 export function toChanges(history: readonly StoredConfiguration[]): ConfigurationChange[] {
   return history.map(({ index, term, source, effective, members }, at) => {
     const change = describeChange(history[at - 1]?.members ?? null, members);

@@ -11,18 +11,18 @@ import { comparePositions, type LogPosition } from '../raft/core/types.ts';
 
 type Known = 'store' | 'software' | 'hardState' | 'log' | 'snapshots' | 'lastEntry' | 'commitFloor';
 
-/** What the reader of each store knows of a member. All else is left out where that store has none. */
+/** What a reader knows about a member. It leaves out the fields that its store does not have. */
 export type ReportFacts = Pick<MemberReport, Known> &
   Partial<Omit<MemberReport, 'startable'>> & {
-    /** As it was named to the reader. */
+    /** The path that was given to the reader. */
     place: string;
-    /** When each file of the store was changed last, in milliseconds; 0 where it is not there. */
+    /** The modification time of each file in milliseconds, or 0 for a missing file. */
     mtimes: readonly number[];
-    /** Completes "cannot be started: "; null when it can. */
+    /** Completes "cannot be started: ". Null if the member can be started. */
     whyNotStartable: string | null;
   };
 
-/** The report of a member, with what follows from the facts of any store, in the order in which it is printed. */
+/** Fills in the defaults and the derived fields of a report. The fields are printed in this order. */
 export function memberReport({ place, mtimes, whyNotStartable, ...facts }: ReportFacts): MemberReport {
   const { store, software, hardState, log, snapshots, lastEntry, commitFloor, ...own } = facts;
   const newest = Math.max(0, ...mtimes);
@@ -54,19 +54,19 @@ export function memberReport({ place, mtimes, whyNotStartable, ...facts }: Repor
   };
 }
 
-/** The log's last entry, or that of its newest usable snapshot where the log is empty or older. */
+/** The last entry of the log, or of the newest usable snapshot if the log is empty or older. */
 export function lastEntryOf({ entries, lastTerm, lastIndex }: LogReport, snapshot: LogPosition | null): LogPosition {
   const last = entries > 0 ? { term: lastTerm, index: lastIndex } : { term: 0, index: 0 };
   if (snapshot === null || comparePositions(snapshot, last) <= 0) return last;
   return { term: snapshot.term, index: snapshot.index };
 }
 
-/** A damaged place in a log. Why it cannot be read is in the findings. */
+/** Keeps only the fields that belong in the report. The reason for the damage is in the findings. */
 export function damageReport({ file, byteOffset, fromIndex, toIndex, tail }: DamageReport): DamageReport {
   return { file, byteOffset, fromIndex, toIndex, tail };
 }
 
-/** Says that a recovery cannot begin with this member; of a member that was never used that is no fault. */
+/** Reports that a recovery cannot start from this member. For a member that was never used, this is not a fault. */
 export function startableFindings({ startable, lastEntry, health, salvage }: MemberReport): Finding[] {
   if (startable.ok) return [];
   const isNew = lastEntry.index === 0 && (health === 'ok' || health === 'encrypted');

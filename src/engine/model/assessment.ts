@@ -3,28 +3,28 @@ import type { Finding } from './finding.ts';
 import type { MemberReport } from './member-report.ts';
 
 /**
- * How far a disk can be trusted to show everything its server ever acknowledged: `intact` in full; `torn` but for an
- * unfinished last record; `descriptor` only how far its log went; `missing` not at all.
+ * How far a member can be trusted to show everything that it acknowledged. `intact`: completely. `torn`: except for an
+ * unfinished last record. `descriptor`: only the position where its log ended. `missing`: not at all.
  */
 export type Standing = 'intact' | 'torn' | 'descriptor' | 'missing';
 
-/** What a disk is worth, judged once from what was read of it. No command has a judgement of its own. */
+/** The judgement of a member's data, which all commands share. */
 export interface Assessment {
-  /** The server of its version starts on it and serves what it held. */
+  /** A server of the same version starts on this data and serves everything that it held. */
   isWhole: boolean;
-  /** Completes "it is not whole: "; null when it is. */
+  /** Completes "it is not whole: ". Null if it is whole. */
   whyNotWhole: string | null;
-  /** What helps against that, in one sentence; empty when that is unknown. */
+  /** The remedy in one sentence, or empty if none is known. */
   whatHelps: string;
-  /** What is left to do if it cannot be started and is the last disk; null when its reader does not say. */
+  /** What is left to do if it is the last member and cannot be started. Null if its reader has no advice. */
   wayOut: string | null;
-  /** How it counts for the proof that nothing committed is missing. */
+  /** How it counts for the proof that no committed entry is missing. */
   standing: Standing;
-  /** Completes "it does not count: "; null when it counts in full. */
+  /** Completes "it does not count: ". Null if it counts in full. */
   whyNotCounted: string | null;
-  /** Its state machine's content is damaged: what it applied is there only as far as the log holds it. */
+  /** The content of its state machine is damaged, so it has applied entries only if they are still in the log. */
   isStateLost: boolean;
-  /** Where its log is known to have ended, unreadable parts included; null when damage hides it. */
+  /** Where its log ended, including unreadable parts. Null if damage hides that. */
   end: LogPosition | null;
 }
 
@@ -52,7 +52,7 @@ const COMMON_EFFECTS: FindingEffects = {
   },
 };
 
-/** Judges a disk by its report and the findings of its reader: the same for a directory and for an evidence file. */
+/** Judges a member by its report and findings, so a directory and its evidence file get the same result. */
 export function assess(report: MemberReport, reported: readonly Finding[], storeEffects: FindingEffects): Assessment {
   const effects = { ...COMMON_EFFECTS, ...storeEffects };
   const findings = reported
@@ -84,17 +84,17 @@ function reasonNotWhole(
   return because(report.health === 'damaged' || report.damage.length > 0 ? 'it is damaged' : null);
 }
 
-/** With the server's own words where they are known; else with what was found to be wrong. */
+/** Quotes the server's own message if it is known. */
 function whyNoStart({ serverSays, startable }: MemberReport, fault: Finding | undefined): string {
   if (serverSays) return `its server does not start on it: "${serverSays}"`;
   return startable.ok ? (fault?.message ?? 'its server does not start on it') : startable.reason;
 }
 
-/** Why what it acknowledged last may not be on it. */
+/** Why the member may lack the entries that it acknowledged last. */
 function uncounted(report: MemberReport, findings: readonly JudgedFinding[], end: LogPosition | null): string | null {
   if (report.running) return 'it is running, so its files change while they are read';
   if (report.health === 'unreadable') return `it is ${report.health}`;
-  // Behind damage the descriptors tell where the log ended: what cannot be read there was not cut off.
+  // The descriptors after a damaged place show where the log ended, so unreadable entries were not cut off.
   const last = (end ?? report.lastEntry).index;
   if (report.commitFloor > last)
     return `it knows ${report.commitFloor} committed, but its log ends at ${last}: it lost its tail`;
@@ -102,7 +102,7 @@ function uncounted(report: MemberReport, findings: readonly JudgedFinding[], end
 }
 
 function standingOf(report: MemberReport, end: LogPosition | null): Pick<Assessment, 'standing' | 'whyNotCounted'> {
-  // Without its key a member still shows how far its log goes, and every checksum is verified.
+  // Even without its key, a member shows how far its log goes, and every checksum is verified.
   if (report.startable.ok && ['ok', 'encrypted'].includes(report.health) && report.damage.length === 0)
     return { standing: 'intact', whyNotCounted: null };
   if (report.startable.ok && report.health === 'torn-tail')

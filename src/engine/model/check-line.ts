@@ -1,10 +1,8 @@
-/**
- * One thing that was looked at, for people and reports. `ok` null: it could not be looked at, and `detail` says why.
- */
+/** The result of one check. If `ok` is null, the check could not be made and `detail` gives the reason. */
 export interface CheckLine {
   name: string;
   ok: boolean | null;
   detail: string;
-  /** Set where the check is required and could not be made: the result is then not reported as a success. */
+  /** Set if a required check could not be made. The overall result is then not reported as a success. */
   isUnread?: true;
 }

@@ -1,7 +1,7 @@
 /**
- * Characters from data that could move the cursor, hide text or reorder a line: C0 and C1 controls, DEL, line
- * separators and Unicode's direction overrides. A key is whatever a client once sent, so nothing of it reaches a
- * terminal or a page raw.
+ * Characters that could move the cursor, hide text or reorder a line: C0 and C1 controls, DEL, line separators and
+ * Unicode direction overrides. A key can be anything that a client sent, so these must never reach a terminal or a
+ * page.
  */
 // oxlint-disable-next-line no-control-regex -- control characters are what this file is about
 export const UNSAFE_CHARACTERS =
@@ -9,7 +9,7 @@ export const UNSAFE_CHARACTERS =
 
 const SHORT: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t', '\b': '\\b' };
 
-/** `\n`, `\x1b`, `\u202e`. */
+/** Returns an escape such as `\n`, `\x1b` or `\u202e`. */
 export function spellCharacter(character: string): string {
   const code = character.charCodeAt(0);
   return (
@@ -18,12 +18,12 @@ export function spellCharacter(character: string): string {
   );
 }
 
-/** Text with controls, direction overrides and lone surrogates spelled out: what is invalid in XML is never left. */
+/** Escapes control characters, direction overrides and lone surrogates. The result is also valid in XML. */
 export function printable(text: string): string {
   return text.replace(UNSAFE_CHARACTERS, spellCharacter).replace(/\p{Cs}|[\ufffe\uffff]/gu, spellCharacter);
 }
 
-/** Lines of a text that is shown as it stands: line ends and tabs keep their meaning, all else is spelled out. */
+/** Splits text into lines and expands tabs. All other control characters are escaped. */
 export function printableLines(text: string): string[] {
   const lines = text.replaceAll('\r\n', '\n').split('\n');
   if (lines.at(-1) === '') lines.pop();

@@ -13,7 +13,7 @@ export interface KubernetesFacts {
 export const RESTART_KUBERNETES =
   'On every control plane host, restart kube-apiserver, kube-controller-manager and kube-scheduler once etcd serves';
 
-/** The same step with the way to do it. */
+/** The restart step with instructions. */
 export function kubernetesSteps({ revision }: KubernetesFacts): string[] {
   return [
     `${RESTART_KUBERNETES}. If they are static pods, move their manifests out of /etc/kubernetes/manifests, ` +
@@ -26,7 +26,7 @@ export function kubernetesSteps({ revision }: KubernetesFacts): string[] {
   ];
 }
 
-/** The restart for scripts, and the warning for `--bump-revision 0`. */
+/** The restart step as a finding for scripts, and the warning for `--bump-revision 0`. */
 export function kubernetesFindings(facts: KubernetesFacts | undefined): Finding[] {
   if (facts === undefined) return [];
   const restart = finding('restart-kubernetes', 'info', 'this is Kubernetes data', {

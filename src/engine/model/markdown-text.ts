@@ -1,6 +1,6 @@
 import { printable, printableLines } from './control-characters.ts';
 
-/** Text from data in a paragraph or a cell: nothing of it is markup, a link or a line end. */
+/** Escapes data for a paragraph or a table cell, so that none of it becomes markup, a link or a line break. */
 export function mdText(text: string): string {
   return printable(text)
     .replace(/[\\`*[\]<>|]/g, '\\$&')
@@ -8,7 +8,7 @@ export function mdText(text: string): string {
     .replace(/&(?=#?\w+;)/g, '&amp;');
 }
 
-/** Text as code in a line or a cell. */
+/** Formats text as inline code. */
 export function mdCode(text: string): string {
   const plain = printable(text).replaceAll('|', '\\|');
   const ticks = '`'.repeat(longestRun(plain) + 1);
@@ -16,14 +16,14 @@ export function mdCode(text: string): string {
   return `${ticks}${space}${plain}${space}${ticks}`;
 }
 
-/** Markdown of this file's making as plain text: without its marks, code as it stands, facts as `name: value`. */
+/** Converts the Markdown that this file produces to plain text. A table row becomes `name: value`. */
 export function plainText(markdown: string): string {
   let fence: string | null = null;
   return markdown
     .split('\n')
     .flatMap((line) => {
       const mark = /^(`{3,})\w*$/.exec(line)?.[1];
-      if (fence === null && /^\|[\s:|-]*$/.test(line)) return []; // head of a table
+      if (fence === null && /^\|[\s:|-]*$/.test(line)) return []; // the header of a table
       if (mark === undefined || (fence !== null && line !== fence))
         return fence === null ? plainLine(line) : `    ${line}`;
       fence = fence === null ? mark : null;
@@ -43,14 +43,14 @@ function plainLine(line: string): string {
     );
 }
 
-/** Lines as they stand, in a fence that none of them can close. */
+/** A code block with a fence that none of the lines can close. */
 export function mdBlock(text: string | readonly string[], language = 'text'): string[] {
   const lines = typeof text === 'string' ? printableLines(text) : text.map(printable);
   const fence = '`'.repeat(Math.max(3, ...lines.map((line) => longestRun(line) + 1)));
   return [`${fence}${language}`, ...lines, fence];
 }
 
-/** A table; cells are Markdown already. */
+/** The cells must already be Markdown. */
 export function mdTable(
   headers: readonly string[],
   rows: readonly (readonly string[])[],

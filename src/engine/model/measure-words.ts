@@ -1,7 +1,7 @@
 import { UsageError } from '../errors.ts';
 
 const DURATION_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
-/** `2.1 MB` for people; powers of 1000 with one decimal below ten. */
+/** Formats a size as `2.1 MB`, in powers of 1000 and with one decimal below ten. */
 export function showSize(bytes: number): string {
   const units = ['B', 'KB', 'MB', 'GB', 'TB'];
   let [value, unit] = [bytes, 0];
@@ -14,7 +14,7 @@ export function showList(names: readonly string[], conjunction: 'and' | 'or' = '
   return names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} ${conjunction} ${names.at(-1)}`;
 }
 
-/** `340 ms`, `1.9 s`, `2 min 10 s`, `3 h 5 min` for people. */
+/** Formats a duration as `340 ms`, `1.9 s`, `2 min 10 s` or `3 h 5 min`. */
 export function showDuration(ms: number): string {
   // Round before choosing the unit, so that 659.6 s is not shown as "10 min 60 s".
   const [seconds, minutes, hours] = [Math.round(ms / 1000), Math.round(ms / 60_000), Math.round(ms / 3_600_000)];
@@ -25,7 +25,7 @@ export function showDuration(ms: number): string {
   return `${Math.floor(hours / 24)} d ${hours % 24} h`;
 }
 
-/** Milliseconds of `250ms`, `5s`, `2m`, `1h30m`, `7d`. A bare number is refused: the unit is what gets mistaken. */
+/** Parses `250ms`, `5s`, `2m`, `1h30m` or `7d` into milliseconds. A number without a unit is refused as ambiguous. */
 export function parseDuration(text: string): number {
   const parts = [...text.matchAll(/(\d+(?:\.\d+)?)(ms|s|m|h|d)/gy)];
   const whole = parts.map((part) => part[0]).join('');

@@ -4,7 +4,7 @@ import type { EvidenceFile } from './evidence-schema.ts';
 import type { Finding } from './finding.ts';
 import type { MemberReport } from './member-report.ts';
 
-/** One effective log entry, as stored. `data` is valid only until the iterator moves on: copy to keep. */
+/** One effective log entry, as stored. `data` is valid only until the iterator moves on, so copy it to keep it. */
 export interface LogEntry {
   type: 'entry';
   index: LogIndex;
@@ -17,14 +17,14 @@ export interface LogEntry {
   /** Payload size in bytes. */
   bytes: number;
   data: Uint8Array;
-  /** The leader's clock, where the store keeps one: RFC 3339. Informational. */
+  /** The leader's clock in RFC 3339, if the store records it. For display only. */
   appendedAt?: string;
   extensions?: Uint8Array;
-  /** Id of the key that was not given: `data` is then encrypted, and differs between members. */
+  /** The id of a key that was not given. `data` is then encrypted, and differs between members. */
   lockedBy?: string;
 }
 
-/** A place in the log that cannot be read. `fromIndex`/`toIndex` as known from the neighbours. */
+/** A place in the log that cannot be read. The lost indexes are inferred from the entries around it. */
 export interface LogDamage {
   type: 'damage';
   fromIndex: LogIndex | null;
@@ -45,31 +45,28 @@ export interface EntryRange {
   to?: LogIndex;
 }
 
-/** A member as read: its report, what is wrong, and its log to walk again. Everything is read-only. */
+/** The result of reading a member: its report, its findings, and access to its log. */
 export interface MemberReading {
   report: MemberReport;
   findings: Finding[];
   /** Oldest first. */
   configurations: ConfigurationChange[];
   /**
-   * Walks the effective entries and damaged places in index order, the part behind damage included; re-reads the files,
-   * so memory stays flat. Entries before a snapshot jump (history) are walked too.
+   * Yields the effective entries and the damaged places in index order, including entries after damage and before a
+   * snapshot jump. It reads the files again, so memory use stays flat.
    */
   records(range?: EntryRange): IterableIterator<LogRecord>;
-  /**
-   * A mark of the bytes of the log store, by which copies of one disk are known; only where the store keeps no id of
-   * its server.
-   */
+  /** A digest of the log store, which identifies copies of one member. Only for stores without a server id. */
   storeDigest?(): string | null;
 }
 
-/** Called now and then while reading: bytes done of bytes in all. */
+/** Called now and then while reading, with the number of bytes done and the total. */
 export type Progress = (done: number, total: number, what: string) => void;
 
 export interface ReadOptions {
-  /** Directory of the WAL, where the server keeps it apart from the data. */
+  /** The directory of the WAL, if the server keeps it apart from the data. */
   walDir?: string;
-  /** `log` skips the state machine's content (live keys, hash); `full` reads all. Default `full`. */
+  /** `log` skips the content of the state machine (live keys and hash). The default is `full`. */
   depth?: 'log' | 'full';
   progress?: Progress;
   /** For data of the embedded engine that is encrypted at rest. */
@@ -80,34 +77,33 @@ export interface ReadOptions {
 export interface StoreReader {
   store: MemberReport['store'];
   /**
-   * True when the directory (or file) is this store's. Looks at names and magic numbers only; never throws on bad
-   * content.
+   * Whether a directory or file belongs to this store, going by names and magic numbers. Never throws on bad content.
    */
   detect(path: string, options: ReadOptions): boolean;
   /**
-   * Reads the member. `path` is what `detect` accepted. Damage becomes findings and `health`, not an exception.
+   * Reads the member at a path that `detect` accepted. Damage is reported in the findings and in `health`.
    * @throws {UnreadableError} When nothing at all can be read.
    */
   read(path: string, options: ReadOptions): MemberReading;
 }
 
-/** A decoded payload: what an operator should see. No values, passwords or tokens unless `value` is asked for. */
+/** A payload decoded for display. Only `value` can hold a value, and no field holds a password or a token. */
 export interface DecodedEntry {
   /** Operation name: `put`, `delete-range`, `txn`, `KVS set`, `register`, ... */
   op: string;
-  /** The key (or name) it touches, raw text; null when there is none. Redaction happens at render time. */
+  /** The key or name that it affects, or null. It is redacted when it is rendered. */
   key: string | null;
-  /** Size of the value in bytes, null when there is none. */
+  /** The size of the value, or null if there is none. */
   valueBytes: number | null;
-  /** Further facts worth a column, e.g. `lease 694d`, `3 compares, 2 ops`. Never values or secrets. */
+  /** Other facts to show, such as `lease 694d` or `3 compares, 2 ops`. Never values or secrets. */
   detail: string;
   /** Nested operations (transactions). */
   nested?: DecodedEntry[];
   /** The value itself, for `--redact none`. Secrets are never put here. */
   value?: Uint8Array;
-  /** Whether it is undecodable: an unknown operation or broken bytes. */
+  /** The operation is unknown, or the bytes are broken. */
   undecodable?: boolean;
 }
 
-/** Turns a payload into what to show. Never throws: broken bytes give `undecodable`. */
+/** Decodes a payload for display. Never throws, but sets `undecodable`. */
 export type EntryDecoder = (entry: LogEntry) => DecodedEntry;

@@ -1,6 +1,6 @@
 const HIDDEN = '<hidden>';
 
-/** A quoted or bare shell word. One that begins with `$` only names a variable, and stays. */
+/** A quoted or bare shell word. A word that starts with `$` only names a variable, so it is not hidden. */
 const VALUE = String.raw`(?:"(?![$\x60])[^"]*"|'[^']*'|(?![$\x60"'<-])[^\s"';&|]+)`;
 
 const USER_FLAG = String.raw`(?:(?:^|\s)(?:--user(?:=| {1,16})|-u {0,16})|ETCDCTL_USER=)`;
@@ -30,7 +30,7 @@ export function hideSecrets(text: string): string {
   return SECRETS.reduce((rest, pattern) => rest.replaceAll(pattern, `$1${HIDDEN}`), text);
 }
 
-/** Hides them in every text of a JSON value. */
+/** Applies `hideSecrets` to every string in a JSON value. */
 export function hideSecretsIn<T>(value: T): T {
   if (typeof value === 'string') return hideSecrets(value) as T;
   if (Array.isArray(value)) return value.map(hideSecretsIn) as T;
@@ -38,7 +38,7 @@ export function hideSecretsIn<T>(value: T): T {
   return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, hideSecretsIn(field)])) as T;
 }
 
-/** Hides the password of an endpoint, whatever characters it has, or a token that stands in place of the user. */
+/** Hides the password in an endpoint, whatever characters it has, or a token that is given in place of the user. */
 export function hideCredentials(endpoint: string): string {
   return endpoint.startsWith('unix:') ? endpoint : endpoint.replace(/^([a-z]+:\/\/)?([^:@]*:)?.*@/is, `$1$2${HIDDEN}@`);
 }

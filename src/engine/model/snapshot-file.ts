@@ -1,7 +1,7 @@
 import type { LogIndex, MemberId, Term } from '../raft/core/types.ts';
 import type { CheckLine } from './check-line.ts';
 
-/** A snapshot file or directory as verified (`snapshot verify --json`). */
+/** The result of verifying a snapshot file or directory (`snapshot verify --json`). */
 export interface SnapshotFileReport {
   path: string;
   /** One of the snapshot formats in the registry of products, or `unknown`. */
@@ -11,10 +11,10 @@ export interface SnapshotFileReport {
   index: LogIndex | null;
   bytes: number;
   checks: CheckLine[];
-  /** Entries in the member's log past this snapshot; null when no log is beside it. */
+  /** The entries in the member's log after this snapshot. Null if there is no log next to it. */
   entriesPast: number | null;
   confState: { voters: MemberId[]; learners: MemberId[] } | null;
-  /** Content counted by type or part: `{type, count, bytes}`; empty where the content is opaque. */
+  /** The content counted by type. Empty if the content is opaque. */
   parts: { type: string; count: number; bytes: number | null }[];
   /** etcd: revision, live keys, HashKV, and the hash that `snapshot status` prints. */
   state: {
@@ -24,10 +24,10 @@ export interface SnapshotFileReport {
     statusHash?: string;
     totalKeys?: number;
   } | null;
-  /** Format version where the format carries one. */
+  /** Null if the format has no version. */
   formatVersion: number | string | null;
-  /** When the snapshot was taken, RFC 3339, from its content or its name; null where neither says so. */
+  /** When the snapshot was taken, in RFC 3339, according to its content or its name. Null if neither says so. */
   takenAt: string | null;
-  /** Where `takenAt` is null: when the file was written. A copy is younger than the snapshot that it holds. */
+  /** When the file was written, which for a copy is later than the snapshot. Set only if `takenAt` is null. */
   fileTime?: string;
 }

@@ -1,10 +1,5 @@
 import type { StoreSnapshots } from '../../disk/snapshots/reader.ts';
-
-/** Raft names a snapshot `<term>-<index>-<milliseconds>` (hashicorp/raft snapshot.go `snapshotName`). */
-export function timeInName(id: string): string | null {
-  const ms = Number(/^\d{1,16}-\d{1,16}-(\d{1,14})$/.exec(id)?.[1] ?? NaN);
-  return Number.isFinite(ms) ? new Date(ms).toISOString() : null;
-}
+import { timeInName } from './snapshot/name.ts';
 
 export const snapshots: StoreSnapshots = {
   formats: {

@@ -8,7 +8,7 @@ export interface Span {
 
 type Covering = Pick<MemberReport, 'log' | 'damage'>;
 
-/** The ranges of entries that can be read, ascending: the log's, and what is whole behind damage. */
+/** The ranges of readable entries in ascending order: the log, and the intact entries after each damaged place. */
 export function readableSpans(report: Covering): Span[] {
   const spans: Span[] = report.log.entries > 0 ? [{ from: report.log.firstIndex, to: report.log.lastIndex }] : [];
   for (const range of report.damage) {
@@ -19,10 +19,10 @@ export function readableSpans(report: Covering): Span[] {
   const lost = report.damage.flatMap((range) =>
     range.fromIndex !== null && range.toIndex !== null ? [{ from: range.fromIndex, to: range.toIndex }] : [],
   );
-  return joined(spans.flatMap((span) => without(span, lost)));
+  return mergeSpans(spans.flatMap((span) => subtractSpans(span, lost)));
 }
 
-/** `1-2171, 2173-3563`; `-` when there is none. */
+/** Formats ranges as `1-2171, 2173-3563`, or `-` if there are none. */
 export function showSpans(spans: readonly Span[], most = 3): string {
   if (spans.length === 0) return '-';
   const shown = spans
@@ -35,12 +35,13 @@ export function holdsEntry(report: Covering, index: LogIndex): boolean {
   return readableSpans(report).some((span) => span.from <= index && index <= span.to);
 }
 
-/** Whether every entry of a range can be read there. */
+/** Whether the member can read every entry in a range. */
 export function holdsRange(report: Covering, from: LogIndex, to: LogIndex): boolean {
   return readableSpans(report).some((span) => span.from <= from && to <= span.to);
 }
 
-function without(span: Span, lost: readonly Span[]): Span[] {
+/** The parts of `span` that are not in any of the `lost` ranges. */
+export function subtractSpans(span: Span, lost: readonly Span[]): Span[] {
   return lost.reduce<Span[]>(
     (kept, hole) =>
       kept.flatMap((span) =>
@@ -53,7 +54,7 @@ function without(span: Span, lost: readonly Span[]): Span[] {
   );
 }
 
-function joined(spans: readonly Span[]): Span[] {
+function mergeSpans(spans: readonly Span[]): Span[] {
   const result: Span[] = [];
   for (const span of [...spans].sort((a, b) => a.from - b.from)) {
     const last = result.at(-1);

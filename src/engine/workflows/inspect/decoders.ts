@@ -11,9 +11,9 @@ const MAX_ANSWER_BYTES = 64 * 1024;
 const FIELD_CHARS = 4096;
 
 /**
- * A decoder that is a program: one process an entry, started without a shell. It gets the entry's bytes on stdin and
- * its index, term and kind in RAFT_INDEX, RAFT_TERM and RAFT_KIND, and prints one line of JSON: `{op, key?,
- * valueBytes?, detail?}`. It has five seconds and 64 KB; what goes wrong makes the entry undecodable, with the reason.
+ * Runs a program without a shell to decode each entry. The program gets the entry's bytes on stdin, and its index, term
+ * and kind in RAFT_INDEX, RAFT_TERM and RAFT_KIND. It prints one line of JSON: `{op, key?, valueBytes?, detail?}`. If
+ * it fails, takes more than five seconds or prints more than 64 KB, the entry is shown as undecodable.
  * @throws {UsageError} When the command is empty.
  */
 export function commandDecoder(command: string, hint = 'Name a program'): EntryDecoder {
@@ -64,7 +64,7 @@ function undecoded(entry: LogEntry, detail: string): DecodedEntry {
 }
 
 /**
- * The decoder asked for by name or command, else the one that fits the member's store and software.
+ * Returns the decoder that was requested by name or as a command, or else the default for the member's store.
  * @throws {UsageError} When the name is neither built in nor a program.
  */
 export async function decoderFor(report: Decodable, asked?: string): Promise<EntryDecoder> {

@@ -6,7 +6,7 @@ import { isStateDamaged } from './verdict.ts';
 export const CHECKS = ['indexes', 'terms', 'checksums', 'hard state', 'vote', 'snapshots', 'state', 'content'] as const;
 export type CheckName = (typeof CHECKS)[number];
 
-/** `ok` null when it could not be made. */
+/** `ok` is null if the check could not be made. */
 export interface Check {
   name: CheckName;
   ok: boolean | null;
@@ -15,7 +15,7 @@ export interface Check {
 
 const LISTED_UNDECODABLE = 20;
 
-/** Watches one member's entries as they stream by. */
+/** Checks the entries of one member as they are read. */
 export class LogWatch {
   readonly findings: Finding[] = [];
   entries = 0;
@@ -55,7 +55,7 @@ export class LogWatch {
     if (this.decode !== null && entry.kind === 'command' && this.decode(entry).undecodable) this.undecoded(entry);
   }
 
-  /** A jump that a snapshot explains is how a log goes on after one was installed. */
+  /** A jump in the indexes is normal if a snapshot covers it, because the log continues after an installed snapshot. */
   private gap(before: LogIndex, entry: LogEntry): void {
     const explained =
       entry.index > before &&
@@ -100,8 +100,8 @@ export class LogWatch {
 }
 
 /**
- * What the report alone shows: positions that must fit each other. Findings that the reader made already are not
- * repeated. `inspect member` and `inspect fsck` both tell them, so that the two never disagree.
+ * Checks that the positions in a report fit each other, without repeating what the reader has found. Both `inspect
+ * member` and `inspect fsck` report these findings, so that they never disagree.
  */
 export function fitFindings(reading: Pick<MemberReading, 'report' | 'findings'>): Finding[] {
   const { report } = reading;
@@ -138,15 +138,12 @@ export function fitFindings(reading: Pick<MemberReading, 'report' | 'findings'>)
   );
 }
 
-/**
- * Readers' findings that say the same as one of ours under another name: they know more of the store, so ours is
- * dropped.
- */
+/** Findings of a reader that mean the same as one of those above. The reader knows more, so its finding is kept. */
 const SAID_BY_READERS: Readonly<Record<string, readonly string[]>> = {
   'applied-beyond-log': ['db-ahead-of-log'],
 };
 
-/** The rows of the screen: each question once, answered by the findings and the watch. */
+/** One row of the screen for each check. */
 export function checksOf(
   reading: MemberReading,
   watch: LogWatch,

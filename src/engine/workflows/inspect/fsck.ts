@@ -10,17 +10,17 @@ export interface FsckMember {
   label: string;
   path: string;
   entries: number;
-  /** Why it is not whole, as `inspect member` has it; null when it is. */
+  /** Why the member is not whole, as `inspect member` reports it. Null if it is whole. */
   fault: string | null;
   checks: Check[];
 }
 
 export interface FsckReport {
   members: FsckMember[];
-  /** Over all members: indexes compared on two or more. */
+  /** The number of indexes that were compared on two or more members. */
   compared: number;
   conflicts: { index: LogIndex; term: number; members: string[] }[];
-  /** The checks that could not be made, each as a sentence. */
+  /** One sentence for each check that could not be made. */
   notChecked: string[];
 }
 
@@ -30,7 +30,7 @@ export interface FsckOptions {
 
 const LISTED_CONFLICTS = 100;
 
-/** Walks all logs side by side once: memory stays flat, and each index is compared while every member stands on it. */
+/** Walks all logs side by side in one pass and compares them at each index, so that memory use stays flat. */
 export function fsck(
   readings: readonly MemberReading[],
   options: FsckOptions,
@@ -92,7 +92,7 @@ interface Placed {
   entry: LogEntry;
 }
 
-/** Same index and term must mean the same content on every member (log matching, Raft §5.3). */
+/** Entries with the same index and term must have the same content on every member (log matching, Raft §5.3). */
 class Across {
   readonly findings: Finding[] = [];
   readonly conflicts: FsckReport['conflicts'] = [];
@@ -110,8 +110,8 @@ class Across {
   }
 
   /**
-   * Without the key only chain hashes can be compared, and only up to their first difference. Chains that differ from the
-   * start say nothing: display names are part of them.
+   * Without the key, only chain hashes can be compared, and only up to their first difference. Chains that differ from
+   * the start prove nothing, because they include the display names of the members.
    */
   private differ(a: Placed, b: Placed): boolean {
     const pair = `${a.reading.report.label}\0${b.reading.report.label}`;

@@ -3,7 +3,7 @@ import { UsageError } from '../../errors.ts';
 import type { MemberReading, EntryRange, LogRecord } from '../../model/reading.ts';
 import { storeNamed } from '../../products/index.ts';
 
-/** Which records of a log are wanted. */
+/** The records of a log that the operator asked for. */
 export interface LogSelection {
   from?: LogIndex;
   to?: LogIndex;
@@ -40,8 +40,8 @@ export function rangeOf(selection: LogSelection, reading: MemberReading): EntryR
 }
 
 /**
- * The wanted records in order; `--at-byte` gives the last record that begins at or before that byte. Damage always
- * shows.
+ * Yields the selected records in order, and always the damaged places. `--at-byte` selects the last record that starts
+ * at or before that byte.
  */
 export function* selectRecords(reading: MemberReading, selection: LogSelection): Generator<LogRecord> {
   const range = rangeOf(selection, reading);

@@ -2,7 +2,7 @@ import type { LogIndex, MemberId } from '../../raft/core/types.ts';
 import type { MemberReport } from '../../model/member-report.ts';
 import type { ConfigurationChange } from '../../model/reading.ts';
 
-/** One place of a member's data that says who the members are. */
+/** A list of members, as stored in the log or in one snapshot. */
 export interface StoredMembership {
   where: string;
   index: LogIndex;

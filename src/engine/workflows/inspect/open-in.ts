@@ -2,8 +2,8 @@ import fs from 'node:fs';
 import type { MemberReport } from '../../model/member-report.ts';
 
 /**
- * `etcd (pid 4711)` for the process that holds the member's files, null when none does. Only for files of this machine:
- * a pid that another host or an evidence file tells is not one of ours.
+ * Describes the process that has the member's files open, such as `etcd (pid 4711)`. Null if there is none. Use it only
+ * for local files, because a pid from another host or from an evidence file means nothing here.
  */
 export function openIn({ running }: Pick<MemberReport, 'running'>, proc = '/proc'): string | null {
   if (running === null) return null;

@@ -3,27 +3,27 @@ import { firstComparedIndex } from '../../model/comparison-rules.ts';
 import type { MemberReport, TermRun } from '../../model/member-report.ts';
 import type { ConfigurationChange, MemberReading } from '../../model/reading.ts';
 import { storeNamed } from '../../products/index.ts';
-import { readableSpans, type Span } from './coverage.ts';
+import { readableSpans, subtractSpans, type Span } from './coverage.ts';
 
-/** One member's log as bands of terms, with what happened along it. */
+/** The log of one member as runs of terms, with its snapshots, membership changes and damage. */
 export interface Lane {
   label: string;
   runs: TermRun[];
   snapshots: LogIndex[];
   changes: { index: LogIndex; term: Term; change: string }[];
   damage: Span[];
-  /** Entries that no other member holds with this term; empty when there is no other member. */
+  /** Entries that no other member has with this term. Empty if there is no other member. */
   alone: Span[];
   last: LogIndex;
 }
 
-/** Where two groups of members part: the first index at which they hold different terms. */
+/** The first index at which two groups of members have different terms. */
 export interface Split {
   index: LogIndex;
   sides: { term: Term; members: string[] }[];
 }
 
-/** The first entry of a term: a leader was elected. `at` where the store keeps the leader's clock. */
+/** The first entry of a term. `at` is set if the store records the leader's clock. */
 export interface Election {
   term: Term;
   index: LogIndex;
@@ -37,7 +37,7 @@ export interface Timeline {
   lanes: Lane[];
   splits: Split[];
   elections: Election[];
-  /** Null where no timestamps exist. */
+  /** Null if there are no timestamps. */
   electionsPerMinute: number | null;
 }
 
@@ -45,12 +45,12 @@ export interface TimelineSource {
   label: string;
   report: MemberReport;
   configurations: ConfigurationChange[];
-  /** Every readable run, where it is known already (evidence). */
+  /** All readable runs, if they are already known from an evidence file. */
   runs?: TermRun[];
   reading?: MemberReading;
 }
 
-/** Lays the logs of several members beside each other. Longest first, members with the same log together. */
+/** Lines up the logs of several members, with the most recent log first. */
 export function timelineOf(sources: readonly TimelineSource[]): Timeline {
   const lanes = sources
     .map(laneOf)
@@ -89,7 +89,7 @@ function laneOf(source: TimelineSource): Lane {
   };
 }
 
-/** The report has the runs of an undamaged log; what lies behind damage is walked. */
+/** The report already has the runs of an undamaged log. A damaged log has to be read again. */
 function runsOf(source: TimelineSource): TermRun[] {
   const { report, reading } = source;
   const [span, ...others] = readableSpans(report);
@@ -105,7 +105,7 @@ function runsOf(source: TimelineSource): TermRun[] {
   return runs;
 }
 
-/** The entries that found the cluster are not changes: those of the first indexes, without a gap. */
+/** Leaves out the configuration entries at the very start of the log, which created the cluster. */
 function afterBootstrap(configurations: readonly ConfigurationChange[]): Lane['changes'] {
   const logged = configurations
     .filter((configuration) => configuration.source === 'log' && configuration.effective)
@@ -125,30 +125,19 @@ function aloneIn(lane: Lane, lanes: readonly Lane[], sources: readonly TimelineS
   const spans: Span[] = [];
   const start = firstComparedIndex(...sources.map((source) => source.report));
   for (const run of lane.runs.filter(({ last }) => last >= start)) {
-    let open: Span[] = [{ from: Math.max(run.first, start), to: run.last }];
-    for (const other of others) {
-      for (const held of heldBy(other, run.term, start, sources)) open = open.flatMap((span) => cut(span, held));
-    }
-    spans.push(...open);
+    const shared = others.flatMap((other) => heldBy(other, run.term, start, sources));
+    spans.push(...subtractSpans({ from: Math.max(run.first, start), to: run.last }, shared));
   }
   return spans;
 }
 
-/** What another member has of a term: its entries, and everything its snapshot covers. */
+/** The entries of a term that another member has, including everything that its snapshot covers. */
 function heldBy(other: Lane, term: Term, start: LogIndex, sources: readonly TimelineSource[]): Span[] {
   const held = other.runs.filter((run) => run.term === term).map((run) => ({ from: run.first, to: run.last }));
   const first = other.runs.find((run) => run.last >= start)?.first ?? 0;
   const report = sources.find((source) => source.label === other.label)?.report;
   const covered = Math.min(report?.commitFloor ?? 0, first > 0 ? first - 1 : Number.MAX_SAFE_INTEGER);
   return covered > 0 ? [...held, { from: 1, to: covered }] : held;
-}
-
-function cut(span: Span, hole: Span): Span[] {
-  const parts = [
-    { from: span.from, to: Math.min(span.to, hole.from - 1) },
-    { from: Math.max(span.from, hole.to + 1), to: span.to },
-  ];
-  return parts.filter((part) => part.from <= part.to);
 }
 
 function splitsOf(lanes: readonly Lane[]): Split[] {
@@ -186,7 +175,7 @@ function firstDifference(a: readonly TermRun[], b: readonly TermRun[]): LogIndex
   return first;
 }
 
-/** A term's first entry is its leader's no-op. Times are read only where the store keeps them. */
+/** The first entry of a term is the no-op of its leader. */
 function electionsIn(lanes: readonly Lane[], sources: readonly TimelineSource[]): Election[] {
   const starts = new Map<Term, Election>();
   for (const lane of lanes) {

@@ -9,9 +9,8 @@ export function assessMember(report: MemberReport, findings: readonly Finding[])
 }
 
 /**
- * What is wrong with a disk, null when nothing is: the one judgement, as every looking command gives it. A lone log or
- * database can be looked at too, and that no member starts from a part alone is no fault of it; nor is what only has to
- * be set right before a start, a warning.
+ * What is wrong with a member, or null, as all read-only commands report it. A log or a database can also be inspected
+ * on its own, so it is not a fault that a member cannot start from it. Warnings are not faults either.
  */
 export function faultOf(report: MemberReport, findings: readonly Finding[]): string | null {
   const isSound = ['ok', 'torn-tail', 'encrypted'].includes(report.health);
@@ -20,7 +19,7 @@ export function faultOf(report: MemberReport, findings: readonly Finding[]): str
   return assessMember({ ...report, startable: { ok: true } }, findings).whyNotWhole;
 }
 
-/** Whether the file with the state is missing or damaged, even if the server can build it again. */
+/** Whether the state file is missing or damaged, even if the server can rebuild it. */
 export function isStateDamaged({ report, findings }: { report: MemberReport; findings: readonly Finding[] }): boolean {
   return assessMember(report, findings).isStateLost || findings.some(({ rule }) => rule === 'state-damaged');
 }

@@ -2,12 +2,12 @@ import { quorumOf } from '../../raft/core/types.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import type { MemberReport } from '../../model/member-report.ts';
 
-/** A forced recovery counts terms anew in a new generation. */
+/** Terms are comparable only within one generation, because a forced recovery starts counting again. */
 export function lineageKey({ clusterId, generation }: MemberReport): string {
   return `${clusterId}/${generation ?? ''}`;
 }
 
-/** A member votes once in a term, and a term has one winner (Raft §5.2). */
+/** A member votes only once in a term, and a term has only one winner (Raft §5.2). */
 export function voteFindings(reports: readonly MemberReport[]): Finding[] {
   const found: Finding[] = [];
   const ballots = reports.flatMap((report) =>
@@ -39,7 +39,7 @@ export function voteFindings(reports: readonly MemberReport[]): Finding[] {
     const same = ballots.filter((ballot) => ballot.term === term && lineageKey(ballot.report) === lineageKey(report));
     const cast = same.filter((ballot) => ballot.vote === vote).map((ballot) => ballot.report);
     const votes = new Set(cast.map(({ memberId, label }) => memberId ?? label)).size;
-    // Each vote is counted by the configuration of those who cast it; a member that lags may know a smaller one.
+    // Votes are counted against the configuration of the voter, because a lagging member may know a smaller one.
     if (report.confState !== null && votes >= quorumOf(report.confState.voters.length))
       winners.set(key, (winners.get(key) ?? new Set()).add(vote));
   }

@@ -6,21 +6,21 @@ import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import type { Sameness, SnapshotOrigin } from '../../disk/snapshots/origin.ts';
 import { PRODUCTS, SNAPSHOT_FORMATS, storeNamed } from '../../products/index.ts';
 
-/** A member that snapshots are compared with, and where its files are on this machine. */
+/** A member that snapshots are compared with, and the local directory of its files. */
 export interface ComparedMember {
   readonly reading: MemberReading;
   readonly directory: string;
 }
 
-/** Entries of the member past the snapshot: what its log holds and the snapshot does not. */
+/** The number of entries that the member has and the snapshot does not. */
 export function entriesPast(index: LogIndex | null, member: MemberReport): number | null {
   return index === null ? null : Math.max(0, member.lastEntry.index - index);
 }
 
 /**
- * Whether a snapshot fits a member's own data: the log (or a snapshot) has the same term at its index, no gap opens
- * between it and the log, and both are of one cluster (Raft §7: a snapshot stands for the entries up to its last
- * included one). Terms and member names are often equal by chance, so the content is compared where it can be.
+ * Checks that a snapshot fits a member: both belong to one cluster, the member has the same term at the snapshot's
+ * index, and there is no gap between the snapshot and the log (Raft §7). Terms and member names are often equal by
+ * chance, so the content is also compared where possible.
  */
 export function checkAgainst(
   snapshot: SnapshotFileReport,
@@ -95,7 +95,7 @@ function otherProgram({ format }: SnapshotFileReport, { store, software, label }
     : `it is a snapshot of ${own}, and ${label} holds data of ${other}: they belong to different clusters`;
 }
 
-/** The embedded engine: an entry carries a hash of the whole log up to it. */
+/** Compares the hash over the log up to the snapshot, for stores whose entries carry one. */
 function compareChain({ chainHash }: SnapshotOrigin, index: LogIndex, reading: MemberReading): Sameness {
   if (chainHash === undefined) return null;
   for (const record of reading.records({ from: index, to: index }))
@@ -104,7 +104,7 @@ function compareChain({ chainHash }: SnapshotOrigin, index: LogIndex, reading: M
   return null;
 }
 
-/** Says so if the log had other members at the index of the snapshot. */
+/** Describes the difference if the log had other members at the index of the snapshot. */
 function otherMembers(
   { confState }: SnapshotFileReport,
   index: LogIndex,
@@ -112,7 +112,7 @@ function otherMembers(
 ): string | null {
   if (confState === null || !storeNamed(report.store).traits.hasExactSnapshotMembers) return null;
   const then = configurations.findLast((change) => change.effective && change.index <= index);
-  // Each Vault node writes its own entry 1, and a change before the start of the log may be missing.
+  // Each Vault node writes its own entry 1, and a change from before the start of the log may be missing.
   if (then === undefined || then.index <= 1 || then.index < report.log.firstIndex) return null;
   const [own, other] = [confState, then].map(({ voters, learners }) => [...voters, ...learners].toSorted().join(', '));
   return own === other

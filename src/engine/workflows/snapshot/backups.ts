@@ -12,7 +12,7 @@ import { readZipDirectory } from '../../formats/archives/zip.ts';
 import { SnapshotFinder } from './find.ts';
 
 /**
- * Whether a file is a backup by itself. A member's own `db` or log is not, and neither is an archive, which may hold a
+ * Whether a file is a backup. The `db` or the log of a member is not, and neither is an archive that may contain a
  * whole member.
  */
 export async function isBackupFile(file: string): Promise<boolean> {
@@ -25,7 +25,7 @@ export async function isBackupFile(file: string): Promise<boolean> {
     if (packed !== null) return packed.packing !== 'tar' && packed.packing !== 'tar.gz';
     return type?.isBackup(path.basename(file)) ?? false;
   } catch (error) {
-    if (error instanceof InspectorError) return false; // whoever opens it as a member says why it cannot be read
+    if (error instanceof InspectorError) return false; // the error is reported when the file is opened as a member
     throw error;
   }
 }
@@ -40,7 +40,7 @@ function holdsSeveralFiles(zip: FileSource): boolean {
   }
 }
 
-/** The backups at a place that is no member's, newest first; null when there are none. */
+/** Lists the backups at a path that is not a data directory, newest first. Null if there are none. */
 export async function listBackups(
   target: string,
   nowMs: number,
@@ -54,7 +54,7 @@ export async function listBackups(
     throw error;
   }
   const timeOf = ({ takenAt, fileTime }: SnapshotFileReport): string => takenAt ?? fileTime ?? '';
-  // Copies have the order in which they were copied: where a time is missing, the index decides first.
+  // File times only show the order of copying, so the index decides first if any snapshot lacks its own time.
   const isTimed = verification.reports.every(({ takenAt, verdict }) => takenAt !== null || verdict === 'bad');
   const reports = verification.reports.toSorted(
     (a, b) => (isTimed ? 0 : (b.index ?? -1) - (a.index ?? -1)) || timeOf(b).localeCompare(timeOf(a)),
@@ -90,8 +90,7 @@ function rowOf(
 }
 
 /**
- * Gives each snapshot of a member the verdict that `snapshot verify` gives it; what the member itself cannot use stays
- * bad.
+ * Gives each snapshot of a member the verdict of `snapshot verify`. A snapshot that the member cannot use stays bad.
  */
 export async function judgeRows(
   member: MemberReport,

@@ -8,7 +8,7 @@ import { storeNamed } from '../../products/index.ts';
 
 /** One snapshot of a member as `snapshot list` shows it. */
 export interface SnapshotRow {
-  /** Null for a backup, which lies in no member's directory. */
+  /** Null for a backup outside any data directory. */
   member: string | null;
   path: string;
   file: string;
@@ -17,23 +17,20 @@ export interface SnapshotRow {
   index: number | null;
   bytes: number;
   takenAt: string | null;
-  /** Where `takenAt` is null: when the file was written. */
+  /** When the file was written. Set only if `takenAt` is null. */
   fileTime?: string;
   ageMs: number | null;
   /** Entries of the member's log that it does not cover. */
   entriesPast: number | null;
-  /** Entries and time since the snapshot before it; null for the oldest. */
+  /** The entries and the time since the previous snapshot. Null for the oldest one. */
   intervalEntries: number | null;
   intervalMs: number | null;
 }
 
-/** Times its own usual interval before a member's newest snapshot counts as late. */
+/** A snapshot is late after this multiple of the member's usual interval. */
 const LATE_FACTOR = 3;
 
-/**
- * A member's snapshots, newest first, with what lies between them. `root` is its directory where that is on this
- * machine.
- */
+/** Lists the snapshots of a member, newest first. `root` is its directory if that is on this machine. */
 export function snapshotRows(member: MemberReport, root: string | null, nowMs: number): SnapshotRow[] {
   const timed = member.snapshots.map((snapshot) => ({ snapshot, ...timesOf(member, snapshot, root) }));
   return timed.map(({ snapshot, takenAt: taken, fileTime }, at): SnapshotRow => {
@@ -58,7 +55,7 @@ export function snapshotRows(member: MemberReport, root: string | null, nowMs: n
   });
 }
 
-/** The time of a file says when its snapshot was taken only while the server that wrote it runs there. */
+/** The time of a file is trusted only while the server that wrote it is running there. Otherwise it may be a copy. */
 function timesOf(
   { store, running }: MemberReport,
   snapshot: SnapshotReport,
@@ -70,11 +67,11 @@ function timesOf(
     const fileTime = fs.statSync(path.join(root, snapshot.file)).mtime.toISOString();
     return running !== null ? { takenAt: fileTime } : { takenAt, fileTime };
   } catch {
-    return { takenAt }; // named by the log, held by no file
+    return { takenAt }; // the log names a snapshot whose file is missing
   }
 }
 
-/** Too few good snapshots, or one that should have come by now. */
+/** Warns if there are too few good snapshots, or if the next one is overdue. */
 export function cadenceFindings(member: MemberReport, rows: readonly SnapshotRow[]): Finding[] {
   const schedule = storeNamed(member.store).snapshots?.schedule(member.software);
   if (schedule === undefined) return [];
@@ -115,6 +112,6 @@ function lateLimit(threshold: number, good: readonly SnapshotRow[]): number {
   const usual = good.map((row) => row.intervalEntries ?? 0).filter((entries) => entries > 0);
   if (usual.length < 2) return threshold;
   const own = Math.max(...usual);
-  // Longer intervals than the default's are a setting of the operator's.
+  // An interval that is longer than the default was probably set by the operator.
   return own > threshold ? LATE_FACTOR * own : Math.min(threshold, LATE_FACTOR * own);
 }

@@ -8,7 +8,7 @@ import { ENCRYPTED_CHECK } from '../../disk/snapshots/check-list.ts';
 import { commandText } from '../../model/command.ts';
 import type { VerifyOptions } from '../../disk/snapshots/reader.ts';
 
-/** Records held at a time, of each snapshot; with more, both are read several times, a share of the keys each time. */
+/** The most records of each snapshot that are held in memory. Larger snapshots are read once per share of the keys. */
 const MAX_RECORDS = 500_000;
 const MAX_SHARES = 4096;
 
@@ -30,7 +30,7 @@ export interface SnapshotDiff {
   readonly older: SnapshotFileReport;
   readonly newer: SnapshotFileReport;
   readonly parts: readonly ChangedPart[];
-  /** The first ones by type and key. */
+  /** The first changes, in the order of type and key. */
   readonly changes: readonly RecordChange[];
   readonly findings: readonly Finding[];
 }
@@ -38,7 +38,7 @@ export interface SnapshotDiff {
 /** Digests of the records whose keys fall into one share. */
 class Share implements RecordSink {
   readonly digests = new Map<string, number>();
-  /** There are more than can be held: the share has to be smaller. */
+  /** The share has too many records, and has to be split. */
   isFull = false;
 
   constructor(
@@ -65,8 +65,9 @@ class Share implements RecordSink {
 }
 
 /**
- * What changed from one snapshot to another of the same kind, record by record. Both are verified on the way.
- * @throws {UsageError} When a path holds several, or they are of two kinds. @throws {UnreadableError} When one is damaged.
+ * Compares two snapshots of the same format record by record, and verifies both.
+ * @throws {UsageError} When a path holds several snapshots, or the formats differ.
+ * @throws {UnreadableError} When one is damaged.
  */
 export async function diffSnapshots(
   older: string,
@@ -99,7 +100,7 @@ async function diffInShares(
     parts.set(type, part);
     part[change] += 1;
     if (change !== 'same') changes.push({ type, key, change });
-    // Sorted now and then, so that the first ones stay and memory does not grow.
+    // Sort and trim now and then, so that memory use does not grow.
     if (changes.length > 2 * maxChanges + 1000) changes.sort(byPlace).splice(maxChanges);
   };
   for (let share = 0; share < shares; share++) {

@@ -11,10 +11,10 @@ interface SavedFile {
 }
 
 /**
- * Writes a stream to a new file, whole or not at all and never over another one: a file beside it, synced, checked by
- * the caller, then linked into place. The commit point is the link.
- * @param check Looks at the finished file before it gets its name; throws when it is not what it should be.
- * @throws {UsageError} When the file exists, or the place cannot be written.
+ * Writes a stream to a new file atomically, and never overwrites one. The data goes to a temporary file next to it,
+ * which is synced, checked and then linked into place.
+ * @param check Checks the finished file before it gets its name, and throws if it is wrong.
+ * @throws {UsageError} When the file exists, or the directory cannot be written.
  */
 export async function saveStream(
   file: string,

@@ -1,9 +1,7 @@
 import { printable } from '../../model/control-characters.ts';
 import type { FileSource } from '../../system/file-source.ts';
 
-/**
- * What a file is that is no snapshot. `isWrong` false: it may be a good backup in a form that this tool does not read.
- */
+/** Describes a file that is not a snapshot. If `isWrong` is false, it may be a good backup in an unsupported form. */
 export interface Stranger {
   detail: string;
   isWrong: boolean;
@@ -29,10 +27,7 @@ const CIPHERS: readonly { begins: string; name: string }[] = [
   { begins: 'Salted__', name: 'openssl enc' },
 ];
 
-/**
- * Says what a file without any snapshot's mark is, from its first bytes; quotes text, since that tells most. Null when
- * it cannot tell.
- */
+/** Tells from its first bytes what an unrecognised file is, and quotes it if it is text. Null if that is unclear. */
 export function describeStranger(source: FileSource): Stranger | null {
   const head = source.read(0, LOOKED_AT_BYTES);
   const packer = PACKERS.find(({ magic }) => head.subarray(0, magic.length / 2).equals(Buffer.from(magic, 'hex')));
@@ -71,7 +66,7 @@ export function isText(head: Buffer): boolean {
   return textOf(head) !== null;
 }
 
-/** The bytes as text; null when they are none. A character cut in two at the end does not count. */
+/** Decodes the bytes as text, or returns null if they are binary. An incomplete last character is ignored. */
 function textOf(head: Buffer): string | null {
   const text = head
     .toString('utf8')
@@ -88,7 +83,7 @@ function kindOf(text: string): string {
   return /^[{[]/.test(start) ? 'a JSON answer' : 'text';
 }
 
-/** The first words on one line; nothing in them can move a cursor or end the quotes. */
+/** The start of the text on one line, without characters that could move the cursor or end the quotes. */
 function quoted(text: string): string {
   const line = text.trim().replace(/\s+/g, ' ');
   const short = Array.from(line).slice(0, QUOTED_CHARACTERS).join('');

@@ -6,7 +6,7 @@ import type { SnapshotLocation } from '../../disk/snapshots/reader.ts';
 import { SnapshotFinder } from './find.ts';
 import { MAX_LAYERS } from './index.ts';
 
-/** A snapshot as it can be read at any place: the file itself, or what it unpacks to, until it is disposed. */
+/** A snapshot with random access: the file itself, or an unpacked copy that exists until it is disposed. */
 export interface PlainSnapshot {
   path: string;
   isOriginal: boolean;
@@ -14,10 +14,9 @@ export interface PlainSnapshot {
 }
 
 /**
- * Unpacks a packed snapshot for whoever reads it in earnest. What is not packed, and the archives that Consul, Nomad
- * and Vault save, stay where they are.
- * @throws {CorruptDataError} When it is broken or a bomb. @throws {UnreadableError} When it cannot be unpacked here, or
- * holds not one snapshot.
+ * Unpacks a packed snapshot. Other files, and the archives that Consul, Nomad and Vault save, are used in place.
+ * @throws {CorruptDataError} When it is broken or a bomb.
+ * @throws {UnreadableError} When it cannot be unpacked here, or does not hold exactly one snapshot.
  */
 export async function openPlainSnapshot(file: string, layer = 0): Promise<PlainSnapshot> {
   const original: PlainSnapshot = { path: file, isOriginal: true, [Symbol.dispose]() {} };

@@ -3,19 +3,19 @@ import { isDirectory, isFile, listDirectory } from '../../../system/file-source.
 import { parseSnapName } from './snap-file.ts';
 import { listSegments, loneSegment, parseSegmentName, type WalSegment } from './wal-segments.ts';
 
-/** Where the parts of one member lie. A part that is not there is null or empty. */
+/** The locations of a member's parts. A missing part is null or empty. */
 export interface DataDir {
   root: string;
-  /** `wal`: only a log; `db`: only a backend; `member`: the usual directory, whatever is missing in it. */
+  /** `wal` is only a log, and `db` only a backend. `member` is the usual directory, even if parts are missing. */
   shape: 'member' | 'wal' | 'db';
   segments: WalSegment[];
   snapDir: string | null;
-  /** Prefix of names shown for files of the snap directory. */
+  /** The prefix with which the files of the snap directory are shown. */
   snapPrefix: string;
   db: { path: string; name: string } | null;
 }
 
-/** Finds a member's parts, or null when `place` does not look like etcd's. Looks at names only. */
+/** Finds the parts of a member by their names. Null if `place` does not look like etcd's. */
 export function findDataDir(place: string, walDir?: string): DataDir | null {
   if (isFile(place)) return loneFile(place);
   const data = path.join(place, 'data');
@@ -25,7 +25,7 @@ export function findDataDir(place: string, walDir?: string): DataDir | null {
     [path.join(data, 'member'), 'data/member/'],
     [data, 'data/'],
   ];
-  // A directory of a separate WAL has a `wal` of its own, so places with a snap directory come first.
+  // A separate WAL directory also contains `wal`, so candidates with a snap directory come first.
   const found = candidates
     .map(([member, prefix]) => memberDir(place, member, prefix, walDir))
     .filter((value) => value !== null);
@@ -43,7 +43,7 @@ function loneFile(file: string): DataDir | null {
   return null;
 }
 
-/** `member` holds `wal/` and `snap/`; the log may lie beside (`<root>/wal`), or wherever `--wal-dir` says. */
+/** `member` contains `wal/` and `snap/`. The log may also be in `<root>/wal`, or where `--wal-dir` says. */
 function memberDir(root: string, member: string, prefix: string, walDir?: string): DataDir | null {
   const snapDir = path.join(member, 'snap');
   const hasSnap = isDirectory(snapDir) && looksLikeSnapDir(snapDir);

@@ -4,12 +4,12 @@ import type { LogSurvey } from './log-survey.ts';
 import type { WalDamage } from './wal-scan.ts';
 import { commandText, placeholder } from '../../../model/command.ts';
 
-/** Findings listed one by one; a thoroughly damaged log would bury everything else. */
+/** Only this many findings are listed, so that a badly damaged log does not bury everything else. */
 const LISTED = 20;
 const NOT_A_TEAR =
   'Take the source from members without damage; do not let etcd repair this directory, it may cut whole records off';
 
-/** What is wrong with the log, in the operator's words. */
+/** Describes the problems in the log. */
 export function logFindings(survey: LogSurvey, isRunning: boolean): Finding[] {
   const findings = survey.damages.slice(0, LISTED).map((damage) => damageFinding(damage, survey, isRunning));
   const more = survey.damages.length - LISTED;
@@ -67,7 +67,7 @@ function damageFinding(damage: WalDamage, survey: LogSurvey, isRunning: boolean)
   return finding('wal-damage', 'error', `${damage.reason}${lost(report)}`, { ...where, fix: NOT_A_TEAR });
 }
 
-/** What `--force-new-cluster` cut off. Once other members have joined, that is history. */
+/** Reports the entries that `--force-new-cluster` dropped. This matters less once other members have joined. */
 export function droppedFindings({ dropped }: LogSurvey, voters: number): Finding[] {
   if (dropped === null) return [];
   const { from, to } = dropped;

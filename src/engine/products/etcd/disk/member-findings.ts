@@ -5,10 +5,10 @@ import type { MemberParts } from './member-parts.ts';
 import { followMembership, type Membership, type MembershipSources } from './membership.ts';
 
 /**
- * Differences between what raft and the v2 store say of the members and what the db's `members` bucket says. Before 3.6
- * the bucket is a mirror that old releases let go stale; 3.6 believes it. Before 3.5 the db may be ahead of the index
- * it stores, so only what fits neither the membership there nor `atEnd` of the log is reported. Nothing is reported of
- * members that changes behind that index name: the next start applies those again.
+ * Compares the members according to raft and the v2 store with the `members` bucket of the db. Before 3.6 the bucket is
+ * only a copy, which old releases let go stale, but 3.6 trusts it. Before 3.5 the db may be ahead of the index that it
+ * stores, so a difference is reported only if it fits neither the membership at that index nor `atEnd`. Members that
+ * later changes affect are skipped, because the next start applies those changes again.
  * @see etcd v3.5.30 and v3.6.14, server/etcdserver/api/membership/cluster.go
  */
 export function memberFindings(
@@ -69,21 +69,21 @@ export function memberFindings(
   return findings;
 }
 
-/** `6` of `3.6.0`; -1 when unknown. */
+/** Returns 6 for `3.6.0`, and -1 if the version is unknown. */
 export function minorOf(version: string | null): number {
   const match = /^3\.(\d+)/.exec(version ?? '');
   return match ? Number(match[1]) : -1;
 }
 
 /**
- * A learner for raft, a voter for the member list: what an update of its address does before 3.5.31 and 3.6.12, and in
- * 3.4.
+ * Whether a learner is marked as a voter in the member list. Updating a learner's address causes this in 3.4, and
+ * before 3.5.31 and 3.6.12.
  */
 function isCalledVoter({ learners, members }: Membership, id: MemberId): boolean {
   return learners.has(id) && members.get(id)?.isLearner === false;
 }
 
-/** Differences between raft's voters and the members that the v2 store of the newest snapshot and the log give. */
+/** Compares raft's configuration with the member list from the v2 store of the newest snapshot and from the log. */
 export function storeFindings(membership: Membership): Finding[] {
   const { voters, learners, members } = membership;
   if (members.size === 0) return [];

@@ -5,16 +5,18 @@ import type { LogSurvey } from './log-survey.ts';
 import type { SnapFile } from './snap-file.ts';
 import type { BrokenCopy } from './wal-broken.ts';
 
-/** Everything that was read of one member. */
+/** Everything that was read from one member. */
 export interface MemberParts {
   place: string;
   directory: DataDir;
   backend: Backend;
-  /** All `.snap` files, newest first, and those of them that a start could load. */
+  /** All `.snap` files, newest first. `usable` are those that etcd could load. */
   snaps: SnapFile[];
   usable: SnapFile[];
   log: LogReading;
-  /** The log across damage in its newest segment, where db and log together hold more than the part before it. */
+  /**
+   * The log read across damage in its newest segment. Set if db and log together reach further than the intact start.
+   */
   across: LogSurvey | null;
   broken: BrokenCopy[];
 }

@@ -7,8 +7,8 @@ import { isRolledBack, termAt } from './rolled-back.ts';
 import type { DbAlarm } from './db/index.ts';
 
 /**
- * Snapshots that are bad, missing, or not named by the log. They hold the members and no keys: where etcd comes up from
- * an older one and the log behind it, nothing is lost with them.
+ * Reports snapshots that are bad, missing, or not named by the log. They list the members and hold no keys, so nothing
+ * is lost if etcd can start from an older one.
  */
 export function snapshotFindings(
   { snaps, usable, log }: MemberParts,
@@ -40,7 +40,7 @@ export function snapshotFindings(
   return findings;
 }
 
-/** A directory without its log is damaged; a db alone is what was asked for, but says nothing of what came after it. */
+/** A directory without its log is damaged. A db that was given on its own is not, but later writes are unknown. */
 export function missingParts({ shape, segments, snapPrefix, db }: DataDir): Finding[] {
   if (shape === 'db') {
     const fix = 'Name the data directory to have its log read as well';
@@ -63,7 +63,7 @@ export function missingParts({ shape, segments, snapPrefix, db }: DataDir): Find
   ];
 }
 
-/** etcd begins the next segment before it acknowledges what filled the last one (Save and cut, wal.go). */
+/** etcd creates the next segment before it acknowledges the write that filled the last one (Save and cut, wal.go). */
 export function missingNext({ directory, log }: MemberParts): Finding[] {
   const newest = directory.segments.at(-1);
   if (!newest || !log.lacksNext) return [];
@@ -76,7 +76,7 @@ export function missingNext({ directory, log }: MemberParts): Finding[] {
   return [finding('wal-end-missing', 'warn', message, { file: newest.name, fix })];
 }
 
-/** Parts that cannot be of one moment. */
+/** Reports parts that cannot be from the same moment. */
 export function fitFindings(
   { appliedIndex, hardState, lastEntry, running }: MemberReport,
   { backend, directory, log }: MemberParts,
@@ -110,14 +110,14 @@ const DB_FIX =
 const LOG_FIX =
   'If the log is the right part, it holds every entry: move member/snap away, and etcd fills a new db from it';
 
-/** Parts that cannot be of the cluster, or of the history, that the log tells of. */
+/** Parts that cannot belong to the same cluster or history as the log. */
 export interface ForeignParts {
-  /** Why the db is none of this log's, to complete "its db ..."; null when it may be. */
+  /** Completes "its db ...". Null if the db may belong to this log. */
   db: string | null;
   findings: Finding[];
 }
 
-/** Ids alone tell it: the db does not say which member it is of, and a peer's holds the same. */
+/** Only member ids can show this. The db does not record whose it is, and a peer's db has the same content. */
 export function foreignParts(
   parts: MemberParts,
   membership: Membership,
@@ -163,7 +163,7 @@ function dbReason(parts: MemberParts, known: ReadonlySet<string>, isRestored: bo
   );
 }
 
-/** Every member that the log ever named, its own included. */
+/** Every member that the log ever named, including this one. */
 function idsOf({ log: { survey }, usable }: MemberParts, { voters, learners, removed }: Membership): Set<string> {
   const logged = survey.confChanges.flatMap(({ change }) => (change ? [change.id] : []));
   const snapped = usable.flatMap(({ confState }) => [...(confState?.voters ?? []), ...(confState?.learners ?? [])]);
@@ -173,10 +173,10 @@ function idsOf({ log: { survey }, usable }: MemberParts, { voters, learners, rem
 }
 
 /**
- * Whether `snapshot restore` made the member. It writes a log that holds the members alone and a snapshot right behind
- * them, in term 1, and a vote in that term: no server does, a new cluster begins in term 1 without a vote and elects
- * from term 2 on. Where those records are purged, the snapshot file still tells, together with more revisions than the
- * entries behind it can have made.
+ * Whether `snapshot restore` created the member. A restore writes a log with only the member entries, a snapshot right
+ * after them in term 1, and a vote in that term. A server never does that, because a new cluster starts in term 1
+ * without a vote and holds its first election in term 2. If those records have been purged, the restore still shows in
+ * the snapshot file, together with more revisions than the later entries can have created.
  * @see etcd v3.3.25, etcdctl/ctlv3/command/snapshot_command.go (makeWALAndSnap); v3.5.30,
  * etcdutl/snapshot/v3_snapshot.go (saveWALAndSnap)
  */
@@ -190,13 +190,13 @@ export function isRestored({ log, snaps, backend }: Pick<MemberParts, 'log' | 's
   );
   const { db } = backend;
   if (!first || db?.revision == null || db.consistentIndex === null) return false;
-  // Each entry makes one revision at most, and the first one is 2.
+  // Each entry creates at most one revision, and the first revision is 2.
   return db.revision > 1 + db.consistentIndex - first.position.index;
 }
 
 /**
- * Whether log and snapshot were begun anew around a db, as `recover apply` and `snapshot restore` of this tool do: the
- * first segment of a server's own log begins before the first entry.
+ * Whether the log and the snapshot were rebuilt around a db, as this tool's `recover apply` and `snapshot restore` do.
+ * In a log that a server created, the first segment starts before the first entry.
  * @see etcd v3.6.14, server/storage/wal/wal.go (Create)
  */
 export function isRemade({ directory }: Pick<MemberParts, 'directory'>): boolean {
@@ -204,7 +204,7 @@ export function isRemade({ directory }: Pick<MemberParts, 'directory'>): boolean
   return oldest !== undefined && oldest.seq === 0 && oldest.firstIndex > 0;
 }
 
-/** `restored-member` as a `warn` means: what it acknowledged before is not on it. */
+/** Warns that the member may lack what it acknowledged before the restore. */
 export function restoredFindings({ restored, state }: MemberReport, parts: MemberParts): Finding[] {
   if (restored !== true) return [];
   const { backend } = parts;

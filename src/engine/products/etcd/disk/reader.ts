@@ -9,7 +9,7 @@ import { readSnapDirectory, usableSnaps } from './snap-file.ts';
 import { readBroken } from './wal-broken.ts';
 import { FileSource } from '../../../system/file-source.ts';
 
-/** etcd 3.3 to 3.6: data directories, a separate WAL, or single files of them. */
+/** Reads etcd 3.3 to 3.6: a data directory, a separate WAL directory, or a single file from one. */
 export const etcdReader: StoreReader = {
   store: 'etcd',
   detect: detectEtcd,
@@ -29,8 +29,8 @@ function readMember(place: string, options: ReadOptions): MemberReading {
 }
 
 /**
- * Everything that lies in the directory, before it is judged. The db first, then the log: a server that writes
- * meanwhile then leaves the log ahead of the db, never the other way round.
+ * Reads all parts of a member without judging them. The db is read before the log, so that a running server leaves the
+ * log ahead of the db and never behind it.
  * @throws {UnreadableError} When nothing at all can be read.
  */
 export function readParts(place: string, options: ReadOptions): MemberParts {
@@ -65,7 +65,7 @@ export function readParts(place: string, options: ReadOptions): MemberParts {
 
 const BOLT_MAGIC = 0xed0cdaed;
 
-/** Whether the place is an etcd member's: by the names of its files, a lone db also by bbolt's magic number. */
+/** Recognises an etcd member by the names of its files, and a single db also by the magic number of bbolt. */
 function detectEtcd(place: string, options: ReadOptions): boolean {
   try {
     const found = findDataDir(place, options.walDir);

@@ -28,8 +28,8 @@ import { brokenFindings } from './wal-broken.ts';
 import { mayBeOutdated } from './rolled-back.ts';
 
 /**
- * Whether the log alone tells all that the cluster ever wrote. Behind a restored snapshot it does not: those keys were
- * put into the db.
+ * Whether the log contains everything that the cluster ever wrote. After a restore it does not, because the restored
+ * keys were put directly into the db.
  */
 function holdsEverything(parts: MemberParts): boolean {
   const { run, metadataConflict, termFall } = parts.log.survey;
@@ -37,12 +37,12 @@ function holdsEverything(parts: MemberParts): boolean {
   return isFromFirst && !metadataConflict && !termFall && !isRestored(parts);
 }
 
-/** The highest index that what was read proves committed. */
+/** The highest index that the data proves to be committed. */
 export function floorOf({ backend, usable, log }: Pick<MemberParts, 'backend' | 'usable' | 'log'>): LogIndex {
   return Math.max(log.survey.provenCommit, backend.db?.consistentIndex ?? 0, usable[0]?.position.index ?? 0);
 }
 
-/** Puts the parts together into the report, with findings where they do not fit each other. */
+/** Builds the report from the parts, with findings for parts that do not fit each other. */
 export function assemble(parts: MemberParts): Omit<MemberReading, 'records'> {
   const { directory, backend, snaps, usable, log } = parts;
   const { survey } = log;
@@ -53,11 +53,11 @@ export function assemble(parts: MemberParts): Omit<MemberReading, 'records'> {
   const restored = isRestored(parts);
   const isComplete = holdsEverything(parts);
   const foreign = foreignParts(parts, membership, { isRestored: restored, isComplete });
-  // What another cluster or history applied says nothing of this log.
+  // A db from another cluster or history says nothing about this log.
   const [own, across] = foreign.db === null ? [backend.db, parts.across] : [null, null];
   const commitFloor = floorOf({ ...parts, backend: { ...backend, db: own } });
   const missing = missingSnap(directory, snaps, survey.snapshots, survey.provenCommit);
-  // Where snapshots side with a log that holds every entry, the db alone is the stranger, and can be made anew.
+  // If the snapshots agree with a log that has every entry, only the db is foreign, and it can be rebuilt.
   const isDbForeign = foreign.db !== null && running === null && !(isComplete && usable[0]);
   const report = memberReport({
     place: parts.place,
@@ -112,9 +112,7 @@ function stateOf({ revision, liveKeys, hash, compactRevision }: EtcdDb, bytes: n
   return { revision, keys: liveKeys, hash, bytes, compactRevision };
 }
 
-/**
- * The log's last entry, or the newest usable snapshot where that is later; without a log, what db and snapshots tell.
- */
+/** The last entry of the log, or of the newest usable snapshot if that is later. */
 function lastPosition({ log, usable, snaps, backend, directory }: MemberParts): LogPosition {
   if (directory.segments.length === 0) return positionWithoutLog(snaps, backend);
   const { run } = log.survey;
@@ -124,7 +122,7 @@ function lastPosition({ log, usable, snaps, backend, directory }: MemberParts): 
   return last;
 }
 
-/** A db before 3.5 stores no term; a snapshot it has passed is a lower bound of it. */
+/** Before 3.5 the db stores no term. The term of an earlier snapshot is a lower bound for it. */
 function positionWithoutLog(snaps: readonly SnapFile[], { db }: Backend): LogPosition {
   const snap = snaps.find(({ problem }) => problem === null)?.position ?? { term: 0, index: 0 };
   const index = db?.consistentIndex ?? 0;
@@ -137,8 +135,8 @@ function emptyFirst({ usable, backend, directory }: MemberParts): number {
 }
 
 /**
- * As etcd would load it. Where it refuses the log (damage that it does not take for an unfinished write), what was read
- * before the damage is stale: the term stays as a lower bound, vote and commit are unknown.
+ * The hard state that etcd would load. If etcd refuses the log because of damage, the hard state from before the damage
+ * is stale: its term is a lower bound, and the vote and the commit index are unknown.
  */
 function hardStateOf({ log: { survey }, directory }: MemberParts): MemberReport['hardState'] {
   if (directory.segments.length === 0) return { currentTerm: 0, votedFor: null, commitIndex: null };
@@ -148,7 +146,7 @@ function hardStateOf({ log: { survey }, directory }: MemberParts): MemberReport[
   return { currentTerm: term, votedFor: vote, commitIndex: commit };
 }
 
-/** Warnings that tell of damage. A server does without one of the two meta pages, where log and db still join. */
+/** Warnings that indicate damage. One bad meta page is not damage if the server still starts. */
 const isDamage = (rule: string, starts: boolean | null): boolean =>
   rule === 'wal-metadata-conflict' || (rule === 'db-meta-bad' && starts !== true);
 
@@ -164,7 +162,7 @@ function healthOf(
   return survey.isTorn && !isRunning ? 'torn-tail' : 'ok';
 }
 
-/** The newest configuration, `floor` being the last entry known committed. */
+/** The newest configuration. `floor` is the last entry that is known to be committed. */
 function confStateOf(membership: Membership, backend: Backend, floor: number): ConfState | null {
   const { voters, learners, index } = membership;
   if (voters.size === 0 && learners.size === 0) return null;
@@ -186,7 +184,7 @@ function nameOf(id: string, { members }: Membership, { db }: Backend): string | 
   return members.get(id)?.name ?? db?.members.find((member) => member.id === id)?.name ?? null;
 }
 
-/** A lone db, or a log that says nothing of members: the backend's own configuration is all there is. */
+/** Takes the members from the db, when there is no log or the log names none. */
 function fromBackend(membership: Membership, { db }: Backend): void {
   if (!db) return;
   const confState = mayBeOutdated(db) ? null : db.confState;
@@ -200,7 +198,7 @@ function fromBackend(membership: Membership, { db }: Backend): void {
   membership.index = db.consistentIndex ?? 0;
 }
 
-/** `3.5` of the highest cluster version that db, log and snapshot tell: it only rises, and each may lag. */
+/** The highest cluster version in the db, the log and the snapshot, such as `3.5`. It only rises, and each may lag. */
 function versionOf(membership: Membership, { db }: Backend): string | null {
   const minor = Math.max(
     minorOf(membership.version),
@@ -211,10 +209,10 @@ function versionOf(membership: Membership, { db }: Backend): string | null {
 }
 
 /**
- * Why a member cannot be made to start from its own files; null when it can. The keys live in the db alone (a `.snap`
- * holds only members), so a sound db that the log joins without a gap is enough: where etcd itself would refuse (damage
- * in the log, a missing `.snap`, a log that ends before the db), the recovery rebuilds the log around it. A log that
- * holds every entry from the first one on needs no db at all: etcd makes it anew.
+ * Why a member cannot be made to start from its own files, or null if it can. The keys are only in the db (a `.snap`
+ * file lists only members), so an intact db and a log that continues it without a gap are enough. If etcd itself would
+ * refuse (damage in the log, a missing `.snap`, or a log that ends before the db), a recovery rebuilds the log around
+ * the db. A log with every entry from the first one needs no db, because etcd rebuilds it.
  */
 function whyNotStartable(
   { backend, directory, log }: Pick<MemberParts, 'backend' | 'directory' | 'log'>,

@@ -4,14 +4,14 @@ import { minorOf } from './member-findings.ts';
 import type { MemberParts } from './member-parts.ts';
 
 /**
- * Whether the term and the configuration that 3.5 adds to the db may be old. Until all members run 3.5 one may go back
- * to 3.4, which leaves both there and never writes them again.
+ * Whether the term and the configuration that 3.5 adds to the db may be stale. Until all members run 3.5, a member can
+ * go back to 3.4, which leaves both in the db and never updates them.
  */
 export function mayBeOutdated({ clusterVersion }: Pick<EtcdDb, 'clusterVersion'>): boolean {
   return minorOf(clusterVersion) <= 4;
 }
 
-/** Whether 3.4 has written to the db after 3.5: the term of what it applied last is an earlier one than in the log. */
+/** Whether 3.4 has written to the db after 3.5. The db then has an older term for its last entry than the log has. */
 export function isRolledBack({
   backend: { db },
   log,
@@ -22,7 +22,7 @@ export function isRolledBack({
   return logged !== null && db.term < logged;
 }
 
-/** Term of an entry as log or snapshots have it. */
+/** The term of an entry according to the log or the snapshots. */
 export function termAt({ log: { survey }, usable }: Pick<MemberParts, 'log' | 'usable'>, index: LogIndex): Term | null {
   const run = survey.run.termRuns.find(({ first, last }) => first <= index && index <= last);
   return run?.term ?? usable.find(({ position }) => position.index === index)?.position.term ?? null;

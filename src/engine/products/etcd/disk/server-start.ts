@@ -13,18 +13,18 @@ import type { WalDamage } from './wal-scan.ts';
 
 export type Known = Pick<MemberReport, 'memberId' | 'appliedIndex' | 'startable' | 'software'>;
 
-/** `starts` as `MemberReport.serverStarts`. */
+/** `starts` has the meaning of `MemberReport.serverStarts`. */
 export interface ServerStart {
   starts: boolean | null;
   refusal: Refusal | null;
 }
 
-/** Newer releases may start by other rules: that they come up is not claimed. */
+/** Newer releases may have other rules, so the tool does not claim that they start. */
 const NEWEST_MINOR = 6;
 
 /**
- * Whether etcd itself would come up from these files as they are, looked at in the order in which it looks: the db, the
- * log, the snapshot that joins them, raft, and the entries that are applied at once.
+ * Whether etcd would start from these files as they are. The checks are in etcd's own order: the db, the log, the
+ * snapshot that joins them, raft, and the entries that are applied immediately.
  * @see etcd v3.5.30, server/etcdserver/server.go (NewServer); v3.6.14, server/etcdserver/bootstrap.go
  */
 export function serverStart(report: Known, parts: MemberParts): ServerStart {
@@ -46,26 +46,26 @@ export function serverStart(report: Known, parts: MemberParts): ServerStart {
   return { starts, refusal: null };
 }
 
-/** The cluster's version is that of its oldest member; what 3.5 adds to the db tells that this one is newer. */
+/** The cluster version is that of the oldest member. Fields that 3.5 adds to the db show that this one is newer. */
 export function serverMinor({ software }: Pick<Known, 'software'>, parts: MemberParts): number {
   const isNewer = parts.backend.db?.term != null && !isRolledBack(parts);
   return Math.max(minorOf(software?.version ?? null), isNewer ? 5 : -1);
 }
 
-/** The snapshot a start would load: at or below the commit index that is left once etcd has cut the log at damage. */
+/** The snapshot that etcd would load: the newest one within the commit index, after it has cut the log at damage. */
 function startIndex({ usable, log: { survey } }: MemberParts): number {
   const commit = survey.hardState?.commit ?? 0;
   return usable.find(({ position }) => position.index <= commit)?.position.index ?? 0;
 }
 
-/** Snapshot, log and db must reach each other. */
+/** There must be no gap between the snapshot, the log and the db. */
 function joinRefusal(parts: MemberParts, minor: number): Judgement {
   const { directory, backend, log, usable, snaps } = parts;
   const { run, hardState, termFall } = log.survey;
   const start = startIndex(parts);
   const applied = backend.db?.consistentIndex ?? 0;
   if (start > applied) {
-    // A directory of etcd 2 has no db, and that release wants none.
+    // A directory of etcd 2 has no db, and does not need one.
     if (minor < 0 && backend.name === null) return null;
     const snap = usable.find(({ position }) => position.index === start);
     const has = backend.name === null ? 'there is no db' : `the db has applied only ${applied}`;
@@ -99,8 +99,8 @@ function joinRefusal(parts: MemberParts, minor: number): Judgement {
       rule: 'commit-beyond-log',
     };
   if (termFall !== null) return null;
-  // Ahead of the log, the db skips new entries until they pass it: 3.6 never becomes ready, older releases serve reads
-  // only.
+  // A db that is ahead of the log skips new entries until they catch up. 3.6 never becomes ready, and older releases
+  // serve only reads.
   if (applied <= last) return true;
   return minor < 6
     ? null
@@ -114,10 +114,7 @@ function joinRefusal(parts: MemberParts, minor: number): Judgement {
 const NO_SNAP_DB = "failed to find database snapshot file (snap: snapshot file doesn't exist)";
 const NO_SNAP_DB_33 = "database snapshot file path error: snap: snapshot file doesn't exist";
 
-/**
- * A member that finds its own removal among the entries it applies stops a second later; one that is no member waits
- * forever.
- */
+/** A member that applies its own removal stops a second later. One that is not in the configuration waits forever. */
 function removalRefusal({ memberId }: Known, parts: MemberParts): Judgement {
   const { confChanges, hardState } = parts.log.survey;
   const commit = hardState?.commit ?? 0;
@@ -140,8 +137,8 @@ function removalRefusal({ memberId }: Known, parts: MemberParts): Judgement {
 }
 
 /**
- * The findings with the refusal among them, so that every looking command shows it. Where one tells already what is
- * wrong at the same place, it says in addition what comes of it.
+ * Adds the refusal to the findings, so that every read-only command shows it. If a finding already describes the same
+ * problem, the consequence is appended to that one.
  */
 export function withRefusal(findings: readonly Finding[], refusal: Refusal, { software, startable }: Known): Finding[] {
   const { why, says, file = null, byteOffset = null, fix, rule } = refusal;
@@ -172,24 +169,24 @@ function hex(index: number): string {
 }
 
 /**
- * What bbolt makes of the db when etcd opens it. etcd keeps no list of free pages in the file, so every start walks all
- * pages to find them, and one that is broken anywhere ends it. A file of no bytes is taken for a new one.
+ * Whether bbolt accepts the db when etcd opens it. etcd does not store the list of free pages, so every start walks all
+ * pages, and any broken page is fatal. An empty file is treated as a new one.
  * @see bbolt v1.3.6, db.go (freepages, loadFreelist), tx.go (checkBucket)
  */
 function dbRefusal({ backend }: MemberParts, minor: number): Judgement {
   const { db, name: file, bytes, isDamaged, problem } = backend;
   if (file === null || bytes === 0) return true;
   if (!db) {
-    // Up to 3.4 the usual logger is another one than later.
+    // Releases up to 3.4 use a different default logger.
     const says = minor >= 0 && minor <= 4 ? 'cannot open database at' : 'failed to open database';
     return isDamaged ? { why: problem ?? 'its db cannot be read', says, file, byteOffset: 0 } : null;
   }
   const { faults } = db;
   const fatal = (['outside', 'broken', 'shared', 'freelist'] as const).flatMap((kind) => faults?.get(kind) ?? [])[0];
-  // It never looks at the id of the list's own page, so that a list may still be read.
+  // bbolt never checks the id of the freelist's own page, so the list may still be read.
   const isReadable = fatal?.fault === 'freelist' && backend.brokenPage?.flags === FREELIST_FLAG;
   if (fatal && isReadable && backend.brokenPage?.id !== BigInt(fatal.page)) return null;
-  // A list longer than its page goes on in what follows, and only the end of the file ends it.
+  // A list that is longer than its page continues in the following pages, and fails only at the end of the file.
   if (fatal && isReadable && (backend.brokenPage?.idsEnd ?? 0) <= (bytes ?? 0)) return null;
   if (fatal) {
     const { problem: what, byteOffset } = fatal;
@@ -201,18 +198,18 @@ function dbRefusal({ backend }: MemberParts, minor: number): Judgement {
     };
   }
   const order = faults?.get('order');
-  // bbolt looks at the order of the keys since 1.3.7, which came with 3.4.24 and 3.5.8.
+  // bbolt checks the order of the keys since 1.3.7, which came with etcd 3.4.24 and 3.5.8.
   if (order) return minor >= 6 ? { why: order.problem, says: null, file, byteOffset: order.byteOffset } : null;
   return db.problem !== null || faults?.has('free-pages') ? null : true;
 }
 
-/** What a Go program can address at most (maxMapSize, bbolt v1.3.6, bolt_amd64.go). */
+/** The largest mapping that bbolt can address (maxMapSize, bbolt v1.3.6, bolt_amd64.go). */
 const MAX_MAP_BYTES = 2 ** 48 - 1;
 const SCAN = 'freepages: failed to get all reachable pages';
 
 /**
- * The panic that bbolt 1.3.6 ends with (etcd up to 3.4), or 1.3.7 and later; null where it depends on what lies at the
- * wrong place.
+ * The panic message of bbolt 1.3.6 (etcd up to 3.4), or of 1.3.7 and later. Null if it depends on the bytes that bbolt
+ * would find at the wrong place.
  */
 function panicOf({ fault, page }: PageProblem, { db, brokenPage, bytes }: Backend, minor: number): string | null {
   if (fault === 'shared') return SCAN;
@@ -237,8 +234,8 @@ function panicOf({ fault, page }: PageProblem, { db, brokenPage, bytes }: Backen
 const TOO_LARGE = 'wal: max entry size limit exceeded';
 
 /**
- * What etcd makes of the log's records. Releases up to 3.4, and 3.5.0 to 3.5.4, refuse a record of 10 MiB or more,
- * whole or not: they write it, and do not read it again.
+ * Whether etcd accepts the records of the log. Releases up to 3.4, and 3.5.0 to 3.5.4, write records of 10 MiB or more
+ * but refuse to read them back, even if they are intact.
  * @see etcd v3.4.23, wal/decoder.go; v3.5.5, server/wal/decoder.go
  */
 function walRefusal({ log: { survey } }: MemberParts, minor: number): Judgement {
@@ -268,7 +265,7 @@ function walRefusal({ log: { survey } }: MemberParts, minor: number): Judgement 
 
 const LARGE_FIX = 'etcd 3.5.5 and later start from it; for older ones `recover plan` rebuilds the log';
 
-/** Within 3.5 it depends on the patch release, which the data does not tell. */
+/** Within 3.5 the limit depends on the patch release, which is not recorded in the data. */
 export function oversizedFindings({ log: { survey } }: MemberParts, minor: number): Finding[] {
   if (!survey.oversized || minor !== 5) return [];
   const { bytes, ...place } = survey.oversized;
@@ -282,19 +279,21 @@ function refusalOf({ reason, checksum, segment, byteOffset }: WalDamage): Refusa
   return { why: reason, says: checksum && CHECKSUM[checksum], file: segment.name, byteOffset };
 }
 
-/** Why etcd does not come up, and what it prints then. */
+/** Why etcd does not start, and what it prints. */
 export interface Refusal {
   /** Completes "etcd does not start: ". */
   why: string;
-  /** A part of its output that stands there word for word; null where that depends on the damage. */
+  /** An exact quotation from etcd's output. Null if that depends on the damage. */
   says: string | null;
   file?: string | null;
   byteOffset?: number | null;
-  /** What to do, where it is not the usual thing. */
+  /** Replaces the usual advice. */
   fix?: string;
-  /** Rule of the finding: of one that tells the same already, or of a new one. Default `server-does-not-start`. */
+  /**
+   * The rule of an existing finding about the same problem, or of a new one. The default is `server-does-not-start`.
+   */
   rule?: string;
 }
 
-/** A refusal; or that it comes up; or null where that depends on the patch release, or it only half works. */
+/** A refusal, or true if etcd starts. Null if that depends on the patch release, or if etcd only partly works. */
 export type Judgement = Refusal | boolean | null;

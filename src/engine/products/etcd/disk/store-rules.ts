@@ -9,10 +9,10 @@ import {
 } from './membership.ts';
 import type { MemberParts } from './member-parts.ts';
 
-/** No `--max-learners` above this is looked for: each costs a walk over the logged changes. */
+/** The highest `--max-learners` that is tried. Each value costs one walk over the logged changes. */
 const MOST_LEARNERS = 8;
 
-/** What the membership is made of, with the rules of the release that applied the changes. */
+/** The inputs for the membership, with the rules of the release that applied the changes. */
 export function membershipSources({
   usable,
   log,
@@ -24,8 +24,8 @@ export function membershipSources({
 }
 
 /**
- * The data does not name the patch release or its flags, and they decide what became of some changes. What the db
- * recorded of the outcome does: the rules that lead to it are taken, in doubt the older ones.
+ * The outcome of some changes depends on the patch release and its flags, which are not in the data. This chooses the
+ * rules that lead to the outcome recorded in the db, and the older rules if that is ambiguous.
  */
 function rulesOf(sources: MembershipSources, db: EtcdDb | null): StoreRules {
   const minor = minorOf(db?.clusterVersion ?? null);
@@ -44,10 +44,7 @@ function rulesOf(sources: MembershipSources, db: EtcdDb | null): StoreRules {
   return scored.reduce((best, candidate) => (candidate.score > best.score ? candidate : best)).rules;
 }
 
-/**
- * How much of what the db says of the members comes out: raft's configuration first, it is exact where the rows may be
- * stale.
- */
+/** Scores how well a membership matches the db. Raft's configuration counts most, because the rows may be stale. */
 function likeness({ voters, learners, members }: Membership, db: EtcdDb): number {
   const { confState } = db;
   const isConf = confState !== null && isSame(voters, confState.voters) && isSame(learners, confState.learners);
@@ -58,7 +55,7 @@ function likeness({ voters, learners, members }: Membership, db: EtcdDb): number
   return (isConf ? MOST_ROWS : 0) + rows.length - Math.abs(members.size - db.members.length);
 }
 
-/** More than there are rows: a db is not read further than this. */
+/** Larger than any number of member rows that is read from a db. */
 const MOST_ROWS = 10_000;
 
 function isSame(a: ReadonlySet<string>, b: readonly string[]): boolean {

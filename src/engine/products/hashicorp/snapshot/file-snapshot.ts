@@ -8,7 +8,7 @@ import { blankReport, CheckList, concluded, type Verified } from '../../../disk/
 import { checkContent, formatVersionOf, MAX_META_BYTES, metaFields, parseMeta } from './snapshot-meta.ts';
 import { StateCounter } from './state-content.ts';
 import type { StateContent } from './part-counter.ts';
-import { timeInName } from '../snapshot-formats.ts';
+import { timeInName } from './name.ts';
 
 /**
  * A snapshot directory of hashicorp/raft's FileSnapshotStore (file_snapshot.go, v1.7.3): `meta.json` with a CRC-64 of

@@ -6,7 +6,7 @@ import type { SnapshotMeta } from '../disk/snapshot-meta.ts';
 import { rqliteState } from '../disk/rqlite-snapshots.ts';
 import { blankReport, CheckList, concluded, type Verified } from '../../../disk/snapshots/check-list.ts';
 import { MAX_META_BYTES, metaFields, parseMeta } from './snapshot-meta.ts';
-import { timeInName } from '../snapshot-formats.ts';
+import { timeInName } from './name.ts';
 
 // rqlite keeps SQLite files where hashicorp/raft has state.bin (rqlite snapshot/DESIGN.md, v10; snapshot/store.go, v8
 // and v9):

@@ -3,7 +3,7 @@ import { decodeServers, learnersOf, toServers, votersOf } from '../disk/configur
 import { snapshotMetaSchema, type SnapshotMeta } from '../disk/snapshot-meta.ts';
 import type { CheckList } from '../../../disk/snapshots/check-list.ts';
 import type { TrialResult, StateContent } from './part-counter.ts';
-import { timeInName } from '../snapshot-formats.ts';
+import { timeInName } from './name.ts';
 
 export const MAX_META_BYTES = 4 << 20;
 
