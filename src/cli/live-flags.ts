@@ -4,10 +4,9 @@ import { CLUSTER_KINDS, DEFAULT_KIND, PREFERRED_KIND, productNamed, PRODUCTS } f
 import type { Connection } from '../engine/live/connection.ts';
 import type { ClusterKind, LiveCluster } from '../engine/live/cluster.ts';
 import { type ClientEnvironment, clientEnvironment, isNamedIn } from './client-environment.ts';
-import { readPem, readToken } from './credential-files.ts';
+import { readPem, readToken, renewableToken } from './credential-files.ts';
 import { checkEndpoint, withTls } from './endpoints.ts';
 import { flagsIn, givenFlags, listOf, type Values } from './flags.ts';
-import { nativeToken } from './native-token.ts';
 import type { ConnectionFlags } from '../engine/model/command.ts';
 
 const { certificates, text, texts } = flagsIn('CLUSTER');
@@ -61,7 +60,7 @@ export async function openCluster(
   const [kind, found] = await (flags.lab === undefined
     ? resolveConnection(completed, env, looks)
     : readLabConnection(flags.lab, flags));
-  const currentToken = nativeToken((env['RAFT_INSPECTOR_TOKEN'] ? flags : completed)['token-file'], env);
+  const currentToken = renewableToken((env['RAFT_INSPECTOR_TOKEN'] ? flags : completed)['token-file'], env);
   const product = productNamed(kind);
   const traceparent = env['TRACEPARENT'];
   const connection = { ...found, traceparent, ...(product.client.token === 'renewable' && { currentToken }) };

@@ -1,7 +1,6 @@
 import type { OthersQuestion, VoterAnswer } from '../model/other-voters.ts';
 import type { ClusterKind } from './cluster.ts';
-import type { Connection } from './connection.ts';
-import type { OthersAccess } from './others/access.ts';
+import type { Connection, PemTexts } from './connection.ts';
 
 /** How long an endpoint has to answer when its product is being detected. */
 export const DETECT_MS = 1500;
@@ -27,6 +26,19 @@ export interface ClientVariables {
   readonly partition?: string;
   /** A domain whose SRV records list the members. */
   readonly discovery?: string;
+}
+
+/** The operator's credentials and endpoints, for asking the other voters. */
+export interface OthersAccess {
+  /** Presented to servers that ask for a certificate. */
+  readonly tls: PemTexts | null;
+  /** The client endpoints from the plan or the command line. */
+  readonly endpoints: readonly string[];
+  /** For etcd with authentication on. */
+  readonly user: { readonly name: string; readonly password: string } | null;
+  /** For the HTTP API of Consul, Nomad and Vault. It is sent to `endpoints` only. */
+  readonly token: string | null;
+  readonly serverName?: string | null;
 }
 
 export type AskVoters = (question: OthersQuestion, access: OthersAccess, signal: AbortSignal) => Promise<VoterAnswer[]>;

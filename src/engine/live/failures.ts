@@ -62,7 +62,7 @@ export const SAFE_TO_REPEAT = `Check with ${commandText('member list')}. You can
 
 const LIMITS = 'Keys have 1 to 4096 bytes, values at most 1 MiB';
 
-export function hintOf(rule: RuleId): string {
+export function refusalHint(rule: RuleId): string {
   return HINTS[rule] ?? '';
 }
 
@@ -85,7 +85,7 @@ export function toFailure(error: CallError, what: string, howToFindOut: string |
     );
   const leader = error.leader === null ? '' : `; the leader is ${error.leader.id} at ${error.leader.address}`;
   if (isRefusal(error.rule))
-    return new RefusedError(error.rule, `${what}: ${error.message}${leader}`, hintOf(error.rule), options);
+    return new RefusedError(error.rule, `${what}: ${error.message}${leader}`, refusalHint(error.rule), options);
   if (error.rule === 'bad-request' || error.rule === 'too-large')
     return new UsageError(`${what}: ${error.message}`, LIMITS, options);
   const ending = `${leader}${howToFindOut === null ? '' : '; it did not take effect'}`;

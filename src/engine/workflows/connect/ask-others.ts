@@ -1,6 +1,6 @@
 import type { AskOthers, VoterAnswer } from '../../model/other-voters.ts';
-import type { AskVoters } from '../../live/client-conventions.ts';
-import { type OthersAccess, probeRaftPort } from '../../live/others/access.ts';
+import type { AskVoters, OthersAccess } from '../../live/client-conventions.ts';
+import { probeRaftPort } from '../../live/probes.ts';
 import { findProduct } from '../../products/index.ts';
 
 const FRESH_MS = 5000;

@@ -1,7 +1,7 @@
 import { UsageError } from '../../errors.ts';
 import type { ClusterKind } from '../../live/cluster.ts';
 import type { Connection } from '../../live/connection.ts';
-import { knock } from '../../live/others/hear.ts';
+import { isPortOpen } from '../../live/probes.ts';
 import { PREFERRED_KIND, PRODUCTS } from '../../products/index.ts';
 
 const LOCAL_CONNECT_MS = 500;
@@ -24,7 +24,7 @@ export async function detectKind(connection: Connection): Promise<ClusterKind | 
 export async function findLocalEndpoints(kind: ClusterKind | undefined): Promise<string[]> {
   const probes = PRODUCTS.map(async ({ name, client: { localEndpoint } }) => {
     if (localEndpoint === null || (kind ?? name) !== name) return [];
-    const isOpen = await knock(localEndpoint.replace(/^https?:\/\//, ''), AbortSignal.timeout(LOCAL_CONNECT_MS));
+    const isOpen = await isPortOpen(localEndpoint.replace(/^https?:\/\//, ''), AbortSignal.timeout(LOCAL_CONNECT_MS));
     return isOpen ? [{ name, localEndpoint }] : [];
   });
   const listening = (await Promise.all(probes)).flat();

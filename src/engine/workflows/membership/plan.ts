@@ -15,7 +15,7 @@ import {
   toleranceOf,
 } from '../../live/member-list.ts';
 import { commandText, placeholder } from '../../model/command.ts';
-import { hintOf } from '../../live/failures.ts';
+import { refusalHint } from '../../live/failures.ts';
 
 /** The steps of a membership command, computed from the current member list without side effects. */
 export interface MembershipPlan {
@@ -331,7 +331,11 @@ export function refuseUnsafeSteps(members: readonly LiveMember[], steps: readonl
     const voters = next.filter((member) => member.role === 'voter');
     const { quorum } = toleranceOf(next);
     if (voters.length === 0)
-      throw new RefusedError('last-voter', `${nameOf({ members }, change.id)} is the only voter`, hintOf('last-voter'));
+      throw new RefusedError(
+        'last-voter',
+        `${nameOf({ members }, change.id)} is the only voter`,
+        refusalHint('last-voter'),
+      );
     const up = voters.filter((voter) => voter.healthy).length;
     if ((change.kind === 'promote' || change.kind === 'remove') && up < quorum) {
       throw new RefusedError(

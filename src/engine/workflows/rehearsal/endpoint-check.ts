@@ -1,5 +1,5 @@
 import type { MemberList } from '../../live/member-list.ts';
-import { knock } from '../../live/others/hear.ts';
+import { isPortOpen } from '../../live/probes.ts';
 import { unreadChecks } from '../../live/unread-endpoints.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import type { RecoveryPlan } from '../../model/plan.ts';
@@ -20,7 +20,7 @@ export async function checkEndpoints(
     unreadEndpoints.map(
       async ({ endpoint }) =>
         formerHosts.includes(hostOf(endpoint)) &&
-        !(await knock(withoutScheme(endpoint), AbortSignal.timeout(KNOCK_MS))),
+        !(await isPortOpen(withoutScheme(endpoint), AbortSignal.timeout(KNOCK_MS))),
     ),
   );
   const unexpected = unreadEndpoints.filter((_, at) => isStopped[at] !== true);

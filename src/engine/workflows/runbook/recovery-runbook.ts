@@ -1,7 +1,7 @@
 import { mdBlock, mdCode, mdTable, mdText } from '../../model/markdown-text.ts';
 import { calledIn, type RecoveryPlan, shortPlanId } from '../../model/plan.ts';
 import { renderMarkdown } from './markdown.ts';
-import { blanksOf, stepsOf } from './recovery-steps.ts';
+import { recoveryBlanks, recoverySteps } from './recovery-steps.ts';
 import type { Runbook } from './runbook.ts';
 import type { RunbookWords } from './words.ts';
 import { undoCommand } from '../recover/commands.ts';
@@ -19,9 +19,9 @@ export function recoveryRunbook(plan: RecoveryPlan, words: RunbookWords): Runboo
   return {
     title: `make ${mdText(plan.source)} a cluster of one`,
     before: [...summary(plan), ...notToAct(plan)],
-    steps: stepsOf(plan, words),
+    steps: recoverySteps(plan, words),
     after: [...wayBack(plan, undo), ...exitTable(undo), ...changeAppendix(plan)],
-    blanks: [...(words.blanks ?? []), ...blanksOf(plan)],
+    blanks: [...(words.blanks ?? []), ...recoveryBlanks(plan)],
   };
 }
 

@@ -4,11 +4,19 @@ import { formerMembers, ownTools, whyRehearsedOffline } from '../recover/plan-pr
 import { mdBlock, mdText } from '../../model/markdown-text.ts';
 import { calledIn, type RecoveryPlan, shortPlanId, startHints } from '../../model/plan.ts';
 import type { LossVerdict } from '../../model/pick-report.ts';
-import { addressBlank, grow } from './growth-steps.ts';
 import { type Blank, blank, type RunbookStep } from './runbook.ts';
-import { type RunbookWords, saveStep, startedBy } from './words.ts';
+import { type RunbookWords, saveStep, startedBy, CATCH_UP, WITH_CATCH_UP } from './words.ts';
 import { planCommand } from '../recover/commands.ts';
-import { commandText, flagWords, formatCommand, shellCommand, unquoted, withFlags } from '../../model/command.ts';
+import {
+  commandText,
+  flagWords,
+  formatCommand,
+  shellCommand,
+  unquoted,
+  withFlags,
+  type Word,
+} from '../../model/command.ts';
+import { findProduct } from '../../products/index.ts';
 
 const DATA_DIRECTORY = blank('DATA_DIRECTORY', '<directory>', 'data directory of the source');
 const CHECK: Blank = {
@@ -19,20 +27,20 @@ const CHECK: Blank = {
   isOptional: true,
 };
 
-/** What the plan does not tell. */
-export function blanksOf({ joins }: RecoveryPlan): Blank[] {
+/** The values that are not in the plan. */
+export function recoveryBlanks({ joins }: RecoveryPlan): Blank[] {
   return [DATA_DIRECTORY, CHECK, ...joins.map(({ member }, at) => addressBlank(member, at))];
 }
 
-/** All steps of a recovery, in the order that keeps data safe: gates and fences before anything starts. */
-export function stepsOf(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
+/** All steps of a recovery. The gates and fences come before anything is started, which keeps the data safe. */
+export function recoverySteps(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
   return [
     ...stopEverything(plan),
     ...agree(plan, words),
     ...change(plan, words),
     ...startAndVerify(plan, words),
     ...restartKubernetes(plan),
-    ...grow(plan, words),
+    ...growthSteps(plan, words),
     ...finish(plan, words),
   ];
 }
@@ -116,13 +124,13 @@ function agree(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
       isResumable: true,
       expect: `\`PLAN ${shortPlanId(plan)}\` in the first line, no error from lint`,
       otherwise: 'make a new plan; never edit one by hand',
-      gate: `Do two people agree to ${mdText(lossWords(plan))}? Which two?`,
+      gate: `Do two people agree to ${mdText(describeLoss(plan))}? Which two?`,
     },
     rehearse(plan, words),
   ];
 }
 
-/** Where no server can be started on the copy, exit 11 is the best result there is, and people decide on it. */
+/** If no server can be started on the copy, exit 11 is the best possible result, and the operators decide on it. */
 function rehearse(plan: RecoveryPlan, words: RunbookWords): RunbookStep {
   const line = formatCommand(planCommand('recover rehearse', words.plan));
   const step: RunbookStep = {
@@ -154,7 +162,7 @@ const LOSSES: Readonly<Record<LossVerdict, string>> = {
   certain: 'a certain loss',
 };
 
-function lossWords(plan: RecoveryPlan): string {
+function describeLoss(plan: RecoveryPlan): string {
   const { verdict, inDoubt } = plan.why.loss;
   const doubt = inDoubt === null ? '' : `, and to ${plan.inDoubt} what is in doubt`;
   return `${LOSSES[verdict]}${doubt}`;
@@ -208,7 +216,7 @@ function startAndVerify(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] 
     otherwise: 'stop it, keep its log, and go to the way back',
   };
   return [
-    { ...start, pieces: [start, ...leads(words)] },
+    { ...start, pieces: [start, ...waitForLeader(words)] },
     {
       id: 'verify',
       title: 'Verify',
@@ -241,8 +249,8 @@ function restartKubernetes({ kubernetes }: RecoveryPlan): RunbookStep[] {
   ];
 }
 
-/** Waits for the cluster before anything is asked of it. */
-function leads({ connection }: RunbookWords): RunbookStep[] {
+/** Waits for a leader before the cluster is queried. */
+function waitForLeader({ connection }: RunbookWords): RunbookStep[] {
   if (connection === null) return [];
   const wait = commandText('member list', [], connection);
   return [{ id: 'leads', title: 'It leads', text: [], wait, timeout: '5m' }];
@@ -291,4 +299,109 @@ function finish(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
       otherwise: 'the report says what is missing',
     },
   ];
+}
+
+/** The length of the id prefix that `--confirm` takes. */
+const CONFIRM_CHARS = 8;
+
+/** The blank for a member whose address is not in the plan. */
+function addressBlank(member: string, at: number): Blank {
+  return blank(`ADDRESS_${at + 1}`, '<address>', `where the other members reach ${member}`);
+}
+
+/** Adds the new members one at a time. Each is one step on the page, and up to three steps in a script. */
+function growthSteps(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
+  const { joinsByItself = false, startsBeforeAdd = false } = findProduct(plan)?.membership ?? {};
+  return plan.joins.map((join, at) => {
+    const called = calledIn(plan)(join.member);
+    const name = mdText(called);
+    const id = stepIdSuffix(
+      plan.joins.map(({ member }) => calledIn(plan)(member)),
+      at,
+    );
+    const settings = mdBlock(join.settings, 'text').join('\n');
+    const guesses = joinsByItself ? ['The ports to join at are guesses: the data does not store them.'] : [];
+    const { announce, vote } = joinCommands(plan, at, words);
+    const outcome = {
+      expect: 'it is a voter, healthy and caught up',
+      otherwise: 'leave the cluster as it is and find out why; do not add the next member until then',
+    };
+    const add: RunbookStep = { id: `add-${id}`, title: `Add ${name}`, text: [], commands: announce, isResumable: true };
+    const start: RunbookStep = {
+      id: `start-${id}`,
+      title: `Start ${name}`,
+      text: [
+        'On its host, after its old data was set aside, with these settings; any others stay as they were:',
+        settings,
+        ...guesses,
+      ],
+      ...startedBy(called, words),
+    };
+    const wait: RunbookStep = {
+      id: `vote-${id}`,
+      title: `Make ${name} a voter`,
+      text: [],
+      commands: vote,
+      timeout: WITH_CATCH_UP,
+      ...outcome,
+      isResumable: true,
+    };
+    const inOrder = startsBeforeAdd ? [start, add, wait] : [add, start, wait];
+    const pieces = inOrder.filter((piece) => piece === start || piece.commands?.length !== 0);
+    const order =
+      announce.length === 0
+        ? 'start it, and it joins'
+        : startsBeforeAdd
+          ? 'start it first, then add it'
+          : 'the first command announces it, then start it';
+    return {
+      id: `add-${id}`,
+      title: `Add ${name}`,
+      text: [
+        `One at a time, after its old data was set aside: ${order}. Its settings, on its own host; any others stay as they were:`,
+        settings,
+        ...guesses,
+      ],
+      commands: pieces.flatMap(({ commands = [] }) => commands),
+      ...outcome,
+      pieces,
+    };
+  });
+}
+
+/** Uses the member's name if it is valid in a step id and unique, and otherwise its position. */
+function stepIdSuffix(names: readonly string[], at: number): string {
+  const toId = (name: string, place: number): string =>
+    /^[A-Za-z0-9][A-Za-z0-9._-]{0,31}$/.test(name) ? name : `member-${place + 1}`;
+  const ids = names.map(toId);
+  return (new Set(ids).size === ids.length ? ids[at] : undefined) ?? `member-${at + 1}`;
+}
+
+/**
+ * The commands that add a member as a learner, and those that promote it once it has caught up. Servers that join by
+ * themselves are only waited for, by their address, because they get a new id with an empty directory.
+ */
+function joinCommands(plan: RecoveryPlan, at: number, words: RunbookWords): { announce: string[]; vote: string[] } {
+  const { connection } = words;
+  const { member = '' } = plan.joins[at] ?? {};
+  if (connection === null) return { announce: [], vote: [] };
+  const wait = (word: Word): string => commandText('member wait', [word], { timeout: CATCH_UP, ...connection });
+  const address = joinAddress(plan, at);
+  if (findProduct(plan)?.membership.joinsByItself === true) return { announce: [], vote: [wait(address)] };
+  const { clusterId } = plan.outcome;
+  // A change that leaves no margin has to be confirmed with the cluster id.
+  const confirm = clusterId?.slice(0, CONFIRM_CHARS);
+  return {
+    announce: [
+      commandText('member add', [member, words.isLab === true ? undefined : address], { execute: true, ...connection }),
+    ],
+    vote: [wait(member), commandText('member promote', [member], { execute: true, confirm, ...connection })],
+  };
+}
+
+/** The member's previous address, or a blank for a new member. */
+function joinAddress({ joins, fences }: RecoveryPlan, at: number): Word {
+  const { member = '', address } = joins[at] ?? {};
+  const known = fences.find((fence) => fence.member === member)?.addresses[0] ?? address;
+  return known ?? unquoted(addressBlank(member, at).typed);
 }

@@ -3,8 +3,8 @@ import { contextOf, type Security } from '../../../raft/adapters/grpc/credential
 import { Link } from '../../../raft/client/link.ts';
 import { realTiming } from '../../../raft/client/timing.ts';
 import type { PemTexts } from '../../../live/connection.ts';
-import type { OthersAccess } from '../../../live/others/access.ts';
-import { knock } from '../../../live/others/hear.ts';
+import type { OthersAccess } from '../../../live/client-conventions.ts';
+import { isPortOpen } from '../../../live/probes.ts';
 
 /** Asks each voter of the embedded engine for its status, which names its cluster and its member id. */
 export function askNativeVoters(
@@ -23,7 +23,7 @@ async function askVoter(
 ): Promise<VoterAnswer> {
   const [address] = voter.addresses;
   const endsAt = performance.now() + timeoutMs;
-  if (address === undefined || !(await knock(address, signal)))
+  if (address === undefined || !(await isPortOpen(address, signal)))
     return { id: voter.id, life: 'silent', address: null, detail: '' };
   const unidentified = (detail: string): VoterAnswer => ({ id: voter.id, life: 'unidentified', address, detail });
   const security = securityWith(tls);

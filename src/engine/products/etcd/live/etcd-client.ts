@@ -13,7 +13,7 @@ import { toBuffer, toPlain } from '../../../raft/adapters/grpc/bytes.ts';
 import { type ConnectionTrouble, connectionTrouble } from '../../../raft/adapters/grpc/connection-trouble.ts';
 import { unusableCertificates } from '../../../live/failures.ts';
 import type { PemTexts } from '../../../live/connection.ts';
-import { knock } from '../../../live/others/hear.ts';
+import { isPortOpen } from '../../../live/probes.ts';
 import { type EtcdMethod, METHODS } from './methods.ts';
 import { commandText, placeholder } from '../../../model/command.ts';
 import { UsageError } from '../../../errors.ts';
@@ -276,7 +276,7 @@ function watchPort(endpoint: string, channel: Client, timeoutMs: number): { isOp
   let isOpen = false;
   const timer = setTimeout(() => {
     if (channel.getChannel().getConnectivityState(false) !== connectivityState.CONNECTING) return;
-    void knock(parseEtcdEndpoint(endpoint).authority, stopped.signal).then((found) => (isOpen = found));
+    void isPortOpen(parseEtcdEndpoint(endpoint).authority, stopped.signal).then((found) => (isOpen = found));
   }, timeoutMs / 2);
   return {
     isOpen: () => isOpen,

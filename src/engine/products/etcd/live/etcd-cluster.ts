@@ -11,7 +11,7 @@ import type {
   SnapshotOffer,
   StateHash,
 } from '../../../live/cluster.ts';
-import { hintOf, SAFE_TO_REPEAT, SEE_MEMBERS } from '../../../live/failures.ts';
+import { refusalHint, SAFE_TO_REPEAT, SEE_MEMBERS } from '../../../live/failures.ts';
 import { type LiveMember, type MemberList, nameOf, withName, type LeaderView } from '../../../live/member-list.ts';
 import { MixedClustersError, refuseMixed } from '../../../live/mixed-clusters.ts';
 import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoints.ts';
@@ -135,7 +135,7 @@ class EtcdCluster implements LiveCluster {
       .sort((a, b) => (b.appliedIndex ?? 0) - (a.appliedIndex ?? 0))[0];
     const target = to ?? furthest?.memberId;
     if (target === undefined)
-      throw new RefusedError('transfer-target', 'no other voter is up', hintOf('transfer-target'));
+      throw new RefusedError('transfer-target', 'no other voter is up', refusalHint('transfer-target'));
     await this.client
       .call(at.endpoint, METHODS.moveLeader, { targetId: toWireId(target) }, Math.max(1, endsAt - performance.now()))
       .catch((error: unknown) => {
@@ -388,7 +388,7 @@ function toWireId(hex: string): string {
   try {
     return toDecimalId(hex);
   } catch (cause) {
-    throw new RefusedError('unknown-member', `${hex} is not a member of this cluster`, hintOf('unknown-member'), {
+    throw new RefusedError('unknown-member', `${hex} is not a member of this cluster`, refusalHint('unknown-member'), {
       cause,
     });
   }

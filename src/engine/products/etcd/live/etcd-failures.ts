@@ -1,6 +1,6 @@
 import { status } from '@grpc/grpc-js';
 import { InspectorError, RefusedError, UnreachableError, type RuleId } from '../../../errors.ts';
-import { hintOf, OutcomeUnknownError, toUnreachable } from '../../../live/failures.ts';
+import { refusalHint, OutcomeUnknownError, toUnreachable } from '../../../live/failures.ts';
 import { EtcdCallError } from './etcd-client.ts';
 import { commandText } from '../../../model/command.ts';
 
@@ -69,7 +69,7 @@ export function toEtcdFailure(error: unknown, what: string, effect: 'none' | 'po
     return new RefusedError(
       meaning.refused,
       message,
-      meaning.refused === 'not-authorized' ? AUTHENTICATE : hintOf(meaning.refused),
+      meaning.refused === 'not-authorized' ? AUTHENTICATE : refusalHint(meaning.refused),
       options,
     );
   if (meaning !== undefined && 'transient' in meaning)

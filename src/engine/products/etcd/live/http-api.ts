@@ -5,7 +5,7 @@ import { HttpClient } from '../../../system/http.ts';
 import { parseEtcdEndpoint } from './etcd-client.ts';
 import type { EtcdStatus } from './merge-members.ts';
 import type { LiveMember } from '../../../live/member-list.ts';
-import { hear } from '../../../live/others/hear.ts';
+import { probeHttp } from '../../../live/probes.ts';
 import { toDecimalId } from './methods.ts';
 
 /** `GET /version`: the members agree on `etcdcluster`; from 3.6 on `storage` is the layout of the database. */
@@ -56,10 +56,10 @@ export async function readUptimeMs(
 }
 
 async function uptimeAt(url: string, id: string, tls: PemTexts | null, timeoutMs: number): Promise<number | null> {
-  const heard = await hear(`${url.replace(/\/$/, '')}/metrics`, { tls, signal: AbortSignal.timeout(timeoutMs) });
-  if (heard.kind !== 'answer' || !heard.body.includes(`\netcd_server_id{server_id="${id}"}`)) return null;
-  const startedMs = Number(/^process_start_time_seconds (\S+)$/m.exec(heard.body)?.[1]) * 1000;
-  const uptimeMs = Date.parse(heard.headers.date ?? '') - startedMs;
+  const probe = await probeHttp(`${url.replace(/\/$/, '')}/metrics`, { tls, signal: AbortSignal.timeout(timeoutMs) });
+  if (probe.kind !== 'answer' || !probe.body.includes(`\netcd_server_id{server_id="${id}"}`)) return null;
+  const startedMs = Number(/^process_start_time_seconds (\S+)$/m.exec(probe.body)?.[1]) * 1000;
+  const uptimeMs = Date.parse(probe.headers.date ?? '') - startedMs;
   return Number.isFinite(uptimeMs) ? Math.max(0, uptimeMs) : null;
 }
 

@@ -3,8 +3,8 @@ import type { OthersQuestion, OtherVoter, VoterAnswer } from '../../../model/oth
 import { EtcdClient } from './etcd-client.ts';
 import { type EtcdMember, toEtcdMember } from './merge-members.ts';
 import { METHODS, toHexId } from './methods.ts';
-import type { OthersAccess } from '../../../live/others/access.ts';
-import { type Heard, hear, knock } from '../../../live/others/hear.ts';
+import type { OthersAccess } from '../../../live/client-conventions.ts';
+import { type HttpProbe, probeHttp, isPortOpen } from '../../../live/probes.ts';
 
 /** The members as the peer port lists them. */
 const MEMBERS = z.array(
@@ -37,8 +37,8 @@ export function askEtcdVoters(
   const ask = async (voter: OtherVoter): Promise<VoterAnswer> => {
     const answers = await Promise.all([
       ...voter.addresses.filter(isUrl).map(async (url) => {
-        const heard = await hear(`${url.replace(/\/$/, '')}/members`, { tls: access.tls, signal });
-        return judgePeerPort(voter, url, question.clusterId, heard);
+        const probe = await probeHttp(`${url.replace(/\/$/, '')}/members`, { tls: access.tls, signal });
+        return judgePeerPort(voter, url, question.clusterId, probe);
       }),
       ...voter.clientAddresses.filter(isUrl).map((url) => askClientPort(voter, url, question, access, signal)),
     ]);
@@ -65,7 +65,7 @@ async function askClientPort(
 ): Promise<VoterAnswer> {
   const endsAt = performance.now() + timeoutMs;
   const leftMs = (): number => Math.max(1, endsAt - performance.now());
-  if (!(await knock(url.replace(/^https?:\/\/|\/$/g, ''), signal))) return silent(voter);
+  if (!(await isPortOpen(url.replace(/^https?:\/\/|\/$/g, ''), signal))) return silent(voter);
   const base = { id: voter.id, address: url };
   for (const options of [{ user: null, anyHostName: true }, ...(user === null ? [] : [{ user, requiresTls: true }])]) {
     const client = new EtcdClient({ tls, ...options });
@@ -88,16 +88,16 @@ async function askClientPort(
   return { ...base, life: 'unidentified', detail: 'and did not identify itself' };
 }
 
-function judgePeerPort(voter: OtherVoter, url: string, clusterId: string | null, heard: Heard): VoterAnswer {
-  if (heard.kind === 'silent') return silent(voter);
+function judgePeerPort(voter: OtherVoter, url: string, clusterId: string | null, probe: HttpProbe): VoterAnswer {
+  if (probe.kind === 'silent') return silent(voter);
   const base = { id: voter.id, address: url };
-  if (heard.kind === 'something') return { ...base, life: 'unidentified', detail: heard.why };
-  const named = String(heard.headers['x-etcd-cluster-id'] ?? '');
+  if (probe.kind === 'unreadable') return { ...base, life: 'unidentified', detail: probe.why };
+  const named = String(probe.headers['x-etcd-cluster-id'] ?? '');
   if (!/^[0-9a-f]{1,16}$/i.test(named)) return { ...base, life: 'unidentified', detail: 'and did not identify itself' };
   if (clusterId === null) return { ...base, life: 'unidentified', detail: `and belongs to cluster ${named}` };
   if (BigInt(`0x${named}`) !== BigInt(`0x${clusterId}`))
     return { ...base, life: 'foreign', detail: `and belongs to another cluster, ${named}` };
-  const members = parseMembers(heard.body);
+  const members = parseMembers(probe.body);
   const voters = listVoters(members);
   // The server at an address is the member that the cluster itself lists there.
   const there = members.find((member) => member.peerUrls.some((peer) => isSameUrl(peer, url)));

@@ -19,7 +19,7 @@ import {
   nameOf,
   toleranceOf,
 } from '../../../live/member-list.ts';
-import { hintOf } from '../../../live/failures.ts';
+import { refusalHint } from '../../../live/failures.ts';
 import { refuseMixed, type ClusterView } from '../../../live/mixed-clusters.ts';
 import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoints.ts';
 import { ConsulKv } from './consul-kv.ts';
@@ -205,7 +205,11 @@ export class HashicorpCluster implements LiveCluster {
       if (after !== null && after.leader !== null && after.leader !== list.leader)
         return { leader: after.leader, term: after.term };
       if (performance.now() >= endsAt)
-        throw new RefusedError('transfer-timeout', 'no other server took over in time', hintOf('transfer-timeout'));
+        throw new RefusedError(
+          'transfer-timeout',
+          'no other server took over in time',
+          refusalHint('transfer-timeout'),
+        );
       await sleep(HEALTH_POLL_MS);
     }
   }

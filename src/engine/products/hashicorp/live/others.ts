@@ -1,7 +1,8 @@
 import { z } from 'zod';
 import type { OthersQuestion, OtherVoter, VoterAnswer } from '../../../model/other-voters.ts';
 import { openApi, parseAnswer, type HashicorpKind, APIS } from './api.ts';
-import { type OthersAccess, probeRaftPort } from '../../../live/others/access.ts';
+import type { OthersAccess } from '../../../live/client-conventions.ts';
+import { probeRaftPort } from '../../../live/probes.ts';
 import { stoppableLookup } from '../../../live/others/lookup.ts';
 
 /** A server in the leader's health report. Consul and Nomad send `voter` and `serfstatus`, Vault sends `status`. */

@@ -4,7 +4,7 @@ import { InspectorError, UnreachableError, RefusedError, type RuleId } from '../
 import type { LiveCluster } from '../../../live/cluster.ts';
 import { type MemberList, nameOf } from '../../../live/member-list.ts';
 import { unreadEndpoint } from '../../../live/unread-endpoints.ts';
-import { knock, hear } from '../../../live/others/hear.ts';
+import { isPortOpen, probeHttp } from '../../../live/probes.ts';
 import { commandText } from '../../../model/command.ts';
 import { type EndpointGroup, groupByCluster, MIXED_CLUSTERS, showGroup } from '../../../live/mixed-clusters.ts';
 import { PRODUCTS } from '../../../products/index.ts';
@@ -52,7 +52,7 @@ const HANGS = {
 };
 
 function acceptsConnections(endpoint: string): Promise<boolean> {
-  return knock(endpoint.replace(/^https?:\/\/|\/$/gi, ''), AbortSignal.timeout(CONNECT_MS));
+  return isPortOpen(endpoint.replace(/^https?:\/\/|\/$/gi, ''), AbortSignal.timeout(CONNECT_MS));
 }
 
 /** Groups the endpoints by the cluster that each reports. */
@@ -197,7 +197,10 @@ export async function fetchPage(
   timeoutMs: number,
 ): Promise<{ status: number; body: string; aheadMs: number | null } | null> {
   const askedAt = Date.now();
-  const answer = await hear(`${url.replace(/\/$/, '')}${page}`, { tls: pem, signal: AbortSignal.timeout(timeoutMs) });
+  const answer = await probeHttp(`${url.replace(/\/$/, '')}${page}`, {
+    tls: pem,
+    signal: AbortSignal.timeout(timeoutMs),
+  });
   if (answer.kind !== 'answer') return null;
   // The header is rounded down to whole seconds.
   const aheadMs = Date.parse(answer.headers.date ?? '') + 500 - (askedAt + Date.now()) / 2;

@@ -1,26 +1,27 @@
 import net from 'node:net';
 import { createSecureContext } from 'node:tls';
-import { type HttpAnswer, HttpClient, NoAnswerError, readAnswer } from '../../system/http.ts';
-import type { PemTexts } from '../connection.ts';
-import { stoppableLookup } from './lookup.ts';
+import { type HttpAnswer, HttpClient, NoAnswerError, readAnswer } from '../system/http.ts';
+import type { PemTexts } from './connection.ts';
+import { stoppableLookup } from './others/lookup.ts';
+import type { OtherVoter, VoterAnswer } from '../model/other-voters.ts';
 
-/** What came back from an address. `something`: it took the connection and gave no answer that can be read. */
-export type Heard =
+/** The result of a probe. `unreadable` means that the connection was accepted, but no valid answer came. */
+export type HttpProbe =
   | ({ readonly kind: 'answer' } & HttpAnswer)
-  | { readonly kind: 'something'; readonly why: string }
+  | { readonly kind: 'unreadable'; readonly why: string }
   | { readonly kind: 'silent' };
 
 /** A list of members takes a few hundred bytes each. */
 const MAX_ANSWER_BYTES = 1024 * 1024;
 
 /**
- * One GET, to find out who is there. Any certificate is taken: nothing secret is sent, and whoever pretends to be a
- * living member only keeps a recovery from starting.
+ * Sends one GET to identify a server. Any certificate is accepted, because nothing secret is sent, and an impostor
+ * could only keep a recovery from starting.
  */
-export async function hear(
+export async function probeHttp(
   url: string,
   { tls, signal }: { tls: PemTexts | null; signal: AbortSignal },
-): Promise<Heard> {
+): Promise<HttpProbe> {
   const client = new HttpClient({
     tls: usableClientCertificate(tls),
     acceptsAnyCertificate: true,
@@ -31,8 +32,8 @@ export async function hear(
   } catch (error) {
     if (!(error instanceof NoAnswerError)) throw error;
     if (!error.wasConnected) return { kind: 'silent' };
-    const why = signal.aborted ? 'and did not answer in time' : wordsOf(error.cause as NodeJS.ErrnoException);
-    return { kind: 'something', why };
+    const why = signal.aborted ? 'and did not answer in time' : describeError(error.cause as NodeJS.ErrnoException);
+    return { kind: 'unreadable', why };
   }
 }
 
@@ -47,8 +48,8 @@ function usableClientCertificate(tls: PemTexts | null): PemTexts | null {
   }
 }
 
-/** Whether anything takes a connection at `host:port`; nothing is said to it. */
-export function knock(address: string, signal: AbortSignal): Promise<boolean> {
+/** Whether `host:port` accepts a connection. Nothing is sent. */
+export function isPortOpen(address: string, signal: AbortSignal): Promise<boolean> {
   const [, host = '', port = ''] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [];
   if (host === '' || Number(port) < 1 || Number(port) > 65_535) return Promise.resolve(false);
   return new Promise((resolve) => {
@@ -66,8 +67,16 @@ export function knock(address: string, signal: AbortSignal): Promise<boolean> {
   });
 }
 
-function wordsOf({ code, message }: NodeJS.ErrnoException): string {
+function describeError({ code, message }: NodeJS.ErrnoException): string {
   if (/CERTIFICATE|HANDSHAKE|ALERT|SSL|TLS|EPROTO|ECONNRESET/i.test(code ?? message))
     return 'and wants a certificate or another protocol';
   return `and gave no answer (${code ?? message})`;
+}
+
+/** An open Raft port shows that a process listens, but not which server it is. */
+export async function probeRaftPort({ id, addresses }: OtherVoter, signal: AbortSignal): Promise<VoterAnswer> {
+  const open = await Promise.all(addresses.map((address) => isPortOpen(address, signal)));
+  const address = addresses.find((_, at) => open[at]);
+  if (address === undefined) return { id, life: 'silent', address: null, detail: '' };
+  return { id, life: 'unidentified', address, detail: 'and its Raft port does not say of which cluster' };
 }
