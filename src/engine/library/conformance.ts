@@ -4,20 +4,20 @@ import { MemoryMachine } from '../raft/machines/memory/memory-machine.ts';
 import { encodeSessionCall } from '../raft/native/session-call.ts';
 import type { SessionCall } from '../raft/ports/session.ts';
 
-/** What is tried on a state machine. */
+/** The input for the conformance tests of a state machine. */
 export interface ConformanceSample {
   /** A new machine, without state. */
   readonly create: () => Machine;
-  /** Commands as clients send them, those that are refused included. */
+  /** Commands as clients send them, including some that the machine refuses. */
   readonly commands: readonly Uint8Array[];
-  /** Questions whose answers show the state. */
+  /** Queries whose answers show the state. */
   readonly queries: readonly Uint8Array[];
 }
 
-/** One thing that must hold, for any test runner: `for (const { name, run } of conformance(sample)) it(name, run)`. */
+/** One test, for any test runner: `for (const { name, run } of conformance(sample)) it(name, run)`. */
 export interface ConformanceTest {
   readonly name: string;
-  /** @throws {assert.AssertionError} When it does not hold. */
+  /** @throws {assert.AssertionError} When the test fails. */
   readonly run: () => void;
 }
 
@@ -25,7 +25,7 @@ const FIRST_TIME_MS = Date.UTC(2026, 0, 1);
 /** 400 days, an hour, a minute and a second: it shows in whatever unit a machine reads the clock. */
 const LATER_MS = 400 * 86_400_000 + 3_661_001;
 
-/** What the engine counts on: a machine that fails one of these lets members differ, or loses data at a restart. */
+/** Tests what the engine relies on. A machine that fails one lets members diverge, or loses data at a restart. */
 export function conformance({ create, commands, queries }: ConformanceSample): ConformanceTest[] {
   const half = Math.ceil(commands.length / 2);
   const apply = (machine: Machine, from = 0, to = commands.length): string[] =>
@@ -165,10 +165,10 @@ function later<T>(run: () => T): T {
   }
 }
 
-/** Through the engine's own sessions: each command twice. Gives what the retries were answered. */
+/** Sends each command twice through the engine's sessions, and returns the answers to the retries. */
 function applyWithRetries(machine: Machine, commands: readonly Uint8Array[]): string[] {
   const member = new MemoryMachine(machine);
-  // A session each. The machine sees the places that it has in the other tests.
+  // Each command gets its own session, and the same log position as in the other tests.
   const calls = commands.map((_, at): SessionCall => ({ generation: 1, index: at + 1, sequence: 1, lowestOpen: 1 }));
   const send = (call: SessionCall, command: Uint8Array, index: number): void => {
     const payload = encodeSessionCall(call, command);

@@ -13,20 +13,20 @@ import type { NodeStatus } from '../raft/ports/node-api.ts';
 declare const __RAFT_INSPECTOR_VERSION__: string | undefined;
 
 export interface MemberOptions {
-  /** A configuration file, or what one holds: `raft-inspector node init --help` shows a whole one. */
+  /** The path of a configuration file, or its contents. `raft-inspector node init --help` shows an example. */
   readonly config: string | Readonly<Record<string, unknown>>;
-  /** What the member runs, new for each start. Absent: keys and values. */
+  /** The state machine, which must be a new object for each start. The default is the key-value machine. */
   readonly machine?: Machine | undefined;
   /**
-   * Judges each call of a client before it is worked on: null when it may be made, else why not. Absent: whoever has a
+   * Authorizes each client call: returns null to allow it, or the reason to refuse it. By default, any client with a
    * certificate of the cluster may do anything.
    */
   readonly mayCall?: MayCall | undefined;
-  /** Gets what the member has to say, one call a line. Default: nothing is logged. */
+  /** Receives the member's log, one line per call. By default nothing is logged. */
   readonly log?: Log['write'] | undefined;
   /**
-   * The member has ended by itself, for a reason that no other call tells: its disk failed, or it was replaced. Nothing
-   * more is sent. Default: the error is thrown outside of any call, and so ends the process.
+   * Called when the member stops by itself, because its disk failed or it was replaced. It sends nothing after that. By
+   * default the error is thrown as an uncaught exception, which ends the process.
    */
   readonly onFailure?: ((error: Error) => void) | undefined;
 }
@@ -36,18 +36,21 @@ export interface RunningMember {
   status(): NodeStatus;
   /** Hands leadership over, then closes everything. */
   stop(): Promise<void>;
-  /** Ends as a crash would, for tests: the others find out by themselves. */
+  /** Stops as if it had crashed, without notifying the other members. For tests. */
   abandon(): Promise<void>;
 }
 
-/** Makes the data directory of a member, once in its life. @throws {RefusedError} `not-empty` when there is one. */
+/**
+ * Creates the data directory of a new member.
+ * @throws {RefusedError} `not-empty` when the directory already has data.
+ */
 export async function initMember({ config, machine }: Pick<MemberOptions, 'config' | 'machine'>): Promise<void> {
   await initialise(configOf(config, machine));
 }
 
 /**
- * Starts a member in this process; settles when it serves.
- * @throws {RefusedError} `not-initialised`, `directory-in-use`, `member-mismatch` and others, with what to do about it.
+ * Starts a member in this process, and resolves once it is serving.
+ * @throws {RefusedError} `not-initialised`, `directory-in-use`, `member-mismatch` and others.
  */
 export async function startMember(options: MemberOptions): Promise<RunningMember> {
   const { machine, log, onFailure = throwOutside } = options;

@@ -7,7 +7,7 @@ import type { Machine } from '../raft/machines/memory/machine.ts';
 import { initMember, startMember, type RunningMember } from './member.ts';
 
 export interface PracticeClusterOptions {
-  /** A new machine for each start of a member. Absent: keys and values. */
+  /** Creates the state machine for each start of a member. The default is the key-value machine. */
   readonly machine?: (() => Machine) | undefined;
   /** Default: 3. */
   readonly members?: number | undefined;
@@ -18,7 +18,7 @@ export interface PracticeClusterOptions {
  * Their ids are `n1`, `n2` and so on.
  */
 export class PracticeCluster {
-  /** Commands through it are done once, also while members are killed. */
+  /** Commands sent through this client are applied exactly once, even while members are killed. */
   readonly client: RaftClient;
   private readonly running = new Map<string, RunningMember>();
 
@@ -46,12 +46,12 @@ export class PracticeCluster {
     }
   }
 
-  /** Members that run. */
+  /** The ids of the running members. */
   get ids(): string[] {
     return [...this.running.keys()];
   }
 
-  /** The member that leads, as far as one of them knows; null: none does. */
+  /** The id of the leader, or null if no member knows of one. */
   get leader(): string | null {
     const known = [...this.running.values()].map((member) => member.status()).sort((a, b) => b.term - a.term);
     return known.find(({ leader }) => leader !== null)?.leader ?? null;
@@ -64,7 +64,7 @@ export class PracticeCluster {
     await member?.abandon();
   }
 
-  /** Starts a member on the disk it left. */
+  /** Restarts a member on its existing data. */
   async restart(id: string): Promise<void> {
     await this.kill(id);
     this.running.set(id, await startMember({ config: this.config(id), machine: this.machine?.() }));

@@ -1,3 +1,3 @@
-/** What the tests of a service use: see docs/embedding.md. */
+/** The public API for the tests of a service. See docs/embedding.md. */
 export { conformance, type ConformanceSample, type ConformanceTest } from './conformance.ts';
 export { PracticeCluster, type PracticeClusterOptions } from './practice-cluster.ts';

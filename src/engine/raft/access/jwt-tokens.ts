@@ -47,7 +47,7 @@ export class KeySet {
       return await this.keys(header, token);
     } catch (error) {
       if (!(error instanceof errors.JWKSNoMatchingKey)) throw error;
-      // The key may be newer than the last read, so the next one is waited for.
+      // The key may be newer than the last read, so wait until the keys can be read again.
       await setTimeout(COOLDOWN_MS + 10);
       await this.refresh(COOLDOWN_MS);
       if (this.isFailing) throw unreadable();
@@ -88,7 +88,7 @@ export async function fetchKeySet(url: string): Promise<string> {
   return new TextDecoder().decode(Buffer.concat(pieces));
 }
 
-/** Each includes those before it: a swap reveals values, and a snapshot holds them all. */
+/** Each role includes the ones before it, because a swap reveals values and a snapshot contains them all. */
 const ROLES = ['read', 'write', 'operate'];
 /** An empty prefix is not a role: a template that left it out must not grant every key. */
 const ROLE = /^(?:(read|write)(?::(.+))?|operate)$/s;
@@ -104,7 +104,9 @@ const NEEDED: Readonly<Record<CallMethod, 'read' | 'write' | 'operate'>> = {
   compact: 'operate',
 };
 
-/** Judges calls by a claim of roles: a list, or words as in OAuth's `scope`. Roles of other services are ignored. */
+/**
+ * Authorizes calls by a claim of roles, which is a list or a string like OAuth's `scope`. Unknown roles are ignored.
+ */
 export function judgeBy(claim: unknown): Grant['whyNot'] {
   const words: unknown[] = typeof claim === 'string' ? claim.split(' ') : Array.isArray(claim) ? claim : [];
   const roles = words.flatMap((word) => {
@@ -123,7 +125,7 @@ export function judgeBy(claim: unknown): Grant['whyNot'] {
 }
 
 const MAX_TOKEN_LENGTH = 8192;
-/** A signature costs more than a write, so a verified token is remembered; briefly, as its key may be withdrawn. */
+/** Verifying a signature costs more than a write, so tokens are cached, but briefly: the key may be withdrawn. */
 const REMEMBERED_MS = 60_000;
 const MAX_REMEMBERED = 4096;
 /** For `nbf` alone: a new token must not fail because its issuer's clock is ahead. */

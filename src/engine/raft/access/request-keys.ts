@@ -36,8 +36,8 @@ export function requestKeys(machine: MachineName | null): KeyOf {
 }
 
 /**
- * Programs refuse fields that an operation does not take, so a key cannot be added just to pass this check.
- * @param rows What the rows named after keys begin with, for watches; null: there are none.
+ * Machines refuse fields that an operation does not take, so a key cannot be added just to pass this check.
+ * @param rows The prefix of the rows that are named after keys, for watches, or null if there are none.
  */
 function ofJson(rows: string | null, keyOf: (fields: Fields) => string): KeyOf {
   return (method, request) => {

@@ -3,16 +3,13 @@ import type * as X509 from '@peculiar/x509';
 import { uriOf } from './grpc/credentials.ts';
 import { provideMetadataReflection } from './metadata-reflection.ts';
 
-/**
- * A certificate and its private key, PEM. The caller writes the key with mode 0600, aside and renamed; it never enters
- * a repository.
- */
+/** A certificate and its private key, as PEM. The caller must write the key atomically and with mode 0600. */
 export interface IssuedCertificate {
   readonly certificatePem: string;
   readonly privateKeyPem: string;
 }
 
-/** How long a certificate holds, from an hour ago (clocks differ) on. */
+/** The validity period of a certificate. It starts an hour in the past, because clocks differ. */
 interface Validity {
   /** Days; default 3650 for the authority, 825 for what it issues. */
   readonly days?: number;
@@ -24,7 +21,7 @@ const CURVE = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 
-/** The library needs its metadata polyfill first and takes 100 ms to load: only for who makes certificates. */
+/** The library needs its metadata polyfill first and takes 100 ms to load, so it is loaded on demand. */
 async function library(): Promise<typeof X509> {
   provideMetadataReflection();
   const loaded: { default?: unknown } = await import('@peculiar/x509');
@@ -54,7 +51,7 @@ export async function makeAuthority(name: string, validity: Validity = {}): Prom
   return issued(certificate, keys);
 }
 
-/** A member's certificate: serves and dials. `hosts` are DNS names or IP addresses, for tools that check those. */
+/** Issues a member's certificate, for use as server and client. `hosts` are for tools that check host names. */
 export async function issueMember(
   authority: IssuedCertificate,
   member: { clusterId: string; memberId: string; hosts?: readonly string[] },
@@ -70,7 +67,7 @@ export async function issueMember(
   );
 }
 
-/** A client's certificate: it may dial, never serve. */
+/** Issues a client's certificate, which cannot be used by a server. */
 export async function issueClient(
   authority: IssuedCertificate,
   client: { clusterId: string; name: string },

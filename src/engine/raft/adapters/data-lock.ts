@@ -12,7 +12,7 @@ import {
 } from '../native/lock-record.ts';
 import { thisHost } from './host-facts.ts';
 
-/** The right to open a data directory; LMDB itself would let two processes write to it at once. */
+/** An exclusive lock on a data directory. LMDB itself would let two processes write to it at once. */
 export class DataLock {
   private constructor(
     private readonly file: string,
@@ -20,9 +20,8 @@ export class DataLock {
   ) {}
 
   /**
-   * Takes the lock. A link to a file that is written already appears whole or not at all, and only for one of several
-   * who try. The lock of a process that is certainly gone is moved aside first; who finds that it moved a fresh one
-   * puts it back and gives up.
+   * Takes the lock by hard-linking a complete file, which is atomic and succeeds for only one process. A lock whose
+   * process has certainly ended is moved aside first. If that turns out to be a fresh lock, it is put back.
    * @throws {RefusedError} `directory-in-use`, naming the process and how to stop it.
    */
   static take(dataDir: string, facts: HostFacts = thisHost, pid = process.pid): DataLock {
@@ -78,7 +77,7 @@ function setAside(file: string, text: string, dataDir: string): void {
   fs.rmSync(aside);
 }
 
-/** False when there is a file already. */
+/** Returns false if the target already exists. */
 function link(from: string, to: string): boolean {
   try {
     fs.linkSync(from, to);
@@ -89,10 +88,7 @@ function link(from: string, to: string): boolean {
   }
 }
 
-/**
- * `record` null: the file is not a lock record. It is written whole before it gets its name, so only a crash of the
- * host can have left it.
- */
+/** `record` is null if the file is not a lock record, which only a crash of the host can cause. */
 function readLock(file: string): { text: string; record: LockRecord | null } | null {
   try {
     const bytes = readStart(file);

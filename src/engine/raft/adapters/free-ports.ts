@@ -5,8 +5,8 @@ import path from 'node:path';
 const LOWEST = 10_240;
 
 /**
- * Free ports of 127.0.0.1, all different. They are taken from below the range that the system hands to outgoing
- * connections: there, the port of a killed member could be gone before it is started again.
+ * Finds distinct free ports on 127.0.0.1. They are below the ephemeral range, where an outgoing connection could take
+ * the port of a killed member before it restarts.
  */
 export async function freePorts(count: number, chance: () => number = Math.random): Promise<number[]> {
   const highest = ephemeralStart();

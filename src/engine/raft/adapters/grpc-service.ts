@@ -19,7 +19,7 @@ import { toStatus } from './grpc/failure.ts';
 import { LIMITS } from './grpc/limits.ts';
 import { crc32c } from '../native/crc32c.ts';
 
-/** Events waiting for a slow watcher; past it the watch ends and the client resumes from the last index it saw. */
+/** The number of events that may wait for a slow watcher. Beyond it the watch ends, and the client resumes it. */
 const MAX_WATCH_BACKLOG = 1_024;
 const MAX_WATCH_BYTES = 4 * 1024 * 1024;
 const WATCH_PROGRESS_MS = 500;
@@ -27,8 +27,7 @@ const WATCH_PROGRESS_MS = 500;
 type Header = wire.RequestHeader | undefined;
 
 /**
- * Answers the client service from a NodeApi: checks who calls and which cluster is meant, keeps deadlines, and bounds
- * what is in work.
+ * Serves the client API from a NodeApi. It checks the caller and the cluster, enforces deadlines, and limits the load.
  */
 export class GrpcService {
   readonly definition: ServiceDefinition = Object.fromEntries(
@@ -40,7 +39,7 @@ export class GrpcService {
 
   constructor(
     private readonly options: CallGuardOptions,
-    /** What the status says beside the member's own. */
+    /** Facts that are added to the member's status. */
     private readonly facts: () => { certificateEndsMs: number | undefined; isEncrypted: boolean | undefined },
   ) {
     this.guard = new CallGuard(options);
@@ -50,7 +49,7 @@ export class GrpcService {
     this.api = api;
   }
 
-  /** No more calls are taken; those in work end with the member. */
+  /** Stops accepting calls. Calls in progress end when the member stops. */
   stop(): void {
     this.api = null;
   }
@@ -59,7 +58,7 @@ export class GrpcService {
     const proposals = streamedProposals(this.guard, () => this.running());
     const queries = streamedQueries(this.guard, () => this.running());
     return {
-      // For clients in other languages: a call a command, without the stream that our own client keeps open.
+      // One call per command, for clients in other languages. Our own client keeps a stream open instead.
       propose: this.unary(METHODS.propose, 'possible', (api, { command, session, traceparent }, permit) => {
         this.guard.judgeProposal(permit, command, session);
         return api.propose(command, { timeoutMs: permit.timeoutMs, session, caller: permit.caller, traceparent });
@@ -240,10 +239,7 @@ function definitionOf(method: ClientMethod<unknown, unknown>): ServiceDefinition
   };
 }
 
-/**
- * Sends a file in pieces of `pieceBytes` (the last is shorter), no faster than the client takes them. Stops when it
- * hangs up or the call is ended.
- */
+/** Sends a file in pieces of `pieceBytes`, no faster than the client reads them, until the call ends. */
 async function sendSnapshot(
   call: ServerWritableStream<Buffer, ReadSnapshotResponse>,
   content: AsyncIterable<Uint8Array>,
@@ -272,7 +268,7 @@ async function sendSnapshot(
   if (heldBytes > 0) await send(Buffer.concat(held));
 }
 
-/** @throws {CallError} `bad-request` when the bytes are no such message. */
+/** @throws {CallError} `bad-request` when the bytes cannot be decoded. */
 function decodeRequest<Request>(method: ClientMethod<Request, unknown>, bytes: Buffer): Request {
   try {
     return method.request.decode(toPlain(bytes));

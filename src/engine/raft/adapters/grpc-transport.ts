@@ -32,43 +32,43 @@ export interface GrpcTransportOptions {
   readonly generation: number;
   readonly memberId: MemberId;
   readonly maxFeatureLevel: number;
-  /** Where to listen. Port 0: the system picks one, see `port`. */
+  /** The address to listen on. With port 0 the system picks a port. */
   readonly host: string;
   readonly port: number;
   /** Where others reach this member, `host:port`; default: where it listens. */
   readonly advertise?: string;
-  /** Whom its cluster began with; default: not known. */
+  /** The members that the cluster was founded with, if known. */
   readonly founders?: Founders;
   /** Name of the state machine: a peer that names another one is refused. */
   readonly machine?: string;
-  /** Default: none with an id. */
+  /** By default, the member's lineage has no id. */
   readonly lineage?: OwnLineage;
-  /** For the status. */
+  /** Reported in the status. */
   readonly sharedSettings?: Readonly<Record<string, string>>;
   /** Mutual TLS. Exactly one of `tls` and `insecureLoopback` is given. */
   readonly tls?: TlsMaterial;
   /** Plain text: refuses to listen on, accept from, or dial anything but loopback. */
   readonly insecureLoopback?: boolean;
-  /** Where a peer is really dialled, when not at its address. */
+  /** Overrides the address at which a peer is dialled. */
   readonly dial?: (id: MemberId, address: string) => string;
-  /** Calls of clients in work at one time; more are refused as overloaded. Default 4096. */
+  /** The limit of concurrent client calls. Further calls are refused as overloaded. The default is 4096. */
   readonly maxClientCalls?: number;
   readonly mayCall?: MayCall | undefined;
   readonly tokens?: Tokens | undefined;
-  /** For the status: a member that is added should encrypt its data too. */
+  /** Reported in the status, because a new member should encrypt its data too. */
   readonly isEncrypted?: boolean;
   /** Larger commands are refused before the member sees them. */
   readonly maxCommandBytes?: number;
-  /** A connection to a member that is no peer closes after this silence. Default 10 s. */
+  /** A connection to a member that is not a peer closes after being idle for this long. The default is 10 s. */
   readonly guestIdleMs?: number;
   readonly observer?: TransportObserver;
 }
 
-/** Watches from outside; must not change anything. */
+/** Receives events for logs and metrics. It must not change anything. */
 interface TransportObserver {
-  /** Something that came in, or a peer that was dialled, was refused: rule (stable), and who it was as far as known. */
+  /** An incoming or outgoing connection was refused. `rule` is a stable id. */
   refused?(rule: string, from: string): void;
-  /** Messages that never left. */
+  /** Messages were dropped before they were sent. */
   dropped?(to: MemberId, lane: Lane, messages: number): void;
   /** A heartbeat was due for a peer to which there is no connection. */
   heartbeatFailed?(): void;
@@ -83,13 +83,10 @@ interface TransportCounters {
   readonly refused: Readonly<Record<string, number>>;
 }
 
-/**
- * Members that are not peers, yet dialled in: joining or removed. They get answers on connections that close when
- * silent.
- */
+/** Guests are members that connect but are not peers, because they are joining or were removed. */
 const MAX_GUESTS = 64;
 
-/** Envelopes between members over gRPC with mutual TLS, and the client service on the same port. */
+/** Carries messages between members over gRPC with mutual TLS, and serves clients on the same port. */
 export class GrpcTransport implements Transport {
   private readonly server = new Server(SERVER_OPTIONS);
   private readonly dialer: Dialer;
@@ -159,7 +156,7 @@ export class GrpcTransport implements Transport {
     return { ...this.counts, dropped: { ...this.counts.dropped }, refused: Object.fromEntries(this.counts.refused) };
   }
 
-  /** Answers clients from `api`, from now on; before, they are told to try elsewhere. */
+  /** Starts serving clients from `api`. Until then, they are told to try another member. */
   serve(api: NodeApi): void {
     this.service.attach(api);
   }
@@ -209,7 +206,7 @@ export class GrpcTransport implements Transport {
     for (const [id, peer] of this.peers) {
       if (wanted.get(id)?.address === peer.address) continue;
       this.peers.delete(id);
-      // A member that was just removed may still have to be told so: it lingers as a guest until it is silent.
+      // A removed member may still need to learn of its removal, so it stays as a guest until it is idle.
       if (wanted.has(id)) peer.close();
       else this.addGuest(id, peer);
     }
@@ -244,7 +241,7 @@ export class GrpcTransport implements Transport {
     });
   }
 
-  /** A member dialled in: it can probably be reached, and if it is not a peer, its address is remembered. */
+  /** A member connected to us, so it is probably reachable. If it is not a peer, its address is remembered. */
   private heard(id: MemberId, address: string): void {
     const peer = this.peers.get(id) ?? this.guests.get(id);
     if (peer !== undefined) peer.poke();
@@ -300,9 +297,7 @@ interface PeerOptions {
   readonly refused: (rule: string) => void;
 }
 
-/**
- * The three lanes to one peer. Only the control lane looks for a peer that is gone; the others follow when it is found.
- */
+/** The three lanes to one peer. Only the control lane redials an unreachable peer, and the others follow it. */
 class OutgoingPeer {
   private readonly lanes: Readonly<Record<Lane, OutgoingLane>>;
 
@@ -329,7 +324,7 @@ class OutgoingPeer {
     return this.lanes.control.isOpen;
   }
 
-  /** When something was last to be sent on any lane, monotonic milliseconds. */
+  /** The monotonic time, in milliseconds, at which a message was last queued on any lane. */
   get usedAtMs(): number {
     return Math.max(...LANES.map((lane) => this.lanes[lane].usedAtMs));
   }
@@ -383,11 +378,11 @@ interface PeerServiceOptions {
 }
 
 /**
- * Takes the streams of other members. A stream belongs to the member its certificate names; each frame must say the
- * same of itself. Whatever is wrong with one stream ends that stream with a typed refusal and affects no other stream.
+ * Accepts the streams of other members. A stream belongs to the member that its certificate names, and each frame must
+ * name the same sender. An invalid stream ends with a typed refusal and does not affect the others.
  */
 export class PeerService {
-  /** The newest stream of each member and lane; an older one is what a lost connection left behind. */
+  /** The newest stream of each member and lane. An older one is left over from a lost connection. */
   private readonly streams = new Map<string, Call>();
 
   constructor(private readonly options: PeerServiceOptions) {}
@@ -460,7 +455,7 @@ export class PeerService {
     return key;
   }
 
-  /** Answers the first frame of a stream. False: the stream has been ended. */
+  /** Answers the first frame of a stream. Returns false if the stream was ended. */
   private greet(call: Call, frame: Frame): boolean {
     const { dialer } = this.options;
     const { from, generation } = frame.head;
@@ -473,7 +468,7 @@ export class PeerService {
         return false;
       }
     }
-    // Also to a peer that is refused, so that it can log the reason.
+    // A refused peer gets the introduction too, so that it can log the reason.
     call.write({ ...introductionOf(dialer), to: from });
     if (compareFounders(dialer.founders, frame.founders ?? NO_FOUNDERS) === 'suspect')
       this.options.refused(SUSPECT_FOUNDERS, from);
@@ -481,7 +476,7 @@ export class PeerService {
     return mismatch === null;
   }
 
-  /** Null when the frame was refused, and the stream with it. */
+  /** Returns null if the frame was refused, which also ends the stream. */
   private checked(call: Call, bytes: Buffer, certified: string | null): Frame | null {
     if (call.writableEnded) return null;
     const { self } = this.options.dialer;

@@ -12,18 +12,18 @@ const MAX_KEY_BYTES = 1978;
 
 const PAGE_BYTES = 4096;
 const MAX_DATABASES = 512;
-/** Below this much free space an I/O error is put down to a full disk: LMDB reports a short write as EIO. */
+/** With less free space than this, an I/O error is treated as a full disk, since LMDB reports a short write as EIO. */
 const FULL_BELOW_BYTES = 1024 * 1024;
 
-/** No key lies before it: keys are not empty. The binding's own default would leave it out. */
+/** The smallest possible key, since keys are not empty. The binding's default start would skip it. */
 const LEAST_KEY = Buffer.of(0);
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary', cache: false } as const;
 
 const ENVIRONMENT = {
-  // With it a failed flush rejects the promise and keeps the write.
+  // If this is on, a failed flush rejects the promise but keeps the write.
   overlappingSync: false,
-  // With it a failed commit also rejects a promise that no caller has, and that ends the process.
+  // If this is on, a failed commit also rejects a promise that no caller holds, which ends the process.
   eventTurnBatching: false,
   noSubdir: false,
   maxDbs: MAX_DATABASES,
@@ -148,14 +148,14 @@ export class LmdbKvStore implements KvStore {
         }
       }),
     );
-    // Every promise of a failed commit rejects: all are heard, one is thrown.
+    // All promises of a failed commit reject, so all are awaited and one error is thrown.
     const failed = (await Promise.allSettled(writes)).find((answer) => answer.status === 'rejected');
     if (failed?.status === 'rejected') throw failed.reason;
     for (const database of gone) this.#tables.delete(database);
   }
 
   /**
-   * Databases with nothing put after their drop. While a view is open the name stays, empty: its handle must remain
+   * The databases that were dropped and not written again. While a view is open they stay empty, to keep its handles
    * valid.
    */
   #droppedForGood(operations: readonly KvOperation[]): ReadonlySet<string> {
@@ -168,8 +168,8 @@ export class LmdbKvStore implements KvStore {
   }
 
   /**
-   * Inside a transaction of LMDB's thread: one of our own would hold up the event loop, and with it heartbeats, for as
-   * long as an fsync takes.
+   * Uses a transaction on LMDB's thread. A synchronous one would block the event loop, and heartbeats, during the
+   * fsync.
    */
   async #createTable(name: string): Promise<void> {
     const table = await this.#root.transaction(() => {
@@ -197,7 +197,7 @@ export class LmdbKvStore implements KvStore {
         guarded(() => {
           const table = key.length === 0 || key.length > MAX_KEY_BYTES ? undefined : tables.get(database);
           const value = transaction === undefined ? table?.getBinaryFast(key) : table?.get(key, within);
-          // The fast one lies at the beginning of a buffer that is used again, and only its `length` says where it ends.
+          // The fast read returns a reused buffer, in which only `length` marks the end of the value.
           return value && pooledCopy(new Uint8Array(value.buffer, value.byteOffset, value.length));
         }),
       range: (database, range = {}) => copies(tables.get(database), { ...rangeOptions(range), ...within }, this.#path),
@@ -282,7 +282,7 @@ function isEmpty(table: Table, within: RangeOptions): boolean {
   return true;
 }
 
-/** What LMDB's thread met: a rejected commit carries it as a promise. */
+/** Returns the error from LMDB's thread, which a rejected commit carries as a promise. */
 async function causeOf(error: unknown): Promise<Error & { code?: unknown }> {
   if (error instanceof Error && 'commitError' in error) {
     try {

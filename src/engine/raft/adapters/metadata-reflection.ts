@@ -4,8 +4,8 @@ type Metadata = Map<unknown, unknown>;
 const tables = new WeakMap<Holder, Map<string | symbol | undefined, Metadata>>();
 
 /**
- * The few functions of the metadata proposal that the certificate library's dependency injection asks for at its import
- * (it refuses to load without them). A polyfill that is there already stays.
+ * Provides the few functions of the metadata proposal that the certificate library needs in order to load. An existing
+ * polyfill is left in place.
  */
 export function provideMetadataReflection(): void {
   if ('getMetadata' in Reflect) return;

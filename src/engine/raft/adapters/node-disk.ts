@@ -4,25 +4,24 @@ import path from 'node:path';
 import { RefusedError } from '../../errors.ts';
 import type { Disk, DiskFile, OpenMode } from '../ports/disk.ts';
 
-/** There a write with O_DSYNC is as durable as a write and an fsync; on macOS it leaves out the drive's cache. */
+/**
+ * On Linux a write with O_DSYNC is as durable as a write and an fsync. On macOS it does not flush the drive's cache.
+ */
 const WRITES_THROUGH = process.platform === 'linux';
 
 const MODES = {
   read: constants.O_RDONLY,
   create: constants.O_RDWR | constants.O_CREAT | constants.O_TRUNC,
   update: constants.O_RDWR | constants.O_CREAT,
-  // One call and one wait for the disk, and none for the file's times.
+  // This takes one call and one wait for the disk, and does not wait for the file's timestamps.
   'in-place': constants.O_RDWR | (WRITES_THROUGH ? constants.O_DSYNC : 0),
 } as const;
 
-/**
- * Files of the real machine, below one directory. No symbolic link is followed, neither as a file nor on the way to
- * one.
- */
+/** The real file system below one directory. Symbolic links are never followed, in any part of a path. */
 export class NodeDisk implements Disk {
   readonly #root: string;
 
-  /** @param root An existing directory; what leads to it may be links. */
+  /** @param root An existing directory. Its own path may contain links. */
   constructor(root: string) {
     this.#root = root;
   }
@@ -71,7 +70,7 @@ export class NodeDisk implements Disk {
     await syncDirectory(await this.#inside(directory));
   }
 
-  /** The full path, after every directory on the way was looked at. */
+  /** Returns the full path, after checking that none of its directories is a link. */
   async #inside(relative: string): Promise<string> {
     const parts = relative === '' ? [] : relative.split('/');
     if (
@@ -118,7 +117,7 @@ class NodeDiskFile implements DiskFile {
     return bytes.subarray(0, done);
   }
 
-  /** A short write is gone on with; the error it hides comes with the next call. */
+  /** Continues after a short write. If an error caused it, the next call reports that error. */
   async write(position: number, bytes: Uint8Array): Promise<void> {
     let done = 0;
     while (done < bytes.length)

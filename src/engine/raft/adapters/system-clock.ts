@@ -15,7 +15,7 @@ export const systemClock: Clock = {
   },
 };
 
-/** Chance that two members never share. */
+/** A random source that differs between members. */
 export const systemRng: Rng = {
   nextU32: () => randomBytes(4).readUInt32LE(0),
 };

@@ -1,7 +1,7 @@
 /** Timers do not follow a wall clock that is set, and overflow after 24 days. */
 const LONGEST_WAIT_MS = 10_000;
 
-/** Calls `ring` once the wall clock has reached `atMs`, never in the same turn. Returns how to call it off. */
+/** Calls `ring` once the wall clock reaches `atMs`, never synchronously. Returns a function that cancels the alarm. */
 export function wallClockAlarm(atMs: number, ring: () => void): () => void {
   const wait = (): NodeJS.Timeout =>
     setTimeout(

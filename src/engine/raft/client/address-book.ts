@@ -16,7 +16,7 @@ const MAX_LEARNED = 64;
 const REFRESH_MS = 30_000;
 const REFRESH_TIMEOUT_MS = 1000;
 
-/** Which members there are, where, and who leads, as far as they have told. */
+/** The members, their addresses and the leader, as the members have reported them. */
 export class AddressBook {
   private readonly links = new Map<string, Link>();
   private readonly given: readonly string[];
@@ -46,7 +46,7 @@ export class AddressBook {
     return this.leaderAddress === null ? null : this.link(this.leaderAddress);
   }
 
-  /** Everywhere a member may be: the caller's endpoints first. */
+  /** All known addresses, starting with the caller's endpoints. */
   get all(): readonly Link[] {
     return [...new Set([...this.given, ...this.learned])].map((address) => this.link(address));
   }
@@ -59,12 +59,12 @@ export class AddressBook {
     return link;
   }
 
-  /** The current member did not do: the next one's turn. */
+  /** Moves on to the next member after the current one has failed. */
   turn(from: Link): void {
     if (this.current === from) this.next = (this.next + 1) % this.all.length;
   }
 
-  /** Where a member is, by its id; null when that is unknown. */
+  /** Returns the link to a member, or null if its address is unknown. */
   member(id: string): Link | null {
     const address = this.addresses.get(id);
     return address === undefined ? null : this.link(address);
@@ -82,7 +82,8 @@ export class AddressBook {
   }
 
   /**
-   * Asks all at once; settles at the first answer that knows a leader, or when all have answered or failed.
+   * Asks all members at once, and resolves at the first answer that names a leader, or when all have answered or
+   * failed.
    * @throws {CallError} The first failure, when no member answered.
    */
   async discover(deadline: Deadline, attemptMs: number): Promise<void> {
@@ -103,14 +104,17 @@ export class AddressBook {
       );
   }
 
-  /** Asks again now and then. A client whose calls all succeed would otherwise never hear of new members. */
+  /**
+   * Refreshes the member list periodically. Otherwise a client whose calls all succeed would never learn of new
+   * members.
+   */
   refresh(link: Link, nowMs: number): void {
     if (nowMs - (this.refreshedAtMs ??= nowMs) < REFRESH_MS) return;
     this.refreshedAtMs = nowMs;
     this.ask(link, REFRESH_TIMEOUT_MS).catch(() => undefined); // the call beside it reports what is wrong
   }
 
-  /** Every member's own word. */
+  /** Asks every member for its own status. */
   async survey(deadline: Deadline, attemptMs: number): Promise<Answered[]> {
     return await Promise.all(
       this.all.map(async (link): Promise<Answered> => {
@@ -174,7 +178,7 @@ export class AddressBook {
     this.links.clear();
   }
 
-  /** Where these members are. */
+  /** Records the addresses of these members. */
   note(members: readonly { readonly id: string; readonly address: string }[]): void {
     const addresses = members
       .filter(({ address }) => address !== '')

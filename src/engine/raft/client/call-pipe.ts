@@ -15,20 +15,20 @@ export interface Done {
 interface Waiting<Answer> {
   readonly resolve: (answer: Answer) => void;
   readonly reject: (error: CallError) => void;
-  /** Calls the timeout off. */
+  /** Cancels the timeout. */
   readonly callOff: () => void;
 }
 
-/** What the calls of a pipe are. */
+/** Describes the kind of calls that a pipe carries. */
 export interface PipedCalls<Call, Message> {
-  /** Of a call that gets no answer: `failed` where it changes nothing. */
+  /** The outcome of a call that gets no answer. It is `failed` for calls that change nothing. */
   readonly unanswered: CallError['outcome'];
   /** The first message of a stream carries a header. */
   message(calls: Call[], isFirst: boolean): Message;
   toError(error: ServiceError): CallError;
 }
 
-/** The member ends a call by its deadline; this much later we stop waiting for it to say so. */
+/** The member ends a call by its deadline. The client waits this much longer for that answer. */
 const SLACK_MS = 150;
 
 /** Proposals or queries in flight on one stream, by number. */
@@ -52,7 +52,7 @@ export class CallPipe<Call, Message, Answer> {
     stream.on('end', () => this.ended(new CallError(calls.unanswered, 'unreachable', 'the member ended the stream')));
   }
 
-  /** @param bytes Of its content. */
+  /** @param bytes The size of the call's content. */
   call(make: (id: number, deadlineMs: number) => Call, bytes: number, leftMs: number): Promise<Answer> {
     if (this.isEnded) return Promise.reject(new CallError('failed', 'unreachable', 'the stream has ended'));
     const id = (this.lastId += 1);

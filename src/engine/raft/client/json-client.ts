@@ -3,7 +3,7 @@ import { type Asked, readAnswer } from './read-answer.ts';
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 
-/** A command was understood and not done: `rule` says why. */
+/** The state machine understood a command and refused it. `rule` gives the reason. */
 export class RefusedCommandError extends Error {
   override readonly name = 'RefusedCommandError';
 
@@ -16,11 +16,11 @@ export class RefusedCommandError extends Error {
   }
 }
 
-/** Commands and questions of the machines that speak JSON: jobs, config and registry. */
+/** A client for the machines that use JSON: jobs, config and registry. */
 export class JsonClient {
   constructor(private readonly client: RaftClient) {}
 
-  /** @throws {RefusedCommandError} When it was not done. @throws {CallError} When it could not be asked for. */
+  /** @throws {RefusedCommandError} When the machine refused it. @throws {CallError} When the call failed. */
   async do(command: JsonObject, options: CallTime): Promise<JsonObject> {
     return decodeAnswer((await this.client.propose(encodeJson(command), options)).result, 'command');
   }

@@ -9,7 +9,7 @@ import type { WatchOptions } from './watch.ts';
 
 export type KvWritten = Omit<Extract<KvResult, { status: 'ok' }>, 'status'>;
 
-/** A cas that did not take place says what is there instead. */
+/** A failed compare-and-swap returns the current value. */
 export type KvSwapped =
   | { readonly swapped: true; readonly revision: number }
   | { readonly swapped: false; readonly found: KvFound | null };
@@ -51,7 +51,7 @@ export class KvClient {
     return { found: answer.found, index, leaderContactMs };
   }
 
-  /** Pairs in the order of their keys' bytes, page by page; each page is of one moment, the whole is not. */
+  /** Yields pairs in the byte order of their keys. Each page is consistent in itself, but the whole range is not. */
   async *range(prefix: Uint8Array, options: ReadOptions & { readonly pageItems?: number }): AsyncGenerator<KvPair> {
     const limit = options.pageItems ?? 256;
     let continuation: Uint8Array | null = null;
@@ -63,15 +63,12 @@ export class KvClient {
     } while (continuation !== null);
   }
 
-  /**
-   * Changes in the order of their revisions, each once, whichever member tells them. Ends with `lost` when the state
-   * was replaced as a whole.
-   */
+  /** Yields each change once, in revision order, across members. Ends with `lost` if the whole state was replaced. */
   async *watch({ prefix, fromRevision: from, ...options }: KvWatchOptions): AsyncGenerator<KvEvent> {
     const events = this.client.watch({
       ...options,
       request: (fromRevision) => encodeKvWatch({ prefix, fromRevision }),
-      // Told even when it is older than what was seen: nothing comes after it.
+      // This event is delivered even if it is older than the last one, because it ends the stream.
       indexOf: (bytes) => {
         const [event] = decodeKvEvents(bytes);
         return event === undefined || event.kind === 'lost' ? null : event.revision;

@@ -15,7 +15,7 @@ import { CallPipe, type Done } from './call-pipe.ts';
 import { checkLineageId, lineageIdOf } from './lineage-check.ts';
 import type { Timing } from './timing.ts';
 
-/** What carries calls to one member. */
+/** The transport for calls to one member. */
 export type Wire = Pick<Client, 'makeUnaryRequest' | 'makeBidiStreamRequest' | 'makeServerStreamRequest' | 'close'>;
 export type Connect = (address: string, credentials: ChannelCredentials) => Wire;
 
@@ -28,7 +28,7 @@ const overGrpc: Connect = (address, credentials) => {
   }
 };
 
-/** What every connection of one client has in common. */
+/** The state that all connections of one client share. */
 export interface LinkContext {
   readonly security: Security;
   /** Replaced when the certificate is renewed. */
@@ -41,7 +41,7 @@ export interface LinkContext {
   readonly isJudged?: boolean | undefined;
   /** The cluster as far as it is known; null before the first status. */
   lineage(): Lineage | null;
-  /** Cluster that is expected, from the options or learned; null: any. */
+  /** The expected cluster id, from the options or from an answer. Null accepts any cluster. */
   clusterId(): string | null;
 }
 
@@ -52,10 +52,10 @@ export interface LinkContext {
 const PATIENCE_MS = 3_000;
 const LONGEST_PATIENCE_MS = 24_000;
 
-/** An answer this recent vouches for a connection: a write may be sent on it without asking first. */
+/** After an answer this recent, a write may be sent on the connection without probing it first. */
 const VOUCHED_MS = 400;
 
-/** Where a method is called, and how its messages become bytes and back. */
+/** Returns the path of a method and the functions that encode and decode its messages. */
 function wireOf<Request, Response>({ path, request, response }: ClientMethod<Request, Response>) {
   return [
     path,
@@ -82,7 +82,7 @@ interface Channel {
   queries?: CallPipe<wire.StreamQuery, wire.QueryStreamRequest, wire.QueryResponse>;
   /** The token that the pipes were opened with. */
   pipeToken?: string | undefined;
-  /** The member is older than the stream of queries. */
+  /** The member runs a version without the query stream. */
   lacksQueryStream?: true;
   readonly objection: { text: string | null };
   readonly openedAtMs: number;
@@ -91,7 +91,7 @@ interface Channel {
   lineageId?: string | undefined;
 }
 
-/** The connection to one member. It is made when needed, and anew after each failure of the way. */
+/** The connection to one member. It is opened when needed, and again after each network failure. */
 export class Link {
   private channel: Channel | null = null;
   private queriedAtMs = Number.NEGATIVE_INFINITY;
@@ -117,8 +117,9 @@ export class Link {
   }
 
   /**
-   * Settles when the member answers. Before a write leaves it must be known that the member is there: a write sent to a
-   * stopped process could only end as unknown. @throws {CallError} `unreachable` or `timeout`, `failed`.
+   * Resolves when the member answers. This is checked before a write, because a write sent to a stopped process could
+   * only end with an unknown outcome.
+   * @throws {CallError} `unreachable` or `timeout`, with the outcome `failed`.
    */
   async vouch(timeoutMs: number): Promise<void> {
     if (this.options.pace.nowMs() - this.answeredAtMs > VOUCHED_MS || this.isInDoubt) await this.identify(timeoutMs);
@@ -162,7 +163,7 @@ export class Link {
     });
   }
 
-  /** Many proposals in flight. Call `vouch` first. @throws {CallError} */
+  /** Proposes a command on a stream that carries many at once. Call `vouch` first. @throws {CallError} */
   async propose(command: Uint8Array, timeoutMs: number, session?: SessionCall, traceparent?: string): Promise<Done> {
     const channel = this.piped();
     if (channel.proposals?.isEnded !== false)
@@ -274,8 +275,8 @@ export class Link {
   }
 
   /**
-   * Without details from the member, the way itself failed: the channel is given up, so that the next call does not
-   * wait out its backoff.
+   * An error without details from the member is a network failure. The channel is discarded, so that the next call does
+   * not wait for its backoff.
    */
   private failed(
     channel: Channel,

@@ -19,13 +19,13 @@ import { crc32c } from '../native/crc32c.ts';
 const ATTEMPT_MS = 1_000;
 
 export interface CallTime {
-  /** Milliseconds from the call on, all attempts together. */
+  /** The timeout for all attempts together, in milliseconds. */
   readonly timeoutMs: number;
   /** W3C trace context. Members with `tracing` follow a sampled write; other calls ignore it. */
   readonly traceparent?: string | undefined;
 }
 
-/** Which member; absent: the leader. */
+/** Selects a member. The default is the leader. */
 export interface OnMember extends CallTime {
   readonly member?: MemberId | undefined;
 }
@@ -54,9 +54,9 @@ export interface TakenSnapshot {
 }
 
 /**
- * A cluster, from outside. Every call ends by its timeout and rejects with a CallError: `failed` means provably not
- * executed, and only such calls are made again; `unknown` is passed on. What this client wrote or read, its later reads
- * never fall behind of.
+ * A client of a cluster. Every call ends by its timeout, and rejects with a CallError. The outcome `failed` means that
+ * the call was certainly not executed, and only such calls are retried; `unknown` is passed to the caller. Reads always
+ * reflect everything that this client has written or read before.
  */
 export class RaftClient {
   private readonly addressBook: AddressBook;
@@ -103,7 +103,7 @@ export class RaftClient {
     this.session = options.exactlyOnce === true ? new ClientSession(this.pace, status, send) : null;
   }
 
-  /** Where this client has written or read last. */
+  /** The position of this client's last write or read. */
   get sessionToken(): ReadToken | null {
     return this.token;
   }
@@ -122,7 +122,7 @@ export class RaftClient {
     return done;
   }
 
-  /** Any member answers; the session token goes along, and an answer from before it is asked for elsewhere. */
+  /** Queries any member. If its answer is older than the session token, another member is asked. */
   async query(request: Uint8Array, { level, timeoutMs }: ReadOptions): Promise<Answer> {
     const asked: ReadLevel =
       level.kind === 'follower' && level.token === undefined && this.token !== null
@@ -165,17 +165,14 @@ export class RaftClient {
     return await this.onAny(deadline.remainingMs, (link, leftMs) => this.addressBook.ask(link, leftMs));
   }
 
-  /** What every known member says of itself; those that do not answer are in it. */
+  /** Returns the status of every known member, with an entry for those that do not answer. */
   async statuses({ timeoutMs }: CallTime): Promise<Answered[]> {
     const deadline = new Deadline(this.pace, timeoutMs);
     await this.discovered(deadline).catch(() => undefined);
     return await this.addressBook.survey(deadline, deadline.remainingMs);
   }
 
-  /**
-   * Settles when committed. A retry with the same changeId gets the first outcome, so an unknown outcome is asked for
-   * again.
-   */
+  /** Resolves when the change is committed. An unknown outcome is retried, which the changeId makes safe. */
   async changeMembership(
     change: ConfigurationChange,
     options: CallTime & { readonly changeId: string; readonly expectedIndex: LogIndex | null },
@@ -198,7 +195,7 @@ export class RaftClient {
     return done;
   }
 
-  /** Settles when another member leads. `to` null: the voter that is furthest. */
+  /** Resolves when another member is the leader. If `to` is null, the most up-to-date voter is chosen. */
   transfer(to: MemberId | null, { timeoutMs }: CallTime): Promise<{ readonly leader: MemberId; readonly term: Term }> {
     return this.onLeader(timeoutMs, (link, leftMs) =>
       link.unary(METHODS.transfer, (header) => ({ header, to: to ?? undefined }), leftMs, 'possible'),
@@ -213,7 +210,7 @@ export class RaftClient {
     });
   }
 
-  /** The file of a snapshot, newest when `id` is null, each piece checked. @throws {CallError} While it is read. */
+  /** Downloads a snapshot (the newest if `id` is null) and checks each piece. @throws {CallError} While it is read. */
   async *downloadSnapshot(id: string | null, options: OnMember): AsyncGenerator<Uint8Array> {
     const deadline = new Deadline(this.pace, options.timeoutMs);
     const link = await this.onMember(options, async (asked, leftMs) => {
@@ -252,8 +249,8 @@ export class RaftClient {
   }
 
   /**
-   * For calls that take effect once however often they are made: an unknown outcome is asked for again. `special` judges
-   * rules that mean something else once an attempt may have taken effect.
+   * Makes an idempotent call, and retries it after an unknown outcome. `special` handles the rules whose meaning
+   * changes once an attempt may have taken effect.
    */
   private async repeatable<T>(
     timeoutMs: number,
@@ -291,7 +288,7 @@ export class RaftClient {
     });
   }
 
-  /** Whether somewhere else can be tried at once. */
+  /** Returns whether another member can be tried at once. */
   private leaderFailed(link: Link, error: CallError): boolean {
     if (error.rule === 'not-leader' || error.rule === 'leadership-lost' || error.rule === 'removed') {
       this.addressBook.forgetLeader(link);
@@ -302,7 +299,7 @@ export class RaftClient {
     return false;
   }
 
-  /** For reads: they may be asked for again elsewhere. */
+  /** Sends a read, which can be retried on another member. */
   private onAny<T>(timeoutMs: number, send: (link: Link, leftMs: number) => Promise<T>): Promise<T> {
     let tries = 0;
     return this.on(
@@ -328,7 +325,10 @@ export class RaftClient {
     return this.on(timeoutMs, find, this.vouched(send), (error) => (mayRetry(error, 'write') ? 'again' : 'give-up'));
   }
 
-  /** Attempts, each where `find` says, until one succeeds or `judge` gives up; its link is null where none was found. */
+  /**
+   * Tries the member that `find` returns until an attempt succeeds or `judge` gives up. `judge` gets a null link when
+   * no member was found.
+   */
   private on<T>(
     timeoutMs: number,
     find: (deadline: Deadline) => Link | Promise<Link>,
@@ -347,7 +347,7 @@ export class RaftClient {
     return withRetries(deadline, this.pace, attempt, (error) => judge(error, link));
   }
 
-  /** The same once the member is known to be there. */
+  /** Wraps `send` so that it first checks that the member answers. */
   private vouched<T>(send: (link: Link, leftMs: number) => Promise<T>) {
     return async (link: Link, deadline: Deadline): Promise<T> => {
       await link.vouch(this.attempt(deadline));
@@ -366,7 +366,7 @@ export class RaftClient {
     return this.discovery;
   }
 
-  /** A share of what is left, so that a member that hangs does not use up the time of the others. */
+  /** An attempt gets a share of the remaining time, so that a hanging member does not use it all. */
   private attempt(deadline: Deadline): number {
     const longest = this.attemptMs ?? Math.max(ATTEMPT_MS, deadline.timeoutMs / 8);
     return Math.max(1, Math.min(longest, deadline.remainingMs / 2));
@@ -388,11 +388,11 @@ export interface RaftClientOptions {
   readonly insecureLoopback?: boolean | undefined;
   /** For members that ask for a token. A function is called for every call, so that it can hand out a renewed one. */
   readonly token?: string | (() => string | undefined) | undefined;
-  /** Cluster that must answer; default: that of the first answer. */
+  /** The id of the cluster that must answer. By default it is taken from the first answer. */
   readonly clusterId?: string | undefined;
-  /** How this client calls itself. Default `client`. */
+  /** The name of this client. The default is `client`. */
   readonly name?: string | undefined;
-  /** Where a member is really dialled, when not at its address; `id` null for a given endpoint. */
+  /** Overrides the address at which a member is dialled. `id` is null for one of `endpoints`. */
   readonly dial?: ((id: MemberId | null, address: string) => string) | undefined;
   /**
    * Longest wait for one member to answer a status or a read, in milliseconds, while others could be asked. Default: 1000,
@@ -400,11 +400,11 @@ export interface RaftClientOptions {
    */
   readonly attemptMs?: number | undefined;
   readonly pace?: Timing | undefined;
-  /** What carries the calls. Default: gRPC. */
+  /** The transport for calls. The default is gRPC. */
   readonly connect?: Connect | undefined;
   /**
-   * Commands are done once, however often they have to be sent: an unknown outcome is asked for again, in a session that
-   * the cluster keeps. Needs feature level 2. Default: no, and an unknown outcome is passed on.
+   * Applies each command exactly once, by retrying an unknown outcome in a session that the cluster keeps. This needs
+   * feature level 2. It is off by default, and then an unknown outcome is passed to the caller.
    */
   readonly exactlyOnce?: boolean | undefined;
   /** For a member's HTTP gateway: `mayCall` has already judged the real caller. It needs a member's certificate. */

@@ -1,6 +1,6 @@
 import { CallError } from '../ports/node-api.ts';
 
-/** What is to be asked of time and chance; tests give their own. */
+/** The clock and the random source, which tests replace. */
 export interface Pace {
   /** Monotonic milliseconds. */
   nowMs(): number;
@@ -12,10 +12,7 @@ export interface Pace {
 const BASE_MS = 20;
 const CAP_MS = 200;
 
-/**
- * Refusals that pass by themselves or elsewhere. All of them mean that nothing was executed, and only then is another
- * attempt the same call.
- */
+/** Refusals that are temporary or specific to one member. In all of them nothing was executed, so a retry is safe. */
 const PASSING: ReadonlySet<CallError['rule']> = new Set([
   'not-leader',
   'overloaded',
@@ -27,16 +24,13 @@ const PASSING: ReadonlySet<CallError['rule']> = new Set([
   'unreachable',
   'timeout',
 ]);
-/**
- * How much a failure tells: a member that answered and would not, more than no connection, and that more than no time
- * left.
- */
+/** How informative a failure is. A member's refusal ranks above a failed connection, and that above a timeout. */
 const WORTH: Partial<Record<CallError['rule'], number>> = { timeout: 0, unreachable: 1 };
 const ANSWERED = 2;
 /** Reads that one member cannot answer and another may. */
 const ELSEWHERE: ReadonlySet<CallError['rule']> = new Set(['too-stale', 'behind-token']);
 
-/** Whether a call may be made again. `unknown` never: it could take effect twice. */
+/** Whether a call may be retried. One with an unknown outcome never is, because it could take effect twice. */
 export function mayRetry(error: CallError, kind: 'write' | 'read'): boolean {
   return error.outcome === 'failed' && (PASSING.has(error.rule) || (kind === 'read' && ELSEWHERE.has(error.rule)));
 }
@@ -48,7 +42,7 @@ export function backoffMs(attempt: number, pace: Pace): number {
   return pace.random() * Math.min(CAP_MS, BASE_MS * 2 ** Math.min(attempt, 10));
 }
 
-/** Until when a call may go on, by the pace's clock. */
+/** The deadline of a call, on the clock of a `Pace`. */
 export class Deadline {
   private readonly endMs: number;
 
@@ -68,16 +62,18 @@ export class Deadline {
   }
 }
 
-/** What to do about a failed attempt: at once elsewhere, after a wait, or not at all. */
+/** What to do after a failed attempt: retry at once on another member, retry after a wait, or give up. */
 export type Verdict = 'again-now' | 'again' | 'give-up';
 
 /** Once an attempt of a session's command may have taken effect, no later refusal proves that it did not. */
 export function afterDoubtfulCommand(error: CallError): Verdict | null {
-  // `too-large`: done before, with an answer that was not kept. Another attempt brings no other.
+  // `too-large` means that the command was applied before and its answer was not kept, so a retry cannot help.
   return error.rule === 'too-large' || (error.outcome === 'failed' && !mayRetry(error, 'write')) ? 'give-up' : null;
 }
 
-/** A leader knows a change again by its id, so its refusal settles the doubt. One that came before that look does not. */
+/**
+ * A leader recognises a repeated change by its id, so its refusal is final, unless it refused before checking the id.
+ */
 export function afterDoubtfulChange({ outcome, rule }: CallError): Verdict | null {
   if (rule === 'change-pending') return 'again'; // it may be this very one
   const wasNotLookedUp = ['storage-failed', 'wrong-lineage', 'not-authorized', 'old-member'].includes(rule);
@@ -88,8 +84,8 @@ export function afterDoubtfulChange({ outcome, rule }: CallError): Verdict | nul
 const MAX_HOPS = 2;
 
 /**
- * Makes attempts until one succeeds, fails permanently, or time is up. Of failures that executed nothing the caller
- * gets the one that tells most, not the last one, which may have had no time left.
+ * Makes attempts until one succeeds, one fails permanently, or time runs out. Among failures that executed nothing, the
+ * most informative one is thrown, since the last attempt may have had no time left.
  * @throws {CallError}
  */
 export async function withRetries<T>(

@@ -14,13 +14,13 @@ export function ofLeader(status: NodeStatus): NodeStatus {
 }
 
 /**
- * A client's session: numbers its calls, so that an attempt whose outcome is unknown can be made again and is done once.
- * Opened with the first call, and anew when the cluster has ended it. More calls than the cluster keeps answers for wait
- * here.
+ * A client's session. It numbers the calls, so that one with an unknown outcome can be retried and is applied only
+ * once. It is opened by the first call, and again when the cluster has ended it. Calls wait here while the cluster
+ * cannot keep more answers.
  */
 export class ClientSession {
   private opened: Promise<Opened> | null = null;
-  /** What `opened` came to. */
+  /** The result of `opened`. */
   private id: Opened | null = null;
   private lastSequence = 0;
   private readonly open = new Set<number>();
@@ -71,7 +71,9 @@ export class ClientSession {
     }
   }
 
-  /** Each call waits by its own deadline. Null: another call failed to open it, and this one has time to try. */
+  /**
+   * Each call waits until its own deadline. Returns null if another call failed to open it and this one can still try.
+   */
   private async awaitOpened(opened: Promise<Opened>, deadline: Deadline, isOpener: boolean): Promise<Opened | null> {
     let callOff = (): void => undefined;
     try {
@@ -85,7 +87,7 @@ export class ClientSession {
     } catch (error) {
       if (isOpener) this.forget();
       if (!(error instanceof CallError)) throw error;
-      // What opening came to says nothing of the command, which was never sent.
+      // The command was never sent, so it has failed whatever the outcome of opening the session was.
       const failure = new CallError('failed', error.rule, error.message, error.leader);
       if (isOpener || deadline.isOver || !mayRetry(failure, 'write')) throw failure;
       return null;
@@ -127,7 +129,7 @@ export class ClientSession {
 
   private async begin(timeoutMs: number): Promise<Opened> {
     const deadline = new Deadline(this.pace, timeoutMs);
-    // Older software would pass over what it does not know, and take the call for a plain command.
+    // Older versions would ignore the unknown fields, and treat the call as a plain command.
     const { featureLevel, generation } = await this.status(timeoutMs);
     if (featureLevel < FEATURE_LEVELS.sessions)
       throw new CallError('failed', 'no-sessions', 'this cluster has no client sessions yet: see upgrade enable');

@@ -1,13 +1,13 @@
 import type { Pace } from './retry.ts';
 
-/** All that a client does by time. Whatever is called off returns how. */
+/** The timers of a client. Each function that starts a timer returns a function that cancels it. */
 export interface Timing extends Pace {
-  /** The moment so many milliseconds from now, as gRPC wants its deadlines. */
+  /** Converts a timeout to a gRPC deadline. */
   deadline(ms: number): number;
   after(ms: number, run: () => void): () => void;
-  /** Again and again; does not keep the process from ending. */
+  /** Runs repeatedly, without keeping the process alive. */
   every(ms: number, run: () => void): () => void;
-  /** When all that happens at present has happened. */
+  /** Runs after the current turn of the event loop. */
   soon(run: () => void): void;
 }
 

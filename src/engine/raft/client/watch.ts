@@ -8,10 +8,7 @@ import type { Timing } from './timing.ts';
 export interface WatchOptions {
   /** The machine's request for events from an index on; null: from now on. */
   readonly request: (from: number | null) => Uint8Array;
-  /**
-   * Index of the entry an event came from; null for an event without a place. A machine tells at most one event an
-   * entry.
-   */
+  /** Returns the index of an event's entry, or null if it has none. A machine emits at most one event per entry. */
   readonly indexOf: (event: Uint8Array) => number | null;
   /** First index to report; null: what changes from now on. */
   readonly from: number | null;
@@ -28,14 +25,14 @@ export interface WatchSource {
 }
 
 /**
- * A member that was restarted holds fewer old events than others: `compacted` is believed when this many have said it
- * one after the other.
+ * A restarted member holds fewer old events than the others, so `compacted` is believed only after this many such
+ * answers in a row.
  */
 const MOST_COMPACTED = 4;
 
 /**
- * Events in the order of their entries, each once, over as many members as it takes.
- * @throws {CallError} Only what no other member could do better: `bad-request`, `compacted`, `wrong-lineage`,
+ * Yields each event once, in log order, switching members as needed.
+ * @throws {CallError} Only for errors that another member would repeat: `bad-request`, `compacted`, `wrong-lineage`,
  * `not-authorized`.
  */
 export async function* watchFrom(options: WatchOptions, pace: Timing, source: WatchSource): AsyncGenerator<Uint8Array> {
@@ -46,8 +43,7 @@ export async function* watchFrom(options: WatchOptions, pace: Timing, source: Wa
     let link: Link | null = null;
     try {
       link = await source.find();
-      // Without a place to resume from, a break before the first event would lose what happened meanwhile: note where
-      // "now" is.
+      // Record the current index, so that a break before the first event does not lose the changes made meanwhile.
       const start = next ?? (await source.ask(link)).appliedIndex + 1;
       for await (const event of eventsOf(link, options, next, source, pace, failures > 0)) {
         failures = 0;
@@ -75,14 +71,14 @@ export async function* watchFrom(options: WatchOptions, pace: Timing, source: Wa
   }
 }
 
-/** A watch that is silent for this long is asked whether it may ever tell anything again. */
+/** When a watch is silent for this long, the client checks that the member can still deliver events. */
 const SILENCE_MS = 1_000;
-/** So many times without a leader, one after the other, and the watch moves on. */
+/** The watch moves to another member after this many checks in a row that find no leader. */
 const MOST_LEADERLESS = 2;
 
 /**
- * Null once, when the watch stands; a number is the entry up to which all events were sent.
- * @throws {CallError} Also when the member was removed, hears no leader or gets no entries: it would stay silent forever.
+ * Yields null once, when the watch is established. A number is the index up to which all events were sent.
+ * @throws {CallError} Also when the member was removed, has no leader or gets no entries, since it would stay silent.
  */
 async function* eventsOf(
   link: Link,

@@ -2,14 +2,16 @@ import { withProgress, type CatchUp, type Progress, type RaftState } from './sta
 import { toProbe } from './peers.ts';
 import type { LogIndex } from './types.ts';
 
-/** A message of this number was answered. An answer already seen proves no contact: networks repeat messages. */
+/**
+ * Records the answer to a message. A repeated answer does not count as contact, because networks duplicate messages.
+ */
 export function noteAnswer(peer: Progress, number: number): Progress {
   return number > peer.answeredNumber ? withProgress(peer, { answeredNumber: number, isHeard: true }) : peer;
 }
 
 /**
- * Compares the answering process with the one known. Null: the answer comes from an earlier life and must be dropped.
- * A later life starts over from what it still holds.
+ * Compares the incarnation of the answering process with the known one. Returns null for an answer from an earlier
+ * incarnation, which must be dropped. After a restart, replication starts again from what the member still holds.
  */
 export function noteIncarnation(state: RaftState, peer: Progress, incarnation: number): Progress | null {
   if (incarnation === peer.incarnation) return peer;
@@ -18,7 +20,7 @@ export function noteIncarnation(state: RaftState, peer: Progress, incarnation: n
   return peer.incarnation > 0 && peer.state !== 'snapshot' ? toProbe(known, known.match + 1) : known;
 }
 
-/** The member stores the leader's log up to `match`; never takes back what it said before. */
+/** Records that the member stores the leader's log up to `match`. The match index never decreases. */
 export function noteMatch(state: RaftState, peer: Progress, match: LogIndex): Progress {
   if (match <= peer.match) return peer;
   return withProgress(peer, {
@@ -32,8 +34,8 @@ export function noteMatch(state: RaftState, peer: Progress, match: LogIndex): Pr
 
 function afterMatch(state: RaftState, catchUp: CatchUp, match: LogIndex): CatchUp {
   if (catchUp.target === 0 || match < catchUp.target) return catchUp;
-  // Nothing is left: the round after this one is empty and takes no time, however long this one took (a learner that
-  // was started late). Target 0: the next round starts with the next entry sent.
+  // The learner has caught up, so the next round is empty and takes no time, however long this one took. With target 0,
+  // the next round starts with the next entry sent.
   if (state.log.last <= match) return { target: 0, startedTick: state.now, lastRoundTicks: 0 };
   return { target: state.log.last, startedTick: state.now, lastRoundTicks: state.now - catchUp.startedTick };
 }

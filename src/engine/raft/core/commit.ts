@@ -6,10 +6,12 @@ import { peerOf, withLeading } from './peers.ts';
 import { broadcastHeartbeat } from './rounds.ts';
 import type { LogIndex, MemberId } from './types.ts';
 
-/** After so many in a row, commits are told once a tick: a round for each lone write doubles the messages. */
+/**
+ * After this many commits in a row they are announced once per tick, since a round for each write doubles the messages.
+ */
 const STEADY_COMMITS = 8;
 
-/** How far a member's durable log is known to equal the leader's; of this member itself, its own durable log. */
+/** The index up to which a member's durable log is known to match the leader's. */
 function storedBy(state: RaftState, id: MemberId): LogIndex {
   if (id === state.id) return state.disk.durable;
   const peer = peerOf(state, id);
@@ -17,8 +19,8 @@ function storedBy(state: RaftState, id: MemberId): LogIndex {
 }
 
 /**
- * A leader commits what a quorum of the newest configuration's voters hold durable, and counts only for entries of its
- * own term: an older entry on a quorum can still be overwritten (Raft §5.4.2, Fig. 8).
+ * A leader commits what a quorum of the newest configuration's voters have stored durably. It counts only entries of
+ * its own term, because an older entry on a quorum can still be overwritten (Raft §5.4.2, Fig. 8).
  */
 export function advanceCommit(state: RaftState, out: Outbox): RaftState {
   if (state.leading === null || state.log.last === state.commit) return state;
@@ -27,8 +29,7 @@ export function advanceCommit(state: RaftState, out: Outbox): RaftState {
   if (termAt(state.log, index) !== state.term) return state;
   const committed: RaftState = withFields(state, { commit: index });
   tellRemoved(state, committed, out);
-  // While more is under way the next append brings the news. An idle log has no next append, and a first commit lets
-  // reads begin.
+  // A busy log announces the commit with its next append. An idle log has none, and the first commit lets reads begin.
   const isQuiet = index === state.log.last;
   const mayReadsBegin = state.leading.waitingReads !== null && state.leading.readRounds.length === 0;
   if (!isQuiet && !mayReadsBegin) return committed;
@@ -43,13 +44,13 @@ export function applicableIndex(state: RaftState): LogIndex {
   return Math.min(state.commit, state.disk.durable);
 }
 
-/** Whether a committed configuration says that this id was removed: forever, ids are not used again. */
+/** Whether a committed configuration has removed this id. Removal is permanent, because ids are not reused. */
 export function wasRemoved(state: RaftState, id: MemberId): boolean {
   if (memberOf(activeConfiguration(state), id) !== undefined) return false;
   return configurationAt(state, state.commit)?.configuration.tombstones.includes(id) ?? false;
 }
 
-/** A committed removal is told to whom it concerns: it would otherwise campaign forever (Ongaro thesis 4.2.3). */
+/** Notifies members whose removal was committed. They would otherwise campaign forever (Ongaro thesis 4.2.3). */
 function tellRemoved(before: RaftState, after: RaftState, out: Outbox): void {
   for (const [at, placed] of after.configurations.entries()) {
     if (placed.index <= before.commit || placed.index > after.commit) continue;

@@ -3,9 +3,9 @@ import { wasHeard } from './peers.ts';
 import type { RaftState } from './state.ts';
 import type { LogIndex } from './types.ts';
 
-/** How much of the log is kept for others, in entries and in bytes. */
+/** How much of the log is kept for other members, in entries and in bytes. */
 interface CompactionMargin {
-  /** Entries kept behind the last applied one, whatever else, up to `bytes`. */
+  /** The number of entries before the last applied one that are always kept, up to `bytes`. */
   readonly entries: number;
   /** Payload bytes kept for the slowest member that answers. */
   readonly bytes: number;
@@ -15,10 +15,10 @@ interface CompactionMargin {
 export const USUAL_MARGIN: CompactionMargin = { entries: 10_000, bytes: 64 * 1024 * 1024 };
 
 /**
- * First index the log should keep: all behind the older of two snapshots, the margin, and what the slowest answering
- * member still needs. Never below what the log holds now, never beyond what is applied. Entries a damaged newest
- * snapshot covers can then be replayed from the older one.
- * @param olderSnapshot Index of the older of the two newest durable snapshots; 0 when there are not two.
+ * Returns the first index that the log should keep. It keeps everything after the older of two snapshots, so that a
+ * damaged newest snapshot can be rebuilt, as well as the margin and what the slowest reachable member needs. The result
+ * is never before the current first index or beyond the applied index.
+ * @param olderSnapshot Index of the older of the two newest durable snapshots, or 0 if there are not two.
  */
 export function compactionIndex(state: RaftState, margin: CompactionMargin, olderSnapshot: LogIndex): LogIndex {
   const first = firstIndexOf(state.log);
@@ -33,7 +33,7 @@ export function compactionIndex(state: RaftState, margin: CompactionMargin, olde
   return Math.max(first, keep);
 }
 
-/** Where the entries of the margin begin: fewer than it says when they are large. */
+/** Returns the first index of the margin, which holds fewer entries when they are large. */
 function marginStart({ log, lastApplied }: RaftState, { entries, bytes }: CompactionMargin): LogIndex {
   let low = Math.max(firstIndexOf(log), lastApplied - entries + 1);
   let high = lastApplied + 1;

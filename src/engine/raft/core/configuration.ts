@@ -9,8 +9,8 @@ export interface Member {
 }
 
 /**
- * Who takes part (Ongaro thesis 4.1). In force from the moment its entry is appended; taken back when that entry is
- * truncated. Invariants: ids are unique; no member's id is among `tombstones`.
+ * The members of the cluster (Ongaro thesis 4.1). A configuration is in force as soon as its entry is appended, and is
+ * reverted if that entry is truncated. Ids are unique, and no member's id is among `tombstones`.
  */
 export interface Configuration {
   readonly members: readonly Member[];
@@ -18,29 +18,26 @@ export interface Configuration {
   readonly tombstones: readonly MemberId[];
   /** The newest changes (at most 16) by the caller's id, so that a retry gets the first outcome. */
   readonly changes: readonly { readonly changeId: string; readonly index: LogIndex; readonly term: Term }[];
-  /**
-   * What every member knows, and so what may be written: never lowered. Absent: what 0.1.0 wrote. See
-   * `FEATURE_LEVELS`.
-   */
+  /** The features that every member supports (see `FEATURE_LEVELS`). It is never lowered. Version 0.1.0 omits it. */
   readonly featureLevel?: number;
   /** Ids of the lineages that this history went through, newest first, at most 16. Absent: none had an id. */
   readonly lineageIds?: readonly string[];
 }
 
-/** What a feature level brings, from the one that has it on. */
+/** The feature level that introduces each feature. */
 export const FEATURE_LEVELS = {
-  /** Client sessions: entries of the kind `session`, and what they leave in the state and in snapshots. */
+  /** Client sessions: entries of the kind `session`, and their records in the state and in snapshots. */
   sessions: 2,
   /** Snapshot files that hold only what changed since another one. */
   increments: 3,
-  /** The write-ahead file: what a member leaves when it is killed opens only with software that knows it. */
+  /** The write-ahead file. The data of a killed member can then be opened only by a version that knows this file. */
   writeAhead: 4,
   /** A client session belongs to the caller that opened it. */
   sessionOwners: 5,
   /** A recovered or restored cluster has a lineage id, which its members compare. */
   lineages: 5,
 } as const;
-/** The highest that this software knows. */
+/** The highest feature level that this version supports. */
 export const NEWEST_FEATURE_LEVEL: number = FEATURE_LEVELS.lineages;
 
 /** A configuration and the index of the entry (or snapshot) it came from. */
@@ -56,7 +53,7 @@ export type MembershipChange =
   | { readonly kind: 'remove'; readonly id: MemberId }
   | { readonly kind: 'change-address'; readonly id: MemberId; readonly address: string };
 
-/** What an entry of the kind `confChange` may change: who takes part, or what all who do know. */
+/** An entry of the kind `confChange` changes either the members or the feature level. */
 export type ConfigurationChange = MembershipChange | { readonly kind: 'raise-features'; readonly level: number };
 
 const MAX_MEMBERS = 64;
@@ -70,7 +67,7 @@ export const LINEAGE_ID = /^[0-9a-f]{32}$/;
 /** Larger than any configuration within the limits above: bytes beyond it are refused before they are parsed. */
 const MAX_BYTES = 8 * 1024 * 1024;
 
-/** What a member that joins starts with. */
+/** The configuration of a member that has not joined yet. */
 export const NO_CONFIGURATION: Configuration = { members: [], tombstones: [], changes: [] };
 
 /** The same configuration with `id` as its newest lineage. */
@@ -91,10 +88,7 @@ export function memberOf(configuration: Configuration, id: MemberId): Member | u
   return configuration.members.find((member) => member.id === id);
 }
 
-/**
- * Whether the members that `isCounted` names hold a strict majority of the voters. Learners and strangers are not asked
- * about.
- */
+/** Whether the members selected by `isCounted` are a strict majority of the voters. It is called only for voters. */
 export function hasQuorum(configuration: Configuration, isCounted: (voter: MemberId) => boolean): boolean {
   let voters = 0;
   let counted = 0;
@@ -124,7 +118,7 @@ export function encodeConfiguration(configuration: Configuration): Uint8Array {
   const { members, tombstones, changes, featureLevel, lineageIds } = configuration;
   return new TextEncoder().encode(
     JSON.stringify({
-      // Software that does not know feature levels must stop here: it would drop the level with its next change.
+      // A version without feature levels must refuse this entry, or it would drop the level with its next change.
       ...(featureLevel === undefined ? { version: 1 } : { version: 2, featureLevel }),
       members: members.map(({ id, name, address, role }) => ({ id, name, address, role })),
       tombstones: [...tombstones],
@@ -167,7 +161,7 @@ export function decodeConfiguration(payload: Uint8Array): Configuration {
   return configuration;
 }
 
-/** @throws {RangeError} When ids repeat, an id came back from the dead, or a limit is passed. */
+/** @throws {RangeError} When an id repeats, a removed id is used again, or a limit is exceeded. */
 export function checkConfiguration(configuration: Configuration): void {
   const { members, tombstones, changes, featureLevel, lineageIds = [] } = configuration;
   if (featureLevel !== undefined && featureLevel > NEWEST_FEATURE_LEVEL)

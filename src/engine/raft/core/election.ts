@@ -14,7 +14,7 @@ const NO_PAYLOAD = new Uint8Array(0);
 /** How much longer than usual a candidate waits for slow disks, in longest election timeouts. */
 const MAX_PATIENCE = 10;
 
-/** Only a voter of its own newest configuration may campaign; never one that was removed, nor one that joins. */
+/** Only a voter in its own newest configuration may campaign, which excludes removed and joining members. */
 export function mayCampaign(state: RaftState): boolean {
   return !state.isRemoved && memberOf(activeConfiguration(state), state.id)?.role === 'voter';
 }
@@ -39,8 +39,8 @@ export function startPreVote(state: RaftState, out: Outbox): RaftState {
 }
 
 /**
- * Raises the term and stands for it. No vote is requested before the own vote is durable: a restart must not vote again
- * in this term.
+ * Starts an election in a new term. No vote is requested until the candidate's own vote is durable, so that it cannot
+ * vote again in this term after a restart.
  */
 function startVote(state: RaftState, cause: 'timeout' | 'transfer', out: Outbox): RaftState {
   const follower = becomeFollower(state, state.term + 1, null, out);
@@ -81,7 +81,7 @@ function requestsOf(state: RaftState, campaign: Campaign): VoteRequest[] {
 }
 
 /**
- * A voter answers by its own log and term alone; whether it counts is the candidate's business (Raft §5.4.1, Ongaro
+ * A voter answers from its own log and term alone. The candidate decides whether the vote counts (Raft §5.4.1, Ongaro
  * thesis 4.1).
  */
 export function onVoteRequest(state: RaftState, request: VoteRequest, out: Outbox): RaftState {
@@ -98,8 +98,7 @@ function onPreVote(state: RaftState, request: VoteRequest, out: Outbox): RaftSta
 }
 
 function onVote(state: RaftState, request: VoteRequest, out: Outbox): RaftState {
-  // A member that hears the leader lets no other raise its term, or a returning member would depose a leader that
-  // works.
+  // A member in contact with the leader keeps its term. Otherwise a returning member would depose a working leader.
   if (request.term < state.term || (isInContact(state) && !request.isTransfer)) {
     send(out, reply(state, request, false, state.term));
     return state;
@@ -139,8 +138,7 @@ export function onVoteReply(state: RaftState, answer: VoteReply, out: Outbox): R
   if (memberOf(activeConfiguration(state), answer.from)?.role !== 'voter') return state;
   if (!answer.isGranted && answer.term > state.term) return becomeFollower(state, answer.term, null, out);
   const { campaign } = state;
-  // Phase and campaign must both fit: the grant of a poll is not a vote, and an old campaign's answers say nothing
-  // about this one.
+  // Both phase and campaign must match: a pre-vote is not a vote, and answers to an old campaign do not count.
   if (campaign === null || answer.campaign !== campaign.number || answer.phase !== campaign.phase) return state;
   const expectedTerm = campaign.phase === 'pre-vote' ? state.term + 1 : state.term;
   if (answer.isGranted && answer.term !== expectedTerm) return state;
@@ -152,8 +150,8 @@ export function onVoteReply(state: RaftState, answer: VoteReply, out: Outbox): R
 }
 
 /**
- * The own vote counts once it is durable. The requests leave only now, so the time for their answers begins now too;
- * the others' disks may need as long as the own one did, or members with slow disks would never elect a leader.
+ * Counts the candidate's own vote once it is durable. The vote requests are sent only now, so their timeout starts now.
+ * It allows the other disks as much time as this one took, or members with slow disks would never elect a leader.
  */
 export function countOwnVote(state: RaftState, out: Outbox): RaftState {
   const { campaign } = state;
@@ -186,12 +184,12 @@ function isWon(state: RaftState, campaign: Campaign): boolean {
   );
 }
 
-/** So many refused that the rest cannot make a quorum. */
+/** Whether so many voters have refused that the rest cannot form a quorum. */
 function isLost(state: RaftState, campaign: Campaign): boolean {
   return !hasQuorum(activeConfiguration(state), (voter) => !campaign.refused.includes(voter));
 }
 
-/** The no-op comes before anything else: only entries of the own term show what is committed (Raft §5.4.2, §8). */
+/** The no-op comes first, because only entries of the leader's own term show what is committed (Raft §5.4.2, §8). */
 function becomeLeader(state: RaftState, out: Outbox): RaftState {
   const others = activeConfiguration(state).members.filter((member) => member.id !== state.id);
   const leader: RaftState = withFields(state, {
@@ -212,7 +210,7 @@ function becomeLeader(state: RaftState, out: Outbox): RaftState {
   return replicateToAll(appendOwn(leader, 'noop', NO_PAYLOAD, state.wallClockMs, out), out);
 }
 
-/** The leader's request: no poll first, and contact with the leader is no reason to refuse, since it asked. */
+/** The leader asked for this election, so there is no pre-vote, and contact with the leader does not prevent it. */
 export function onTimeoutNow(state: RaftState, out: Outbox): RaftState {
   return mayCampaign(state) ? startVote(state, 'transfer', out) : state;
 }

@@ -5,7 +5,7 @@ import { appendToLog, lastPosition, truncateLog } from './log.ts';
 import type { Outbox } from './outbox.ts';
 import type { EntryKind, LogIndex } from './types.ts';
 
-/** Adds entries behind the last. A configuration among them is in force from here on (Ongaro thesis 4.1). */
+/** Appends entries. A configuration among them takes effect immediately (Ongaro thesis 4.1). */
 export function appendEntries(state: RaftState, entries: readonly Entry[], out: Outbox): RaftState {
   let { log } = state;
   let configurations: PlacedConfiguration[] | null = null;
@@ -21,7 +21,7 @@ export function appendEntries(state: RaftState, entries: readonly Entry[], out: 
   return withFields(state, { log, configurations: configurations ?? state.configurations });
 }
 
-/** Adds an entry of the leader's own. */
+/** Appends an entry that the leader itself creates. */
 export function appendOwn(
   state: RaftState,
   kind: EntryKind,
@@ -37,8 +37,8 @@ export function appendOwn(
 }
 
 /**
- * Drops the entries from `from` on, and the configurations among them: the one before is in force again.
- * @throws {Error} When a committed entry would go (Raft §5.4.3 says this cannot be): the member must stop, not lose it.
+ * Drops the entries from `from` on. If they include configurations, the previous one is in force again.
+ * @throws {Error} When that would drop a committed entry, which Raft §5.4.3 rules out. The member must stop instead.
  */
 export function truncateEntries(state: RaftState, from: LogIndex, out: Outbox): RaftState {
   if (state.role === 'leader') throw new Error(`a leader never truncates its log (Raft §5.3), asked to from ${from}`);
@@ -55,7 +55,7 @@ export function truncateEntries(state: RaftState, from: LogIndex, out: Outbox): 
   });
 }
 
-/** What was on its way to the disk beyond `last` will be overwritten: its arrival proves nothing any more. */
+/** Pending writes beyond `last` will be overwritten, so their completion no longer proves anything. */
 export function clipDisk(disk: RaftState['disk'], last: LogIndex): RaftState['disk'] {
   if (disk.durable <= last && disk.pending.every((write) => write.last <= last)) return disk;
   return {

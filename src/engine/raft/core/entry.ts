@@ -1,6 +1,6 @@
 import type { EntryKind, LogIndex, Term } from './types.ts';
 
-/** One entry of the log. Immutable: whoever holds one may keep it. */
+/** One entry of the log. It is immutable, so it can be kept without copying. */
 export interface Entry {
   readonly index: LogIndex;
   readonly term: Term;
@@ -14,7 +14,7 @@ export interface Entry {
   readonly payload: Uint8Array;
 }
 
-/** What must survive a crash (Raft Fig. 2), with the commit index that recovery needs. One record, written whole. */
+/** The state that must survive a crash (Raft Fig. 2), and the commit index for recovery. It is written atomically. */
 export interface HardState {
   readonly term: Term;
   /** Empty string: no vote in `term`. */

@@ -22,7 +22,7 @@ export function onAppend(state: RaftState, request: AppendRequest, out: Outbox):
     return heard;
   }
   const stored = storeEntries(heard, request.entries, known, out);
-  // Claims what was just verified, never the end of the own log: what lies behind may be an older leader's.
+  // Acknowledge only what was just verified. Later entries in this log may come from an older leader.
   sendAfterWrite(out, reply(stored, request, request.number, { kind: 'stored', match: last }));
   const verified = Math.max(stored.verified, last);
   return withFields(stored, { verified, commit: Math.max(stored.commit, Math.min(request.commit, last)) });
@@ -82,7 +82,7 @@ function reply(state: RaftState, request: AppendRequest, number: number, result:
   };
 }
 
-/** What a follower tells of a mismatch at `prev`. */
+/** Describes a mismatch at `prev` for the leader. */
 function describeConflict(state: RaftState, prevIndex: LogIndex): Extract<AppendReply['result'], { kind: 'conflict' }> {
   const lastIndex = state.log.last;
   if (prevIndex > lastIndex) return { kind: 'conflict', conflictTerm: null, firstIndex: lastIndex + 1, lastIndex };
@@ -111,8 +111,8 @@ class OtherHistoryError extends InspectorError {
 }
 
 /**
- * What is committed is the same everywhere, by definition. Where the log of a leader says otherwise, going on would mix
- * two histories for good.
+ * Committed entries are the same on every member. If a leader's log disagrees, continuing would permanently mix two
+ * histories.
  * @throws {OtherHistoryError}
  */
 function refuseOtherHistory(log: Log, commit: LogIndex, { from, prev, entries }: AppendRequest): void {

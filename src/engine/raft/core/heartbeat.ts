@@ -49,8 +49,8 @@ export function onHeartbeatReply(state: RaftState, answer: HeartbeatReply, out: 
   if (before === undefined || answer.round <= 0 || answer.round > state.lastRound) return state;
   const peer = noteIncarnation(state, before, answer.incarnation);
   if (peer === null) {
-    // Starts are counted on the member's own disk. Fewer than before, told after the greater number was known: an older
-    // disk came back.
+    // The incarnation is stored on the member's disk. A lower one, reported after a higher one, means an older disk is
+    // back.
     return answer.round > before.incarnationRound
       ? forgetMemory(state, withProgress(before, { incarnation: answer.incarnation }), answer.durableIndex)
       : state;
@@ -86,8 +86,7 @@ function onStored(state: RaftState, answer: AppendReply, match: LogIndex, out: O
     inflightBytes: inflight.reduce((sum, message) => sum + message.bytes, 0),
     activeTick: isProgress ? state.now : matched.activeTick,
   });
-  // Stored up to `match` also when a snapshot was under way: the log alone is enough again, if it still reaches down
-  // there.
+  // The logs match even if a snapshot was being sent. The log is then enough again, if it still reaches back that far.
   const isMet =
     open.state === 'probe'
       ? isProgress || (open.probeNumber > 0 && answer.number >= open.probeNumber)
@@ -101,7 +100,7 @@ function onStored(state: RaftState, answer: AppendReply, match: LogIndex, out: O
 
 type Conflict = Extract<AppendReply['result'], { kind: 'conflict' }>;
 
-/** The logs do not meet at `prev`: goes back by a whole term at a time (Raft §5.3, end). */
+/** The logs differ at `prev`, so the leader goes back a whole term at a time (end of Raft §5.3). */
 function onConflict(state: RaftState, answer: AppendReply, conflict: Conflict, out: Outbox): RaftState {
   const peer = peerOf(state, answer.from);
   if (peer === undefined || peer.state === 'snapshot') return state;
@@ -110,8 +109,7 @@ function onConflict(state: RaftState, answer: AppendReply, conflict: Conflict, o
     return state;
   const prev = sent === undefined ? peer.next - 1 : sent.prev;
   if (prev <= peer.match || conflict.lastIndex < peer.match) {
-    // It denies what it acknowledged. Asked before that acknowledgement: merely late. Asked afterwards: it lost its
-    // memory.
+    // The member denies an entry that it acknowledged. Unless this answer is older than that, it has lost data.
     return answer.number > peer.matchNumber
       ? replicateTo(forgetMemory(state, peer, conflict.lastIndex), peer.id, out)
       : state;
@@ -126,9 +124,9 @@ function meetingPoint(state: RaftState, prev: LogIndex, conflict: Conflict): Log
 }
 
 /**
- * A member that shows less than it acknowledged in this term lost part of its disk, or got an older one back. Each
- * entry it forgot may be one that was committed on its word, so neither its acks nor its votes count again until it is
- * replaced under a new id. It is still sent the log: one more copy does no harm.
+ * A member that holds less than it acknowledged in this term has lost part of its disk, or got an older one back.
+ * Entries may have been committed on its acknowledgement, so its acknowledgements and votes no longer count until it is
+ * replaced under a new id. It still receives the log, because one more copy does no harm.
  */
 function forgetMemory(state: RaftState, peer: Progress, lastIndex: LogIndex): RaftState {
   const forgotten: Progress = withProgress(toProbe(withProgress(peer, { match: 0 }), lastIndex + 1), {

@@ -12,10 +12,10 @@ export interface Proposal {
 /** Everything that can happen to a member. Inputs are facts: the core decides what follows. */
 export type Input =
   /**
-   * `ticks` have passed; messages received meanwhile were given before. A leader heard since the last tick counts as
-   * heard now.
+   * `ticks` have passed, and the messages received meanwhile were already delivered. Contact with the leader since the
+   * last tick counts as contact now.
    */
-  // The wall clock is for the entries a new leader makes by itself; absent: as last told.
+  // The wall clock is for entries that a new leader creates itself. If it is absent, the last value is used.
   | { readonly kind: 'tick'; readonly ticks: number; readonly wallClockMs?: number }
   | { readonly kind: 'message'; readonly message: Message }
   /** The connection on which a member sends has ended. A hint: it may be wrong, or never come. */
@@ -31,14 +31,16 @@ export type Input =
       readonly expectedIndex: LogIndex | null;
       readonly wallClockMs: number;
     }
-  /** `to` null: the core picks the voter that is furthest. */
+  /** If `to` is null, the core picks the most up-to-date voter. */
   | { readonly kind: 'transfer'; readonly id: number; readonly to: MemberId | null }
   /** The write with this number, and all before it, are durable. */
   | { readonly kind: 'written'; readonly write: number }
   | { readonly kind: 'applied'; readonly index: LogIndex }
-  /** A snapshot of the own state machine is durable and named in the storage. */
+  /** A snapshot of this member's state machine is durable and recorded in the storage. */
   | { readonly kind: 'snapshot-taken'; readonly snapshot: SnapshotPosition }
-  /** A whole, verified snapshot arrived from `from` in `term`; it lies beside the store and is not named yet. */
+  /**
+   * A complete, verified snapshot arrived from `from` in `term`. It is on disk, but not yet recorded in the storage.
+   */
   | {
       readonly kind: 'snapshot-received';
       readonly from: MemberId;

@@ -10,9 +10,9 @@ interface Chunk {
 }
 
 /**
- * Payload sizes as running totals, so that the bytes of any stretch cost two look-ups. Immutable to whoever holds it:
- * lists share chunks, a list reads only its own slots, and a slot that another list has taken is never written again
- * (the chunk is copied).
+ * Payload sizes as running totals, so that the size of any range costs two lookups. A list is immutable: lists share
+ * chunks, each reads only its own slots, and a chunk is copied before a slot that another list uses would be
+ * overwritten.
  */
 export interface Sizes {
   readonly chunks: readonly Chunk[];
@@ -62,7 +62,7 @@ function truncateSizes(sizes: Sizes, from: LogIndex): Sizes {
   return { ...sizes, chunks: sizes.chunks.slice(0, Math.ceil(length / CHUNK)), length };
 }
 
-/** Frees whole chunks before `index`. What stays of the first chunk is merely not asked for. */
+/** Frees the chunks that end before `index`. Earlier slots of the first remaining chunk are no longer read. */
 function dropSizesBefore(sizes: Sizes, index: LogIndex): Sizes {
   const whole = Math.min(Math.floor((index - sizes.start) / CHUNK), Math.floor(sizes.length / CHUNK));
   if (whole <= 0) return sizes;
@@ -91,7 +91,7 @@ export interface Log {
   readonly sizes: Sizes;
 }
 
-/** A log that begins behind `base` and holds nothing. */
+/** Returns an empty log that begins after `base`. */
 export function emptyLog(base: LogPosition): Log {
   return { base, last: base.index, runs: [], sizes: noSizes(base.index + 1) };
 }
@@ -120,11 +120,11 @@ export function firstIndexOf(log: Log): LogIndex {
   return log.base.index + 1;
 }
 
-/** Number of the run that holds `index`, -1 when it lies outside of the entries. */
+/** Returns the position of the run that holds `index`, or -1 if the log does not hold it. */
 function runAt(log: Log, index: LogIndex): number {
   if (index <= log.base.index || index > log.last) return -1;
   let at = log.runs.length - 1;
-  // Nearly every question is about the newest runs; beyond those, halve.
+  // Nearly all lookups are in the newest runs. Older ones are found by binary search.
   for (let tries = 0; tries < 4 && at >= 0; tries++, at--) if ((log.runs[at]?.first ?? 0) <= index) return at;
   let low = 0;
   while (low < at) {
@@ -160,7 +160,7 @@ export function lastOfTerm(log: Log, term: Term): LogIndex | null {
   return null;
 }
 
-/** Adds one entry behind the last. */
+/** Appends one entry. */
 export function appendToLog(log: Log, term: Term, bytes: number): Log {
   const last = log.last + 1;
   const newest = log.runs.at(-1);
@@ -204,9 +204,7 @@ export function bytesBetween(log: Log, from: LogIndex, until: LogIndex): number 
   return until <= from ? 0 : sumUpTo(log.sizes, until - 1) - sumUpTo(log.sizes, from - 1);
 }
 
-/**
- * End (exclusive) of the longest stretch from `from` within both limits; one entry goes even when it alone is larger.
- */
+/** Returns the exclusive end of the longest range from `from` within both limits. It includes at least one entry. */
 export function stretchEnd(log: Log, from: LogIndex, maxEntries: number, maxBytes: number): LogIndex {
   const end = Math.min(log.last + 1, from + maxEntries);
   if (end <= from + 1) return end;

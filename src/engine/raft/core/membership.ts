@@ -59,7 +59,7 @@ export function onChange(state: RaftState, input: ChangeInput, out: Outbox): Raf
   return replicateToAll(advanceCommit(appended, out), out);
 }
 
-/** A leader follows exactly the others of its newest configuration. */
+/** Makes the leader track exactly the other members of its newest configuration. */
 function withPeersOf(state: RaftState): RaftState {
   const others = activeConfiguration(state).members.filter((member) => member.id !== state.id);
   return withLeading(state, {
@@ -102,8 +102,7 @@ function withChange(
 }
 
 /**
- * Why the change may not be made now; null when it may. The order of the tests is the order in which an operator can
- * act on them.
+ * Returns the reason to refuse the change now, or null. The checks are in the order in which an operator can fix them.
  */
 function refuseChange(
   state: RaftState,
@@ -135,7 +134,7 @@ function refuseChange(
     if (error instanceof RangeError) return no('bad-change', error.message);
     throw error;
   }
-  // Without a quorum that answers, the change would stop the cluster, and nothing could take it back.
+  // Without a reachable quorum, the change would stop the cluster and could not be undone.
   if (!hasQuorum(changed, (voter) => isReachable(state, voter)))
     return no('margin-lost', `too few of the voters ${votersOf(changed).join(', ')} answer at present`);
   return null;

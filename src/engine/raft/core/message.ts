@@ -2,9 +2,7 @@ import type { Configuration } from './configuration.ts';
 import type { Entry } from './entry.ts';
 import type { LogIndex, LogPosition, MemberId, Term } from './types.ts';
 
-/**
- * What every message between members carries. `term` is the sender's, or of a pre-vote the term it would campaign in.
- */
+/** The header of every message. `term` is the sender's term or, in a pre-vote, the term it would campaign in. */
 interface MessageHead {
   readonly from: MemberId;
   readonly to: MemberId;
@@ -17,7 +15,7 @@ export interface VoteRequest extends MessageHead {
   readonly phase: 'pre-vote' | 'vote';
   readonly campaign: number;
   readonly lastEntry: LogPosition;
-  /** Set by the target of a leadership transfer: contact with the old leader does not stand in the way. */
+  /** Set by the target of a leadership transfer, so that voters ignore their contact with the old leader. */
   readonly isTransfer: boolean;
 }
 
@@ -38,11 +36,11 @@ export interface AppendRequest extends MessageHead {
   readonly commit: LogIndex;
 }
 
-/** Told only when what it claims is durable. */
+/** Sent only once the entries that it acknowledges are durable. */
 export interface AppendReply extends MessageHead {
   readonly kind: 'append-reply';
   readonly number: number;
-  /** Starts of the replying process, so that replies of an earlier life are told from those of this one. */
+  /** How often the replying process has started, which identifies replies from before a restart. */
   readonly incarnation: number;
   readonly result:
     | { readonly kind: 'stored'; readonly match: LogIndex }
@@ -62,11 +60,11 @@ export interface Heartbeat extends MessageHead {
   readonly commit: LogIndex;
   /** Newest read round; 0 when none was ever started. */
   readonly round: number;
-  /** No entry behind this one was committed when the heartbeat left. 0: an older release, which does not say. */
+  /** No later entry was committed when the heartbeat was sent. Older releases send 0. */
   readonly newest: LogIndex;
-  /** `newest` was certain only so long before that. The core has no clock: the driver fills it in. */
+  /** How long before the heartbeat `newest` was last certain. The core has no clock, so the driver fills this in. */
   readonly doubtMs: number;
-  /** The addressee lost what it had acknowledged, and must not take part any more. */
+  /** The recipient has lost entries that it acknowledged, and must no longer take part. */
   readonly hasAmnesia: boolean;
 }
 
@@ -74,7 +72,7 @@ export interface HeartbeatReply extends MessageHead {
   readonly kind: 'heartbeat-reply';
   readonly round: number;
   readonly incarnation: number;
-  /** Where the peer's durable log ends: how a leader notices a member that lost what it had acknowledged. */
+  /** The end of the peer's durable log. It lets the leader notice a member that has lost acknowledged entries. */
   readonly durableIndex: LogIndex;
 }
 
@@ -87,7 +85,7 @@ export interface ReadIndexRequest extends MessageHead {
 export interface ReadIndexReply extends MessageHead {
   readonly kind: 'read-index-reply';
   readonly id: number;
-  /** Null: refused, the asked member is not a leader or cannot tell. */
+  /** Null if the request was refused, because the member is not the leader or cannot confirm that it is. */
   readonly index: LogIndex | null;
 }
 
@@ -103,7 +101,7 @@ export interface SnapshotReply extends MessageHead {
   readonly incarnation: number;
 }
 
-/** Tells a removed member so; it stops campaigning. */
+/** Tells a member that it was removed, so that it stops campaigning. */
 export interface Removed extends MessageHead {
   readonly kind: 'removed';
   readonly configurationIndex: LogIndex;

@@ -6,7 +6,7 @@ import type { LogIndex, MemberId } from './types.ts';
 
 type Growing<T> = T extends readonly (infer One)[] ? One[] : T;
 
-/** What a step collects while it runs; it lives no longer than the step, so that `step` stays a pure function. */
+/** Collects the output of one step. It does not outlive the step, so `step` stays a pure function. */
 export interface Outbox {
   readonly messages: Growing<Ready['messages']>;
   readonly appends: Growing<Ready['appends']>;
@@ -44,12 +44,12 @@ export function newOutbox(): Outbox {
   };
 }
 
-/** Sends what claims nothing about this member's disk. */
+/** Sends a message that does not depend on this member's disk. */
 export function send(out: Outbox, message: Message): void {
   out.messages.push(message);
 }
 
-/** Sends what claims that something is on this member's disk. */
+/** Sends a message once the current write is durable. */
 export function sendAfterWrite(out: Outbox, message: Message): void {
   out.messagesAfterWrite.push(message);
 }
@@ -58,7 +58,7 @@ export function refusal(state: RaftState, rule: Refusal['rule'], message: string
   return { rule, message, leader: state.leader };
 }
 
-/** Ends a step: what must be stored becomes one write, whose number the state remembers. */
+/** Ends a step. Everything that must be stored becomes one write, and the state records its number. */
 export function finish(before: RaftState, after: RaftState, out: Outbox): Step<RaftState> {
   const write = writeOf(after, out);
   const state = write === null ? after : withWrite(after, write);

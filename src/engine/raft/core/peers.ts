@@ -1,7 +1,7 @@
 import { withFields, withProgress, type Progress, type Leading, type RaftState } from './state.ts';
 import type { LogIndex, MemberId } from './types.ts';
 
-/** What a leader assumes of a member that has not answered yet. */
+/** Returns the leader's initial assumptions about a member that has not answered yet. */
 export function newProgress(state: RaftState, id: MemberId, next: LogIndex): Progress {
   return {
     id,
@@ -41,10 +41,7 @@ export function withPeer(state: RaftState, peer: Progress): RaftState {
     : withLeading(state, { peers: state.leading.peers.map((known) => (known.id === peer.id ? peer : known)) });
 }
 
-/**
- * Whether the member answered something new within the longest election timeout (and has its memory: an amnesiac counts
- * for nothing).
- */
+/** Whether the member gave a new answer within the longest election timeout. One that has lost data never counts. */
 export function isReachable(state: RaftState, id: MemberId): boolean {
   if (id === state.id) return true;
   const peer = peerOf(state, id);
@@ -56,7 +53,7 @@ export function wasHeard(state: RaftState, peer: Progress): boolean {
   return peer.isHeard || (peer.contactTick !== null && state.now - peer.contactTick < state.settings.electionMaxTicks);
 }
 
-/** Back to one message at a time: what was under way is taken for lost. */
+/** Returns to sending one message at a time, and treats the messages in flight as lost. */
 export function toProbe(peer: Progress, next: LogIndex): Progress {
   return withProgress(peer, {
     state: 'probe',

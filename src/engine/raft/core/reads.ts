@@ -6,7 +6,7 @@ import { refusal, type Outbox, send } from './outbox.ts';
 import { withLeading } from './peers.ts';
 import { hasCommittedInTerm, broadcastHeartbeat, answerRead } from './rounds.ts';
 
-/** A read of this member's own runtime. */
+/** Handles a read from this member's runtime. */
 export function onRead(state: RaftState, id: number, out: Outbox): RaftState {
   if (state.leading === null) return askLeader(state, id, out);
   if (state.leading.transfer !== null) {
@@ -24,7 +24,7 @@ export function onRead(state: RaftState, id: number, out: Outbox): RaftState {
   return addRead(state, { id, from: null }, out);
 }
 
-/** A follower's or learner's read. Refused, it asks again: whoever leads then answers. */
+/** Handles a read from a follower or learner. If it is refused, the member asks again. */
 export function onReadIndexRequest(state: RaftState, request: ReadIndexRequest, out: Outbox): RaftState {
   const { leading } = state;
   const isServed =
@@ -47,7 +47,7 @@ function addRead(state: RaftState, ticket: ReadTicket, out: Outbox): RaftState {
   return next.leading?.readRounds.length === 0 && hasCommittedInTerm(next) ? broadcastHeartbeat(next, out) : next;
 }
 
-/** Leadership is over: what waits cannot be confirmed any more. */
+/** Fails the waiting reads, which cannot be confirmed after leadership has ended. */
 export function failLeaderReads(state: RaftState, out: Outbox): RaftState {
   const { leading } = state;
   if (leading === null) return state;
@@ -57,7 +57,7 @@ export function failLeaderReads(state: RaftState, out: Outbox): RaftState {
   return withLeading(state, { readRounds: [], waitingReads: null });
 }
 
-/** A read at a member that does not lead: the leader is asked, one question for all reads that arrived before it. */
+/** Asks the leader for a read index. One request serves all reads that arrived before it. */
 function askLeader(state: RaftState, id: number, out: Outbox): RaftState {
   if (state.leader === null) {
     out.reads.push({
@@ -96,7 +96,7 @@ function sendAttempt(state: RaftState, leader: string, out: Outbox): RaftState {
   return state;
 }
 
-/** At heartbeat pace, with a fresh id: the question or its answer may be lost. */
+/** Repeats the request with a new id at the heartbeat interval, because it or its answer may be lost. */
 export function retryReads(state: RaftState, out: Outbox): RaftState {
   const { asked, leader } = state;
   if (asked === null || leader === null || state.now - asked.sentTick < state.settings.heartbeatTicks) return state;

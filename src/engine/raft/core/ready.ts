@@ -3,14 +3,17 @@ import type { Entry, HardState } from './entry.ts';
 import type { Message, SnapshotPosition } from './message.ts';
 import type { LogIndex, LogPosition, MemberId, Term } from './types.ts';
 
-/** What one storage commit must hold, all or nothing. `number` grows by one from write to write. */
+/** The contents of one atomic storage commit. `number` increases by one with each write. */
 export interface Write {
   readonly number: number;
   readonly hardState: HardState | null;
   /** Entries from here on are dropped before `entries` are added; null: none. */
   readonly truncateFrom: LogIndex | null;
   readonly entries: readonly Entry[];
-  /** The snapshot to name; `keepSuffix`: the log matches it and the part behind it stays, else the whole log goes. */
+  /**
+   * The snapshot to install. With `keepSuffix`, the log matches it and later entries stay. Otherwise the log is
+   * dropped.
+   */
   readonly install: { readonly snapshot: SnapshotPosition; readonly keepSuffix: boolean } | null;
 }
 
@@ -27,7 +30,7 @@ export interface AppendOrder {
   readonly commit: LogIndex;
 }
 
-/** Why something asked of the core was refused. `rule` is stable: people and scripts see it. */
+/** The reason why the core refused a request. `rule` is a stable id that operators and scripts see. */
 export interface Refusal {
   readonly rule:
     | 'not-leader'
@@ -54,22 +57,22 @@ export interface Refusal {
   readonly leader: MemberId | null;
 }
 
-/** Outcome of something asked of the core, by the id it was asked with. */
+/** The outcome of a request to the core, with the id of that request. */
 export type Outcome<T> =
   | { readonly id: number; readonly kind: 'accepted'; readonly value: T }
   | { readonly id: number; readonly kind: 'refused'; readonly refusal: Refusal };
 
-/** What the world must do next, in any order unless said otherwise. */
+/** What the runtime must do next, in any order unless stated otherwise. */
 export interface Ready {
   readonly write: Write | null;
-  /** Claim nothing about this member's disk: may leave at once. */
+  /** These do not depend on this member's disk, and may be sent at once. */
   readonly messages: readonly Message[];
   readonly appends: readonly AppendOrder[];
   /** May leave only when `write`, and every write before it, is durable, and after the core was given `written`. */
   readonly messagesAfterWrite: readonly Message[];
   /**
-   * Where each proposal was appended. It is done when that entry, with that term, is applied; leadership lost before:
-   * unknown.
+   * The position of each proposal. It succeeds when the entry with that term is applied. If leadership is lost first,
+   * its outcome is unknown.
    */
   readonly proposals: readonly Outcome<LogPosition>[];
   /** The read may be answered once the state machine has applied up to the index. */
@@ -82,13 +85,13 @@ export interface Ready {
   readonly snapshotsTo: readonly MemberId[];
   /** The state machine is to be replaced by this snapshot (its write is `write`), before anything else is applied. */
   readonly restore: SnapshotPosition | null;
-  /** The received snapshot is not needed and may go. */
+  /** The received snapshot is not needed and may be deleted. */
   readonly dropReceived: boolean;
   /** The configuration in force changed: the transport must know the new addresses. */
   readonly configuration: Configuration | null;
 }
 
-/** One step: the state after it, and what is to be done. Equal state and input give an equal step. */
+/** The new state and the work that follows from it. The same state and input always give the same step. */
 export interface Step<S> {
   readonly state: S;
   readonly ready: Ready;

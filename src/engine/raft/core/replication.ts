@@ -66,9 +66,7 @@ function order(state: RaftState, peer: Progress, until: LogIndex, out: Outbox): 
   return withPeer(withFields(state, { lastNumber: number }), sent);
 }
 
-/**
- * The log begins too late for this member. One that does not answer gets no snapshot: it would stream into the void.
- */
+/** The log no longer reaches back far enough for this member. A snapshot is sent only if the member is answering. */
 function orderSnapshot(state: RaftState, peer: Progress, out: Outbox): RaftState | null {
   if (state.snapshot.index < state.log.base.index || !wasHeard(state, peer)) return null;
   out.snapshotsTo.push(peer.id);
@@ -82,7 +80,7 @@ function orderSnapshot(state: RaftState, peer: Progress, out: Outbox): RaftState
   );
 }
 
-/** Asks again where an answer is overdue; each member at heartbeat pace. */
+/** Retries overdue requests, at most once per heartbeat interval for each member. */
 export function retryPeers(state: RaftState, out: Outbox): RaftState {
   let next = state;
   for (const { id } of state.leading?.peers ?? []) {
@@ -102,13 +100,13 @@ export function retryPeers(state: RaftState, out: Outbox): RaftState {
       next = withPeer(next, peer);
     }
     if (peer.state !== 'probe' || next.now - peer.activeTick < next.settings.heartbeatTicks) continue;
-    // Without entries: whether the logs meet is all that is asked, and a member that is away costs little.
+    // This append has no entries. It only asks whether the logs match, which is cheap if the member is down.
     next = order(next, peer, peer.next, out) ?? next;
   }
   return next;
 }
 
-/** In a full window the two oldest count as one: an answer to the second settles both. Null: it holds only one. */
+/** Makes room in a full window by merging its two oldest messages. Returns null if it holds only one. */
 function withRoom(inflight: Progress['inflight'], maxMessages: number): Progress['inflight'] | null {
   if (inflight.length < maxMessages) return inflight;
   const [first, second, ...rest] = inflight;

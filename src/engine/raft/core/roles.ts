@@ -45,8 +45,8 @@ export function becomeFollower(state: RaftState, term: Term, leader: MemberId | 
 }
 
 /**
- * Whether this term's leader was heard within the shortest election timeout: then no other member needs to lead (Ongaro
- * thesis 4.2.3).
+ * Whether the leader made contact within the shortest election timeout, so that no election is needed (Ongaro thesis
+ * 4.2.3).
  */
 export function isInContact(state: RaftState): boolean {
   if (state.role === 'leader' || state.isHeard) return true;
@@ -54,8 +54,8 @@ export function isInContact(state: RaftState): boolean {
 }
 
 /**
- * Chance inside the state: a 32-bit generator (mulberry32), so that equal states draw equal election timeouts.
- * Spreads elections only; nothing secret is made of it.
+ * A 32-bit random generator (mulberry32) whose seed is part of the state, so that equal states draw equal election
+ * timeouts. It is not used for anything secret.
  */
 export function nextRandom(seed: number): { readonly seed: number; readonly value: number } {
   const next = (seed + 0x6d2b79f5) >>> 0;

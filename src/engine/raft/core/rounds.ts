@@ -7,8 +7,8 @@ import { peerOf, withLeading } from './peers.ts';
 import type { LogIndex } from './types.ts';
 
 /**
- * Sends a round of heartbeats. Every round has a fresh number, so that an answer shows when it was asked for: reads
- * that wait are confirmed by answers to rounds sent after they arrived, and nothing sooner (Ongaro thesis 6.4).
+ * Sends a round of heartbeats. Each round has a new number, and a waiting read is confirmed only by answers to a round
+ * that was sent after the read arrived (Ongaro thesis 6.4).
  */
 export function broadcastHeartbeat(state: RaftState, out: Outbox): RaftState {
   if (state.leading === null) return state;
@@ -41,7 +41,7 @@ export function broadcastHeartbeat(state: RaftState, out: Outbox): RaftState {
           : leading.readRounds,
     },
   });
-  // Also of earlier rounds: a smaller configuration may need no further answer, and then none comes.
+  // This also confirms earlier rounds, because a smaller configuration may need no further answer.
   return confirmReads(next, out);
 }
 
@@ -82,7 +82,7 @@ export function answerRead(state: RaftState, ticket: ReadTicket, index: LogIndex
     });
 }
 
-/** No entry behind this one is committed, as far as a leader can tell. */
+/** The highest index that could be committed, as far as the leader can tell. */
 export function newestIndex(state: RaftState): LogIndex {
   return hasCommittedInTerm(state) ? state.commit : state.log.last;
 }

@@ -11,7 +11,7 @@ import { replicateTo } from './replication.ts';
 import { becomeFollower } from './roles.ts';
 import type { LogIndex } from './types.ts';
 
-/** A whole snapshot from a leader lies ready (Raft §7). */
+/** Handles a complete snapshot received from a leader (Raft §7). */
 export function onSnapshotReceived(
   state: RaftState,
   input: Extract<Input, { kind: 'snapshot-received' }>,
@@ -42,8 +42,7 @@ function takeSnapshot(state: RaftState, snapshot: SnapshotPosition, out: Outbox)
   const { index, term } = snapshot;
   const isOld = index <= state.commit;
   if (isOld || termAt(state.log, index) === term) {
-    // The log holds all that the snapshot covers, and what follows it stays: only the commit index may be news (Raft
-    // §7, step 6).
+    // The log already holds everything in the snapshot, so only the commit index can change (Raft §7, step 6).
     out.dropReceived = true;
     return withFields(state, { commit: Math.max(state.commit, index), verified: Math.max(state.verified, index) });
   }
@@ -76,10 +75,7 @@ export function onSnapshotReply(state: RaftState, answer: SnapshotReply, out: Ou
   return replicateTo(advanceCommit(withPeer(state, flowing), out), answer.from, out);
 }
 
-/**
- * The stream ended. Delivered, the member may have answered already, or its answer was lost: the log asks where it
- * stands.
- */
+/** Handles the end of a snapshot transfer. The member's answer may have been lost, so the leader probes its log. */
 export function onSnapshotSent(
   state: RaftState,
   input: Extract<Input, { kind: 'snapshot-sent' }>,
@@ -88,8 +84,8 @@ export function onSnapshotSent(
   const peer = peerOf(state, input.to);
   if (peer === undefined || peer.state !== 'snapshot') return state;
   if (input.outcome === 'delivered') return replicateTo(withPeer(state, toProbe(peer, input.index + 1)), peer.id, out);
-  // A number that nothing sent so far has: the next attempt waits for the heartbeat, or a dead link would be streamed
-  // at without pause.
+  // An unused number makes the next attempt wait for the heartbeat. Otherwise a dead link would be retried without a
+  // pause.
   return withPeer(
     state,
     withProgress(toProbe(peer, peer.match + 1), { probeNumber: state.lastNumber + 1, activeTick: state.now }),
@@ -103,7 +99,7 @@ export function onSnapshotTaken(state: RaftState, snapshot: SnapshotPosition): R
   return withFields(state, { snapshot: { index: snapshot.index, term: snapshot.term } });
 }
 
-/** The storage dropped what snapshots cover; the configuration in force at the new beginning is kept. */
+/** The storage dropped entries that snapshots cover. The configuration in force at the new first index is kept. */
 export function onTrimmed(state: RaftState, firstIndex: LogIndex): RaftState {
   if (firstIndex - 1 > state.snapshot.index)
     throw new RangeError(`log trimmed to ${firstIndex}, but the snapshot covers only ${state.snapshot.index}`);

@@ -6,22 +6,24 @@ import type { HardState } from './entry.ts';
 import type { Settings } from './settings.ts';
 import type { LogIndex, LogPosition, MemberId, Term } from './types.ts';
 
-/** Attempts are told apart over restarts: 2^21 starts of 2^32 attempts each are safe integers. */
+/** Attempt ids are unique across restarts. With 2^21 starts of 2^32 attempts each, they are still safe integers. */
 const ATTEMPTS_A_LIFE = 2 ** 32;
 
-/** A disk that went back in time counts a start twice, so a life also begins at a random place in its first half. */
+/**
+ * A rolled-back disk repeats an incarnation, so the ids also begin at a random point in the first half of their range.
+ */
 function firstAttemptOf({ incarnation, seed }: Start): number {
   return incarnation * ATTEMPTS_A_LIFE + (seed >>> 1);
 }
 
 /**
- * The state of a member that just started, from what its storage held.
- * @throws {RangeError} When that contradicts itself; nothing is repaired.
+ * Builds the state of a starting member from its storage.
+ * @throws {RangeError} When the stored state is inconsistent.
  */
 export function startRaft(start: Start): RaftState {
   const log = logOf(start.log);
   const { hardState, snapshot, settings } = start;
-  // The state machine may be ahead of the stored commit index, never of the log: commit is stored now and then only.
+  // The commit index is stored only occasionally, so the state machine may be ahead of it, but never ahead of the log.
   const commit = Math.max(hardState.commit, snapshot.index, start.lastApplied, log.base.index);
   if (commit > log.last) throw new RangeError(`commit index ${commit} lies beyond the log, which ends at ${log.last}`);
   if (snapshot.index < log.base.index)
@@ -68,7 +70,7 @@ export function startRaft(start: Start): RaftState {
     heardRound: 0,
     heardNumber: 0,
     verified: 0,
-    // Campaigns are told apart over restarts too: a poll keeps no term of its own.
+    // Campaign ids are unique across restarts too, because a pre-vote has no term of its own.
     lastCampaign: start.incarnation * 2 ** 20,
     campaign: null,
     leading: null,
@@ -82,7 +84,7 @@ export function startRaft(start: Start): RaftState {
   return resetElection(state);
 }
 
-/** What the log holds, without its content: terms and payload sizes are all the protocol needs. */
+/** The log without its content. The protocol needs only terms and payload sizes. */
 export interface LogOutline {
   /**
    * Where the log begins: the newest snapshot's position or what compaction left; 0/0 for a log from the first entry
@@ -95,13 +97,13 @@ export interface LogOutline {
   readonly sizes: readonly number[];
 }
 
-/** What a member starts from: all of it read back from its storage. */
+/** The state that a member reads from its storage when it starts. */
 export interface Start {
   readonly id: MemberId;
   readonly settings: Settings;
   /** Seed of the election timeouts, 32 bits. */
   readonly seed: number;
-  /** Starts of this member's process, durable, from 1. */
+  /** How often this member's process has started, counted durably from 1. */
   readonly incarnation: number;
   readonly hardState: HardState;
   readonly log: LogOutline;

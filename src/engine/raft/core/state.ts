@@ -4,27 +4,25 @@ import type { Log } from './log.ts';
 import type { Settings } from './settings.ts';
 import type { LogIndex, LogPosition, MemberId, Term } from './types.ts';
 
-/**
- * A write that left and is not known durable. `last`: up to where the log is durable once it is; lowered by truncation.
- */
+/** A write that is not yet known to be durable. `last` is the index that it makes durable, and truncation lowers it. */
 export interface PendingWrite {
   readonly number: number;
   readonly last: LogIndex;
 }
 
-/** What the own storage was told and what it confirmed. */
+/** The writes that were sent to this member's storage, and those that it has confirmed. */
 interface Disk {
   readonly lastWrite: number;
   /** Newest write known durable. */
   readonly lastWritten: number;
-  /** The own log (and snapshot) is durable up to here; never above the log's end. */
+  /** The log and snapshot are durable up to this index, which is never beyond the end of the log. */
   readonly durable: LogIndex;
-  /** Writes with entries that are under way, oldest first. */
+  /** The writes with entries that are in progress, oldest first. */
   readonly pending: readonly PendingWrite[];
   /** The hard state of the newest write, durable or not. */
   readonly hardState: HardState;
   readonly lastWriteTick: number;
-  /** When a write was last confirmed, or the oldest one under way began. */
+  /** The tick at which a write was last confirmed, or the oldest pending one began. */
   readonly progressTick: number;
 }
 
@@ -33,13 +31,13 @@ export interface Campaign {
   readonly number: number;
   readonly phase: 'pre-vote' | 'vote';
   readonly isTransfer: boolean;
-  /** The own vote counts when this write is durable. */
+  /** The candidate's own vote counts when this write is durable. */
   readonly voteWrite: number;
   readonly granted: readonly MemberId[];
   readonly refused: readonly MemberId[];
 }
 
-/** Who waits for a read index: this member's runtime (`from` null) or another member. */
+/** A request for a read index, from this member's runtime (`from` is null) or from another member. */
 export interface ReadTicket {
   readonly id: number;
   readonly from: MemberId | null;
@@ -59,17 +57,17 @@ interface ReadRound {
   readonly tickets: Chain<ReadTicket>;
 }
 
-/** What only a leader holds; gone with its leadership. */
+/** The state that a member has only while it is the leader. */
 export interface Leading {
   readonly sinceTick: number;
   readonly heartbeatElapsed: number;
-  /** Commits that left nothing under way, since the leader last idled for a whole heartbeat. */
+  /** The number of commits that left nothing in flight, since the leader was last idle for a heartbeat interval. */
   readonly loneCommits: number;
   /** The commit index has moved since the last round, and the next tick is to send one. */
   readonly isCommitUntold: boolean;
   /** One for each other member of the newest configuration, in its order. */
   readonly peers: readonly Progress[];
-  /** Reads that no round sent so far may answer. */
+  /** Reads that arrived after the last round was sent. */
   readonly waitingReads: Chain<ReadTicket> | null;
   /** Oldest first. */
   readonly readRounds: readonly ReadRound[];
@@ -78,7 +76,7 @@ export interface Leading {
 }
 
 /**
- * Reads of a follower that wait for the leader's answer. Any attempt from `firstAttempt` on was sent after they
+ * A follower's reads that wait for the leader's answer. Every attempt from `firstAttempt` on was sent after they
  * arrived.
  */
 interface AskedReads {
@@ -87,7 +85,7 @@ interface AskedReads {
   readonly ids: Chain<number>;
 }
 
-/** Who asked for leadership to move. Outlives the leadership, because success shows only afterwards. */
+/** A request to transfer leadership. It outlives the leadership, because its success shows only afterwards. */
 export interface Handover {
   readonly kind: 'transfer' | 'removal';
   readonly id: number;
@@ -118,7 +116,7 @@ export interface RaftState {
   readonly leader: MemberId | null;
   readonly commit: LogIndex;
   readonly lastApplied: LogIndex;
-  /** When something was applied last, or there was nothing to apply. */
+  /** The tick at which an entry was last applied, or there was nothing to apply. */
   readonly appliedTick: number;
 
   readonly log: Log;
@@ -127,16 +125,16 @@ export interface RaftState {
   /** Oldest first; the last one is in force. Empty for a member that joins. */
   readonly configurations: readonly PlacedConfiguration[];
   readonly disk: Disk;
-  /** Told that it was removed: never campaigns again. */
+  /** This member was told that it was removed, and never campaigns again. */
   readonly isRemoved: boolean;
   /** Members that lost what they had acknowledged: nothing of theirs counts (see heartbeat.ts). */
   readonly amnesiacs: readonly MemberId[];
 
   readonly electionElapsed: number;
   readonly electionTimeout: number;
-  /** When the leader of this term was last heard, as of the last tick; null: never in this term. */
+  /** The tick of the last contact with this term's leader, or null if there was none. */
   readonly contactTick: number | null;
-  /** Heard since the last tick. */
+  /** Whether the leader has made contact since the last tick. */
   readonly isHeard: boolean;
   /** Newest heartbeat round and append number of this term's leader: older ones are repeats and prove no contact. */
   readonly heardRound: number;
@@ -155,14 +153,14 @@ export interface RaftState {
   /** Newest read-index attempt made by this process. */
   readonly lastAttempt: number;
   readonly asked: AskedReads | null;
-  /** Reads that arrived while others were asked for. */
+  /** Reads that arrived while a request for earlier reads was in flight. */
   readonly unasked: Chain<number> | null;
   readonly handover: Handover | null;
 }
 
 export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader';
 
-/** An append under way. */
+/** An append in flight. */
 interface Inflight {
   readonly number: number;
   readonly prev: LogIndex;
@@ -182,9 +180,9 @@ export interface CatchUp {
 }
 
 /**
- * What the leader knows of another member. Invariants: next > match; match never falls in a term (but for amnesia).
- * probe: one message at a time until the logs are known to meet; replicate: pipelined; snapshot: too far behind for the
- * log.
+ * The leader's view of another member. `next` is above `match`, and `match` never decreases within a term unless the
+ * member loses data. In `probe` mode one message is sent at a time until the logs match, `replicate` is pipelined, and
+ * `snapshot` is for a member that is too far behind for the log.
  */
 export interface Progress {
   readonly id: MemberId;
@@ -193,20 +191,20 @@ export interface Progress {
   readonly next: LogIndex;
   readonly inflight: readonly Inflight[];
   readonly inflightBytes: number;
-  /** probe: first message number sent from the present `next`; 0: none is under way. */
+  /** In `probe` mode, the number of the first message sent from the current `next`, or 0 if none is in flight. */
   readonly probeNumber: number;
   /** Newest message number sent and answered. */
   readonly sentNumber: number;
   readonly answeredNumber: number;
   readonly answeredRound: number;
-  /** Newest number and round when `match` and `incarnation` last changed: what answers later ones, came after. */
+  /** The newest message number and round when `match` and `incarnation` last changed. They identify later answers. */
   readonly matchNumber: number;
   readonly matchRound: number;
   readonly incarnationRound: number;
   readonly incarnation: number;
-  /** When something was last sent that waits for an answer, or answered: what the retry timer runs from. */
+  /** The tick of the last request or answer. The retry timer runs from it. */
   readonly activeTick: number;
-  /** When the member last answered something new, as of the last tick; null: not in this leadership. */
+  /** The tick of the member's last new answer, or null if it has not answered this leader. */
   readonly contactTick: number | null;
   readonly isHeard: boolean;
   readonly snapshotIndex: LogIndex;
@@ -214,8 +212,8 @@ export interface Progress {
   readonly catchUp: CatchUp;
 }
 
-// Every field by name, where `{ ...state, change }` would do: V8 copies objects of this size by spread more than ten
-// times slower, and a step makes several copies. The type of `copy` makes a forgotten field a compile error.
+// These functions list every field instead of using `{ ...state, change }`, because V8 spreads objects of this size
+// more than ten times slower, and a step makes several copies. The type of `copy` catches a forgotten field.
 
 /** The state with some fields changed. */
 export function withFields(state: RaftState, change: Partial<RaftState>): RaftState {
@@ -297,7 +295,7 @@ export function activeConfiguration(state: RaftState): Configuration {
   return activePlaced(state).configuration;
 }
 
-/** The configuration that held at `index`: what a snapshot there must carry. Null before the oldest one known. */
+/** The configuration in force at `index`, which a snapshot there must carry. Null before the oldest known one. */
 export function configurationAt(state: RaftState, index: LogIndex): PlacedConfiguration | null {
   return state.configurations.findLast((placed) => placed.index <= index) ?? null;
 }

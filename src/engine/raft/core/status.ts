@@ -5,7 +5,7 @@ import { peerOf } from './peers.ts';
 import { wasRemoved } from './commit.ts';
 import type { LogIndex, LogPosition, MemberId, Term } from './types.ts';
 
-/** One member as this one sees it. Ticks are 10 ms; nulls where this member does not lead. */
+/** Another member's progress, in ticks of 10 ms. The fields are null unless this member is the leader. */
 interface PeerStatus extends Member {
   readonly matchIndex: LogIndex | null;
   readonly contactAgeTicks: number | null;
@@ -13,14 +13,14 @@ interface PeerStatus extends Member {
   readonly state: Progress['state'] | 'self' | 'unknown';
 }
 
-/** What a member can say of itself. */
+/** A member's report of its own state. */
 interface RaftStatus {
   readonly id: MemberId;
   readonly role: Role;
   readonly term: Term;
   readonly votedFor: MemberId | null;
   readonly leader: MemberId | null;
-  /** Ticks since this term's leader was heard; 0 for the leader itself, null when it never was. */
+  /** Ticks since the last contact with this term's leader: 0 on the leader itself, and null if there was none. */
   readonly leaderContactTicks: number | null;
   readonly commitIndex: LogIndex;
   readonly appliedIndex: LogIndex;
@@ -60,7 +60,7 @@ export function statusOf(state: RaftState): RaftStatus {
   };
 }
 
-/** Ticks since this term's leader was heard; 0 for the leader itself, null when it never was. */
+/** Ticks since the last contact with this term's leader: 0 on the leader itself, and null if there was none. */
 export function leaderContactTicks(state: RaftState): number | null {
   if (state.role === 'leader' || state.isHeard) return 0;
   return state.contactTick === null ? null : state.now - state.contactTick;

@@ -21,7 +21,9 @@ import { replicateToAll, retryPeers } from './replication.ts';
 import { isReachable } from './peers.ts';
 import { broadcastHeartbeat } from './rounds.ts';
 
-/** The other voters may have heard the leader this much later, and refuse until their own shortest timeout is over. */
+/**
+ * The other voters' last contact with the leader may be this much later, and they refuse to vote until it times out.
+ */
 const SKEW_TICKS = 2;
 
 /** Counted for each uncommitted entry beside its payload, so that empty commands are bounded too. */
@@ -30,10 +32,10 @@ const ENTRY_OVERHEAD_BYTES = 64;
 export { startRaft } from './start.ts';
 
 /**
- * The protocol: what a member knows after an input, and what the world must do for it. Pure: equal arguments give equal
- * results.
- * @throws {Error} When the input shows that a safety property is already broken; the member must stop and read its disk
- * anew.
+ * The protocol. It returns a member's state after an input, and the work that the runtime must do. It is a pure
+ * function.
+ * @throws {Error} When the input shows that a safety property is already broken. The member must then restart from its
+ * disk.
  */
 export function step(state: RaftState, input: Input): Step<RaftState> {
   const out = newOutbox();
@@ -73,7 +75,7 @@ function handle(state: RaftState, input: Input, out: Outbox): RaftState {
   }
 }
 
-/** Only now do the own log and the own vote count. */
+/** This member's own log and vote count only once they are durable. */
 function onWritten(state: RaftState, write: number, out: Outbox): RaftState {
   const { disk } = state;
   if (write > disk.lastWrite)
@@ -98,7 +100,7 @@ function onApplied(state: RaftState, index: LogIndex): RaftState {
   return index > state.lastApplied ? withFields(state, { lastApplied: index, appliedTick: state.now }) : state;
 }
 
-/** A message arrived. What is not for this member, or from one that was removed, changes nothing. */
+/** Handles a message. Messages for another member, or from a removed member, are ignored. */
 export function onMessage(state: RaftState, message: Message, out: Outbox): RaftState {
   if (message.to !== state.id || message.from === state.id) return state;
   if (message.kind === 'removed') return onRemoved(state, message, out);
@@ -133,7 +135,7 @@ function fromLeader(state: RaftState, message: AppendRequest | Heartbeat | Timeo
     if (message.kind === 'heartbeat') refuseHeartbeat(state, message, out);
     return state;
   }
-  // One term has one leader. A second claim is damage or a stranger, and nothing good comes of following it.
+  // A term has one leader. A second one means corruption or a foreign cluster, and must not be followed.
   const isSecondLeader =
     message.term === state.term &&
     (state.role === 'leader' || (state.leader !== null && state.leader !== message.from));
@@ -150,8 +152,7 @@ function fromLeader(state: RaftState, message: AppendRequest | Heartbeat | Timeo
 }
 
 /**
- * An answer in a later term ends leadership or candidacy here, when it comes from a member; one of an earlier term is
- * stale.
+ * A member's answer with a later term ends this member's leadership or candidacy. One with an earlier term is stale.
  */
 function onAnswer(
   state: RaftState,
@@ -200,8 +201,8 @@ function onRemoved(state: RaftState, message: Removed, out: Outbox): RaftState {
 }
 
 /**
- * Time passes. Messages that arrived meanwhile were given before, so that a member that slept does not campaign against
- * a leader it can hear.
+ * Advances time. Messages are delivered first, so that a member that was paused does not campaign against a working
+ * leader.
  */
 export function onTick(
   before: RaftState,
@@ -229,8 +230,8 @@ export function onTick(
 function tickFollower(state: RaftState, now: number, ticks: number, out: Outbox): RaftState {
   if (state.isHeard)
     return retryReads(resetElection(withFields(state, { now, isHeard: false, contactTick: now })), out);
-  // While the own disk is at work (a vote, the last entries) no time is counted: whoever it concerns has not even been
-  // answered.
+  // The election timer stops while this member writes a vote or entries, because their sender is still waiting for its
+  // answer.
   const next: RaftState = withFields(state, {
     now,
     electionElapsed: state.electionElapsed + (isWriting(state) ? 0 : ticks),
@@ -244,7 +245,7 @@ function tickFollower(state: RaftState, now: number, ticks: number, out: Outbox)
   return failReads(alone, 'not-leader', 'the leader is no longer heard', out);
 }
 
-/** To stand now would queue one more write, and a slow disk would never catch up. */
+/** Campaigning now would queue another write, and a slow disk would never catch up. */
 function isWriting({ disk }: RaftState): boolean {
   return disk.lastWritten < disk.lastWrite;
 }
@@ -264,33 +265,33 @@ function tickLeader(state: RaftState, leading: Leading, now: number, ticks: numb
     retryTransfer(next, out);
     next = broadcastHeartbeat(next, out);
   } else if (leading.isCommitUntold) next = broadcastHeartbeat(next, out);
-  // By the timer of each member: steady commits and reads send heartbeats of their own, and this one is never due.
+  // Retries use each member's own timer. Under load, commits and reads send heartbeats, so the heartbeat timer never
+  // expires.
   return retryPeers(next, out);
 }
 
 /**
- * The others would commit forever what this leader can neither store nor answer; without heartbeats one of them takes
- * over.
+ * A leader whose disk has stalled steps down. Otherwise the others would keep committing entries that it cannot answer.
  */
 function isDiskStalled(state: RaftState): boolean {
   return isWriting(state) && state.now - state.disk.progressTick >= state.settings.maxDiskStallTicks;
 }
 
-/** The same for what it cannot apply: every write would end in doubt. */
+/** A leader that cannot apply entries steps down too, because every write would end with an unknown outcome. */
 function isApplyStalled(state: RaftState): boolean {
   return state.lastApplied < state.commit && state.now - state.appliedTick >= state.settings.maxDiskStallTicks;
 }
 
-/** A leader that no quorum answers must not go on as if it led: another may (Ongaro thesis 6.2). */
+/** A leader without contact to a quorum steps down, because another leader may exist (Ongaro thesis 6.2). */
 function hasContact(state: RaftState, leading: Leading): boolean {
   if (state.now - leading.sinceTick < state.settings.electionMaxTicks) return true;
   return hasQuorum(activeConfiguration(state), (voter) => isReachable(state, voter));
 }
 
 /**
- * A leader whose connection has ended has most likely died. Its followers still wait the shortest election timeout, so
- * a false alarm costs nothing; but then they stand in turn, not by chance, which is sooner and rarely splits a vote. The next
- * message of the leader draws a usual timeout again.
+ * A leader whose connection has ended has probably died. Its followers still wait for the shortest election timeout, so
+ * a false alarm costs nothing. Then they campaign in a fixed order instead of at random, which is faster and rarely
+ * splits the vote. The leader's next message restores the usual timeout.
  */
 export function onDisconnected(state: RaftState, from: MemberId): RaftState {
   if (state.role !== 'follower' || state.leader !== from) return state;
@@ -302,7 +303,7 @@ export function onDisconnected(state: RaftState, from: MemberId): RaftState {
   return withFields(state, { electionTimeout });
 }
 
-/** Appends what clients ask for; one batch becomes one write. */
+/** Appends the clients' commands. One batch becomes one write. */
 export function onPropose(state: RaftState, input: Extract<Input, { kind: 'propose' }>, out: Outbox): RaftState {
   const refused = refuseAll(state);
   if (refused !== null) {
@@ -311,12 +312,13 @@ export function onPropose(state: RaftState, input: Extract<Input, { kind: 'propo
   }
   const { last } = state.log;
   const entries: Entry[] = [];
-  // What the own disk lacks is held in memory, also when the others have committed it: a hanging disk must not fill it.
+  // Entries stay in memory until this member has stored them, even if committed, so a hanging disk must not fill the
+  // memory.
   const floor = Math.min(state.commit, state.disk.durable);
   let uncommitted = bytesBetween(state.log, floor + 1, last + 1) + (last - floor) * ENTRY_OVERHEAD_BYTES;
   for (const { id, kind, payload } of input.proposals) {
     const bytes = payload.length + ENTRY_OVERHEAD_BYTES;
-    // With nothing uncommitted even the largest command goes: refusing it would be forever.
+    // With nothing uncommitted, even the largest command is accepted, or it would be refused forever.
     if (uncommitted > 0 && uncommitted + bytes > state.settings.maxUncommittedBytes) {
       out.proposals.push({
         id,

@@ -7,7 +7,7 @@ import type { Refusal } from './ready.ts';
 import { replicateTo } from './replication.ts';
 import type { MemberId } from './types.ts';
 
-/** Moves leadership on purpose (Ongaro thesis 3.10). */
+/** Starts a leadership transfer (Ongaro thesis 3.10). */
 export function onTransfer(state: RaftState, input: Extract<Input, { kind: 'transfer' }>, out: Outbox): RaftState {
   const refuse = (rule: Refusal['rule'], message: string): RaftState => {
     out.transfers.push({ id: input.id, kind: 'refused', refusal: refusal(state, rule, message) });
@@ -29,7 +29,7 @@ export function onTransfer(state: RaftState, input: Extract<Input, { kind: 'tran
   return startTransfer(state, { kind: 'transfer', id: input.id, to }, out);
 }
 
-/** The reachable other voter that stores most; null when there is none. */
+/** Returns the other reachable voter with the longest log, or null. */
 export function bestTarget(state: RaftState, configuration: Configuration): MemberId | null {
   let best: MemberId | null = null;
   for (const voter of votersOf(configuration)) {
@@ -65,7 +65,7 @@ export function tellTransferTarget(state: RaftState, out: Outbox): RaftState {
   return withLeading(state, { transfer: { ...transfer, isTold: true } });
 }
 
-/** At heartbeat pace, for the first may be lost. */
+/** Repeats the request at the heartbeat interval, because it may be lost. */
 export function retryTransfer(state: RaftState, out: Outbox): void {
   const transfer = state.leading?.transfer ?? null;
   if (transfer?.isTold === true) sendTimeoutNow(state, transfer.to, out);
@@ -75,14 +75,14 @@ function sendTimeoutNow(state: RaftState, to: MemberId, out: Outbox): void {
   send(out, { kind: 'timeout-now', from: state.id, to, term: state.term });
 }
 
-/** A leader that still leads after the longest election timeout goes on leading. */
+/** Abandons a transfer that has not succeeded within the longest election timeout. */
 export function expireTransfer(state: RaftState): RaftState {
   const transfer = state.leading?.transfer ?? null;
   if (transfer === null || state.now - transfer.startedTick < state.settings.electionMaxTicks) return state;
   return withLeading(state, { transfer: null });
 }
 
-/** Answers whoever asked for leadership to move, once it is known where it went. */
+/** Answers the request for a leadership transfer once the new leader is known. */
 export function settleHandover(state: RaftState, out: Outbox): RaftState {
   const { handover } = state;
   if (handover === null) return state;

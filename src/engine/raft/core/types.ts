@@ -22,7 +22,7 @@ export function comparePositions(a: LogPosition, b: LogPosition): number {
   return a.term - b.term || a.index - b.index;
 }
 
-/** Votes that decide in a group of `voters`: a strict majority (Raft §5.2). */
+/** The number of votes that form a strict majority of `voters` (Raft §5.2). */
 export function quorumOf(voters: number): number {
   return Math.floor(voters / 2) + 1;
 }

@@ -15,23 +15,23 @@ const NO_ROWS: Table = { get: () => null, range: () => [], put: () => undefined,
 
 /** A reply that stays the same until certain rows change. */
 export interface View {
-  /** Tells views of the same question apart. */
+  /** Distinguishes views of the same query. */
   readonly name: string;
   /** Its answer has an `index`. */
   readonly question: JsonObject;
-  /** What the keys of those rows begin with; `markOfRow` for a single one. */
+  /** The prefix of those rows' keys. Use `markOfRow` for a single row. */
   readonly mark: string;
   readonly render: (answer: JsonObject) => Reply;
 }
 
-/** The request on whose behalf the backend works. Each call is judged by the bytes that the state machine gets. */
+/** The request that the backend is serving. Each call is authorized by the bytes that the state machine receives. */
 export type OnBehalf = Pick<Incoming<unknown, unknown>, 'judge' | 'traceparent' | 'gone'>;
 
 export function markOfRow(key: string): string {
   return `${key}\0`;
 }
 
-/** What routes work with: reads from this member, writes wherever the leader is. */
+/** The routes' access to the cluster. It reads from this member and sends writes to the leader. */
 export class Backend {
   private readonly polls = new LongPolls();
   private readonly cache = new ReplyCache();
@@ -44,7 +44,7 @@ export class Backend {
     readonly node: NodeApi,
     readonly cluster: RaftClient,
     private readonly program: Program,
-    /** What every mark begins with. */
+    /** The prefix of every mark. */
     private readonly marks: string,
   ) {
     this.watch();
@@ -65,12 +65,12 @@ export class Backend {
     return await this.askUnjudged(question, reading);
   }
 
-  /** For what the gateway itself needs to know. The answer must not reach a caller who has not been judged. */
+  /** Queries on the gateway's own behalf. The answer must not reach a caller who has not been authorized. */
   async askUnjudged(question: JsonObject, { stale }: Pick<Reading, 'stale'>): Promise<JsonObject> {
     return decodeAnswer(await this.query(question, stale ? 'stale' : 'linearizable'), 'question');
   }
 
-  /** The view once its index is above that of `reading`, the time is up, or the caller has gone. */
+  /** Returns the view once its index is above that of `reading`, the wait has ended, or the caller has disconnected. */
   async show(view: View, reading: Reading, { judge, gone }: OnBehalf): Promise<Reply> {
     const request = encodeJson(view.question);
     judge('query', request);
@@ -79,7 +79,7 @@ export class Backend {
     if (reading.index === 0) return await this.rendered(view);
     const signal = gone();
     for (;;) {
-      // Before the look: a change in between must not be slept through.
+      // Subscribe before reading, so that a change in between is not missed.
       const change = this.polls.expect(view.mark);
       try {
         const reply = await this.rendered(view);
@@ -101,7 +101,7 @@ export class Backend {
     const asked = this.node.query(encodeJson({}), { level: { kind: 'stale' }, timeoutMs: TIMEOUT_MS });
     return (this.contact = asked.then(({ leaderContactMs }) => ({
       isKnown: this.node.status().leader !== null,
-      // One that never heard a leader is at least as stale as it is old.
+      // A member that has never had a leader is at least as stale as its uptime.
       agoMs: leaderContactMs ?? performance.now(),
     })));
   }
@@ -111,7 +111,7 @@ export class Backend {
     this.cluster.close();
   }
 
-  /** Form and size do not depend on the state: a trial on an empty table keeps what breaks them out of the log. */
+  /** Syntax and size do not depend on the state, so a trial on an empty table keeps invalid commands out of the log. */
   private checkLimits(payload: Uint8Array): void {
     try {
       decodeAnswer(this.program.apply({ index: 0, term: 0, wallClockMs: 0, payload }, NO_ROWS), 'question');
@@ -121,8 +121,8 @@ export class Backend {
   }
 
   /**
-   * Settles when this member has applied all that was acknowledged before now. The callers of one turn share a
-   * linearizable read, which begins after the last of them came; its answer does not matter.
+   * Resolves when this member has applied every write acknowledged so far. Callers in the same turn of the event loop
+   * share one linearizable read, which starts after the last of them arrived.
    */
   private caughtUp(): Promise<unknown> {
     return (this.nextRead ??= setImmediate().then(() => {
@@ -152,7 +152,7 @@ export class Backend {
     });
   }
 
-  /** One watch for all callers. It hears of a change while that is applied, so the cache is never behind the state. */
+  /** One watch serves all callers. It is notified while a change is applied, so the cache is never behind the state. */
   private watch(): void {
     const request = encodeKvWatch({ prefix: Buffer.from(this.marks), fromRevision: null });
     this.stopWatching = this.node.watch(request, (bytes) => {
@@ -179,10 +179,10 @@ export class Backend {
   }
 }
 
-/** Callers that are answered in one turn of the event loop: heartbeats must get through between them. */
+/** The number of callers answered per turn of the event loop, so that heartbeats get through in between. */
 const WAKES_A_TURN = 64;
 
-/** Callers that wait for a change, by the mark that tells of it. */
+/** The callers that wait for a change, by the mark of the rows that they watch. */
 class LongPolls {
   private readonly waiting = new Map<string, Set<() => void>>();
   private readonly due: (() => void)[] = [];
@@ -234,7 +234,7 @@ const OVERHEAD_BYTES = 512;
 /** A reply whose body is JSON text already. */
 export type Rendered = Reply & { readonly index: number; readonly body: Buffer };
 
-/** Replies by the mark that tells of their change. Each is rendered once, however many callers want it. */
+/** Cached replies, by the mark that invalidates them. Each is rendered once for all callers. */
 class ReplyCache {
   /** The oldest first. */
   private readonly byMark = new Map<string, { readonly replies: Map<string, Promise<Rendered>>; bytes: number }>();

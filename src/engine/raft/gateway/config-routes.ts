@@ -19,7 +19,7 @@ const any = z.unknown().superRefine((value, context) => {
   if (message !== null) context.addIssue({ code: 'custom', message });
 });
 
-/** Values with versions, by HTTP. */
+/** The HTTP routes of the config machine. */
 export function configRoutes(backend: Backend): Route[] {
   const valid = validator();
   const set = async (
@@ -104,7 +104,7 @@ export function configRoutes(backend: Backend): Route[] {
   ];
 }
 
-/** The key that a token has to cover. A schema can keep a member busy, so it takes the right to every key. */
+/** The key that a token must cover. A schema can keep a member busy, so setting one needs the right to every key. */
 export function configKeyOf({ params, query }: Incoming<unknown, unknown>): string {
   return params['key'] ?? (query as Partial<z.output<typeof listing>>).prefix ?? '';
 }
@@ -129,7 +129,7 @@ function oneValue(key: string, version: number | undefined): View {
   };
 }
 
-/** Row whose changes tell of a value: what a watch of `config` looks for. */
+/** The prefix of the rows that a watch of `config` follows. */
 export const configMarks = valueKey('');
 
 /** Checks values; a schema is compiled once for each of its revisions. */
@@ -141,7 +141,7 @@ function validator(): (schema: ConfigSchema, value: unknown, only?: 'compile') =
       const ajv = new Ajv({ strict: false, validateFormats: false });
       try {
         const validate = ajv.compile(schema as object);
-        // It would answer with a promise, and one that rejects unheard ends the member.
+        // An async schema returns a promise, and an unhandled rejection would end the member.
         if ('$async' in validate) throw new Error('$async is not supported');
         check = (value) => (validate(value) ? null : ajv.errorsText(validate.errors, { dataVar: 'the value' }));
       } catch (error) {

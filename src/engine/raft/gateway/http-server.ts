@@ -12,7 +12,7 @@ import { type LeaderContact, match, type Reply, route, type Route } from './rout
 const MAX_BODY_BYTES = 1024 * 1024;
 /** Also the number of long polls. */
 const MAX_CONNECTIONS = 20_000;
-/** Of every answer that is not stale. */
+/** The leader contact of every answer that is not stale. */
 const CONFIRMED: LeaderContact = { isKnown: true, agoMs: 0 };
 const STATUS_OF_RULE: Readonly<Record<string, number>> = { 'bad-request': 400, 'too-large': 413 };
 /** Refusals of the cluster that a retry does not change; all others are 503. */
@@ -32,13 +32,13 @@ export interface HttpOptions {
   readonly clusterId: string;
   /** Null: plain text, on loopback alone. */
   readonly tls: TlsMaterial | null;
-  /** An error that no caller can do anything about. */
+  /** Called with unexpected errors, which no caller can fix. */
   readonly onBug: (error: unknown) => void;
   readonly refused: (rule: string, from: string) => void;
   readonly leaderContact: () => Promise<LeaderContact>;
 }
 
-/** A request that cannot be served as it is. The text is for whoever sent it. */
+/** A request that cannot be served. The message is sent to the caller. */
 export class HttpError extends Error {
   constructor(
     readonly status: number,
@@ -48,7 +48,7 @@ export class HttpError extends Error {
   }
 }
 
-/** Serves routes. Certificates are those of the gRPC port: any of this cluster may call. */
+/** Serves the routes, with the same certificates as the gRPC port. Any certificate of this cluster may call. */
 export class HttpServer {
   private constructor(private readonly server: http.Server) {}
 
@@ -63,7 +63,8 @@ export class HttpServer {
     );
     server.maxConnections = MAX_CONNECTIONS;
     server.requestTimeout = 30_000;
-    // Longer than callers keep their own: one that is closed while it is used again looks like a failure.
+    // This is longer than the clients' own timeout, because closing a connection that is being reused looks like a
+    // failure.
     server.keepAliveTimeout = 120_000;
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject);
@@ -209,7 +210,7 @@ function send(response: http.ServerResponse, { status = 200, index, body }: Repl
   response.writeHead(status, headers).end(json);
 }
 
-/** Refusals by what a caller can do about them. Bugs of ours say nothing of their inside. */
+/** Maps an error to the HTTP status that tells the caller what to do. The details of a bug are not sent. */
 function toHttp(error: unknown, onBug: HttpOptions['onBug']): { readonly status: number; readonly message: string } {
   if (error instanceof HttpError) return error;
   if (error instanceof RefusedCommandError) {
@@ -231,7 +232,7 @@ function describing(routes: readonly Route[]): Route {
   );
 }
 
-/** Describes routes by their own schemas, so that the description cannot differ from what is taken. */
+/** Builds the OpenAPI document from the routes' own schemas, so that it always matches what they accept. */
 function openApi(routes: readonly Route[]): { readonly document: object; readonly anyQuery: z.ZodType } {
   const paths: Record<string, Record<string, object>> = {};
   for (const { method, path, summary, query, body } of routes) {

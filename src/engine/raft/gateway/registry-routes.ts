@@ -36,7 +36,7 @@ function anyCase<Shape extends z.ZodRawShape>(shape: Shape) {
   }, z.looseObject(shape));
 }
 
-/** Fields that are not known stay, so that a check of another kind is not taken for an empty one. */
+/** Unknown fields are kept, so that another kind of check is not mistaken for an empty one. */
 const check = anyCase({
   CheckID: z.string().optional(),
   Name: z.string().optional(),
@@ -85,7 +85,7 @@ export function registryRoutes(backend: Backend): Route[] {
       { query: inSpace, body: registration },
       async ({ query, body, ...request }) => {
         const { Name, ID, Address, Port, Tags, Meta, Check, Checks } = body;
-        // A token is judged by ?ns= alone.
+        // A token is checked against ?ns= alone.
         if (body.Namespace && body.Namespace !== query.ns)
           throw new HttpError(400, `body: Namespace: also name it in the query, as ?ns=${body.Namespace}`);
         const given = [Check ?? {}, ...(Checks ?? [])].filter((fields) => Object.keys(fields).length > 0);
@@ -202,7 +202,7 @@ function shortened(output: string): string {
   return output.slice(0, new TextEncoder().encodeInto(output, new Uint8Array(1000)).read);
 }
 
-/** Consul tells hosts and services apart; here an instance stands for both. */
+/** Consul distinguishes nodes from services. Here an instance is both. */
 function nodeOf({ id, address }: Instance): object {
   return { ID: '', Node: address || id, Address: address, Datacenter: 'dc1', TaggedAddresses: null, Meta: {} };
 }

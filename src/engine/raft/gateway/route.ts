@@ -27,7 +27,7 @@ export const reading = z.object({
 
 export type Reading = z.output<typeof reading>;
 
-/** What came in, checked against the schemas of its route. */
+/** A request, validated against the schemas of its route. */
 export interface Incoming<Query, Body> {
   /** The parts of the path that the route names. */
   readonly params: Readonly<Record<string, string>>;
@@ -38,7 +38,7 @@ export interface Incoming<Query, Body> {
   readonly judge: (method: CallMethod, request: Uint8Array) => void;
   readonly token: string | undefined;
   readonly traceparent: string | undefined;
-  /** Makes a signal that is aborted when the caller has gone. It costs as much as a short reply, so only waits ask. */
+  /** Returns a signal that is aborted when the caller disconnects. It is costly, so only long polls use it. */
   readonly gone: () => AbortSignal;
 }
 
@@ -47,11 +47,11 @@ export interface Reply {
   readonly status?: number;
   /** Index of the last change of what was asked for: `X-Index`, and `X-Consul-Index` beside it. */
   readonly index?: number;
-  /** Sent as JSON, which a Buffer is already; absent: nothing. */
+  /** Sent as JSON. A Buffer is taken to be JSON already. */
   readonly body?: unknown;
 }
 
-/** What a stale answer says of its age. */
+/** The age of a stale answer. */
 export interface LeaderContact {
   readonly isKnown: boolean;
   readonly agoMs: number;
@@ -80,7 +80,7 @@ export function route<Query extends z.ZodType, Body extends z.ZodType | null>(
   return { method, path, parts: path.split('/'), summary, ...schemas, handle: handle as Route['handle'] };
 }
 
-/** The parts of a path that a route's pattern names, both split at their slashes; null when it is another path. */
+/** Returns the named parts of a path, or null if it does not match the pattern. Both are split at their slashes. */
 export function match(wanted: readonly string[], given: readonly string[]): Record<string, string> | null {
   const params: Record<string, string> = {};
   for (const [at, part] of wanted.entries()) {

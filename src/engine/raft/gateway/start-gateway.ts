@@ -20,7 +20,7 @@ const MAX_CHANGE_ID = 255;
 const nothing = z.object({});
 const joining = z.object({ ID: z.string().min(1), Addr: z.string().min(1) });
 
-/** Who leads, how far this member is, and joining. */
+/** The routes for the leader, this member's status, and joining. */
 function clusterRoutes(backend: Backend): Route[] {
   const status = (): NodeStatus => backend.node.status();
   const addressOf = (id: string | null): string => status().members.find((member) => member.id === id)?.address ?? '';
@@ -64,7 +64,7 @@ function clusterRoutes(backend: Backend): Route[] {
   ];
 }
 
-/** A learner votes once it has caught up; one that takes longer stays a learner, which the answer says. */
+/** Promotes a learner once it has caught up. If that takes too long, it stays a learner and the answer says so. */
 async function promoted(backend: Backend, id: string): Promise<boolean> {
   const endsAtMs = performance.now() + PROMOTE_MS;
   while (performance.now() < endsAtMs) {
@@ -89,7 +89,7 @@ function change(
   return backend.cluster.changeMembership(what, { changeId, expectedIndex: null, timeoutMs: TIMEOUT_MS });
 }
 
-/** By the names that servers on hashicorp/raft use, so that what watches them can watch this. */
+/** Uses the names of hashicorp/raft's statistics, so that existing monitoring works. */
 function statsOf(status: NodeStatus): Record<string, string> {
   const { role, term, lastEntry, commitIndex, appliedIndex, snapshotIndex, members, memberId, leader } = status;
   const state = role === 'leader' ? 'Leader' : role === 'follower' ? 'Follower' : 'Candidate';
@@ -104,7 +104,7 @@ function statsOf(status: NodeStatus): Record<string, string> {
 
 export interface GatewayOptions extends RouteGuard {
   readonly clusterId: string;
-  /** Where HTTP is served. */
+  /** The address of the HTTP listener. */
   readonly host: string;
   readonly port: number;
   /** This member's own gRPC port, from which the others are learned. */
@@ -171,7 +171,7 @@ export async function startGateway(
 type Request = Incoming<unknown, unknown>;
 
 export interface RouteGuard {
-  /** Absent: no token is asked for. */
+  /** Without it, no token is required. */
   readonly tokens: Tokens | undefined;
   /** Absent: the service has no rules of its own. */
   readonly mayCall: MayCall | undefined;

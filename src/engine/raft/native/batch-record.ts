@@ -18,7 +18,7 @@ const MAX_BATCH_ENTRIES = 65_536;
 /** A batch is closed at this many bytes of entries; it always holds at least one. */
 export const BATCH_BYTES = 1024 * 1024;
 
-/** A batch on its way to the disk, and the chain hashes of its entries in order. */
+/** A batch that is ready to be written, and the chain hashes of its entries in order. */
 interface EncodedBatch {
   readonly record: Buffer;
   readonly chain: readonly Uint8Array[];
@@ -92,8 +92,8 @@ function decodeBatchBody(body: Buffer, keys: Keyring): Decoded<Batch> {
 }
 
 /**
- * Reads as many entries of a damaged batch as hold on their own, in order, for the offline reader: the frame's checksum
- * is not asked. Stops at the first entry that does not hold.
+ * Reads the intact entries of a damaged batch for the offline reader, ignoring the frame's checksum. It stops at the
+ * first entry that fails its own check.
  */
 export function salvageBatch(bytes: Uint8Array, keys = NO_KEYS): readonly PlacedEntry[] {
   const body = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).subarray(BODY_OFFSET);

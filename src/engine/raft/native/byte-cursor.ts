@@ -10,7 +10,7 @@ export class ByteBuilder {
   private buffer: Uint8Array;
   private size = 0;
 
-  /** @param expectedBytes Where it is enough, the record is built without a copy. */
+  /** @param expectedBytes If this is large enough, the record is built without a copy. */
   constructor(expectedBytes = FIRST_BYTES) {
     this.buffer = pooledBytes(expectedBytes);
   }
@@ -57,7 +57,7 @@ export class ByteBuilder {
     return this.size === this.buffer.length ? this.buffer : this.buffer.subarray(0, this.size);
   }
 
-  /** Makes room for `bytes` more; gives where they go. */
+  /** Makes room for `bytes` more, and returns their offset. */
   private grow(bytes: number): number {
     const at = this.size;
     this.size += bytes;
@@ -70,8 +70,8 @@ export class ByteBuilder {
 }
 
 /**
- * Reads what `ByteBuilder` wrote. Lengths are believed only after they were compared with what is there.
- * @throws {RangeError} On every misfit.
+ * Reads what `ByteBuilder` wrote. Every length is checked against the remaining bytes.
+ * @throws {RangeError} When the bytes do not match.
  */
 export class ByteCursor {
   private at = 0;
@@ -112,7 +112,7 @@ export class ByteCursor {
     return this.source.subarray(from, from + length);
   }
 
-  /** All that is left; a view. */
+  /** Returns a view of the remaining bytes. */
   rest(): Uint8Array {
     const from = this.take(this.remaining, 'the rest');
     return this.source.subarray(from);

@@ -5,7 +5,7 @@ export const CHAIN_BYTES = 16;
 /** Chain hash of the empty log. */
 export const EMPTY_CHAIN: Uint8Array = new Uint8Array(CHAIN_BYTES);
 
-// One call over joined bytes takes a third of the time of three updates; this is the greatest input that is joined.
+// Hashing joined bytes takes a third of the time of three updates. Inputs up to this size are joined.
 const JOINED_BYTES = 16 * 1024;
 const joined = Buffer.alloc(JOINED_BYTES);
 
@@ -30,7 +30,7 @@ export function chainHex(hash: Uint8Array): string {
   return Buffer.from(hash.buffer, hash.byteOffset, hash.byteLength).toString('hex');
 }
 
-/** Bytes of a hex chain hash; null when it is none. */
+/** Decodes a chain hash from hex, or returns null if it is invalid. */
 export function chainBytes(hex: string): Buffer | null {
   return /^[0-9a-f]{32}$/.test(hex) ? Buffer.from(hex, 'hex') : null;
 }

@@ -12,7 +12,7 @@ export function placedConfigurationToJson(placed: PlacedConfiguration): object {
   };
 }
 
-/** @throws {FieldError} When it is none. */
+/** @throws {FieldError} When the fields are not a configuration. */
 export function placedConfigurationFromJson(fields: Fields): PlacedConfiguration {
   const index = fields.counter('index');
   const raw = fields.value('configuration');

@@ -7,10 +7,7 @@
  */
 export type RecordRule = 'record-damaged' | 'record-newer' | 'record-encrypted' | 'record-invalid';
 
-/**
- * A value, or why there is none. Decoders of damaged bytes are the normal case for the offline reader, so they do not
- * throw.
- */
+/** A value, or the reason why there is none. Damage is normal for the offline reader, so decoders do not throw. */
 export type Decoded<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly rule: RecordRule; readonly problem: string };

@@ -3,7 +3,7 @@ import { crc32c } from './crc32c.ts';
 import { decoded, undecodable, type Decoded } from './decoded.ts';
 import type { Keyring } from './keyring.ts';
 
-/** A record in clear begins with version 1 and a zero. */
+/** An unencrypted record begins with version 1 and a zero. */
 const MARK = Buffer.of(1, 1);
 const CRC_BYTES = 4;
 
@@ -22,7 +22,7 @@ export function isEncryptedRow(row: Uint8Array): boolean {
   return row[0] === MARK[0] && row[1] === MARK[1];
 }
 
-/** The record of a row; a copy where it was encrypted. */
+/** Returns the record of a row, which is a copy if it was encrypted. */
 export function decodeRow(keys: Keyring, database: string, place: Uint8Array, bytes: Uint8Array): Decoded<Uint8Array> {
   if (!isEncryptedRow(bytes))
     return keys.isStrict ? undecodable('record-invalid', 'the row is not encrypted') : decoded(bytes);

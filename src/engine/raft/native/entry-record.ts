@@ -19,11 +19,11 @@ const ENCRYPTED = 1;
 
 /** An entry as it was read. Where its key is missing it is locked: `payload` is then its envelope. */
 export interface StoredEntry extends Entry {
-  /** Of a locked entry: the chain hash, which cannot be computed without the key. */
+  /** The stored chain hash of a locked entry, which cannot be computed without the key. */
   readonly lockedChain?: Uint8Array;
 }
 
-/** An entry as it lies in the store, with its place in the chain. */
+/** A stored entry with its chain hash. */
 export interface ChainedEntry {
   readonly entry: StoredEntry;
   readonly chainHash: Uint8Array;
@@ -35,7 +35,7 @@ export interface PlacedEntry extends ChainedEntry {
   readonly end: number;
 }
 
-/** Membership and no-ops stay in clear: a recovery needs them without the key. */
+/** Membership entries and no-ops are not encrypted, because a recovery must read them without the key. */
 function isSecret({ kind }: Pick<Entry, 'kind'>): boolean {
   return kind === 'command' || kind === 'session';
 }
@@ -44,7 +44,7 @@ function isToEncrypt(entry: StoredEntry, keys: Keyring): boolean {
   return keys.currentId !== null && entry.lockedChain === undefined && isSecret(entry);
 }
 
-/** What an entry takes in a batch. */
+/** The size of an entry in a batch. */
 export function storedBytes(entry: StoredEntry, keys: Keyring): number {
   return ENTRY_OVERHEAD_BYTES + entry.payload.length + (isToEncrypt(entry, keys) ? ENVELOPE_BYTES : 0);
 }
@@ -87,7 +87,7 @@ export function encodeEntry(
   return hash;
 }
 
-/** The entry at `offset`. A payload in clear is a view of `source`. The chain is not computed: it needs the entry before. */
+/** Decodes the entry at `offset`. An unencrypted payload is a view of `source`. The chain hash is not checked here. */
 export function decodeEntry(source: Buffer, offset: number, keys = NO_KEYS): Decoded<PlacedEntry> {
   if (source.length - offset < ENTRY_OVERHEAD_BYTES)
     return undecodable('record-damaged', `an entry is cut at byte ${offset}`);
@@ -127,7 +127,7 @@ function decrypted(placed: PlacedEntry, fields: Uint8Array, keys: Keyring): Deco
   return undecodable(payload.rule, `entry ${entry.index} ${payload.problem}`);
 }
 
-/** The chain hash that an entry must have behind `previousChain`. A locked entry is taken at its word. */
+/** The chain hash that an entry must have after `previousChain`. For a locked entry, the stored hash is trusted. */
 export function expectedChain(entry: StoredEntry, previousChain: Uint8Array): Buffer {
   if (entry.lockedChain !== undefined) return asBuffer(entry.lockedChain);
   return chainHash(previousChain, writeFields(Buffer.allocUnsafe(ENTRY_FIELD_BYTES), entry), entry.payload);

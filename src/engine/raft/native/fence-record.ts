@@ -1,13 +1,13 @@
 import { FieldError, type Fields, parseFields } from './json-fields.ts';
 import { MAX_ID_BYTES } from './position-records.ts';
 
-/** Largest content of a fence file that is believed. */
+/** The size limit of a fence file. */
 export const MAX_FENCE_BYTES = 16 * 1024;
 
-/** Why a data directory must not be started any more: the content of `FENCED`, one JSON object. */
+/** The contents of the file `FENCED`: a JSON object that says why the data directory must not be started again. */
 interface FenceRecord {
   readonly version: 1;
-  /** One sentence for whoever tries to start it. */
+  /** One sentence for the operator who tries to start it. */
   readonly why: string;
   /** The lineage that took this directory's place; null where that is not known. */
   readonly clusterId: string | null;

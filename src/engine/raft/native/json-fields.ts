@@ -1,4 +1,4 @@
-/** What is wrong with a JSON text of the native format. Caught at the decoder's edge and given on as a problem. */
+/** An error in a JSON record of the native format. The decoder catches it and returns it as a problem. */
 export class FieldError extends Error {}
 
 /** Strict reading of a JSON object: every field is asked for by name and kind, and nothing may be left over. */
@@ -50,7 +50,7 @@ export class Fields {
     return Object.hasOwn(this.#object, name);
   }
 
-  /** Whatever is there: its own decoder looks at it. */
+  /** Returns the raw value, for a field that has its own decoder. */
   value(name: string): unknown {
     return this.#take(name);
   }
@@ -61,12 +61,12 @@ export class Fields {
     return wanted;
   }
 
-  /** For what is known to be of a newer writer. */
+  /** Ignores the remaining fields, for a record that is known to come from a newer version. */
   skipRest(): void {
     this.#left.clear();
   }
 
-  /** Call last: an unknown field means a newer writer, and what it says must not be dropped in silence. */
+  /** Call this last. An unknown field comes from a newer version, and must not be dropped silently. */
   end(): void {
     if (this.#left.size > 0)
       throw new FieldError(`${this.#what} has unknown fields: ${[...this.#left].slice(0, 5).join(', ')}`);

@@ -10,7 +10,7 @@ import { asBuffer } from './counter.ts';
 import { decoded, undecodable, type Decoded } from './decoded.ts';
 
 export const KEY_BYTES = 32;
-/** How a key is named on disk and to people. */
+/** The form of a key id, on disk and in messages. */
 export const KEY_ID = /^[0-9a-f]{8}$/;
 /** In a list of key ids: some data is not encrypted. */
 export const NO_KEY = 'none';
@@ -42,7 +42,7 @@ const MAX_HELD_SUBKEYS = 1024;
 export class Keyring {
   /** Id of the key that encrypts; null: data is written in clear. */
   readonly currentId: string | null;
-  /** Whether content in clear is damage: anybody who can write to the disk could have put it there. */
+  /** Whether unencrypted content counts as damage, since anyone who can write to the disk could have put it there. */
   readonly isStrict: boolean;
   readonly #keys: ReadonlyMap<string, Uint8Array>;
   readonly #subkeys = new Map<string, KeyObject>();
@@ -65,12 +65,12 @@ export class Keyring {
     return new Keyring([...this.#keys.values()], use);
   }
 
-  /** Those of `ids` that are not here. */
+  /** Returns the ids in `ids` whose keys are missing. */
   lacking(ids: readonly string[]): string[] {
     return ids.filter((id) => id !== NO_KEY && !this.#keys.has(id));
   }
 
-  /** @param place Says where the content belongs. It is not stored, and the envelope opens nowhere else. */
+  /** @param place Identifies where the content belongs. It is not stored, and decryption needs the same value. */
   encrypt(content: Uint8Array, place: Uint8Array): Buffer {
     if (this.currentId === null) throw new RangeError('there is no key to encrypt with');
     if (this.#counter === ENVELOPES_PER_SALT) {

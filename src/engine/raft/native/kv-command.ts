@@ -11,7 +11,7 @@ const EXPECTATIONS = { absent: 0, value: 1, revision: 2 } as const;
 const STATUSES = { ok: 0, conflict: 1, bad: 2 } as const;
 const MAX_REASON_BYTES = 1024;
 
-/** What must hold of the key for a cas to take effect. */
+/** The condition under which a compare-and-swap takes effect. */
 export type KvExpectation =
   | { readonly kind: 'absent' }
   | { readonly kind: 'value'; readonly value: Uint8Array }

@@ -25,7 +25,7 @@ const MAX_REASON_BYTES = 1024;
 // A continuation names a place in the store. No place is longer, and the store cannot look for a longer one.
 const MAX_CONTINUATION_BYTES = MAX_PLACE_BYTES;
 
-/** A question to the kv state machine. `continuation` is what the last range answer gave, null for the first. */
+/** A query to the kv state machine. `continuation` comes from the previous range answer, and is null at first. */
 export type KvQuery =
   | { readonly kind: 'get'; readonly key: Uint8Array }
   | {
@@ -39,21 +39,21 @@ export interface KvPair extends KvFound {
   readonly key: Uint8Array;
 }
 
-/** The answer. A range with a `continuation` goes on: ask again with it. */
+/** The answer to a query. If a range has a `continuation`, send the query again with it to get the next page. */
 export type KvAnswer =
   | { readonly kind: 'value'; readonly found: KvFound | null }
   | { readonly kind: 'range'; readonly pairs: readonly KvPair[]; readonly continuation: Uint8Array | null }
   | { readonly kind: 'bad'; readonly reason: string };
 
-/** Which changes to tell: keys with the prefix, from this revision on; null: from now on. */
+/** Selects the changes to report: keys with the prefix, from this revision on, or from now on if it is null. */
 export interface KvWatch {
   readonly prefix: Uint8Array;
   readonly fromRevision: number | null;
 }
 
 /**
- * A change. `lost`: the state was replaced as a whole at `revision` and the watch has ended: read anew, then watch from
- * there.
+ * A change. `lost` means that the whole state was replaced at `revision` and the watch has ended, so the client must
+ * read the state again and watch from there.
  */
 export type KvEvent =
   | { readonly kind: 'put'; readonly key: Uint8Array; readonly value: Uint8Array; readonly revision: number }
@@ -103,7 +103,7 @@ export function encodeKvAnswer(answer: KvAnswer): Uint8Array {
   }
 }
 
-/** @throws {RangeError} When the bytes are no answer. */
+/** @throws {RangeError} When the bytes are not an answer. */
 export function decodeKvAnswer(bytes: Uint8Array): KvAnswer {
   const from = new ByteCursor(bytes);
   expectVersion(from);
@@ -144,7 +144,7 @@ export function encodeKvWatch(watch: KvWatch): Uint8Array {
   return watch.fromRevision === null ? out.build() : out.u64(watch.fromRevision).build();
 }
 
-/** @throws {RangeError} When the bytes ask for no watch. */
+/** @throws {RangeError} When the bytes are not a watch request. */
 export function decodeKvWatch(bytes: Uint8Array): KvWatch {
   const from = new ByteCursor(bytes);
   expectVersion(from);
@@ -168,7 +168,7 @@ export function encodeKvEvents(revision: number, events: readonly Uint8Array[]):
   return out.build();
 }
 
-/** The changes of one command: what a watch is told at once. @throws {RangeError} When the bytes are none. */
+/** Decodes the changes of one command. @throws {RangeError} When the bytes are not a list of events. */
 export function decodeKvEvents(bytes: Uint8Array): KvEvent[] {
   if (bytes[1] !== EVENTS.several) return [decodeKvEvent(bytes)];
   const from = new ByteCursor(bytes);

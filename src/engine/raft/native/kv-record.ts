@@ -4,9 +4,9 @@ import { crc32c } from './crc32c.ts';
 import { KV_MAX_KEY_BYTES, KV_MAX_VALUE_BYTES, type KvFound } from './kv-command.ts';
 import { StorageDamagedError } from '../ports/damage.ts';
 
-/** Longest key that is its own place in the store: the environment takes keys of less than 2 KB. */
+/** The longest key that is stored unchanged. LMDB accepts only keys of less than 2 KB. */
 export const PLAIN_KEY_BYTES = 1024;
-/** Longest place: that much of a key, and a sha256. */
+/** The longest stored key, which is the start of a long key and its SHA-256. */
 export const MAX_PLACE_BYTES = PLAIN_KEY_BYTES + 32;
 
 const VERSION = 1;
@@ -21,9 +21,8 @@ export interface KvRecord extends KvFound {
 }
 
 /**
- * Where a key lies in the store. A longer key gives its first 1,024 bytes and its sha256, so that keys stand in byte
- * order, but for long ones that agree in those bytes: they stand in the order of their digests, the same on every
- * member.
+ * Returns the form in which a key is stored. A long key becomes its first 1,024 bytes and its SHA-256. Keys therefore
+ * sort in byte order, except that long keys with the same start sort by their digests, equally on every member.
  */
 export function placeOf(key: Uint8Array): Uint8Array {
   if (key.length <= PLAIN_KEY_BYTES) return key;

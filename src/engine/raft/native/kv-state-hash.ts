@@ -8,9 +8,8 @@ const HEAD_BYTES = 12;
 const scratch = Buffer.alloc(16 * 1024);
 
 /**
- * Digest of a set of key-value pairs that can follow single changes: the sum of the sha256 of each pair, in eight lanes
- * of 32 bits. Equal sets have equal digests whatever the order they came about in. It tells accidents and bugs, not
- * forgers.
+ * An incremental digest of a set of key-value pairs: the sum of the SHA-256 of each pair, in eight lanes of 32 bits.
+ * Equal sets have equal digests, whatever the order of their changes. It detects accidents and bugs, but not forgery.
  */
 export class KvStateHash {
   private constructor(private readonly lanes: Uint32Array) {}

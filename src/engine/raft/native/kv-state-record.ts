@@ -3,8 +3,8 @@ import { crc32c } from './crc32c.ts';
 import { StorageDamagedError } from '../ports/damage.ts';
 
 /**
- * Which database holds the pairs, what was applied to them, and their digest. One record, so that a switch is all or
- * nothing.
+ * The database that holds the pairs, the applied index and the digest. They are one record, so that they change
+ * atomically.
  */
 export interface StateRecord {
   readonly database: string;

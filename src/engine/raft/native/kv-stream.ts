@@ -4,7 +4,7 @@ import { KV_MAX_KEY_BYTES, KV_MAX_VALUE_BYTES } from './kv-command.ts';
 
 const MAGIC: Uint8Array = Uint8Array.of(0x52, 0x49, 0x4b, 0x56);
 const HEAD_BYTES = MAGIC.length + 1;
-/** Behind the sessions, where there are any: a frame of nothing. */
+/** An empty frame that follows the sessions, if there are any. */
 export const END_OF_SESSIONS: Uint8Array = new Uint8Array(4);
 
 /** First bytes of the kv content of a snapshot: `RIKV` and its version, 2 where client sessions come before the keys. */
@@ -16,7 +16,7 @@ export function streamHead(hasSessions: boolean): Uint8Array {
 export interface KvFrame {
   readonly of: 'pairs' | 'sessions';
   readonly record: Uint8Array;
-  /** Where the frame lies in the content, with its length field. */
+  /** The offset of the frame's length field in the content. */
   readonly offset: number;
   readonly length: number;
 }

@@ -9,7 +9,7 @@ export const LOCK_FILE = 'LOCK';
 export const BALLAST_FILE = 'ballast';
 /** Digest of the initial members: see node/environment.ts. Not there in members that joined, or were made by 0.1.0. */
 export const FOUNDERS_FILE = 'founders';
-/** There only when the directory must not be started any more: see fence-record.ts. */
+/** Exists only when the directory must not be started again. See fence-record.ts. */
 export const FENCE_FILE = 'FENCED';
 
 /** Beside `data.mdb` of `raft`, while a member runs and after it was killed: see wal-sectors.ts. */
@@ -23,7 +23,7 @@ export const FORMAT_VERSION = 3;
 
 /** Sub-databases of the environment `raft`, besides the segments of the log. */
 export const META_DATABASE = 'meta';
-/** Second home of the tail descriptor: another tree, so other pages. */
+/** Holds a second copy of the tail descriptor, in another tree and therefore in other pages. */
 export const TAIL_DATABASE = 'tail';
 
 /** Keys of `meta`, ASCII. */
@@ -57,7 +57,7 @@ export function segmentName(start: LogIndex): string {
   return `log-${String(start).padStart(16, '0')}`;
 }
 
-/** First index of a segment by its name; null when it names none. */
+/** Returns the first index of a segment, or null if the name is not a segment's. */
 export function parseSegmentName(name: string): LogIndex | null {
   const digits = SEGMENT_NAME.exec(name)?.[1];
   if (digits === undefined) return null;
@@ -72,7 +72,7 @@ export function indexKey(index: LogIndex): Buffer {
   return bytes;
 }
 
-/** The index a key stands for; null when it is none. */
+/** Returns the index in a key, or null if the key is invalid. */
 export function parseIndexKey(bytes: Uint8Array): LogIndex | null {
   return bytes.length === COUNTER_BYTES ? readCounter(asBuffer(bytes), 0) : null;
 }

@@ -1,18 +1,18 @@
 import { FieldError, parseFields } from './json-fields.ts';
 
-/** Largest content of a lock file that is believed. */
+/** The size limit of a lock file. */
 export const MAX_LOCK_BYTES = 4096;
 
-/** Who holds a data directory. One line of JSON in `<data>/LOCK`, written before anything else is opened. */
+/**
+ * The process that holds a data directory. It is one line of JSON in `<data>/LOCK`, written before anything else is
+ * opened.
+ */
 export interface LockRecord {
   readonly pid: number;
-  /**
-   * When that process began, in the kernel's clock ticks since boot: tells a process from a later one with its number;
-   * 0 where unknown.
-   */
+  /** The start of the process in clock ticks since boot, or 0 if unknown. It detects a reused process id. */
   readonly startTicks: number;
   readonly host: string;
-  /** Changes with each boot of the host, so that a lock never outlives one; empty where the system tells none. */
+  /** Changes with each boot of the host, so that a lock never survives a reboot. Empty if the system has none. */
   readonly bootId: string;
   /** RFC 3339. */
   readonly since: string;
@@ -44,7 +44,7 @@ export function parseLockRecord(bytes: Uint8Array): LockRecord {
   }
 }
 
-/** What this host says of itself and of a process. */
+/** Facts about this host and its processes. */
 export interface HostFacts {
   readonly host: string;
   readonly bootId: string;
@@ -53,11 +53,11 @@ export interface HostFacts {
 }
 
 /**
- * Whether a lock still binds: `held` by a living process of this boot, `stale` when that is certainly over, `elsewhere`
- * when another host wrote it and this one cannot tell.
+ * Returns `held` if the lock's process is running, `stale` if it has certainly ended, and `elsewhere` if another host
+ * wrote the lock, so that this one cannot tell.
  */
 export function lockStanding(record: LockRecord, facts: HostFacts): 'held' | 'stale' | 'elsewhere' {
-  // Containers of one machine share the boot and not the host name: their process numbers mean nothing here.
+  // Containers on one machine share the boot id but not the host name, and their process ids mean nothing here.
   if (record.host !== facts.host) return 'elsewhere';
   if (record.bootId !== '' && facts.bootId !== '' && record.bootId !== facts.bootId) return 'stale';
   const ticks = facts.startTicksOf(record.pid);

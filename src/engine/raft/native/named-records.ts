@@ -13,14 +13,14 @@ import type { WalMark } from './wal-commits.ts';
 /** Snapshots named at one time: the newest, and the one before it. */
 const MAX_NAMED_SNAPSHOTS = 2;
 
-/** Records whose body is a JSON object in UTF-8: few, small, and readable in a hex dump by whoever has nothing else. */
+/** These few small records are JSON objects in UTF-8, so that they can be read in a hex dump. */
 const FORMAT_NAME = 'raft-inspector';
 
 const MAX_KEY_IDS = 1024;
 
 export interface StoreFormat {
   readonly version: number;
-  /** From version 2 on: ids of all keys that data of this directory may be under, `NO_KEY` for data in clear. */
+  /** From version 2: the ids of all keys that this directory's data may be encrypted with, or `NO_KEY`. */
   readonly keys?: readonly string[];
   /** In version 3: the newest commits are in the write-ahead file. */
   readonly wal?: WalMark;
@@ -142,7 +142,7 @@ export function frameJson(type: RecordType, value: object): Buffer {
   return frameRecord(type, Buffer.from(JSON.stringify(value)));
 }
 
-/** Its fields, each taken once; what is wrong with one makes the record invalid. */
+/** Reads the fields of a JSON record. An error in any field makes the record invalid. */
 export function readJson<T>(type: RecordType, bytes: Uint8Array, read: (fields: Fields) => T): Decoded<T> {
   const body = unframeRecord(type, bytes);
   if (!body.ok) return body;

@@ -4,8 +4,8 @@ let slab = new ArrayBuffer(SLAB_BYTES);
 let used = 0;
 
 /**
- * New bytes, all zero. Small ones share their memory with neighbours, because memory of its own costs an array many
- * times its content, to make and to collect. Whoever keeps one for long takes a `slice`, or the neighbours stay too.
+ * Returns zeroed bytes. Small arrays share a pool, because separate allocations are slow to make and to collect. Use
+ * `slice` on one that is kept for long, or it keeps the whole pool in memory.
  */
 export function pooledBytes(length: number): Uint8Array {
   if (length > SLAB_BYTES / 8) return new Uint8Array(length);

@@ -4,9 +4,9 @@ import { decoded, undecodable, type Decoded } from './decoded.ts';
 
 /** Version of the records this software writes. */
 const RECORD_VERSION = 1;
-/** The key id of a frame is reserved: what is encrypted says so inside its body. */
+/** The key id of a frame is reserved. Encrypted content is marked inside the body. */
 const NO_KEY = 0;
-/** Largest body of a record, in bytes: what a decoder believes at most. */
+/** The largest body of a record that a decoder accepts, in bytes. */
 const MAX_BODY_BYTES = 32 * 1024 * 1024;
 
 const HEADER_BYTES = 8;
@@ -14,7 +14,7 @@ const CRC_BYTES = 4;
 /** What a frame adds to its body. */
 export const FRAME_BYTES = HEADER_BYTES + CRC_BYTES;
 
-/** What a record is. Numbers are part of the format and are never used again for something else. */
+/** The types of records. The numbers are part of the format and are never reused. */
 const RECORD_TYPE = {
   format: 1,
   identity: 2,
@@ -53,7 +53,7 @@ export function frameRecord(type: RecordType, body: Uint8Array): Buffer {
   return sealFrame(type, record);
 }
 
-/** Room for a record whose body the caller writes in place, from byte 8 on; then `sealFrame`. */
+/** Allocates a record. The caller writes the body from byte 8 on, and then calls `sealFrame`. */
 export function emptyFrame(bodyBytes: number): Buffer {
   if (bodyBytes > MAX_BODY_BYTES) throw new RangeError(`record body of ${bodyBytes} bytes, limit ${MAX_BODY_BYTES}`);
   return Buffer.allocUnsafe(FRAME_BYTES + bodyBytes);

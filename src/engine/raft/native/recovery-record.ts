@@ -5,7 +5,7 @@ import { FieldError, Fields, parseFields } from './json-fields.ts';
 import { frameJson, readJson } from './named-records.ts';
 import { MAX_ID_BYTES } from './position-records.ts';
 
-/** Recoveries that a store remembers; a cluster that needed more has other troubles. */
+/** The number of recoveries that a store remembers. */
 const MAX_RECOVERIES = 16;
 const MAX_FACTS = 64;
 const MAX_FACT_BYTES = 512;
@@ -19,19 +19,16 @@ interface LineageMember {
   readonly memberId: MemberId;
 }
 
-/**
- * What a forced recovery says of itself: in the entry it appends, and in the record `recoveries` that outlives that
- * entry.
- */
+/** Describes a forced recovery. It is stored in the entry that the recovery appends, and in the record `recoveries`. */
 export interface RecoveryMark {
   readonly planId: string;
   /** RFC 3339, UTC: when the plan was made. */
   readonly at: string;
   readonly from: LineageMember;
   readonly to: LineageMember;
-  /** Label of the disk it was made of. */
+  /** The label of the member that was the source. */
   readonly source: string;
-  /** Highest index proven committed then. */
+  /** The highest index that was proven committed at that time. */
   readonly floor: LogIndex;
   /** Last entry of the old lineage, and the last one that was kept of it. */
   readonly last: LogPosition;
@@ -40,20 +37,20 @@ export interface RecoveryMark {
   readonly verdict: string;
   readonly proof: string;
   readonly statement: string;
-  /** What the operator stated. */
+  /** The facts that the operator stated. */
   readonly facts: readonly string[];
 }
 
 /**
- * Payload of the entry that begins a new lineage: a configuration (the source alone, under its new id), and the mark
- * beside it. To a reader of configurations it is one like any other.
+ * Encodes the entry that begins a new lineage: a configuration with only the source, under its new id, and the recovery
+ * mark. Readers of configurations treat it like any other.
  */
 export function encodeRecoveryEntry(configuration: Configuration, mark: RecoveryMark): Uint8Array {
   const fields = JSON.parse(Buffer.from(encodeConfiguration(configuration)).toString('utf8')) as object;
   return Uint8Array.from(Buffer.from(JSON.stringify({ ...fields, recovery: markToJson(mark) })));
 }
 
-/** The mark of a configuration entry's payload; null when it is not a recovery, or what it says cannot be read. */
+/** Returns the recovery mark in a configuration entry, or null if it has none or the mark is unreadable. */
 export function recoveryOf(payload: Uint8Array): RecoveryMark | null {
   try {
     const fields = parseFields(payload, 'entry');
@@ -78,7 +75,7 @@ export function decodeRecoveries(bytes: Uint8Array): Decoded<readonly RecoveryMa
   );
 }
 
-/** Cuts texts that came from outside to what a record takes. */
+/** Shortens the texts in a mark to the limits of the record. */
 export function boundedMark(mark: RecoveryMark): RecoveryMark {
   return {
     ...mark,
@@ -90,7 +87,7 @@ export function boundedMark(mark: RecoveryMark): RecoveryMark {
 
 function cut(text: string, maxBytes: number): string {
   if (Buffer.byteLength(text) <= maxBytes) return text;
-  // Cut inside a character, the rest decodes to replacement characters: they go too.
+  // A cut inside a character leaves replacement characters, which are removed too.
   return Buffer.from(text)
     .subarray(0, maxBytes - 3)
     .toString('utf8')

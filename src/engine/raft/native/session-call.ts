@@ -30,7 +30,7 @@ export function encodeSessionCall(call: SessionCall, command: Uint8Array): Uint8
     .build();
 }
 
-/** The command is a view into `payload`. @throws {RangeError} When it is no call of a session. */
+/** The command is a view into `payload`. @throws {RangeError} When the payload is not a session call. */
 export function decodeSessionCall(payload: Uint8Array): { readonly call: SessionCall; readonly command: Uint8Array } {
   const from = new ByteCursor(payload);
   const version = from.u8();
@@ -52,7 +52,7 @@ export function encodeSessionAnswer(answer: SessionAnswer): Uint8Array {
   return answer.kind === 'done' ? out.raw(answer.result).build() : out.build();
 }
 
-/** @throws {RangeError} When the bytes are no answer. */
+/** @throws {RangeError} When the bytes are not an answer. */
 export function decodeSessionAnswer(bytes: Uint8Array): SessionAnswer {
   const from = new ByteCursor(bytes);
   const number = from.u8();

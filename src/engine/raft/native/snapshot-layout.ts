@@ -24,14 +24,14 @@ import { ENVELOPE_BYTES, keyIdOf, type Keyring } from './keyring.ts';
  */
 export const SNAPSHOT_HEADER_BYTES = 16;
 export const TRAILER_BYTES = 32;
-/** Name of a finished file, and of one on its way. */
+/** The suffixes of a finished file, and of one that is being written. */
 export const SNAPSHOT_SUFFIX = '.snap';
 export const PART_SUFFIX = '.part';
 
 const MAGIC = 'RISNAP01';
 const END_MAGIC = 'RISNAPND';
 
-/** Where the manifest lies. */
+/** The position of the manifest. */
 interface SnapshotTrailer {
   readonly manifestOffset: number;
   readonly manifestBytes: number;
@@ -65,14 +65,14 @@ export function encodeChunk(number: number, content: Uint8Array, key: ContentKey
   return frameContent('chunk', number, content, key);
 }
 
-/** Content of a chunk that is exactly `bytes`; a view where it is in clear. */
+/** Returns the content of a chunk that is exactly `bytes`, as a view if it is not encrypted. */
 export function decodeChunk(bytes: Uint8Array, number: number, key: ContentKey | null = null): Decoded<Buffer> {
   const content = unframeContent('chunk', number, bytes, key);
   if (!content.ok || content.value.length <= CHUNK_BYTES) return content;
   return undecodable('record-invalid', `chunk of ${content.value.length} bytes`);
 }
 
-/** Manifest and trailer: what ends a file whose chunks end at `offset`. */
+/** Encodes the manifest and the trailer of a file whose chunks end at `offset`. */
 export function encodeSnapshotEnd(manifest: SnapshotManifest, offset: number): Buffer {
   const record = frameRecord('manifest', encodeManifest(manifest));
   const trailer = Buffer.alloc(TRAILER_BYTES);
@@ -131,12 +131,12 @@ export interface ContentKey {
 
 type Position = Pick<SnapshotManifest, 'term' | 'index'>;
 
-/** That of a file that is there; null where it is in clear. */
+/** The key of an existing file, or null if it is not encrypted. */
 export function keyOfFile({ keyId, term, index }: SnapshotManifest, keys: Keyring): ContentKey | null {
   return keyId === undefined ? null : { keys, id: keyId, term, index };
 }
 
-/** That of a file that is written now. */
+/** The key for a new file. */
 export function keyForFile({ term, index }: Position, keys: Keyring): ContentKey | null {
   return keys.currentId === null ? null : { keys, id: keys.currentId, term, index };
 }
@@ -160,7 +160,7 @@ export function frameContent(
   return sealFrame(type, record);
 }
 
-/** The content of a frame that is exactly `bytes`. `record-encrypted` says that all else about it holds. */
+/** Returns the content of a frame that is exactly `bytes`. `record-encrypted` means that only its key is missing. */
 export function unframeContent(
   type: 'chunk' | 'patch',
   number: number,

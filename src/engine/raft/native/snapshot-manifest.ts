@@ -41,12 +41,12 @@ export function asFull(manifest: SnapshotManifest): SnapshotManifest {
   return { ...manifest, version: 1, base: null };
 }
 
-/** The manifest of the same content in a file with this key, or in clear. */
+/** The manifest of the same content in a file with this key, or without encryption. */
 export function underKey({ keyId: _, ...manifest }: SnapshotManifest, keyId: string | undefined): SnapshotManifest {
   return keyId === undefined ? manifest : { ...manifest, keyId };
 }
 
-/** Completes a head by what only the written content tells. */
+/** Completes a head with the facts that are known only after the content is written. */
 export function manifestOf(
   head: SnapshotHead,
   content: { readonly bytes: number; readonly sha256: string },
@@ -74,7 +74,7 @@ export function encodeManifest(manifest: SnapshotManifest): Buffer {
   return Buffer.from(JSON.stringify({ ...head, featureLevel, stateHash, takenAtMs, ...content }));
 }
 
-/** Reads a manifest of a file or a peer. @throws {RangeError} When it is none, or contradicts itself. */
+/** Parses a manifest from a file or a peer. @throws {RangeError} When it is invalid or inconsistent. */
 export const parseManifest: ParseManifest = (bytes) => {
   if (bytes.length > MAX_MANIFEST_BYTES)
     throw new RangeError(`manifest of ${bytes.length} bytes, limit ${MAX_MANIFEST_BYTES}`);

@@ -1,8 +1,8 @@
 const MAX_DEPTH = 256;
 
 /**
- * Why parsed JSON cannot be written again as it came; null: it can. `JSON.stringify` recurses, and where the stack ends
- * differs between members, so the depth has a fixed limit.
+ * Returns the reason why parsed JSON cannot be written back unchanged, or null. The depth has a fixed limit, because
+ * `JSON.stringify` recurses and the stack size differs between members.
  */
 export function whyNotStorable(value: unknown): string | null {
   for (let [level, depth] = [[value], 0]; level.length > 0; depth++) {

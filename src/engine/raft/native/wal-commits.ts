@@ -30,7 +30,7 @@ import {
 const LENGTHS_BYTES = 7;
 const CRC_BYTES = 4;
 
-/** Which file belongs to a store, and the first sector of it that the store does not hold itself. */
+/** Identifies a store's write-ahead file, and the first sector whose contents are not yet in the store. */
 export interface WalMark {
   readonly id: number;
   readonly from: number;
@@ -39,17 +39,17 @@ export interface WalMark {
 export interface WalPut extends KvPut {
   readonly key: Buffer;
   readonly value: Buffer;
-  /** Where a byte of the value lies in the file. */
+  /** Maps an offset in the value to an offset in the file. */
   readonly offsetOf: (inValue: number) => number;
 }
 
 export interface WalContent {
-  /** Of all commits from the mark on, in order. With damage they may be damaged themselves. */
+  /** The puts of all commits from the mark on, in order. If the file is damaged, they may be damaged too. */
   readonly puts: readonly WalPut[];
-  /** How many of them are of the commits before the first damage. */
+  /** The number of puts that belong to commits before the first damage. */
   readonly soundPuts: number;
   readonly damage: readonly PageDamage[];
-  /** The damage behind which commits are missing from `puts`, or may be. */
+  /** The damage after which commits are, or may be, missing from `puts`. */
   readonly cut: PageDamage | null;
   /** First sector of the newest commit that has left any trace. */
   readonly newest: number;
@@ -117,7 +117,7 @@ export function decodeWal(file: Buffer, { id, from }: WalMark): WalContent {
   return { puts, soundPuts, damage, cut: null, newest };
 }
 
-/** Gives the place in the file at which it could not go on; null when all was read. */
+/** Returns the file offset at which decoding failed, or null if everything was read. */
 function decodePuts(content: Buffer, id: number, first: number, into: WalPut[]): number | null {
   for (let at = 0; at < content.length;) {
     if (at + LENGTHS_BYTES > content.length) return contentOffset(first, at);

@@ -27,7 +27,7 @@ export const SECTOR_HEAD_BYTES = 16;
 export const CONTENT_BYTES = SECTOR_BYTES - SECTOR_HEAD_BYTES;
 const CRC_BYTES = 4;
 
-/** Which commit a sound sector belongs to. */
+/** Identifies the commit that an intact sector belongs to. */
 export interface SectorHead {
   readonly first: number;
   readonly bytes: number;
@@ -60,7 +60,7 @@ export function blankWal(id: number): Buffer {
   return file;
 }
 
-/** Null when the sector is unsound, or the file ends before it. */
+/** Returns null if the sector is damaged or beyond the end of the file. */
 export function headOf(file: Buffer, id: number, sector: number): SectorHead | null {
   const at = byteOffsetOf(sector);
   if (at + SECTOR_BYTES > file.length || file.readUInt32BE(at) !== checksum(file, at, id, sector)) return null;
@@ -68,7 +68,7 @@ export function headOf(file: Buffer, id: number, sector: number): SectorHead | n
   return first === null || sectorsFor(bytes) > WAL_SECTORS ? null : { first, bytes };
 }
 
-/** The content of a commit, whether its sectors are sound or not. */
+/** Returns the content of a commit, even if its sectors are damaged. */
 export function gather(file: Buffer, { first, bytes }: SectorHead): Buffer {
   const content = Buffer.alloc(bytes);
   for (let n = 0; n * CONTENT_BYTES < bytes; n++) {
@@ -78,7 +78,7 @@ export function gather(file: Buffer, { first, bytes }: SectorHead): Buffer {
   return content;
 }
 
-/** Where a byte of a commit's content lies in the file. */
+/** Maps an offset in a commit's content to an offset in the file. */
 export function contentOffset(first: number, inContent: number): number {
   return byteOffsetOf(first + Math.floor(inContent / CONTENT_BYTES)) + SECTOR_HEAD_BYTES + (inContent % CONTENT_BYTES);
 }

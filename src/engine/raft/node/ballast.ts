@@ -5,9 +5,9 @@ import { BALLAST_FILE } from '../native/layout.ts';
 const CHUNK_BYTES = 1024 * 1024;
 
 /**
- * Keeps a file of `bytes` beside the data, really written, so that a full disk can be relieved by removing it and the
- * member can start again. Where the disk has no room for it the member starts anyway and says so.
- * @returns Whether it is there now, in full.
+ * Keeps a fully written file of `bytes` beside the data. Deleting it frees a full disk, so that the member can start
+ * again. If there is no room for it, the member starts anyway and logs that.
+ * @returns Whether the complete file exists now.
  */
 export function keepBallast(dataDir: string, bytes: number): 'kept' | 'none-wanted' | 'no-room' {
   const file = path.join(dataDir, BALLAST_FILE);

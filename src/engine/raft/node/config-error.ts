@@ -1,9 +1,6 @@
 import { EXIT, InspectorError } from '../../errors.ts';
 
-/**
- * A member's configuration file asks for something that cannot be. `place` is the path inside the file,
- * `timing.heartbeatMs`.
- */
+/** A member's configuration file is invalid. `place` is the path inside the file, such as `timing.heartbeatMs`. */
 export class ConfigError extends InspectorError {
   readonly code = 'CONFIG';
   readonly exitCode = EXIT.usage;

@@ -121,11 +121,14 @@ export const nodeConfigSchema = z
   .strictObject({
     clusterId: memberIdSchema,
     /**
-     * Of the cluster; grows with each forced recovery. From 2 on it stands instead of initialMembers and join: such a
-     * member was recovered, or joins.
+     * The cluster's generation, which each forced recovery increases. A value of 2 or more replaces initialMembers and
+     * join, because such a member was recovered or is joining.
      */
     generation: z.int().min(1).max(1_000_000).optional(),
-    /** Of the cluster to join, as `member add` prints it. Absent: that of the first member that calls. */
+    /**
+     * The lineage of the cluster to join, as `member add` prints it. By default it is taken from the first member that
+     * calls.
+     */
     lineageId: z.string().regex(LINEAGE_ID, 'must be 32 hexadecimal digits').optional(),
     member: z.union([
       z.strictObject({ id: memberIdSchema, name: z.string().min(1).max(200).optional() }),

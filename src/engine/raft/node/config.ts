@@ -8,9 +8,9 @@ import { CALM, FAST, type Settings, TICK_MS } from '../core/settings.ts';
 import { ConfigError } from './config-error.ts';
 import { isUrl, nodeConfigSchema, type RawNodeConfig } from './config-schema.ts';
 
-/** Keys whose values are texts, however much they look like numbers: people call their members 1, 2, 3. */
+/** Keys whose values are always text, because members are often named 1, 2 and 3. */
 const TEXTS = new Set(['clusterId', 'id', 'name']);
-/** Where such keys stand. Nothing else is walked: aliases can make a small file endless. */
+/** The keys that contain those. Nothing else is visited, because aliases can make a small file endless. */
 const HOLDERS = new Set(['member', 'initialMembers', 'dns']);
 const MAX_MEMBERS = 100;
 
@@ -23,11 +23,11 @@ export interface InitialMember {
   readonly address: string;
 }
 
-/** What a member runs with: the file, with defaults filled in, paths made absolute and names resolved. */
+/** A member's settings, with defaults filled in, paths made absolute and names resolved. */
 export interface NodeConfig {
   readonly file: string;
   readonly clusterId: string;
-  /** Null: whatever the data directory says; 1 where one is made. */
+  /** If null, the data directory decides, and a new one gets generation 1. */
   readonly generation: number | null;
   /** Absent: whatever the data directory says, or the cluster that it joins. */
   readonly lineageId?: string;
@@ -42,7 +42,7 @@ export interface NodeConfig {
   readonly settings: Settings;
   /** Name of the state machine: `kv`, or that of the service the member runs in. */
   readonly machine: string;
-  /** Where HTTP is served, `host:port`; null: nowhere. */
+  /** The `host:port` of the HTTP listener, or null if there is none. */
   readonly http: { readonly listen: string; readonly insecureLoopback: boolean } | null;
   readonly auth?: RawNodeConfig['auth'];
   readonly encryption?: RawNodeConfig['encryption'];
@@ -63,7 +63,7 @@ export function readNodeConfig(file: string, hostname = os.hostname()): NodeConf
   return parseNodeConfig(path.resolve(file), readText(file), hostname);
 }
 
-/** The same from text. `file` is for messages and relative paths. */
+/** Parses a configuration from text. `file` is used for messages and relative paths. */
 export function parseNodeConfig(file: string, text: string, hostname = os.hostname()): NodeConfig {
   const parsed = nodeConfigSchema.safeParse(parseYaml(file, text));
   if (!parsed.success) throw toConfigError(file, parsed.error.issues);
@@ -224,7 +224,7 @@ function parseYaml(file: string, text: string): unknown {
   }
 }
 
-/** The first thing wrong; of a union the alternative that came furthest. */
+/** Reports the first issue. For a union, it uses the alternative that matched best. */
 function toConfigError(file: string, issues: readonly z.core.$ZodIssue[]): ConfigError {
   const [issue] = issues;
   if (issue === undefined)

@@ -4,7 +4,7 @@ import type { KvStore } from '../ports/kv-store.ts';
 import type { StateMachine } from '../ports/state-machine.ts';
 import type { Transport } from '../ports/transport.ts';
 
-/** Wraps the world of a member. Only a practice cluster supplies one: a member outside of it has no way to get it. */
+/** Wraps a member's disk, network and clock. Only a practice cluster can supply decorators. */
 export interface Decorators {
   transport(inner: Transport): Transport;
   /** `raft`: log and hard state; `state`: the state machine's own store. */

@@ -34,9 +34,8 @@ import { decodeBatch } from '../native/batch-record.ts';
 const DIGEST = /^[0-9a-f]{32}$/;
 
 /**
- * Opens an LMDB environment after looking at its pages: what is damaged would end the process inside the library,
- * without a word.
- * @throws {StorageDamagedError} `environment-damaged`, with the file and the place.
+ * Opens an LMDB environment after checking its pages, because damage would crash the process inside the library.
+ * @throws {StorageDamagedError} `environment-damaged`, with the file and the offset.
  */
 export async function openEnvironment(directory: string): Promise<KvStore> {
   const check = checkBeforeOpen(directory);
@@ -66,9 +65,9 @@ export function checkInitialised({ dataDir, file }: Pick<NodeConfig, 'dataDir' |
 }
 
 /**
- * A directory that a recovery has replaced must never run again: with enough others of its kind it would be a second
- * cluster of the same name.
- * @throws {RefusedError} `fenced`, with what the fence says.
+ * A directory that a recovery has replaced must never run again, because enough of them would form a second cluster
+ * with the same name.
+ * @throws {RefusedError} `fenced`, with the reason in the fence.
  */
 export function checkFence(dataDir: string): void {
   const file = path.join(dataDir, FENCE_FILE);
@@ -105,10 +104,7 @@ function readStart(file: string): string | null {
   }
 }
 
-/**
- * Whose data a directory holds; null when it holds none of ours, or what it holds cannot be read. Looks only: a member
- * may run on it.
- */
+/** Reads the identity in a data directory, or null if it has none or is unreadable. A member may be running on it. */
 export function identityIn(dataDir: string): Identity | null {
   const bytes = storedValue(path.join(dataDir, RAFT_DIRECTORY), META_DATABASE, META_KEY.identity);
   const identity = bytes === null ? null : decodeIdentity(bytes);
@@ -116,8 +112,9 @@ export function identityIn(dataDir: string): Identity | null {
 }
 
 /**
- * The newest configuration in a directory that no process uses; null when its log and snapshots hold none.
- * @throws {RefusedError} `directory-in-use`. @throws {StorageDamagedError} When its store cannot be true.
+ * Reads the newest configuration in a directory that is not in use, or null if it has none.
+ * @throws {RefusedError} `directory-in-use`.
+ * @throws {StorageDamagedError} When its store is damaged.
  */
 export async function configurationIn(dataDir: string): Promise<Configuration | null> {
   const lock = DataLock.take(dataDir);
@@ -133,10 +130,7 @@ export async function configurationIn(dataDir: string): Promise<Configuration | 
   }
 }
 
-/**
- * A directory belongs to one member of one cluster forever.
- * @throws {RefusedError} `member-mismatch` when it is another than the configuration's.
- */
+/** Checks that the directory belongs to the configured member and cluster. @throws {RefusedError} `member-mismatch`. */
 export function checkIdentity(
   reader: KvReader,
   config: Pick<NodeConfig, 'clusterId' | 'generation' | 'lineageId' | 'member' | 'dataDir' | 'file'> & {
@@ -172,9 +166,9 @@ export function checkIdentity(
 }
 
 /**
- * Every snapshot that the log names must be there, with a sound head. Found missing only when a lagging member asks for
- * it, it would end the leader of that moment. Their content is checked wherever it is read.
- * @throws {StorageDamagedError} `record-missing` or what the file says.
+ * Checks that every snapshot that the log names exists and has a valid header. Otherwise a missing one would stop the
+ * leader when a lagging member asks for it. Contents are checked when they are read.
+ * @throws {StorageDamagedError} `record-missing`, or the damage in the file.
  */
 export async function checkSnapshots(reader: KvReader, files: SnapshotFiles): Promise<void> {
   for (const { id } of readMeta(reader, 'snapshots', decodeSnapshotNames)) await (await files.open(id)).close();
@@ -186,13 +180,13 @@ export function foundersDigest({ members }: Configuration): string {
   return createHash('sha256').update(lines.join('')).digest('hex').slice(0, 32);
 }
 
-/** What `node init` noted, or the first entry of the log of a member that is older than the note. */
+/** Reads the founders that `node init` recorded or, for an older member, derives them from the first log entry. */
 export function readFounders(dataDir: string, raft: KvReader): Founders {
   try {
     const digest = fs.readFileSync(path.join(dataDir, FOUNDERS_FILE), 'latin1').trim();
     if (DIGEST.test(digest)) return { digest, isNoted: true };
   } catch {
-    // Older than the note, or it cannot be read: the log may tell.
+    // The file is missing or unreadable, so try the log.
   }
   const first = raft.databases().includes(segmentName(1)) ? raft.get(segmentName(1), indexKey(1)) : undefined;
   const batch = first === undefined ? null : decodeBatch(first);

@@ -6,8 +6,8 @@ import { FENCE_FILE } from '../native/layout.ts';
 import { OlderDiskError } from '../ports/damage.ts';
 
 /**
- * Keeps a member whose disk went back in time from being started again: another leader may not know what this one knew,
- * and would count on the disk.
+ * Prevents a member whose disk was rolled back from starting again. A later leader might not know of the rollback, and
+ * would count its acknowledgements.
  */
 export function fenceForGood(dataDir: string, error: Error): void {
   if (!(error instanceof OlderDiskError)) return;
@@ -15,6 +15,6 @@ export function fenceForGood(dataDir: string, error: Error): void {
   try {
     replaceDurably(REAL_FILES, path.join(dataDir, FENCE_FILE), encodeFence(fence), 0o600);
   } catch {
-    // It ends in any case, and the leader tells it again.
+    // The member stops anyway, and the leader will tell it again.
   }
 }

@@ -18,18 +18,18 @@ import { keysOf } from './member-keys.ts';
 export interface Initialised {
   readonly dataDir: string;
   readonly identity: Identity;
-  /** Null: it joins a running cluster. */
+  /** Null if the member joins a running cluster. */
   readonly members: Configuration['members'] | null;
   readonly ballast: ReturnType<typeof keepBallast>;
 }
 
-/** The start of the name of the directory where a member is made, inside an empty data directory. */
+/** The name prefix of the temporary directory in which a member is built, inside an empty data directory. */
 const WORKSHOP = `${WORK_DIRECTORY}-init-`;
 
 /**
- * Makes the data directory of a member, once: beside its place, then renamed, so that it is whole or not there. An
- * empty directory may be a mount point, so it is filled from inside, the log last.
- * @throws {RefusedError} `not-empty` when something lies there.
+ * Creates the data directory of a new member. It is built aside and renamed, so it is either complete or absent. An
+ * empty directory may be a mount point, so it is filled from inside, with the log last.
+ * @throws {RefusedError} `not-empty` when the directory contains anything.
  */
 export async function initMember(config: NodeConfig): Promise<Initialised> {
   const { dataDir, member, clusterId, machine } = config;
@@ -91,7 +91,7 @@ function finishEarlier(dataDir: string): void {
   fs.rmSync(home, { recursive: true, force: true });
 }
 
-/** What the file system objects to, with the place in the configuration it comes from. */
+/** Converts a file system error to one that names the setting that caused it. */
 function toInitError(error: unknown, { file, dataDir }: NodeConfig): unknown {
   const { code } = error as NodeJS.ErrnoException;
   if (error instanceof InspectorError || typeof code !== 'string') return error;

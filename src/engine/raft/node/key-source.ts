@@ -13,9 +13,10 @@ const COMMAND_MS = 30_000;
 const MAKE_ONE = `Put one key on each line, in base64 or hex. To make one: openssl rand -base64 ${KEY_BYTES}`;
 
 /**
- * No error quotes what was read: it may be a key.
+ * Reads the keys. Errors never quote what was read, since it may be a key.
  * @param directory Where a command runs.
- * @throws {UsageError} When there are no keys to be read. @throws {UnreachableError} When the command fails.
+ * @throws {UsageError} When there are no keys to be read.
+ * @throws {UnreachableError} When the command fails.
  */
 export function readKeyring(source: KeySource, directory = '.'): Keyring {
   return 'keyFile' in source

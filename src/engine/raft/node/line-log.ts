@@ -11,8 +11,8 @@ export interface Log {
 }
 
 /**
- * A log that never blocks the member: lines are written beside the event loop, one batch at a time, and dropped (and
- * counted) when whoever reads them is too slow. Heartbeats matter more than lines.
+ * A log that never blocks the member. Lines are written asynchronously, one batch at a time. If the reader is too slow
+ * they are dropped and counted, because heartbeats matter more.
  */
 export class LineLog implements Log {
   private queued: string[] = [];

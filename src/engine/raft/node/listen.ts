@@ -6,7 +6,7 @@ export function splitAddress(address: string): { host: string; port: number } {
   return { host: address.slice(0, at).replace(/^\[|\]$/g, ''), port: Number(address.slice(at + 1)) };
 }
 
-/** Why a port cannot be had, with the key of the configuration that names it. Other errors are passed on. */
+/** Explains why a port is unavailable, with the setting that names it. Other errors are passed on. */
 export function toListenError(error: unknown, file: string, key: string, address: string): unknown {
   const { code } = error as NodeJS.ErrnoException;
   if (code === 'EADDRINUSE')

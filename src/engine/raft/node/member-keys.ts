@@ -12,7 +12,7 @@ export function keysOf({ encryption, file }: NodeConfig): Keyring {
   return encryption === undefined ? NO_KEYS : readKeyring(encryption, path.dirname(file));
 }
 
-/** Ids of all keys that a data directory may hold data under; `NO_KEY` for data in clear. */
+/** The ids of all keys that a data directory may be encrypted with. `NO_KEY` stands for unencrypted data. */
 export function keysInUse(raft: KvReader): readonly string[] {
   return readMeta(raft, 'format', decodeFormat).keys ?? [NO_KEY];
 }
@@ -29,16 +29,16 @@ export function checkKeys(raft: KvReader, keys: Keyring, { dataDir, file }: Node
   );
 }
 
-/** Before anything is written with a key, the directory says that it needs it. */
+/** Records a key in the directory before anything is written with it. */
 export async function noteKey(raft: KvStore, keys: Keyring): Promise<void> {
   const [used, id] = [keysInUse(raft), keys.currentId ?? NO_KEY];
   if (!used.includes(id)) await raft.transact([putMeta('format', encodeFormat([id, ...used]))]);
 }
 
 /**
- * The keys that a member runs with. It never encrypts new data beside old data in clear: LMDB keeps what it has freed,
- * so the directory would only look encrypted.
- * @throws {RefusedError} `wrong-key`, `not-encrypted`. Nothing was changed then.
+ * Loads a member's keys. It refuses to encrypt new data beside old unencrypted data, because LMDB keeps freed pages and
+ * the directory would only appear to be encrypted.
+ * @throws {RefusedError} `wrong-key` or `not-encrypted`, before anything is changed.
  */
 export async function openKeys(raft: KvStore, config: NodeConfig): Promise<Keyring> {
   const keys = keysOf(config);

@@ -14,7 +14,7 @@ import { OTHER_LINEAGE, OTHER_MACHINE } from '../adapters/grpc/peer-match.ts';
 
 const QUIET_MS = 10_000;
 const MAX_KINDS = 256;
-/** What a rule alone would not tell. */
+/** Explanations for the rules whose names are not enough. */
 const SAYINGS: Readonly<Record<string, string>> = {
   [BAD_ADDRESS]: 'the address of this peer cannot be dialled. Correct it with raft-inspector member update',
   [OTHER_FOUNDERS]:
@@ -30,10 +30,7 @@ const SAYINGS: Readonly<Record<string, string>> = {
     'replace the one whose configuration was wrong',
 };
 
-/**
- * Says in the log what a person would want to know of a member: roles, terms, leaders, configurations, snapshots,
- * refused peers.
- */
+/** Logs changes of role, term, leader and configuration, as well as snapshots and refused peers. */
 export class MemberLog implements NodeObserver {
   /** Refusals since the last line about each, by rule and sender. */
   private readonly refusals = new Map<string, { count: number; saidAtMs: number }>();
@@ -86,11 +83,11 @@ export class MemberLog implements NodeObserver {
   }
 
   /**
-   * One line at once, then at most one every ten seconds for the same rule and sender: whoever sends garbage must not
-   * fill the disk.
+   * Logs the first refusal at once, and then at most one every ten seconds for each rule and sender, so that a stream
+   * of garbage cannot fill the disk.
    */
   refused(rule: string, from: string): void {
-    // A port tells nothing and is another one each time.
+    // The port is different each time, and does not identify the sender.
     const who = from.replace(/:\d+$/, '');
     const key = `${rule} ${who}`;
     const now = this.nowMs();
@@ -109,13 +106,13 @@ export class MemberLog implements NodeObserver {
   }
 }
 
-/** What has to be closed, in the order it was opened. */
+/** The resources to close, in the order in which they were opened. */
 export type Closers = (() => Promise<void> | void)[];
 
 interface Telemetry {
   readonly metrics: MemberMetrics | null;
   readonly traces: WriteTraces | null;
-  /** Feeds the log, and both of those. */
+  /** Feeds the log, the metrics and the traces. */
   readonly observer: Required<NodeObserver>;
 }
 

@@ -58,7 +58,7 @@ const SERVER_AND_CLIENT = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'];
 
 type PemFiles = NonNullable<NodeConfig['tls']>;
 
-/** What a disk that is full, broken or mounted read-only says to the first write. */
+/** The errors of a disk that is full, broken or mounted read-only. */
 const DISK_CODES = new Set(['ENOSPC', 'EDQUOT', 'EIO', 'EROFS']);
 const TRANSFER_TIMEOUT_MS = 2000;
 
@@ -69,11 +69,11 @@ export interface MemberSurroundings {
   readonly decorators: Decorators;
   /** The state machine over its store. Default: the built-in one that the configuration names. */
   readonly machine?: (store: KvStore) => StateMachine;
-  /** Judges the calls of clients. Default: any certificate of the cluster may do anything. */
+  /** Authorizes client calls. By default, any certificate of the cluster may do anything. */
   readonly mayCall?: MayCall | undefined;
-  /** Where a peer is really dialled; only a practice cluster says. */
+  /** Overrides the address at which a peer is dialled. Only a practice cluster sets it. */
   readonly dial?: (id: string, address: string) => string;
-  /** Ends the process at once: what the disk holds is unknown, and nothing more may be sent. */
+  /** Ends the process at once, because the state of the disk is unknown and nothing more may be sent. */
   readonly fatal: (error: Error) => void;
 }
 
@@ -87,10 +87,10 @@ export class Member {
   ) {}
 
   /**
-   * Opens the data directory, reads and verifies everything, and begins to serve.
+   * Opens the data directory, verifies its contents, and starts serving.
    * @throws {RefusedError} `not-initialised`, `fenced`, `directory-in-use`, `member-mismatch`, `wrong-key`,
    * `not-encrypted`, `address-in-use`.
-   * @throws {StorageDamagedError} When the data cannot be true.
+   * @throws {StorageDamagedError} When the data is damaged.
    */
   static async start(config: NodeConfig, around: MemberSurroundings): Promise<Member> {
     checkInitialised(config);
@@ -111,12 +111,12 @@ export class Member {
     return this.node.status();
   }
 
-  /** Ends without a word to the others, which elect a new leader where this one led. */
+  /** Stops without notifying the other members. If this one was the leader, they elect a new one. */
   async close(): Promise<void> {
     await close(this.closers);
   }
 
-  /** Leaves in good order: leadership first, so that no client waits for an election; then everything is closed. */
+  /** Stops gracefully. It transfers leadership first, so that no client has to wait for an election. */
   async drain(): Promise<void> {
     const { role, members, memberId } = this.node.status();
     if (role === 'leader' && members.some((member) => member.role === 'voter' && member.id !== memberId)) {
@@ -251,7 +251,7 @@ async function serveHttp(
 ): Promise<Gateway> {
   const { startGateway } = await import('../gateway/start-gateway.ts');
   const own = splitAddress(config.listen);
-  // A member that listens everywhere is dialled at home.
+  // A member that listens on all addresses is dialled on loopback.
   const host = ['0.0.0.0', '::'].includes(own.host) ? '127.0.0.1' : own.host;
   const member = `${host.includes(':') ? `[${host}]` : host}:${own.port}`;
   const machine = config.machine === 'registry' ? 'registry' : 'config';
@@ -269,7 +269,7 @@ async function serveHttp(
   });
 }
 
-/** @throws {RefusedError} `unknown-machine`, when it is that of a service. */
+/** @throws {RefusedError} `unknown-machine`, when the configuration names a service's own machine. */
 function builtIn({ machine, dataDir }: NodeConfig): (store: KvStore) => StateMachine {
   const program = programNamed(machine);
   if (program !== null) return (store) => new TableMachine(program, store);
@@ -280,13 +280,13 @@ function builtIn({ machine, dataDir }: NodeConfig): (store: KvStore) => StateMac
   );
 }
 
-/** In reverse order of opening; one that fails does not keep the others open. */
+/** Closes in reverse order of opening, and continues if one fails. */
 async function close(closers: Closers): Promise<void> {
   for (const closer of closers.splice(0).reverse()) {
     try {
       await closer();
     } catch {
-      // It is being closed because something failed already, and that is what gets told.
+      // An earlier failure caused the close, and that failure is the one to report.
     }
   }
 }
@@ -360,14 +360,14 @@ class OwnCertificate {
     return certificateEndsMs(this.material);
   }
 
-  /** Calls `renew` whenever the files hold something new and usable. Returns how to stop. */
+  /** Calls `renew` whenever the files hold a new, usable certificate. Returns a function that stops watching. */
   watch(renew: (material: TlsMaterial) => void): () => void {
     const settled = setTimeout(() => this.reload(renew), SETTLE_MS).unref();
     const daily = setInterval(() => this.warnOfEnd(), DAY_MS).unref();
     const changed = (): void => void settled.refresh();
     // Polled by path, which follows the links that Kubernetes swaps.
     for (const file of Object.values(this.files)) fs.watchFile(file, { interval: POLL_MS, persistent: false }, changed);
-    // What was refused for its dates may become valid without another change.
+    // A certificate that was refused for its dates may become valid without another change.
     const retry = setInterval(changed, 60 * POLL_MS).unref();
     return () => {
       for (const timer of [settled, daily, retry]) clearTimeout(timer);

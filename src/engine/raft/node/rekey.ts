@@ -23,11 +23,11 @@ import { checkKeys, keysInUse, keysOf, noteKey } from './member-keys.ts';
 export interface Rekeyed {
   readonly dataDir: string;
   readonly memberId: string;
-  /** Ids of the keys that were needed before; `none` stands for data in clear. */
+  /** The ids of the keys that were needed before. `none` stands for unencrypted data. */
   readonly from: readonly string[];
   /** The only one that is needed now. */
   readonly to: string;
-  /** What was written anew, below `dataDir`; nothing where the directory was as wanted. */
+  /** The rewritten files below `dataDir`. It is empty if the directory needed no change. */
   readonly files: readonly string[];
 }
 
@@ -35,10 +35,11 @@ export interface Rekeyed {
 const WORKSHOP = 'rekey.new';
 
 /**
- * Writes all data of a stopped member anew, under its first key or in clear. Each file is built aside and renamed over
- * the old one, and the log's file, which lists the keys in use, comes last. So after a crash the same keys read
- * everything, and another run finishes it.
- * @throws {RefusedError} `directory-in-use`, `wrong-key`, `other-owner`, `no-space`. @throws {StorageDamagedError}
+ * Rewrites all data of a stopped member, with its first key or without encryption. Each file is built aside and renamed
+ * over the old one. The log's file lists the keys in use and comes last, so after a crash the same keys still read
+ * everything, and another run finishes the work.
+ * @throws {RefusedError} `directory-in-use`, `wrong-key`, `other-owner`, `no-space`.
+ * @throws {StorageDamagedError}
  */
 export async function rekeyMember(config: NodeConfig, wanted: 'encrypted' | 'clear'): Promise<Rekeyed> {
   const { dataDir } = config;
@@ -74,7 +75,8 @@ async function rewrite(dataDir: string, keys: Keyring): Promise<string[]> {
   const ids = await inLog(dataDir, async (raft) => {
     const named = readStore(raft, keys).snapshots.map(({ id }) => id);
     checkRoom(dataDir);
-    // A member may run with damage that it has not read yet. Half rewritten it would not, so all is read first.
+    // A member can run with damage that it has not read yet, but not when it is half rewritten, so verify everything
+    // first.
     for (const id of named) await files.verify(id);
     if (hasState)
       await inEnvironment(path.join(dataDir, STATE_DIRECTORY), async (state) => readAll(encryptedState(state, keys)));
@@ -137,7 +139,7 @@ async function inEnvironment<T>(
   }
 }
 
-/** One file is there twice at a time; envelopes make small rows larger. Each directory may be a disk of its own. */
+/** One file at a time exists twice, and encryption makes small rows larger. Each directory may be on its own disk. */
 function checkRoom(dataDir: string): void {
   for (const name of [RAFT_DIRECTORY, STATE_DIRECTORY, SNAPSHOT_DIRECTORY]) {
     const directory = path.join(dataDir, name);
@@ -154,7 +156,7 @@ function checkRoom(dataDir: string): void {
   }
 }
 
-/** Files that root made could not be opened by the member. */
+/** The member could not open files that root created. */
 function checkOwner(dataDir: string): void {
   const { uid } = fs.statSync(path.join(dataDir, RAFT_DIRECTORY));
   if (uid !== (process.getuid?.() ?? uid))

@@ -10,7 +10,7 @@ import { fenceForGood } from './fence-for-good.ts';
 import { LineLog } from './line-log.ts';
 import { Member } from './member.ts';
 
-/** The lab's hand inside the process: see the practice cluster. Absent for a real member. */
+/** The hooks through which a practice cluster controls a member's process. A real member has none. */
 export interface LabHand {
   readonly decorators: Decorators;
   dial(id: string, address: string): string;
@@ -31,7 +31,7 @@ export interface RunOptions {
   readonly attachLab?: (orphaned: () => void) => Promise<LabHand>;
 }
 
-/** How a member's process came to its end. */
+/** How a member's process ended. */
 export interface MemberEnd {
   readonly memberId: string;
   readonly reason: 'SIGTERM' | 'SIGINT' | 'failed';
@@ -40,12 +40,13 @@ export interface MemberEnd {
 }
 
 /**
- * Runs a member until it is told to end: SIGTERM or SIGINT hand leadership over and close everything; a second one ends
- * it at once, as a crash would. A failed storage commit ends the process on the spot, with one line that says why.
+ * Runs a member until it gets a signal. SIGTERM or SIGINT transfers leadership and closes everything, and a second
+ * signal ends it at once. A failed storage commit ends the process immediately, with one log line that gives the
+ * reason.
  */
 export async function runMember(config: NodeConfig, options: RunOptions): Promise<MemberEnd> {
   const log = new LineLog(options.logTo, { cluster: config.clusterId, member: config.member.id });
-  // Libraries that print go into the log as well: what reads it expects one JSON object a line.
+  // Output from libraries goes into the log too, because its reader expects one JSON object per line.
   for (const name of ['log', 'info', 'warn', 'error'] as const)
     console[name] = (...words: unknown[]) => log.write(name === 'error' ? 'error' : 'warn', format(...words));
   const asked = waitForSignal();
@@ -101,7 +102,8 @@ export async function runMember(config: NodeConfig, options: RunOptions): Promis
 }
 
 /**
- * What the disk holds is unknown, or the member must not go on for another reason: no goodbye, nothing more is sent.
+ * Ends the process without sending anything more, when the state of the disk is unknown or the member must not
+ * continue.
  */
 function endAtOnce(log: LineLog, lab: LabHand | undefined, error: Error, config: NodeConfig): never {
   fenceForGood(config.dataDir, error);
@@ -145,7 +147,7 @@ function waitForSignal(): { signal: Promise<'SIGTERM' | 'SIGINT'>; forget(): voi
   let isAsked = false;
   const signal = new Promise<'SIGTERM' | 'SIGINT'>((resolve) => (settle = resolve));
   const onSignal = (name: NodeJS.Signals): void => {
-    // Whoever asks twice does not want to wait; for the data it is a crash like any other.
+    // A second signal means that the operator does not want to wait. For the data, it is an ordinary crash.
     if (isAsked) process.kill(process.pid, 'SIGKILL');
     isAsked = true;
     settle(name as 'SIGTERM' | 'SIGINT');
@@ -160,8 +162,8 @@ function waitForSignal(): { signal: Promise<'SIGTERM' | 'SIGINT'>; forget(): voi
 }
 
 /**
- * Tells systemd where it asks to be told (`Type=notify`, `NotifyAccess=all`). Node has no sockets of that kind: the
- * stock tool sends it, and where there is none the unit's start times out and says so.
+ * Notifies systemd if the unit asks for it (`Type=notify`, `NotifyAccess=all`). Node has no sockets of that kind, so
+ * `systemd-notify` sends the message. Without that program, the unit's start times out.
  */
 function notifySystemd(state: '--ready' | '--stopping'): void {
   if (process.env['NOTIFY_SOCKET'] === undefined) return;

@@ -1,4 +1,4 @@
-/** Who calls, as the certificate says; without certificates, somebody on this machine. */
+/** The caller, according to its certificate. Without certificates, it is a process on this machine. */
 export interface Caller {
   readonly kind: 'member' | 'client' | 'loopback';
   readonly name: string;
@@ -6,7 +6,7 @@ export interface Caller {
   readonly subject?: string;
 }
 
-/** What a caller can ask of a member, beside its status. */
+/** The methods that a caller can use, other than the status. */
 export type CallMethod =
   | 'propose'
   | 'query'
@@ -17,5 +17,5 @@ export type CallMethod =
   | 'readSnapshot'
   | 'compact';
 
-/** Judges a call before it is worked on: null when it may be made, else why not. `request` is the state machine's. */
+/** Authorizes a call: returns null to allow it, or the reason to refuse it. `request` is the state machine's input. */
 export type MayCall = (caller: Caller, method: CallMethod, request: Uint8Array) => string | null;

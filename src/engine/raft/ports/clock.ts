@@ -15,7 +15,7 @@ export interface Clock {
   soon(run: () => void): void;
 }
 
-/** Chance. */
+/** A source of random numbers. */
 export interface Rng {
   /** Uniform in [0, 2^32). */
   nextU32(): number;
@@ -23,6 +23,8 @@ export interface Rng {
 
 /** The process that runs a member. */
 export interface Proc {
-  /** Ends the process (in tests: the member) at once: nothing more leaves it. A restart reads the disk anew. */
+  /**
+   * Ends the process at once, or in tests only the member. Nothing more is sent, and a restart reads the disk again.
+   */
   fatal(error: Error): void;
 }

@@ -1,6 +1,9 @@
 import { EXIT, InspectorError } from '../../errors.ts';
 
-/** A member's own data cannot be true; it must not run until repaired or replaced. `rule` is a finding's. */
+/**
+ * A member's own data is damaged, and it must not run until it is repaired or replaced. `rule` is the rule of a
+ * finding.
+ */
 export class StorageDamagedError extends InspectorError {
   readonly code = 'STORAGE_DAMAGED';
   readonly exitCode = EXIT.findings;
@@ -20,7 +23,7 @@ export class StorageDamagedError extends InspectorError {
   }
 }
 
-/** The leader has entries on record that this member acknowledged and does not hold: it got an older disk back. */
+/** This member lacks entries that it acknowledged to the leader, so its disk was rolled back. */
 export class OlderDiskError extends StorageDamagedError {
   constructor(memberId: string, leader: string) {
     super(
@@ -31,7 +34,7 @@ export class OlderDiskError extends StorageDamagedError {
   }
 }
 
-/** A write or fsync failed: what is on the disk is unknown until it is read anew. */
+/** A write or fsync failed, so the contents of the disk are unknown until it is read again. */
 export class StorageFailedError extends InspectorError {
   readonly code = 'STORAGE_FAILED';
   readonly exitCode = EXIT.findings;
@@ -51,10 +54,7 @@ export class StorageFailedError extends InspectorError {
   }
 }
 
-/**
- * The storage was asked for what would break an invariant (named by `rule`): a bug of this software. Nothing was
- * written.
- */
+/** A write would have broken the invariant that `rule` names, which is a bug. Nothing was written. */
 export class StorageMisuseError extends InspectorError {
   readonly code = 'STORAGE_MISUSE';
   readonly exitCode = EXIT.bug;

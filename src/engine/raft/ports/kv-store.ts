@@ -5,7 +5,7 @@ export interface KvPut {
   readonly value: Uint8Array;
 }
 
-/** One change of a transaction. Keys order as bytes; a database comes into being with its first put. */
+/** One change in a transaction. Keys sort as bytes, and a database is created by its first put. */
 export type KvOperation =
   | KvPut
   | { readonly kind: 'remove'; readonly database: string; readonly key: Uint8Array }
@@ -21,7 +21,7 @@ export interface KvRange {
   readonly limit?: number;
 }
 
-/** Reads of one moment. Values are copies: they may be kept. */
+/** A consistent view for reading. Values are copies, so they may be kept. */
 export interface KvReader {
   get(database: string, key: Uint8Array): Uint8Array | undefined;
   range(database: string, range?: KvRange): Iterable<readonly [key: Uint8Array, value: Uint8Array]>;
@@ -37,8 +37,8 @@ export interface KvView extends KvReader {
 /** An ordered key-value environment with transactions over several databases: what the log and `kv` are stored in. */
 export interface KvStore extends KvReader {
   /**
-   * All or nothing, and durable when the promise settles. Calls are carried out in order.
-   * A rejection says nothing about what is on the disk: the caller must end the process and read anew (never retry).
+   * Applies the operations atomically and in the order of calls. They are durable when the promise resolves. After a
+   * rejection the state of the disk is unknown, so the caller must end the process and never retry.
    */
   transact(operations: readonly KvOperation[]): Promise<void>;
   view(): KvView;

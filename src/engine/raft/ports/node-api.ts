@@ -7,9 +7,9 @@ import type { LogIndex, LogPosition, MemberId, Term } from '../core/types.ts';
 
 export interface ProposeOptions {
   readonly timeoutMs: number;
-  /** Of a client session: done once, however often it is proposed. */
+  /** Makes the command part of a client session, so that it is applied once however often it is proposed. */
   readonly session?: SessionCall | undefined;
-  /** Who proposes, as authenticated: the owner of a session that this call opens. */
+  /** The authenticated caller, who owns any session that this call opens. */
   readonly caller?: Caller | undefined;
   /** W3C trace context of the caller. */
   readonly traceparent?: string | undefined;
@@ -18,22 +18,26 @@ export interface ProposeOptions {
 /** How fresh an answer must be (any member serves all three). */
 export type ReadLevel =
   | { readonly kind: 'linearizable' }
-  /** Local; refused when the leader was last heard longer ago than this, or when below the session token. */
+  /**
+   * A local read. It is refused if the last leader contact is older than this, or the state is behind the session
+   * token.
+   */
   | { readonly kind: 'follower'; readonly maxStalenessMs: number; readonly token?: ReadToken }
   | { readonly kind: 'stale' };
 
-/** Where a session has read or written last: its reads never go back behind it. */
+/** The position of a session's last read or write. Its later reads are never older than that. */
 export interface ReadToken {
   readonly generation: number;
   readonly index: LogIndex;
-  /** Where the cluster has one. */
+  /** Present if the cluster has a lineage id. */
   readonly lineageId?: string;
 }
 
 /**
- * How a call can fail. `failed`: provably not and never executed; `unknown`: it may or may not take effect. `rule` is a
- * refusal of the core, or one of these: `timeout`, `too-stale`, `behind-token`, `stopping`, `bad-request`, `too-large`,
- * `wrong-lineage`, `storage-failed`, `compacted`, `session-expired`, `no-sessions`, `old-member`; and on the way to a member: `unreachable`, `not-authorized`.
+ * A failed call. The outcome `failed` means that it was not and never will be executed, and `unknown` that it may take
+ * effect. `rule` is a refusal of the core, or one of `timeout`, `too-stale`, `behind-token`, `stopping`, `bad-request`,
+ * `too-large`, `wrong-lineage`, `storage-failed`, `compacted`, `session-expired`, `no-sessions`, `old-member`,
+ * `unreachable` and `not-authorized`.
  */
 export class CallError extends Error {
   /** What went wrong, without the address that the message may begin with. */
@@ -78,17 +82,17 @@ export interface MemberProgress extends Member {
   /** Null where this node does not know: it is not the leader. */
   readonly matchIndex: LogIndex | null;
   readonly lastContactMs: number | null;
-  /** Told its log end lies below what it had acknowledged: counts for nothing until it is replaced under a new id. */
+  /** Its log ends before entries that it acknowledged. It does not count until it is replaced under a new id. */
   readonly hasAmnesia: boolean;
   readonly state: 'probe' | 'replicate' | 'snapshot' | 'self' | 'unknown';
   readonly version: string | null;
 }
 
-/** Which cluster is meant. */
+/** The identity of a cluster. */
 export interface Lineage {
   readonly clusterId: string;
   readonly generation: number;
-  /** Digest of whom it began with, since two clusters may have one name; empty: not known. */
+  /** The digest of the founding members, since two clusters may have the same name. Empty if unknown. */
   readonly founders: string;
   /** Which recovery or restore it descends from. Empty: none with an id. Absent: not known. */
   readonly lineageId?: string | undefined;
@@ -106,7 +110,7 @@ export interface NodeStatus {
   readonly term: Term;
   readonly votedFor: MemberId | null;
   readonly leader: MemberId | null;
-  /** When the present leader was first heard of, by this node's wall clock; null without a leader. */
+  /** When this member first learned of the current leader, by its wall clock. Null without a leader. */
   readonly leaderSinceMs: number | null;
   readonly commitIndex: LogIndex;
   readonly appliedIndex: LogIndex;

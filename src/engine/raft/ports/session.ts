@@ -20,9 +20,10 @@ export interface SessionCall {
 }
 
 /**
- * What a call got. `done`: the state machine's result, of this or of an earlier attempt. `expired`: this caller has
- * no such session. `forgotten`: the client had said that it has this answer. `crowded`: too many calls are open. `unkept`: done
- * by an earlier attempt, whose result was too long to keep. `bad`: no call. Only `done` and `unkept` were executed.
+ * The answer to a session call. `done` carries the state machine's result, from this attempt or an earlier one.
+ * `expired`: the caller has no such session. `forgotten`: the client has already confirmed this answer. `crowded`: too
+ * many calls are open. `unkept`: an earlier attempt was applied, but its result was too long to keep. `bad`: the call
+ * is malformed. Only `done` and `unkept` were executed.
  */
 export type SessionAnswer =
   | { readonly kind: 'done'; readonly result: Uint8Array }

@@ -1,7 +1,7 @@
 import type { PlacedConfiguration } from '../core/configuration.ts';
 import type { LogIndex, Term } from '../core/types.ts';
 
-/** What a snapshot file says of itself, but for its content. */
+/** The metadata of a snapshot file, apart from the description of its content. */
 export interface SnapshotHead {
   readonly clusterId: string;
   readonly generation: number;
@@ -36,7 +36,7 @@ export interface SnapshotManifest extends SnapshotHead {
   readonly sha256: string;
   readonly base: SnapshotBase | null;
   readonly sessions: null;
-  /** Id of the key that this file is encrypted with. Absent: it is in clear, as a snapshot between members always is. */
+  /** The id of the key that encrypts this file, if any. A snapshot that is sent between members has none. */
   readonly keyId?: string | undefined;
 }
 
@@ -49,18 +49,18 @@ export interface SnapshotReader {
   close(): Promise<void>;
 }
 
-/** A snapshot on its way in. It becomes a file only when whole and verified. */
+/** A snapshot that is being received. It gets its final name only when it is complete and verified. */
 export interface SnapshotReceiver {
   readonly manifest: SnapshotManifest;
-  /** Where the stream goes on: what earlier attempts left counts. */
+  /** The offset at which the transfer continues, counting what earlier attempts received. */
   readonly offset: number;
   add(bytes: Uint8Array): Promise<void>;
   /**
-   * Verifies sha256 and size, fsyncs, renames, fsyncs the directory.
-   * @throws {StorageDamagedError} And the part is removed.
+   * Verifies the size and SHA-256, then syncs and renames the file.
+   * @throws {StorageDamagedError} After deleting the partial file.
    */
   finish(): Promise<SnapshotManifest>;
-  /** Closes; what arrived stays for a later attempt. */
+  /** Closes the file, and keeps what was received for a later attempt. */
   abandon(): Promise<void>;
 }
 
@@ -80,14 +80,13 @@ export interface SnapshotFiles {
   receive(manifest: SnapshotManifest): Promise<SnapshotReceiver>;
   /** @throws {StorageDamagedError} When head, manifest or size do not fit. */
   open(id: string): Promise<SnapshotReader>;
-  /** Removes every snapshot but these and their bases, and all that was left half-way. */
+  /** Removes all snapshots except these and their bases, as well as unfinished files. */
   keepOnly(ids: readonly string[]): Promise<void>;
   /**
-   * The bytes of a full snapshot file, for `snapshot save`, with the manifest of `lineage`: that of the member
-   * whose history it is now.
+   * Streams a full snapshot file for `snapshot save`. Its manifest gets `lineage`, which is the member's current one.
    */
   raw(id: string, lineage: { readonly clusterId: string; readonly generation: number }): AsyncIterable<Uint8Array>;
 }
 
-/** Parses and checks a manifest from a peer or a file. @throws {RangeError} When it is none. Lives in `native/`. */
+/** Parses and checks a manifest from a peer or a file. @throws {RangeError} When it is invalid. */
 export type ParseManifest = (bytes: Uint8Array) => SnapshotManifest;

@@ -29,30 +29,33 @@ export interface StateView {
 }
 
 /**
- * What a service supplies: its own logic, deterministic. Results, state and hash depend on the commands alone, never on
- * clocks, chance or the machine. Broken input gives a result that says so; it never throws.
+ * A deterministic state machine. Its results, state and hash depend only on the commands, and not on clocks, random
+ * numbers or the host. For invalid input it returns a result that says so, and never throws.
  */
 export interface StateMachine {
   readonly name: string;
-  /** Opens what is stored; gives the index it has applied (0 when new). */
+  /** Opens the stored state, and returns its applied index, which is 0 for a new one. */
   open(): Promise<{ readonly appliedIndex: LogIndex }>;
   /**
-   * Applies commands in order; one result each. `upTo` is the index to remember as applied: entries that are no
-   * commands count too. Settles when the state is readable; it need not be durable, the log is.
+   * Applies commands in order, with one result each. `upTo` is the new applied index, which includes entries that are
+   * not commands. Resolves when the state is readable. It need not be durable, because the log is.
    */
   apply(commands: readonly Command[], upTo: LogIndex): Promise<readonly Uint8Array[]>;
-  /** What an earlier attempt of a session's call got, and at which index; null: none is known here. */
+  /** Returns the answer to an earlier attempt of a session's call and its index, or null if none is known. */
   earlier(call: SessionCall): (SessionAnswer & { readonly revision: LogIndex }) | null;
-  /** Absent: nothing runs out by itself. The leader alone measures the time, and proposes the end of what ran out. */
+  /**
+   * The machine's leases, if it has any. Only the leader measures time, and proposes a command to end expired leases.
+   */
   readonly leases?: {
     all(): Iterable<Lease>;
-    /** The command that ends those which were not renewed since. */
+    /** Returns the command that ends these leases unless they were renewed in the meantime. */
     expire(due: readonly Lease[]): Uint8Array;
   };
   /** Answers from the applied state. A CallError goes to the caller; any other error ends the member. */
   query(request: Uint8Array): Uint8Array;
   /**
-   * Calls `emit` with what changes from now on (or from what the request asks); returns how to stop. Throws CallError.
+   * Calls `emit` with each change that the request selects, and returns a function that stops the watch. Throws
+   * CallError.
    */
   watch(request: Uint8Array, emit: (event: Uint8Array) => void): () => void;
   appliedIndex(): LogIndex;
@@ -60,7 +63,7 @@ export interface StateMachine {
   /** A view of this moment; writes go on beside it. */
   snapshot(): Promise<StateView>;
   /**
-   * Replaces all state by a snapshot's; all or nothing: after a crash the old or the new state is there, or none (index
+   * Atomically replaces all state with a snapshot's. After a crash there is the old state, the new one, or none (index
    * 0).
    */
   restore(index: LogIndex, stateHash: string, chunks: AsyncIterable<Uint8Array>): Promise<void>;

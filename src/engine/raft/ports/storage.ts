@@ -4,7 +4,7 @@ import type { LogOutline } from '../core/start.ts';
 import type { Write } from '../core/ready.ts';
 import type { LogIndex, MemberId } from '../core/types.ts';
 
-/** Whose data a directory is. `generation` grows with each forced recovery or restore. */
+/** The member and cluster that a directory belongs to. Each forced recovery or restore increases `generation`. */
 export interface Identity {
   readonly clusterId: string;
   readonly generation: number;
@@ -26,10 +26,10 @@ export interface NamedSnapshot {
   readonly configuration: PlacedConfiguration;
 }
 
-/** All that a member reads back at its start, checked. */
+/** The verified state that a member reads when it starts. */
 export interface StoredState {
   readonly identity: Identity;
-  /** Already counted up, durable. */
+  /** Already incremented and stored. */
   readonly incarnation: number;
   readonly hardState: HardState;
   readonly log: LogOutline;
@@ -38,9 +38,7 @@ export interface StoredState {
   readonly configurations: readonly PlacedConfiguration[];
 }
 
-/**
- * A commit: the core's write, plus the snapshots named from now on (all others are forgotten); absent: as they were.
- */
+/** A commit: the core's write and, if it changes, the new list of named snapshots. */
 export interface StorageWrite extends Omit<Write, 'number' | 'install'> {
   readonly install: { readonly snapshot: NamedSnapshot; readonly keepSuffix: boolean } | null;
   readonly snapshots?: readonly NamedSnapshot[];
@@ -52,13 +50,14 @@ export interface StorageWrite extends Omit<Write, 'number' | 'install'> {
  */
 export interface Storage {
   /**
-   * Verifies every record, the chain, the tail descriptors and the order of indexes, then counts up the incarnation.
-   * @throws {StorageDamagedError} At the first thing that cannot be true. Nothing is repaired.
+   * Verifies every record, the hash chain, the tail descriptors and the order of indexes, then increments the
+   * incarnation.
+   * @throws {StorageDamagedError} At the first inconsistency. Nothing is repaired.
    */
   open(): Promise<StoredState>;
-  /** One durable commit, in the order of calls. A rejection means: end the process. */
+  /** Makes one durable commit, in the order of calls. After a rejection the process must end. */
   commit(write: StorageWrite): Promise<void>;
-  /** Entries `[from, until)` as far as `maxBytes` of payload go, at least one; only durable ones. */
+  /** Reads durable entries in `[from, until)`, up to `maxBytes` of payload but at least one. */
   entries(from: LogIndex, until: LogIndex, maxBytes: number): Entry[];
   /** Chain hash of a durable entry (or of the base), lower-case hex; null when the index is not held. */
   chainHash(index: LogIndex): string | null;

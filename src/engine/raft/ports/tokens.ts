@@ -5,7 +5,7 @@ export interface Grant {
   readonly subject: string;
   /** By the wall clock. */
   readonly endsMs: number;
-  /** Null when the call is allowed. `key` gives what every key that it touches begins with. */
+  /** Returns null if the call is allowed. `key` returns the common prefix of the keys that the call touches. */
   whyNot(method: CallMethod, key: () => Uint8Array): string | null;
 }
 
@@ -16,7 +16,7 @@ export const ANY_KEY: Uint8Array = new Uint8Array(0);
 export interface Tokens {
   /** @throws {TokenError} */
   verify(token: string | undefined): Promise<Grant>;
-  /** What every key that a request to the state machine touches begins with. */
+  /** Returns the common prefix of the keys that a request to the state machine touches. */
   keyOf(method: CallMethod, request: Uint8Array): Uint8Array;
 }
 

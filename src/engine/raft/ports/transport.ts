@@ -22,7 +22,7 @@ export interface SnapshotChunk {
   readonly isLast: boolean;
 }
 
-/** Where the receiver wants the stream to go on; it never mixes two ids. */
+/** Tells the sender at which offset to continue the snapshot with this id. */
 export interface SnapshotAck {
   readonly kind: 'snapshot-ack';
   readonly from: MemberId;
@@ -40,10 +40,7 @@ export interface TracedEntry extends Entry {
 
 export type PeerBody = Message | SnapshotChunk | SnapshotAck;
 
-/**
- * What every message between members travels in. A mismatch of lineage, addressee or version is refused and changes
- * nothing.
- */
+/** The wrapper of every message between members. One with the wrong lineage, recipient or version is refused. */
 export interface Envelope {
   readonly clusterId: string;
   readonly generation: number;
@@ -72,7 +69,7 @@ export function laneOf(body: PeerBody): Lane {
 }
 
 /**
- * Carries envelopes between members. Delivery is best effort: lost, late and repeated messages are the core's business.
+ * Carries envelopes between members. Delivery is best effort, and the core handles lost, late and repeated messages.
  */
 export interface Transport {
   /**
@@ -82,7 +79,7 @@ export interface Transport {
   start(receive: (envelope: Envelope) => void, disconnected?: (from: MemberId) => void): Promise<void>;
   /** Never blocks and never throws; drops when the peer cannot be reached or its bounded queue is full. */
   send(envelope: Envelope): void;
-  /** Who may be spoken to, and where. Connections to others are closed. */
+  /** Sets the peers and their addresses. Connections to other members are closed. */
   setPeers(peers: readonly { readonly id: MemberId; readonly address: string }[]): void;
   stop(): Promise<void>;
 }

@@ -3,15 +3,15 @@ import type { LogIndex } from '../core/types.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { StateMachine } from '../ports/state-machine.ts';
 
-/** What one turn of the event loop may apply, so that heartbeats are never late because of it. */
+/** The most that one turn of the event loop may apply, so that heartbeats are not delayed. */
 const TURN_ENTRIES = 256;
 const TURN_BYTES = 1024 * 1024;
 
 interface ApplyHooks {
-  /** Up to where entries may be applied now: committed, and durable on the own disk. */
+  /** The highest index that may be applied now, which is committed and durable on this member. */
   limit(): LogIndex;
   read(from: LogIndex, until: LogIndex, maxBytes: number): Entry[];
-  /** In order; `result` is null for an entry that is no command. */
+  /** Called in log order. `result` is null for an entry that is not a command. */
   applied(entry: Entry, result: Uint8Array | null): void;
   /** After each batch, and after a restore. */
   advanced(index: LogIndex): void;
@@ -19,8 +19,8 @@ interface ApplyHooks {
 }
 
 /**
- * Gives committed entries to the state machine, beside replication. One thing at a time: a batch of entries, or a
- * restore, which goes before any further entry.
+ * Applies committed entries to the state machine, concurrently with replication. It runs one batch or one restore at a
+ * time, and a restore goes first.
  */
 export class ApplyLoop {
   private isRunning = false;
@@ -39,7 +39,7 @@ export class ApplyLoop {
     return this.appliedIndex;
   }
 
-  /** A restore waits or runs: the machine must not be asked for a view. */
+  /** While a restore is waiting or running, the machine must not be asked for a view. */
   get isRestoring(): boolean {
     return this.restores.length > 0;
   }
@@ -51,13 +51,13 @@ export class ApplyLoop {
     void this.turn();
   }
 
-  /** Replaces the state before anything more is applied. `run` gives the index the machine then stands at. */
+  /** Replaces the state before anything more is applied. `run` returns the machine's new applied index. */
   restore(run: () => Promise<LogIndex>): void {
     this.restores.push(run);
     this.kick();
   }
 
-  /** Starts nothing more; settles when what runs is done. */
+  /** Starts nothing more, and resolves when the current work is done. */
   async end(): Promise<void> {
     this.hasEnded = true;
     if (this.isRunning) await new Promise<void>((resolve) => void this.idle.push(resolve));

@@ -9,7 +9,7 @@ import type { StateMachine } from '../ports/state-machine.ts';
 import type { Storage } from '../ports/storage.ts';
 import type { Transport } from '../ports/transport.ts';
 
-/** All a member needs of the world. */
+/** The interfaces through which a member reaches its disk, network and clock. */
 export interface NodePorts {
   readonly clock: Clock;
   readonly rng: Rng;

@@ -14,25 +14,24 @@ import { confirmedRound } from '../core/rounds.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Entry } from '../core/entry.ts';
 
-/** What a heartbeat can carry. */
+/** The largest value that a heartbeat can carry. */
 const MAX_DOUBT_MS = 0xffff_ffff;
 
 const TAIL_BYTES = 16 * 1024 * 1024;
 
-/** What the parts of a member do with a step, beyond writing and sending. */
+/** The handlers for everything in a step other than writing and sending. */
 interface DriverHooks {
-  /** Outcomes and orders; called once a step, after its messages left. */
+  /** Called once per step, after its messages were sent. */
   carriedOut(before: RaftState, after: RaftState, ready: Ready): void;
   /** The snapshot that an install names, and all that are named from then on. */
   installed(write: Write): { readonly snapshot: NamedSnapshot; readonly named: readonly NamedSnapshot[] };
-  /** Nothing goes on: every caller that waits must be told. */
+  /** The member has failed, and every waiting caller must be told. */
   failed(error: Error): void;
 }
 
 /**
- * The one place where the core meets the world. Inputs are stepped one after another; what each step asks for is done
- * in this order: its write is queued, what claims nothing about the disk is sent, the rest follows when the write is
- * durable.
+ * Connects the core to the disk and the network. Inputs are processed one at a time. For each step, the write is queued
+ * first, then the messages that do not depend on the disk are sent, and the rest follow when the write is durable.
  */
 export class Driver {
   readonly tail: EntryTail;
@@ -89,7 +88,7 @@ export class Driver {
     }
   }
 
-  /** Told two ticks later: the member's last messages have restarted the election timer by then. */
+  /** The core is told two ticks later, when the member's last messages have already restarted the election timer. */
   disconnected(from: MemberId): void {
     if (!this.hasEnded) this.ports.clock.after(2 * TICK_MS, () => this.input({ kind: 'disconnected', from }));
   }
@@ -109,8 +108,8 @@ export class Driver {
   }
 
   /**
-   * Whom to talk to: the members in force, and those of the configuration before, which may have to be told that they
-   * are out.
+   * Gives the transport its peers: the current members, and those of the previous configuration, which may need to
+   * learn of their removal.
    */
   announcePeers(): void {
     const members = this.current.configurations.at(-1)?.configuration.members ?? [];
@@ -138,7 +137,7 @@ export class Driver {
     });
   }
 
-  /** The disk, the machine or the core failed: the process ends at once, and nothing more leaves it. */
+  /** Ends the process at once, without sending anything more, after the disk, the machine or the core has failed. */
   fail(error: unknown): void {
     if (this.hasEnded) return;
     const cause = error instanceof Error ? error : new Error(String(error));
@@ -194,7 +193,7 @@ export class Driver {
     });
   }
 
-  /** The entries are read in the same turn: later, the log might say something else. */
+  /** The entries are read synchronously, because the log could change later. */
   private sendAppend(order: AppendOrder): void {
     const { to, term, number, prev, commit } = order;
     const entries = order.from === order.until ? [] : this.tail.read(order.from, order.until);
@@ -203,10 +202,10 @@ export class Driver {
 }
 
 /**
- * Since when another member may lead without this leader knowing. A quorum that answers a round had elected nobody else
- * when that round left. Nothing is known of the time since: after a transfer or a restart a voter does not wait for its
- * election timeout, and to a process that stood still, old answers look new. Only reads with a bound on their age rest
- * on this; linearizable reads trust no clock.
+ * Tracks since when another member could be the leader without this one knowing. A quorum that answers a round had
+ * elected no other leader when that round was sent. Nothing is known about the time since then: after a transfer or a
+ * restart a voter does not wait for its election timeout, and old answers look new to a process that was paused. Only
+ * reads with bounded staleness rely on this; linearizable reads do not depend on a clock.
  */
 export class Standing {
   /** Rounds that no quorum has answered yet, oldest first. */
@@ -215,7 +214,7 @@ export class Standing {
 
   stepped(before: RaftState, after: RaftState, clock: Clock): void {
     if (after.term !== before.term) {
-      // Whoever leads in this term was voted for after this moment.
+      // The leader of this term was elected after this moment.
       this.open.length = 0;
       this.confirmedMs = clock.nowMs();
     }
@@ -224,7 +223,7 @@ export class Standing {
     this.confirm(after);
   }
 
-  /** For how long entries may have been committed that this leader knows nothing of: about one heartbeat. */
+  /** How long entries may have been committed without this leader knowing, which is usually about one heartbeat. */
   doubtMs(state: RaftState, nowMs: number): number {
     if (hasQuorum(activeConfiguration(state), (voter) => voter === state.id)) return 0;
     this.confirm(state);
@@ -244,9 +243,8 @@ const COMPACT_AFTER = 1024;
 const READ_BYTES = 1024 * 1024;
 
 /**
- * The newest entries, in memory: all that are not durable yet, and, within a limit, those still to be sent or applied, so
- * that neither often reads the disk. What lies before `first` is durable and read from the storage. Invariant:
- * no gap between the two.
+ * Keeps the newest entries in memory: all that are not durable yet and, up to a limit, those still to be sent or
+ * applied. Entries before `first` are durable and are read from the storage. There is never a gap between the two.
  */
 export class EntryTail {
   private held: (Entry | undefined)[] = [];
@@ -270,7 +268,7 @@ export class EntryTail {
     return this.heldBytes;
   }
 
-  /** Carries out what a write says of the log, before it is durable. */
+  /** Applies a write to the log in memory, before it is durable. */
   change(truncateFrom: LogIndex | null, entries: readonly Entry[]): void {
     if (truncateFrom !== null) this.truncate(truncateFrom);
     for (const entry of entries) {
@@ -291,7 +289,7 @@ export class EntryTail {
     this.shrink();
   }
 
-  /** Entries up to here are applied and sent. Forgotten now they die young, which costs the garbage collector nothing. */
+  /** Entries up to this index were applied and sent. Dropping them early makes them cheap for the garbage collector. */
   setDoneWith(index: LogIndex): void {
     this.doneWith = index;
     this.shrink();

@@ -4,8 +4,8 @@ import type { Lease, StateMachine } from '../ports/state-machine.ts';
 const LOOK_MS = 1000;
 
 /**
- * Ends leases that nobody renewed, by a command, so that all members agree on it. Only while this member leads, and by its
- * own steady clock: a new leader has seen none of the renewals, so each lease gets its whole time again.
+ * Ends leases that were not renewed, through a command, so that all members agree. It runs only on the leader, by its
+ * monotonic clock. A new leader has not seen the renewals, so it gives each lease its full time again.
  */
 export class Expiry {
   private readonly seen = new Map<string, { readonly revision: number; readonly endsAtMs: number }>();
@@ -16,7 +16,7 @@ export class Expiry {
   constructor(
     private readonly clock: Clock,
     private readonly leases: NonNullable<StateMachine['leases']>,
-    /** The term in which this member leads; null: it does not. */
+    /** Returns the term in which this member is the leader, or null. */
     private readonly leadingTerm: () => number | null,
     private readonly propose: (command: Uint8Array) => Promise<unknown>,
     private readonly maxCommandBytes: number,
@@ -55,7 +55,10 @@ export class Expiry {
       .finally(() => (this.isAsked = false));
   }
 
-  /** For as many as fit: one that is too large would be refused at every look, and no lease would end again. */
+  /**
+   * Includes only as many leases as fit. A command that is too large would be refused every time, and no lease would
+   * end.
+   */
   private commandFor(due: readonly Lease[]): Uint8Array {
     const command = this.leases.expire(due);
     const fits = command.length <= this.maxCommandBytes || due.length === 1;

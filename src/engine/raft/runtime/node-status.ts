@@ -20,9 +20,9 @@ interface Surroundings {
 }
 
 /**
- * How old this member's knowledge of who leads may be, in milliseconds: since it last heard the leader, and for the
- * leader since it last heard from a quorum, for a cut-off leader does not know yet that another one writes. Null: never
- * heard in this term.
+ * How old this member's knowledge of the leader may be, in milliseconds. A follower counts from its last contact with
+ * the leader, and the leader from its last contact with a quorum, since it may be cut off. Null if there was none in
+ * this term.
  */
 export function leaderContactMs(state: RaftState): number | null {
   const { leading } = state;

@@ -24,11 +24,11 @@ import { Ticker } from './ticker.ts';
 import type { Clock } from '../ports/clock.ts';
 import { PendingCall } from './pending-call.ts';
 
-/** Proposals that wait for the core, and calls that wait for their entry: beyond this the member says overloaded. */
+/** The limit of waiting proposals and calls. Beyond it, calls are refused as overloaded. */
 const MAX_OPEN_CALLS = 65_536;
 const EXPIRY_MS = 5000;
 
-/** One member: the core, and around it everything that carries out what the core decides. */
+/** One member: the core, and the runtime that carries out its decisions. */
 export class RaftNode implements NodeApi {
   private readonly driver: Driver;
   private readonly applyLoop: ApplyLoop;
@@ -47,8 +47,8 @@ export class RaftNode implements NodeApi {
   private stopped: Promise<void> | null = null;
 
   /**
-   * Reads back and checks what is stored, brings the state machine to where the log carries on, and takes part.
-   * @throws {StorageDamagedError} When the own data cannot be true: the member must not run.
+   * Reads and verifies the stored data, prepares the state machine, and joins the cluster's work.
+   * @throws {StorageDamagedError} When the data is damaged, so that the member must not run.
    */
   static async start(ports: NodePorts, options: NodeOptions, observer: NodeObserver = {}): Promise<RaftNode> {
     const stored = await ports.storage.open();
@@ -251,9 +251,7 @@ export class RaftNode implements NodeApi {
     return { firstIndex: this.driver.state.log.base.index + 1 };
   }
 
-  /**
-   * Ends the member in order: nothing more is accepted or sent, what is being written is finished, then all is closed.
-   */
+  /** Stops the member. It accepts and sends nothing more, finishes the current write, and closes everything. */
   async stop(): Promise<void> {
     this.stopped ??= this.stopOnce();
     await this.stopped;
@@ -278,7 +276,7 @@ export class RaftNode implements NodeApi {
     void this.applyLoop.end();
   }
 
-  /** Ticks, transfers of snapshots and all waiting end here. */
+  /** Stops the ticks and snapshot transfers, and ends all waiting calls. */
   private quiet(error: (outcome: 'failed' | 'unknown') => CallError): void {
     this.ticker.stop();
     this.expiry?.stop();
@@ -289,7 +287,7 @@ export class RaftNode implements NodeApi {
     this.transfers.endAll(error);
   }
 
-  /** What arrives from other members. What fails the check is counted and forgotten. */
+  /** Handles an envelope from another member. One that fails the check is counted and dropped. */
   private receive(envelope: Envelope): void {
     if (this.driver.isEnded) return;
     const problem = envelopeProblem(envelope, this.driver.identity);
@@ -364,7 +362,7 @@ export class RaftNode implements NodeApi {
   private restore(index: number): void {
     const snapshot = this.keeper.newest;
     if (snapshot?.index !== index) throw new Error(`the snapshot to restore, of index ${index}, is not named`);
-    // Whoever waited for an entry that the snapshot covers will never see it applied here.
+    // Entries that the snapshot covers will never be applied here, so their callers cannot get a result.
     this.calls.loseAppended(
       index,
       () => new CallError('unknown', 'leadership-lost', `a snapshot up to ${index} replaced the entry`),
@@ -394,7 +392,7 @@ export class RaftNode implements NodeApi {
   }
 }
 
-/** What every RPC carries, whether from a member, a client or an operator. */
+/** The header of every RPC, whether from a member, a client or an operator. */
 interface EnvelopeHead {
   readonly clusterId: string;
   readonly generation: number;
@@ -402,7 +400,7 @@ interface EnvelopeHead {
   readonly version: number;
 }
 
-/** Whom an envelope must be meant for. */
+/** The recipient that an envelope must name. */
 interface Addressee {
   readonly clusterId: string;
   readonly generation: number;
@@ -411,7 +409,7 @@ interface Addressee {
 
 type EnvelopeRule = 'wrong-cluster' | 'wrong-generation' | 'wrong-addressee' | 'wrong-version' | 'wrong-sender';
 
-/** Why a head is refused, or null. One check for peers, clients and operators: what it refuses must change nothing. */
+/** Returns the reason to refuse a header, or null. Peers, clients and operators all pass this check. */
 function headProblem(head: EnvelopeHead, own: Addressee): EnvelopeRule | null {
   if (head.clusterId !== own.clusterId) return 'wrong-cluster';
   if (head.generation !== own.generation) return 'wrong-generation';
@@ -421,9 +419,9 @@ function headProblem(head: EnvelopeHead, own: Addressee): EnvelopeRule | null {
 }
 
 /**
- * Why an envelope between members is refused, or null. The sender need not be in the own configuration: a lagging
- * member must hear leaders that joined after its newest entry, and a removed one must be told so (Ongaro thesis 4.1).
- * Its certificate and the lineage say that it belongs; the core judges the rest.
+ * Returns the reason to refuse an envelope, or null. The sender need not be in this member's configuration: a lagging
+ * member must accept leaders that joined later, and a removed one must learn of its removal (Ongaro thesis 4.1). The
+ * certificate and lineage prove that the sender belongs to the cluster, and the core checks the rest.
  */
 function envelopeProblem(envelope: Envelope, own: Addressee): EnvelopeRule | null {
   const problem = headProblem(envelope, own);
@@ -433,12 +431,12 @@ function envelopeProblem(envelope: Envelope, own: Addressee): EnvelopeRule | nul
   return body.to === own.memberId ? null : 'wrong-addressee';
 }
 
-/** What the core refused, for the caller. A refused proposal, read or change was never appended. */
+/** Converts a refusal of the core to the caller's error. A refused request was never appended. */
 function refusalError(state: RaftState, refusal: Refusal, outcome: 'failed' | 'unknown' = 'failed'): CallError {
   return new CallError(outcome, refusal.rule, refusal.message, placeOf(state, refusal.leader));
 }
 
-/** Where a member is reached; null when it is none. */
+/** Returns a member's id and address, or null if it is not a member. */
 function placeOf(state: RaftState, member = state.leader): CallError['leader'] {
   const found = state.configurations.at(-1)?.configuration.members.find(({ id }) => id === member);
   return found === undefined ? null : { id: found.id, address: found.address };
@@ -454,7 +452,7 @@ class PeerLevels {
     this.levels.set(from, maxFeatureLevel);
   }
 
-  /** @throws {CallError} `old-member`, while a member would not understand what the level brings. */
+  /** @throws {CallError} `old-member`, while a member does not support the level. */
   check(state: RaftState, level: number): void {
     if (state.leading === null) return; // refused as such
     const old = activeConfiguration(state).members.filter(

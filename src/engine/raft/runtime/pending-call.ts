@@ -7,7 +7,7 @@ const MAX_TIMER_MS = 2 ** 31 - 1;
 /** A call that has not ended. It ends once: by its result, by a refusal, or by its deadline. */
 export class PendingCall<T> {
   readonly promise: Promise<T>;
-  /** What a deadline or a stop makes of it: `failed` as long as nothing was appended. */
+  /** The outcome if the deadline passes or the member stops. It is `failed` until the entry is appended. */
   outcome: 'failed' | 'unknown' = 'failed';
   private settle: { readonly resolve: (value: T) => void; readonly reject: (error: Error) => void } | null = null;
   private readonly timer: Timer;

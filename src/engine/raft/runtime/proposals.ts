@@ -20,7 +20,9 @@ const TURN_BYTES = 4 * 1024 * 1024;
 
 type Applied = LogPosition & { readonly result: Uint8Array };
 
-/** Commands on their way into the log: bounded, those of one turn together, those of a session once. */
+/**
+ * Passes commands to the core. It limits their number, batches those of one turn, and applies those of a session once.
+ */
 export class Proposals {
   private readonly queue: ProposalQueue;
 
@@ -72,7 +74,7 @@ export class Proposals {
     return activeConfiguration(this.driver.state).featureLevel ?? 0;
   }
 
-  /** A leader alone knows: who is none refuses the command anyway. */
+  /** Only the leader knows the feature level for certain, and any other member refuses the command anyway. */
   private checkSessions(): void {
     if (this.driver.state.leading === null || this.featureLevel >= FEATURE_LEVELS.sessions) return;
     throw new CallError(
@@ -93,7 +95,7 @@ export class Proposals {
   }
 }
 
-/** What the state machine gave. @throws {CallError} When the session kept the command from being done, or its result. */
+/** Returns the state machine's result. @throws {CallError} When the session refused the command or lost its result. */
 function resultOf(answer: SessionAnswer): Uint8Array {
   switch (answer.kind) {
     case 'done':
@@ -131,7 +133,7 @@ class ProposalQueue {
       throw new CallError('failed', 'overloaded', `proposals of one turn exceed ${this.maxBytes} bytes`);
   }
 
-  /** True for the first one: a turn has to be asked for. */
+  /** Returns true for the first proposal, for which the caller must schedule a turn. */
   add(proposal: Proposal): boolean {
     this.bytes += proposal.payload.length;
     return this.waiting.push(proposal) === 1;
@@ -159,7 +161,7 @@ class ProposalQueue {
   }
 }
 
-/** What an appended entry came to. */
+/** The result of an appended entry. */
 interface AppendedResult extends LogPosition {
   /** The state machine's; empty for a membership change. */
   readonly result: Uint8Array;
@@ -174,9 +176,8 @@ interface Appended {
 export type RefusalError = (refusal: Refusal) => CallError;
 
 /**
- * Calls that end with a log entry: proposals and membership changes. First known by their id, then by where they were
- * appended; answered when that entry, with that term, is applied. Every path ends in ok, failed or unknown, never in
- * silence.
+ * Tracks the calls that end with a log entry: proposals and membership changes. A call is known first by its id and
+ * then by its log position, and is answered when that entry is applied. Every call ends as ok, failed or unknown.
  */
 export class AppendCalls {
   private readonly asked = new Map<number, PendingCall<AppendedResult>>();
@@ -198,19 +199,19 @@ export class AppendCalls {
     return call;
   }
 
-  /** Whether a call still waits to be put to the core. */
+  /** Whether a call is still waiting to be passed to the core. */
   isAsked(id: number): boolean {
     return this.asked.has(id);
   }
 
-  /** Runs what puts these calls to the core. Should the member end half-way, it is unknown what was appended. */
+  /** Runs `put`, which passes these calls to the core. If the member fails meanwhile, their outcome is unknown. */
   putting(ids: readonly number[], put: () => void): void {
     this.expect(ids, 'unknown');
     put();
     this.expect(ids, 'failed'); // what the core has not answered, it has not appended
   }
 
-  /** What the core said. A retried change may name an entry applied long ago. */
+  /** Handles the core's answer. A retried change may refer to an entry that was applied long ago. */
   onOutcome(outcome: Outcome<LogPosition>, appliedIndex: LogIndex): void {
     const call = this.asked.get(outcome.id);
     if (call === undefined) return;
@@ -232,7 +233,7 @@ export class AppendCalls {
     this.appended.delete(index);
     for (const { term: expected, call } of calls) {
       if (expected === term) call.resolve({ index, term, result });
-      // Another entry took the place, forever: this one was never and will never be executed.
+      // Another entry was committed at this index, so this one will never be executed.
       else
         call.reject(
           new CallError(
@@ -244,7 +245,7 @@ export class AppendCalls {
     }
   }
 
-  /** From here on it is unknown what becomes of entries up to `upTo`. */
+  /** Ends the calls up to `upTo`, whose outcome can no longer be known. */
   loseAppended(upTo: LogIndex, error: () => CallError): void {
     for (const [index, calls] of this.appended) {
       if (index > upTo) continue;

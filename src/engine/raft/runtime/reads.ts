@@ -38,7 +38,7 @@ export class Reads {
   /** Many costly queries in one turn would hold up heartbeats. */
   private readonly budget: TurnBudget;
   private open = 0;
-  /** Once set, whoever still waits is told this instead of being answered. */
+  /** Once set, all waiting reads end with this error. */
   private ending: (() => CallError) | null = null;
 
   constructor(
@@ -47,7 +47,7 @@ export class Reads {
     private readonly nextId: () => number,
     private readonly appliedIndex: () => LogIndex,
     private readonly refused: RefusalError,
-    /** Up to when the core has counted time. */
+    /** The time up to which the core has received ticks. */
     private readonly countedMs: () => number,
   ) {
     this.budget = new TurnBudget(ports.clock);
@@ -57,13 +57,13 @@ export class Reads {
     return this.freshness.isBehind;
   }
 
-  /** The leader says up to where entries may be committed, and since when it cannot be sure. */
+  /** The leader reports the highest index that may be committed, and how old that knowledge is. */
   heard(newest: LogIndex, doubtMs: number): void {
     this.freshness.heard(newest, this.countedMs() - doubtMs, this.appliedIndex());
   }
 
   async read(request: Uint8Array, level: ReadLevel, timeoutMs: number): Promise<ReadAnswer> {
-    // What it holds grows no more, and whoever asks takes it for a member.
+    // A removed member gets no more entries, but the caller takes it for a current one.
     if (this.driver.state.isRemoved)
       throw new CallError('failed', 'removed', 'this member was removed from the cluster');
     if (level.kind !== 'linearizable' && !this.budget.isSpent) return this.answer(request, level);
@@ -76,7 +76,7 @@ export class Reads {
     return await call.promise;
   }
 
-  /** What the core said of a read index. */
+  /** Handles the core's answer to a read index request. */
   onOutcome(outcome: Outcome<LogIndex>): void {
     const reads = this.asked.get(outcome.id);
     if (reads === undefined) return;
@@ -98,7 +98,7 @@ export class Reads {
 
   advanced(appliedIndex: LogIndex): void {
     const { state } = this.driver;
-    // A leader hears of nobody how old its own state is.
+    // A leader receives no heartbeats, so it computes its own freshness.
     if (state.role === 'leader') this.heard(newestIndex(state), this.driver.doubtMs);
     else this.freshness.advanced(appliedIndex);
     this.waiters.release(appliedIndex);
@@ -144,7 +144,7 @@ export class Reads {
     }
   }
 
-  /** Since the leader was heard; time that the core has not counted yet is in it. */
+  /** The time since the last leader contact, including time that the core has not counted yet. */
   private contactMs(): number | null {
     const countedMs = leaderContactMs(this.driver.state);
     return countedMs === null ? null : countedMs + this.ports.clock.nowMs() - this.countedMs();
@@ -182,9 +182,9 @@ export class Reads {
 }
 
 /**
- * How old the state of this member may be. The leader says with each heartbeat what may be committed by then: the state
- * is as fresh as the newest heartbeat up to which everything is applied. To hear the leader is not enough, for entries
- * come another way.
+ * Tracks how old this member's state may be. Each heartbeat says what may be committed by then, and the state is as
+ * fresh as the newest heartbeat whose entries are all applied. Contact with the leader is not enough, because entries
+ * arrive on another connection.
  */
 class Freshness {
   /** In the order in which they came. */
@@ -206,7 +206,7 @@ class Freshness {
     return this.awaited.length > 0;
   }
 
-  /** Null: never fresh since the start. */
+  /** Returns null if the state has never been fresh since the start. */
   ageMs(nowMs: number): number | null {
     return this.freshMs === null ? null : nowMs - this.freshMs;
   }
@@ -242,7 +242,7 @@ export class ReadWaiters {
 /** Well below a heartbeat, though the caller may work as long again on the answers. */
 const TURN_MS = 5;
 
-/** Work that may take only so much of one turn of the event loop; the rest waits for the next, in order. */
+/** Limits how much of one turn of the event loop some work may take. The rest waits for the next turn, in order. */
 class TurnBudget {
   private spentMs = 0;
   private waiting: (() => void)[] = [];

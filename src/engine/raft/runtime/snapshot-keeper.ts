@@ -17,7 +17,8 @@ import type { Driver } from './driver.ts';
 const KEPT = 2;
 
 /**
- * The own snapshots: when to take one, which are named, and what the log may drop because of them. One job at a time.
+ * Manages this member's snapshots: when to take one, which to keep, and how far to trim the log. It runs one job at a
+ * time.
  */
 export class SnapshotKeeper {
   private named: readonly NamedSnapshot[];
@@ -30,9 +31,9 @@ export class SnapshotKeeper {
     private readonly options: NodeOptions,
     private readonly driver: Driver,
     named: readonly NamedSnapshot[],
-    /** Unnamed files are needed, or the machine is being replaced: nothing may be taken or cleaned up. */
+    /** True while unnamed files are needed or the machine is being replaced. Nothing may be taken or deleted then. */
     private readonly isBusy: () => boolean,
-    /** Index of the oldest snapshot on its way to a peer; null: none is. */
+    /** Returns the index of the oldest snapshot that is being sent to a peer, or null. */
     private readonly sendingIndex: () => LogIndex | null,
     private readonly observer: NodeObserver,
   ) {
@@ -67,8 +68,7 @@ export class SnapshotKeeper {
   }
 
   /**
-   * What an installed snapshot leaves named, from its write on. Without its suffix the log no longer reaches the older
-   * ones.
+   * Returns the snapshots that stay named after an install. If the log is dropped, it no longer reaches the older ones.
    */
   install(
     manifest: SnapshotManifest,
@@ -80,17 +80,17 @@ export class SnapshotKeeper {
     return { snapshot, named: this.named };
   }
 
-  /** Removes files that are neither named nor on their way in; later, when one is being written. */
+  /** Removes files that are neither named nor being received. If one is being written, this waits until later. */
   async cleanUp(): Promise<void> {
     if (this.taking === null) await this.sweep();
   }
 
-  /** Settles when no files are being removed: whoever makes new ones waits for it. */
+  /** Resolves when no files are being removed. Code that creates files must wait for it. */
   async swept(): Promise<void> {
     await this.sweeping;
   }
 
-  /** Drops what both snapshots cover, but for the margin and what followers need. */
+  /** Drops the entries that both snapshots cover, except for the margin and what followers need. */
   async compact(): Promise<void> {
     this.trimming ??= this.trimOnce().finally(() => void (this.trimming = null));
     await this.trimming;
@@ -171,14 +171,14 @@ export class SnapshotKeeper {
     };
   }
 
-  /** The commit that makes it count; before it the file is an orphan that the next clean-up removes. */
+  /** Records the snapshot in the storage. Until then the file is an orphan that the next clean-up removes. */
   private async name(snapshot: NamedSnapshot): Promise<NamedSnapshot> {
     const { newest } = this;
     if (newest !== null && newest.index >= snapshot.index) return newest; // one from the leader came in between
     const named = [snapshot, ...this.named].slice(0, KEPT);
     await this.driver.commit({ hardState: null, truncateFrom: null, entries: [], install: null, snapshots: named });
-    // Only now: what trims the log goes by the names on the disk. One installed meanwhile was named after this one, and
-    // goes further.
+    // Update the list only now, because trimming must follow the names on disk. A snapshot installed meanwhile is
+    // newer.
     if (this.newest === newest) this.named = named;
     this.driver.input({ kind: 'snapshot-taken', snapshot: positionOf(snapshot) });
     await this.sweep();
@@ -187,21 +187,20 @@ export class SnapshotKeeper {
   }
 
   private async trimOnce(): Promise<void> {
-    // With one snapshot only, the log itself is what is left should that one be unreadable.
+    // With only one snapshot, the log is kept in case that snapshot is unreadable.
     const older = this.named.length < KEPT ? undefined : this.named.at(-1);
     if (older === undefined || this.driver.isEnded) return;
     const margin = { entries: this.options.compactionMargin, bytes: USUAL_MARGIN.bytes };
     const { log } = this.driver.state;
     const sending = this.sendingIndex();
-    // Who receives a snapshot needs the entries behind it next: without them it would have to begin anew, again and
-    // again.
+    // A member that receives a snapshot needs the entries after it next, or it would have to start over repeatedly.
     const isAwaited = sending !== null && bytesBetween(log, sending + 1, log.last + 1) <= margin.bytes;
     const firstIndex = Math.min(
       compactionIndex(this.driver.state, margin, older.index),
       isAwaited ? sending + 1 : Number.MAX_SAFE_INTEGER,
     );
     if (firstIndex <= log.base.index + 1) return;
-    // The core first: from here on it orders nothing that is about to go.
+    // Tell the core first, so that it no longer sends entries that are about to be dropped.
     this.driver.input({ kind: 'trimmed', firstIndex });
     try {
       await this.ports.storage.trim(firstIndex);

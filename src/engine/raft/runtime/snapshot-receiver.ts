@@ -21,8 +21,8 @@ interface ReceiverHooks {
 }
 
 /**
- * Takes in one snapshot at a time, chunk after chunk, in order. Never mixes two: a chunk of another snapshot either
- * begins that one or is answered with where it must begin.
+ * Receives one snapshot at a time, in order, and never mixes two. A chunk of another snapshot either starts that one,
+ * or is answered with the offset at which to start.
  */
 export class IncomingSnapshot {
   private receiver: SnapshotReceiver | null = null;
@@ -40,12 +40,12 @@ export class IncomingSnapshot {
     private readonly hooks: ReceiverHooks,
   ) {}
 
-  /** Files that are not named lie in the directory and are needed. */
+  /** Whether the directory holds unnamed files that are still needed. */
   get isBusy(): boolean {
     return this.receiver !== null || this.waiting > 0 || this.whole !== null;
   }
 
-  /** The whole snapshot at this place, if it arrived. */
+  /** Returns the complete snapshot at this index, if it has arrived. */
   take(index: LogIndex): SnapshotManifest | null {
     const { whole } = this;
     if (whole?.index !== index) return null;
@@ -68,7 +68,7 @@ export class IncomingSnapshot {
       .finally(() => void this.waiting--);
   }
 
-  /** The log brought the state past the snapshot under way: its sender is gone, and nothing waits for it any more. */
+  /** The log has brought the state past the snapshot being received, so the transfer is no longer needed. */
   outgrown(appliedIndex: LogIndex): void {
     const isPast = (): boolean => this.receiver !== null && this.receiver.manifest.index <= appliedIndex;
     if (!isPast()) return;
@@ -159,7 +159,7 @@ export class IncomingSnapshot {
   private break(chunk: SnapshotChunk, error: unknown): void {
     this.receiver = null;
     if (this.hasEnded) return;
-    // What arrived was not what its manifest said; the part is gone, and nothing of this member is damaged.
+    // The received data did not match its manifest. The partial file was deleted, and this member's own data is intact.
     if (!(error instanceof StorageDamagedError)) return this.hooks.failed(error);
     this.hooks.refused('snapshot-content', chunk.from);
     this.answer(chunk, 0, 'refused');

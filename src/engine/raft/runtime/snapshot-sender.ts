@@ -7,9 +7,9 @@ import type { SnapshotFiles, SnapshotManifest, SnapshotReader } from '../ports/s
 import type { SnapshotAck, SnapshotChunk } from '../ports/transport.ts';
 
 const CHUNK_BYTES = 256 * 1024;
-/** Bytes that may be under way to one peer. */
+/** The bytes that may be in flight to one peer. */
 const WINDOW_BYTES = 1024 * 1024;
-/** How long an ack may take before what is under way is sent again: twice what the last one took, within these. */
+/** The bounds of the retransmission timeout, which is twice the time that the last acknowledgement took. */
 const MIN_PATIENCE_MS = 500;
 const MAX_PATIENCE_MS = 8_000;
 /** After so much silence the transfer counts as failed: the core then decides anew. */
@@ -26,15 +26,15 @@ interface Sending {
   readonly id: string;
   readonly index: number;
   reader: SnapshotReader | null;
-  /** The receiver holds everything before. */
+  /** The receiver holds everything before this offset. */
   acked: number;
   /** What is sent next. */
   next: number;
-  /** What was sent once only, up to `end`: its ack tells how long one takes on this link. */
+  /** A range that was sent only once, up to `end`. Its acknowledgement measures the round trip. */
   timed: { readonly end: number; readonly sentMs: number } | null;
   /** The end of what was ever sent. */
   furthest: number;
-  /** How long an ack may take here, and how much longer the next one gets after those that did not come. */
+  /** The usual timeout for an acknowledgement, and the factor by which missed ones extend it. */
   usualMs: number;
   patienceMs: number;
   heardMs: number;
@@ -54,15 +54,14 @@ export class SnapshotSender {
     private readonly clock: Clock,
     private readonly files: SnapshotFiles,
     /**
-     * That of this member: whatever snapshot its storage names is one of its own history, and goes out as such. One
-     * that an older generation took says so in its file; who receives it knows nothing of that generation and takes
-     * none of its files.
+     * This member's lineage, which is sent with every snapshot. A snapshot from an older generation names that
+     * generation in its file, but the receiver does not know it and would refuse the file.
      */
     private readonly lineage: { readonly clusterId: string; readonly generation: number },
     private readonly hooks: SenderHooks,
   ) {}
 
-  /** Index of the oldest snapshot under way; null: none is. */
+  /** The index of the oldest snapshot being sent, or null. */
   get oldestIndex(): number | null {
     return this.sendings.size === 0 ? null : Math.min(...[...this.sendings.values()].map(({ index }) => index));
   }
@@ -110,12 +109,12 @@ export class SnapshotSender {
       sending.usualMs = clamp(2 * (now - sending.timed.sentMs));
       sending.timed = null;
     }
-    // An ack that repeats the last one answers a copy: more copies would make more of them. What was lost on the way
-    // is missed soon enough.
+    // A repeated acknowledgement answers a duplicate, and resending would only make more. The timeout detects real
+    // losses.
     if (ack.offset === sending.acked && ack.offset > 0) return;
     sending.patienceMs = sending.usualMs;
     this.listen(sending);
-    // It may also have begun anew, after a restart.
+    // The receiver may also have started over after a restart.
     sending.next = ack.offset < sending.acked ? ack.offset : Math.max(sending.next, ack.offset);
     sending.acked = ack.offset;
     this.pump(sending);
@@ -174,7 +173,7 @@ export class SnapshotSender {
         crc32c: crc32c(bytes),
         isLast,
       });
-      // The first chunk goes alone: where the stream goes on is for the receiver to say.
+      // The first chunk is sent alone, because the receiver decides where the transfer continues.
       if (isStart) return;
     }
   }
@@ -187,7 +186,7 @@ export class SnapshotSender {
   private break(sending: Sending, error: unknown): void {
     if (sending.isOver) return;
     this.end(sending, 'failed');
-    // Damage is never worked around; a file that newer snapshots replaced meanwhile is no damage.
+    // Damage stops the member. A file that newer snapshots have replaced meanwhile is not damage.
     if (error instanceof StorageDamagedError) this.hooks.failed(error);
   }
 

@@ -4,7 +4,7 @@ import { StorageDamagedError } from '../ports/damage.ts';
 import type { NamedSnapshot, StoredState } from '../ports/storage.ts';
 import type { NodeOptions, NodePorts } from './contract.ts';
 
-/** What must hold of a member's own data before it may run. @throws {StorageDamagedError} Nothing is repaired. */
+/** Checks a member's own data before it runs. @throws {StorageDamagedError} Nothing is repaired. */
 export function checkStored(stored: StoredState): void {
   const { log, hardState, snapshots } = stored;
   const last = lastIndexOf(stored);
@@ -36,10 +36,10 @@ export function checkStored(stored: StoredState): void {
 }
 
 /**
- * Opens the state machine and brings it to where the log can carry it on. A crash between naming a snapshot and
- * restoring it leaves the machine behind the log's base: then the newest snapshot that verifies is restored, else the
- * older one if the log reaches it.
- * @throws {StorageDamagedError} When neither does, or the machine stands beyond the own log.
+ * Opens the state machine and brings it up to the start of the log. A crash between naming a snapshot and restoring it
+ * leaves the machine behind the log's base. Then the newest intact snapshot is restored, or the older one if the log
+ * reaches it.
+ * @throws {StorageDamagedError} When neither can be used, or the machine is ahead of the log.
  */
 export async function openMachine(ports: NodePorts, stored: StoredState): Promise<LogIndex> {
   const { appliedIndex } = await ports.machine.open();

@@ -1,14 +1,14 @@
 import { TICK_MS } from '../core/settings.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 
-/** A timer this late means that the event loop stood still: what arrived meanwhile goes first. */
+/** A timer this late means that the event loop stalled, so messages that arrived meanwhile are handled first. */
 const LATE_MS = 50;
 /** How long a stall counts as recent. */
 const RECENT_MS = 10_000;
 
 /**
- * Turns time into ticks. After a stall it lets what already arrived be handled before the ticks are given, so that a
- * leader whose heartbeats lay in the queue is not taken for dead.
+ * Turns time into ticks. After a stall it lets waiting messages be handled before the ticks, so that a leader whose
+ * heartbeats are still queued is not taken for dead.
  */
 export class Ticker {
   private timer: Timer | null = null;
@@ -57,7 +57,7 @@ export class Ticker {
     const delayMs = Math.max(0, this.clock.nowMs() - dueMs);
     this.note(delayMs);
     if (delayMs <= LATE_MS) return this.count();
-    // Twice: once for the sockets to be read, once for what they bring to be handed over.
+    // Wait two turns: one to read the sockets, and one to deliver what was read.
     this.clock.soon(() => this.clock.soon(() => this.count()));
   }
 

@@ -6,9 +6,9 @@ const MAX_BYTES = 4 * 1024 * 1024;
 
 interface Waiting {
   write: StorageWrite;
-  /** Newest write number of the core in it; null: it holds none. */
+  /** The number of the core's newest write in this commit, or null if there is none. */
   number: number | null;
-  /** What waits for it to be durable, in order. */
+  /** The callbacks that wait for it to be durable, in order. */
   readonly after: (() => void)[];
 }
 
@@ -77,7 +77,7 @@ export class WriteQueue {
 
   private finish(done: Waiting): void {
     this.running = null;
-    // The disk goes on before any caller is answered, and only what is done is answered.
+    // Start the next commit before answering callers, and answer only those whose commit has finished.
     this.start();
     for (const run of done.after) run();
     if (done.number !== null) this.onWritten(done.number);
@@ -93,9 +93,9 @@ export class WriteQueue {
 }
 
 /**
- * One write that does what `first` and then `second` do, or null when they must stay apart: an installed snapshot
- * always has its own commit; entries that were promised to be stored are stored, even when the next write takes them
- * back, because what claims them is sent when their write is durable; and a commit has a bounded size.
+ * Merges two writes into one, or returns null if they must stay apart. An installed snapshot always has its own commit.
+ * Entries are stored even if the next write truncates them, because their acknowledgement is sent when their write is
+ * durable. A commit also has a size limit.
  */
 export function mergeWrites(first: StorageWrite, second: StorageWrite): StorageWrite | null {
   if (first.install !== null || second.install !== null) return null;

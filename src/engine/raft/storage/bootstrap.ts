@@ -27,9 +27,9 @@ import { LogEdit } from './log-edit.ts';
 import { walkLog, type WalkedLog } from './log-walk.ts';
 import { putMeta, putTail, readMeta, required } from './meta.ts';
 
-/** All that the edit needs besides the store itself: with it, equal stores give equal results. */
+/** The inputs of the edit besides the store. With the same inputs, equal stores give equal results. */
 export interface NativeBootstrap {
-  /** Whose store it must be, as the plan saw it. */
+  /** The member that the store must belong to, according to the plan. */
   readonly from: { readonly clusterId: string; readonly generation: number; readonly memberId: MemberId };
   readonly to: {
     readonly clusterId: string;
@@ -37,11 +37,11 @@ export interface NativeBootstrap {
     readonly memberId: MemberId;
     readonly name: string;
   };
-  /** The new member's address; null: what the newest configuration kept says of the old one. */
+  /** The new member's address, or null to keep the address from the newest remaining configuration. */
   readonly address: string | null;
   /** Term of the recovery entry: above every term seen. */
   readonly term: Term;
-  /** Last entry that stays; what lies behind it is removed. */
+  /** The last entry to keep. Later entries are removed. */
   readonly keepTo: LogIndex;
   readonly wallClockMs: number;
   readonly why: Pick<RecoveryMark, 'planId' | 'at' | 'source' | 'floor' | 'verdict' | 'proof' | 'statement' | 'facts'>;
@@ -69,18 +69,17 @@ interface OldStore {
 }
 
 /**
- * A forced recovery of one member's store: the operations of one transaction that make it the only member of a new
- * lineage. Index numbers go on; the recovery entry behind the kept tail carries the new configuration; ids of all old
- * members can never be used again. The commit index stays where it was proven to be: what is in doubt is committed by
- * the new member itself, when it leads alone, and not by this edit.
- * @throws {StorageDamagedError} When the store cannot be true. @throws {RefusedError} When the edit does not fit the
- * store.
+ * Returns the transaction of a forced recovery, which makes a store the only member of a new lineage. Indexes continue,
+ * and a recovery entry after the kept entries carries the new configuration. The old members' ids can never be used
+ * again. The commit index stays at its proven value, so entries in doubt are committed by the new member once it leads.
+ * @throws {StorageDamagedError} When the store is damaged.
+ * @throws {RefusedError} When the edit does not fit the store.
  */
 export function planNativeBootstrap(reader: KvReader, bootstrap: NativeBootstrap): KvOperation[] {
   return nativeBootstrap(reader, bootstrap).operations;
 }
 
-/** The same, with what comes of it. */
+/** Like `planNativeBootstrap`, but also returns the outcome. */
 export function nativeBootstrap(reader: KvReader, bootstrap: NativeBootstrap): BootstrapOutcome {
   const store = readOldStore(reader);
   const { walked, edit, hardState } = store;
@@ -108,7 +107,7 @@ export function nativeBootstrap(reader: KvReader, bootstrap: NativeBootstrap): B
       payload: encodeRecoveryEntry(configuration, mark),
     },
   ]);
-  // Never above what is kept (a commit index beyond it told of entries that are lost), never below a snapshot.
+  // The commit index is never above the kept entries, and never below a snapshot.
   const commit = Math.max(Math.min(hardState.commit, bootstrap.keepTo), store.snapshots[0]?.index ?? 0);
   const next: HardState = { term: bootstrap.term, vote: '', commit };
   return {
@@ -134,8 +133,8 @@ export function readRecoveries(reader: KvReader): readonly RecoveryMark[] {
 }
 
 /**
- * The id of a member after a recovery: the old one with the generation behind it, in place of an older such suffix. Ids
- * that were ever used are never used again: then a number follows.
+ * Returns a member's id after a recovery: the old id with the generation as its suffix, replacing an older suffix. If
+ * that id was ever used, a number is added.
  */
 export function recoveredId(id: MemberId, generation: number, used: ReadonlySet<MemberId>): MemberId {
   const base = id.replace(/-g\d+(-\d+)?$/, '') || id;
@@ -148,7 +147,7 @@ export function recoveredId(id: MemberId, generation: number, used: ReadonlySet<
 
 const MAX_MEMBER_ID = 63;
 
-/** @throws {StorageDamagedError} When the store cannot be true. */
+/** @throws {StorageDamagedError} When the store is damaged. */
 function readOldStore(reader: KvReader): OldStore {
   if (reader.databases().length === 0)
     throw new StorageDamagedError('record-missing', 'raft', 'the store is empty: no member was ever set up here');
@@ -220,7 +219,7 @@ function checkFit(
 }
 
 /**
- * The source alone. Whoever was a member before, in whatever configuration the log still shows, can never be one again.
+ * Returns a configuration with only the source. No member of any configuration in the log can become a member again.
  */
 function configurationAfter(
   { identity, walked, snapshots }: OldStore,
@@ -267,7 +266,7 @@ function configurationAfter(
  * lineages, since older software cannot compare the id.
  *
  * @returns The operations of one transaction; none for any other store.
- * @throws {StorageDamagedError} When the store cannot be true.
+ * @throws {StorageDamagedError} When the store is damaged.
  */
 export function planLineage(reader: KvReader, lineageId: string): KvOperation[] {
   const mark = unstartedRecovery(reader);

@@ -11,10 +11,10 @@ import { CHUNK_BYTES, MAX_MANIFEST_BYTES, underKey } from '../native/snapshot-ma
 import type { DiskFile } from '../ports/disk.ts';
 import type { SnapshotManifest } from '../ports/snapshot-files.ts';
 
-/** What an earlier attempt left, read back and found good. */
+/** The verified part of what an earlier attempt wrote. */
 export interface ChunkProgress {
   readonly wholeChunks: number;
-  /** Content behind the last whole chunk. */
+  /** The content after the last whole chunk. */
   readonly rest: Uint8Array;
   /** Over all whole chunks. */
   readonly hash: Hash;
@@ -44,7 +44,7 @@ export class ChunkWriter {
     return new ChunkWriter(file, key, { wholeChunks: 0, rest: new Uint8Array(0), hash: createHash('sha256') });
   }
 
-  /** Goes on behind what is there; anything after it goes. */
+  /** Continues after the verified part, and discards the rest of the file. */
   static async resume(file: DiskFile, key: ContentKey | null, progress: ChunkProgress): Promise<ChunkWriter> {
     await file.truncate(chunkOffset(progress.wholeChunks, key?.id));
     return new ChunkWriter(file, key, progress);
@@ -71,7 +71,7 @@ export class ChunkWriter {
     if (this.#heldBytes > 0) await this.#write(this.#held.subarray(0, this.#heldBytes));
   }
 
-  /** Writes the last chunk and gives the digest; the manifest made of it then ends the file, with its fsync. */
+  /** Writes the last chunk, and then the manifest that is made from the digest, and syncs the file. */
   async end(
     manifestOf: (content: { readonly bytes: number; readonly sha256: string }) => SnapshotManifest,
   ): Promise<SnapshotManifest> {

@@ -5,8 +5,8 @@ import { StorageDamagedError } from '../ports/damage.ts';
 import type { KvOperation, KvReader, KvStore } from '../ports/kv-store.ts';
 
 /**
- * The store of a state machine with its rows encrypted. Keys stay in clear, since the store orders by them; so does the
- * record of what was applied, which a recovery needs without the key.
+ * Wraps a state machine's store so that its rows are encrypted. Keys are not, because the store sorts by them. Neither
+ * is the record of the applied index, which a recovery must read without the key.
  */
 export function encryptedState(store: KvStore, keys: Keyring): KvStore {
   const encrypted = (operation: KvOperation): KvOperation =>

@@ -12,10 +12,9 @@ import { toStorageFailure } from './storage-failure.ts';
 const EMPTY_LOG: ChainPosition = { index: 0, term: 0, chainHash: EMPTY_CHAIN };
 
 /**
- * Makes a member of an empty environment, in one commit. Every initial member of a new cluster gets the same first
- * entry, the initial configuration, as committed; a member that joins gets `null` and starts with an empty log and no
- * vote.
- * @throws {RefusedError} `not-empty` when anything lies there: identities are written once.
+ * Initialises an empty environment in one commit. Every initial member of a new cluster gets the same committed first
+ * entry, with the initial configuration. A joining member gets `null`, and starts with an empty log and no vote.
+ * @throws {RefusedError} `not-empty` when the environment has any data.
  */
 export async function initialise(
   kv: KvStore,

@@ -8,12 +8,10 @@ import type { ChainPosition } from '../native/position-records.ts';
 import { StorageMisuseError } from '../ports/damage.ts';
 import type { KvOperation } from '../ports/kv-store.ts';
 
-/** Entries of one batch at most: what a read of one entry decodes, and a step of trimming removes. */
+/** The most entries in one batch. Reading one entry decodes its whole batch. */
 const MAX_ENTRIES_PER_BATCH = 1024;
 
-/**
- * Which batches lie in the store, by the index of their first entries. Together they are the log from `base` to `tail`.
- */
+/** The batches in the store, by the index of their first entries. Together they are the log from `base` to `tail`. */
 export interface LogExtent {
   readonly base: ChainPosition;
   readonly tail: ChainPosition;
@@ -37,7 +35,7 @@ export function batchAt(firsts: readonly number[], index: LogIndex): number {
   return low - 1;
 }
 
-/** Changes to the log on their way into one transaction; nothing of the extent changes before it is durable. */
+/** Collects changes to the log for one transaction. The extent does not change until it is durable. */
 export class LogEdit {
   readonly #extent: LogExtent;
   readonly #read: (first: LogIndex) => readonly ChainedEntry[];
@@ -70,14 +68,14 @@ export class LogEdit {
     return this.#added;
   }
 
-  /** Keys of the batches that go. A rewritten batch keeps its key and is not among them. */
+  /** The keys of the batches to delete. A rewritten batch keeps its key and is not among them. */
   removed(): LogIndex[] {
     const { firsts } = this.#extent;
     const rewritten = new Set(this.#added.map((batch) => batch.first));
     return [...firsts.slice(0, this.#from), ...firsts.slice(this.#until)].filter((first) => !rewritten.has(first));
   }
 
-  /** The whole log goes; it begins anew behind `base`. */
+  /** Drops the whole log, which then starts after `base`. */
   reset(base: ChainPosition): void {
     this.#until = this.#from;
     this.#base = base;
@@ -189,7 +187,7 @@ export class LogEdit {
     const added = this.#added.map((batch) => batch.first);
     firsts.length = this.#until;
     if (this.#from > 0) firsts.splice(0, this.#from);
-    // A trim writes the batch that is cut anew, before all that stay; an append adds behind them.
+    // A trim puts the rewritten batch before the remaining ones, and an append adds batches after them.
     if ((added[0] ?? 0) < (firsts[0] ?? 0)) firsts.unshift(...added);
     else firsts.push(...added);
     return { base: this.#base, tail: this.#tail, firsts };

@@ -39,8 +39,8 @@ export class LogStorage implements Storage {
   readonly #keys: Keyring;
   readonly #cache = new BatchCache(CACHE_BYTES);
   /**
-   * What a trim under way has read: LMDB shows a commit to readers before it returns, and then a batch that is cut has
-   * gone from its key.
+   * The batches that a running trim has read. LMDB shows a commit to readers before it returns, and a cut batch is then
+   * no longer under its key.
    */
   readonly #trimming = new Map<LogIndex, readonly ChainedEntry[]>();
   #durable: Durable | null = null;
@@ -148,7 +148,7 @@ export class LogStorage implements Storage {
     this.#settle(edit, { hardState, snapshots });
   }
 
-  /** The log becomes what the snapshot says of it: kept when it agrees, else gone (Raft §7). */
+  /** Keeps the log if it matches the snapshot, and drops it otherwise (Raft §7). */
   #install(edit: LogEdit, before: Durable, { snapshot, keepSuffix }: NonNullable<StorageWrite['install']>): void {
     const chainHash = chainBytes(snapshot.chainHash);
     if (chainHash === null)
@@ -232,17 +232,14 @@ export class LogStorage implements Storage {
     const value = this.#kv.get(name, indexKey(first));
     if (value === undefined) throw new StorageDamagedError('record-missing', where, 'the batch is missing');
     const { first: held, entries } = readBatch(where, value, this.#keys);
-    // Whole and yet of another place: a write that the disk put elsewhere. The walk at the start looks for it as well.
+    // An intact batch under the wrong key is a misdirected write. The check at start-up looks for this too.
     if (held !== first) throw new StorageDamagedError('batch-misplaced', where, `it holds the batch of entry ${held}`);
     this.#cache.set(first, entries, value.length);
     return entries;
   }
 }
 
-/**
- * Names after an install that does not say: the new snapshot, and the older one as long as the log still reaches back
- * to it.
- */
+/** The default names after an install: the new snapshot, and the older one if the log still reaches back to it. */
 function namesAfter(before: readonly NamedSnapshot[], install: StorageWrite['install']): readonly NamedSnapshot[] {
   if (install === null) return before;
   const older = install.keepSuffix ? before.filter((old) => old.index < install.snapshot.index).slice(0, 1) : [];
@@ -272,7 +269,7 @@ function nextHardState(
   return { term: next.term, vote: next.vote, commit };
 }
 
-/** A name that is new must fit the log as it will be; a name that stays was checked when it came. */
+/** A new name must match the log after this commit. Existing names were checked when they were added. */
 function checkSnapshots(
   snapshots: readonly NamedSnapshot[],
   before: readonly NamedSnapshot[],

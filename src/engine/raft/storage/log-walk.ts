@@ -22,10 +22,10 @@ export interface WalkedLog {
 }
 
 /**
- * Reads the log from `base` on, batch by batch: one batch is in memory at a time, and of each entry only its size
- * stays. Checks every checksum, the order of indexes and terms, and the chain of hashes.
- * @param keys Null: payloads are not needed, and encrypted ones stay locked.
- * @throws {StorageDamagedError} At the first thing that cannot be true.
+ * Reads the log from `base` on, holding one batch in memory at a time. It checks every checksum, the order of indexes
+ * and terms, and the hash chain.
+ * @param keys Null if the payloads are not needed. Encrypted entries then stay locked.
+ * @throws {StorageDamagedError} At the first inconsistency.
  */
 export function walkLog(
   reader: KvReader,

@@ -9,7 +9,7 @@ import type { Identity, NamedSnapshot } from '../ports/storage.ts';
 
 type MetaKey = keyof typeof META_KEY;
 
-/** The value of a record, or the error that says where it lies and what is wrong with it. */
+/** Returns the value of a record, or throws an error with its location and problem. */
 export function required<T>(where: string, result: Decoded<T>): T {
   if (result.ok) return result.value;
   throw new StorageDamagedError(result.rule, where, result.problem);
@@ -36,10 +36,10 @@ export function putMeta(key: MetaKey, value: Uint8Array): KvOperation {
   return { kind: 'put', database: META_DATABASE, key: META_KEY[key], value };
 }
 
-/** What a new store says beside its entries. */
+/** The metadata of a new store. */
 export interface NewStore {
   readonly identity: Identity;
-  /** Ids of the keys that its data is under. */
+  /** The ids of the keys that its data is encrypted with. */
   readonly keys: readonly string[];
   readonly snapshots: readonly NamedSnapshot[];
   readonly hardState: HardState;

@@ -9,7 +9,7 @@ import type { Identity } from '../ports/storage.ts';
 import { LogEdit } from './log-edit.ts';
 import { putMeta, putStore } from './meta.ts';
 
-/** Whose store is made of a snapshot. */
+/** Describes the member that is created from a snapshot. */
 export interface NativeRestore {
   readonly to: {
     readonly clusterId: string;
@@ -25,9 +25,9 @@ export interface NativeRestore {
 }
 
 /**
- * The store of a new member that begins with a snapshot: the only member of a new lineage. Its log starts behind the
- * snapshot with the recovery entry; whoever was a member when the snapshot was taken can never be one again.
- * @throws {RefusedError} When it does not follow the snapshot.
+ * Plans the store of a member that starts from a snapshot, as the only member of a new lineage. Its log starts after
+ * the snapshot with the recovery entry. The snapshot's members can never become members again.
+ * @throws {RefusedError} When the new member does not follow the snapshot.
  */
 export function planNativeRestore(
   manifest: SnapshotManifest,
@@ -62,7 +62,7 @@ export function planNativeRestore(
     name: to.name,
     machine: manifest.machine,
   };
-  // Who took the snapshot is not known: it may have been any of them.
+  // It is unknown which of the members took the snapshot.
   const from = {
     clusterId: manifest.clusterId,
     generation: manifest.generation,

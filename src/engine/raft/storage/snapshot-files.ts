@@ -47,9 +47,9 @@ const RAW_BYTES = 1024 * 1024;
 const MAX_CHAIN_GROWTH = 2;
 
 /**
- * The snapshot files of one member, in one directory of a `Disk`. A file is written under another name, fsynced,
- * renamed, and the directory fsynced; only then may the storage name it. So a crash leaves no snapshot or a whole one,
- * and a part to go on with.
+ * The snapshot files of one member, in one directory of a `Disk`. A file is written under a temporary name, synced and
+ * renamed, and the directory is synced, before the storage may name it. A crash therefore leaves a complete snapshot or
+ * a partial file that can be resumed.
  */
 export class SnapshotFileStore implements SnapshotFiles {
   readonly #disk: Disk;
@@ -205,7 +205,7 @@ export class SnapshotFileStore implements SnapshotFiles {
         at += bytes.length;
         yield bytes;
       }
-      // Equal manifests have equal bytes: a file of this lineage goes out as it lies.
+      // Equal manifests have equal bytes, so a file of this lineage is sent exactly as it is stored.
       yield encodeSnapshotEnd(
         { ...manifest, clusterId: lineage.clusterId, generation: lineage.generation },
         manifestOffset,
@@ -254,7 +254,7 @@ export class SnapshotFileStore implements SnapshotFiles {
     }
   }
 
-  /** Files that these snapshots build on. Where damage hides that, every older one of `candidates` may be one. */
+  /** Returns the files that these snapshots build on. If damage hides that, every older candidate is included. */
   async #basesOf(ids: readonly string[], candidates: readonly string[]): Promise<string[]> {
     const bases: string[] = [];
     for (const id of ids) {
@@ -289,7 +289,7 @@ export class SnapshotFileStore implements SnapshotFiles {
     await this.#disk.syncDirectory(this.#directory);
   }
 
-  /** Frees the space of a part that will never be whole. The first error is the one that counts. */
+  /** Deletes a partial file that will never be completed. Errors here are ignored in favour of the original one. */
   async #giveUp(part: string, file: DiskFile | null): Promise<void> {
     try {
       await file?.close();
@@ -326,7 +326,7 @@ export class SnapshotFileStore implements SnapshotFiles {
     try {
       return await run();
     } catch (error) {
-      // Whoever makes the content knows what its own errors mean.
+      // The producer of the content handles its own errors.
       if (error instanceof ContentError) throw error.cause;
       throw toStorageFailure(error, what);
     }
@@ -344,7 +344,7 @@ export class SnapshotFileStore implements SnapshotFiles {
 
 class ContentError extends Error {}
 
-/** Tells an error of whoever makes the content from one of the disk. */
+/** Marks the errors of the content's producer, to distinguish them from disk errors. */
 async function* labelled(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   try {
     yield* content;
@@ -353,7 +353,7 @@ async function* labelled(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uin
   }
 }
 
-/** What a leader had begun to send goes on after a restart, as long as it is newer than all that are kept. */
+/** A partly received snapshot is resumed after a restart, as long as it is newer than all that are kept. */
 function newestPart(names: readonly string[], kept: readonly string[]): string | null {
   const parts = names
     .filter((name) => name.endsWith(PART_SUFFIX) && isSnapshotId(name.slice(0, -PART_SUFFIX.length)))

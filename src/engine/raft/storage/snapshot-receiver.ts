@@ -16,7 +16,7 @@ import { ChunkWriter, type ChunkProgress } from './chunk-writer.ts';
 
 const FRAME_HEADER_BYTES = 8;
 
-/** How a receiver ends its file: by name on the disk, or not at all. */
+/** The ways in which a receiver can finish with its file. */
 interface PartFile {
   readonly file: DiskFile;
   readonly path: string;
@@ -27,7 +27,7 @@ interface PartFile {
   release(): void;
 }
 
-/** A snapshot on its way in. What it wrote before a crash is found again by its checksums, chunk by chunk. */
+/** A snapshot that is being received. After a crash, the chunks written so far are found by their checksums. */
 export class PartReceiver implements SnapshotReceiver {
   readonly manifest: SnapshotManifest;
   readonly #part: PartFile;
@@ -112,7 +112,7 @@ export class PartReceiver implements SnapshotReceiver {
   }
 }
 
-/** How far an earlier attempt came: whole chunks in order, and a short one behind them. */
+/** Finds how far an earlier attempt got: whole chunks in order, and possibly a short one after them. */
 async function findProgress(
   file: DiskFile,
   manifest: SnapshotManifest,
@@ -124,7 +124,7 @@ async function findProgress(
     const content = await readChunk(file, wholeChunks, key);
     const wanted = chunkBytes(manifest, wholeChunks);
     if (content === null || content.length > wanted) break;
-    // The last chunk is as short as the content makes it: it stays in hand, to be written again.
+    // A short or last chunk is kept in memory, to be written again.
     if (content.length < wanted || wholeChunks === manifest.chunks - 1) return { wholeChunks, rest: content, hash };
     hash.update(content);
   }

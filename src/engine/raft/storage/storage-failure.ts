@@ -2,7 +2,7 @@ import { StorageDamagedError, StorageFailedError, StorageMisuseError } from '../
 
 const FULL = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
 
-/** Any error of a store or a disk as the one that ends the process; errors that say more already stay as they are. */
+/** Converts an error of a store or disk to the error that ends the process. More specific errors are kept. */
 export function toStorageFailure(error: unknown, what: string): Error {
   if (
     error instanceof StorageFailedError ||

@@ -14,10 +14,10 @@ import type { LogExtent } from './log-edit.ts';
 import { walkLog, type WalkedLog } from './log-walk.ts';
 import { readMeta, readRecord } from './meta.ts';
 
-/** All of a store, read and found to be consistent. */
+/** The contents of a verified store. */
 interface CheckedStore {
   readonly identity: Identity;
-  /** As stored: of the start before this one. */
+  /** The stored value, from the previous start. */
   readonly incarnation: number;
   readonly hardState: HardState;
   readonly snapshots: readonly NamedSnapshot[];
@@ -27,8 +27,9 @@ interface CheckedStore {
 }
 
 /**
- * Reads and verifies a whole store; changes nothing. Without `keys`, encrypted entries are checked by their checksums.
- * @throws {StorageDamagedError} At the first thing that cannot be true.
+ * Reads and verifies a whole store without changing it. Without `keys`, encrypted entries are checked by their
+ * checksums.
+ * @throws {StorageDamagedError} At the first inconsistency.
  */
 export function readStore(reader: KvReader, keys: Keyring | null = null): CheckedStore {
   if (reader.databases().length === 0)

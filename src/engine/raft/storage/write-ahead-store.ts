@@ -25,7 +25,7 @@ const CHECKPOINT_SHARE = 0.4;
 export interface WriteAhead {
   readonly clock: Clock;
   readonly rng: Rng;
-  /** Asked at each commit until it says yes. */
+  /** Called at each commit until it returns true. */
   isAllowed(): boolean;
   /** The file could not be made; commits go on without it. */
   unavailable(error: unknown): void;
@@ -46,7 +46,7 @@ export class WriteAheadStore implements KvStore {
   private ahead: WriteAhead | null = null;
   private making: Promise<void> | null = null;
   private file: WalFile | null = null;
-  /** What the store durably says of `file`; null while it names none, or that of an earlier process. */
+  /** The mark of `file` in the store, or null while the store names no file or that of an earlier process. */
   private stored: WalMark | null = null;
   private hasWritten = false;
   private queue: Promise<void> = Promise.resolve();
@@ -157,14 +157,14 @@ export class WriteAheadStore implements KvStore {
     return done;
   }
 
-  /** A commit of the store itself. `mark`: what it is to say of the file. */
+  /** Commits to the store itself, and records `mark` in it. */
   private async commit(operations: readonly KvOperation[], mark: WalMark | null): Promise<void> {
     this.isCommitting = true;
     await this.checkpointing;
     if (this.failure !== null) throw this.failure;
     await this.storeAll(operations, mark);
     this.isCommitting = false;
-    // That of an earlier process: the store names it no longer.
+    // The file is from an earlier process, and the store no longer names it.
     if (!this.hasWritten) await removeWal(this.disk);
     this.hasWritten = true;
     if (this.making === null && this.closing === null && this.ahead?.isAllowed() === true)
@@ -187,7 +187,7 @@ export class WriteAheadStore implements KvStore {
     return putMeta('format', encodeFormat(keys, mark));
   }
 
-  /** Beside the commits; the next one names the file. */
+  /** Creates the file in the background. The next commit records it in the store. */
   private async make(ahead: WriteAhead): Promise<void> {
     try {
       this.file = await WalFile.create(this.disk, ahead.rng.nextU32());
@@ -254,7 +254,7 @@ class UnstoredPuts implements KvReader {
     for (const put of puts) this.puts.set(nameOf(put.database, put.key), put);
   }
 
-  /** The store holds these now. What was put over them meanwhile stays. */
+  /** These puts are now in the store. Newer puts of the same keys are kept. */
   stored(puts: readonly KvPut[]): void {
     for (const put of puts) {
       const name = nameOf(put.database, put.key);
@@ -339,23 +339,23 @@ class WalFile {
     return new WalFile(await disk.open(WAL_FILE, 'in-place'), id);
   }
 
-  /** What a store that holds all commits so far says of this file. */
+  /** The mark for a store that holds all commits so far. */
   get mark(): WalMark {
     return { id: this.id, from: this.next };
   }
 
-  /** How much of the ring is needed by a store that says `stored`, from 0 to 1. */
+  /** The share of the ring, from 0 to 1, that a store with the mark `stored` still needs. */
   usedSince(stored: WalMark): number {
     return (this.next - stored.from) / WAL_SECTORS;
   }
 
   hasRoom(puts: readonly KvPut[], stored: WalMark): boolean {
     const sectors = sectorsFor(contentBytesOf(puts));
-    // The ring is never quite full: a reader knows its end by a block of the lap before.
+    // The ring is never completely full, because a reader finds its end by a block from the previous lap.
     return sectors <= MAX_COMMIT_SECTORS && this.next + sectors < stored.from + WAL_SECTORS;
   }
 
-  /** Durable when it settles. The sectors that it gives count once the caller has said `advance`. */
+  /** Writes a commit durably, and returns its number of sectors. They count once the caller calls `advance`. */
   async write(puts: readonly KvPut[]): Promise<number> {
     const sectors = encodeCommit(this.room, puts, this.id, this.next);
     const at = byteOffsetOf(this.next);

@@ -7,11 +7,11 @@ import type { LogIndex } from '../core/types.ts';
 import type { NodeObserver } from '../runtime/contract.ts';
 import { TICK_MS } from '../core/settings.ts';
 
-/** Marks closer than this share the time of the first. */
+/** Marks that are closer together than this share the time of the first. */
 const GRAIN_MS = 50;
 const MAX_MARKS = 10_000;
 
-/** Since when a member knows of entries that it has not applied. */
+/** Tracks how long a member has known of entries that it has not applied. */
 export class Backlog {
   private readonly marks: { upTo: LogIndex; readonly sinceMs: number }[] = [];
 
@@ -31,7 +31,7 @@ export class Backlog {
     for (const mark of this.marks) mark.upTo = Math.min(mark.upTo, commit);
   }
 
-  /** Of the oldest entry that waits; 0 when none does. */
+  /** The age of the oldest waiting entry, or 0 if there is none. */
   get ageMs(): number {
     return this.marks[0] === undefined ? 0 : this.nowMs() - this.marks[0].sinceMs;
   }
@@ -39,7 +39,7 @@ export class Backlog {
 
 const MAX_READY_BACKLOG_MS = 5000;
 
-/** How a member is doing, from its steps alone: a scrape or probe never calls the state machine. */
+/** Tracks a member's health from its steps alone, so that a scrape or probe never calls the state machine. */
 export class Vitals implements NodeObserver {
   readonly backlog = new Backlog();
   private state: RaftState | null = null;

@@ -12,7 +12,7 @@ import { sampledContext, traceparentOf } from './tracer.ts';
 /** Entries followed at one time, and traces kept for followers that lag. */
 const MAX_TRACES = 1024;
 
-/** A traced entry on its way through this member; `span` is that of its stage. */
+/** A traced entry in this member. `span` is the span of its current stage. */
 interface Followed extends LogPosition {
   readonly parent: Context;
   stage: 'store' | 'commit' | 'apply';

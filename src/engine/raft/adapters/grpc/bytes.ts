@@ -3,10 +3,7 @@ export function toBuffer(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
-/**
- * A plain view of a Buffer, so that what is cut from it is plain too: `slice` of a Buffer shares memory, that of a
- * Uint8Array copies.
- */
+/** Returns a plain view of a Buffer. `slice` shares memory on a Buffer, but copies on a Uint8Array. */
 export function toPlain(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

@@ -13,58 +13,56 @@ import { OF_OTHER_LINEAGE } from './peer-match.ts';
 export interface CallGuardOptions {
   readonly clusterId: string;
   readonly generation: number;
-  /** As noted by `node init`; empty: not known. */
+  /** As recorded by `node init`, or empty if unknown. */
   readonly founders: string;
-  /** Empty: none with an id. Null: not known yet. */
+  /** Returns an empty string if the lineage has no id, and null if it is not known yet. */
   readonly lineageId?: (() => string | null) | undefined;
-  /** For the status. */
+  /** Reported in the status. */
   readonly sharedSettings?: Readonly<Record<string, string>> | undefined;
   readonly memberId: string;
   readonly security: Security['kind'];
-  /** Calls in work at one time. */
+  /** The limit of concurrent calls. */
   readonly maxCalls: number;
   readonly refused: RefusalObserver;
-  /** Absent: whoever has a certificate of the cluster may do anything. */
+  /** Without it, any client with a certificate of the cluster may do anything. */
   readonly mayCall?: MayCall | undefined;
-  /** Absent: no token is asked for. */
+  /** Without it, no token is required. */
   readonly tokens?: Tokens | undefined;
   readonly maxCommandBytes?: number | undefined;
 }
 
-/** Leave to work on one call; released once, when it has ended. */
+/** Permission to work on one call. It is released once, when the call ends. */
 export interface Permit {
   readonly caller: Caller;
   /** Null where no token is needed. */
   readonly grant: Grant | null;
   /** The gateway of a member passes the call on, and has already asked `mayCall` about the real caller. */
   readonly isJudged: boolean;
-  /** Milliseconds that are left of the caller's time. */
+  /** The milliseconds left until the caller's deadline. */
   readonly timeoutMs: number;
   release(): void;
 }
 
 /** A day: longer waits are mistakes. */
 const MAX_TIMEOUT_MS = 24 * 3_600_000;
-/** The member itself ends by the deadline; this much later the service ends the call for it. */
+/** The member should end a call by its deadline. If it does not, the service ends the call this much later. */
 const DEADLINE_SLACK_MS = 100;
 
-/**
- * Decides whether a call may be worked on: who calls, which cluster is meant, until when, and whether there is room.
- */
+/** Decides whether to accept a call, by its caller, its cluster, its deadline and the current load. */
 export class CallGuard {
   private inWork = 0;
   private readonly verified = new WeakMap<ServerSurfaceCall, Grant | TokenError>();
 
   constructor(private readonly options: CallGuardOptions) {}
 
-  /** What the status tells a client about the cluster, and its later calls repeat. */
+  /** The identity of the cluster, which a client learns from the status and repeats in later calls. */
   get lineage(): { readonly founders: string; readonly lineageId: string | undefined } {
     const lineageId = this.options.lineageId?.() || undefined;
     // Clients of the previous version compare only the founders.
     return { founders: lineageId ?? this.options.founders, lineageId };
   }
 
-  /** Calls `serve` once the token of the call has been looked at; `admit` acts on the result. */
+  /** Calls `serve` once the call's token has been checked. `admit` acts on the result. */
   afterToken(call: ServerSurfaceCall, serve: () => void): void {
     const { tokens } = this.options;
     if (tokens === undefined) return serve();
@@ -138,7 +136,7 @@ export class CallGuard {
     this.judge(permit, 'propose', command);
   }
 
-  /** Room for one more call on a stream that was admitted. @throws {CallError} `overloaded`. */
+  /** Reserves room for one more call on an admitted stream. @throws {CallError} `overloaded`. */
   admitStreamed(): () => void {
     return this.take(1);
   }

@@ -6,16 +6,16 @@ import type { Outcome } from './client-methods.ts';
 import { toFailure, toStatus } from './failure.ts';
 import { LIMITS } from './limits.ts';
 
-/** Calls in work on one stream. */
+/** The limit of concurrent calls on one stream. */
 const MAX_PER_STREAM = 1_024;
-/** What an outcome takes in a message beside its result, at most: a failure has a text. */
+/** The largest size of an outcome in a message without its result, allowing for the text of a failure. */
 const OUTCOME_BYTES = 256;
 
-/** What the calls on a stream are. */
+/** Describes the kind of calls that a stream carries. */
 export interface StreamedCalls<Call, Done> {
-  /** Whether one that gets no answer may have changed something. */
+  /** Whether a call that gets no answer may have changed something. */
   readonly effect: 'none' | 'possible';
-  /** Calls begun in one turn of the event loop: a small query may be answered at once, with a mebibyte. */
+  /** The number of calls started per turn of the event loop, since even a small query can return a mebibyte. */
   readonly perTurn: number;
   /** @throws {CallError} */
   decode(bytes: Buffer): { readonly header: RequestHeader | undefined; readonly calls: readonly Call[] };
@@ -25,17 +25,17 @@ export interface StreamedCalls<Call, Done> {
 }
 
 /**
- * Serves one stream of proposals or queries. Each is answered as it is done; a bad message ends the stream, a refused
- * call only itself.
+ * Serves one stream of proposals or queries, and answers each when it is done. A malformed message ends the stream, but
+ * a refused call does not.
  */
 export class CallStream<Call extends { id: number; deadlineMs: number }, Done extends { result: Uint8Array }> {
   private permit: Permit | null = null;
   private open = 0;
   private taken = 0;
-  /** Calls that are taken and not begun, the next one last. Nothing more is read meanwhile. */
+  /** Calls that were received but not started, in reverse order. Nothing more is read while there are any. */
   private backlog: Call[] = [];
   private readonly answers: Outcome<Done>[] = [];
-  /** The client does not read: nothing more is taken from it until it does. */
+  /** The client is not reading its answers, so no more calls are read from it. */
   private isStuck = false;
   private isEnded = false;
   private isReadDone = false;
@@ -147,7 +147,7 @@ export class CallStream<Call extends { id: number; deadlineMs: number }, Done ex
   }
 }
 
-/** How many of the first outcomes one message takes. */
+/** Returns how many of the leading outcomes fit in one message. */
 function fittingIn(outcomes: readonly Outcome<{ result: Uint8Array }>[]): number {
   let bytes = 0;
   const end = outcomes.findIndex(({ outcome }, at) => {

@@ -86,10 +86,7 @@ export function encodeLevel(level: ReadLevel): NonNullable<wire.QueryRequest['le
   }
 }
 
-/**
- * @throws {CallError} When the request names no level: there is none to fall back on that could not be weaker than
- * meant.
- */
+/** @throws {CallError} When the request names no read level. A default could be weaker than the caller intended. */
 export function decodeLevel(level: wire.QueryRequest['level']): ReadLevel {
   switch (level?.$case) {
     case 'linearizable':

@@ -5,7 +5,7 @@ interface Codec<T> {
   decode(bytes: Uint8Array): T;
 }
 
-/** One method of the client service: where it lives and how its messages are written. */
+/** One method of the client service, with its path and the codecs of its messages. */
 export interface ClientMethod<Request, Response> {
   readonly path: string;
   readonly request: Codec<Request>;

@@ -1,6 +1,6 @@
-/** Why a call never left: there is no connection. */
+/** The reason why no connection could be made, which means that the call was never sent. */
 export interface ConnectionTrouble {
-  /** Completes a sentence that begins with the endpoint: "10.0.0.1:2379 refuses connections". */
+  /** Completes a sentence that begins with the endpoint, as in "10.0.0.1:2379 refuses connections". */
   readonly says: string;
   /** What to check. */
   readonly check: string;
@@ -81,8 +81,7 @@ const TROUBLES: readonly (readonly [RegExp, ConnectionTrouble])[] = [
 ];
 
 /**
- * The trouble behind the text that a call failed with; null where a connection was made, so that the request may have
- * arrived.
+ * Classifies the error text of a failed call. Returns null if a connection was made, so the request may have arrived.
  */
 export function connectionTrouble(details: string): ConnectionTrouble | null {
   if (!/No connection established|Name resolution failed|Failed to connect before the deadline|LB pick/.test(details))

@@ -5,7 +5,7 @@ import type { PeerCertificate } from 'node:tls';
 import { CallCredentials, ChannelCredentials } from '@grpc/grpc-js';
 
 /**
- * Whom a certificate names: `raft-inspector://<clusterId>/member/<memberId>` or
+ * The identity in a certificate: `raft-inspector://<clusterId>/member/<memberId>` or
  * `raft-inspector://<clusterId>/client/<name>`.
  */
 export interface Identity {
@@ -35,9 +35,8 @@ export function uriOf(identity: Identity): string {
 }
 
 /**
- * Whom a verified certificate names, or null when it names none, or several. Node prints the alternative names as one
- * string and puts those with commas or quotes between quotation marks: one such name makes the whole string suspect, as
- * it could imitate another.
+ * Returns the identity in a verified certificate, or null if it has none or several. Node prints the alternative names
+ * as one string and quotes those with commas or quotes. Such a name could imitate another, so it is rejected.
  */
 export function identityOf(certificate: Pick<PeerCertificate, 'subjectaltname'> | undefined): Identity | null {
   const names = certificate?.subjectaltname;
@@ -49,7 +48,7 @@ export function identityOf(certificate: Pick<PeerCertificate, 'subjectaltname'> 
   return { clusterId, kind, name };
 }
 
-/** Mutual TLS, PEM: the cluster's authority, the own certificate and its key. */
+/** The cluster's certificate authority, and this side's certificate and key, as PEM. */
 export interface TlsMaterial {
   readonly ca: string;
   readonly certificate: string;
@@ -64,7 +63,7 @@ export type Security =
   | { readonly kind: 'mtls'; readonly material: TlsMaterial }
   | { readonly kind: 'insecure-loopback' };
 
-/** @throws {RangeError} When neither or both are given: there is no default that could be weaker than meant. */
+/** @throws {RangeError} When neither or both are given. A default could be weaker than the caller intended. */
 export function securityOf(options: {
   readonly tls?: TlsMaterial | undefined;
   readonly insecureLoopback?: boolean | undefined;
@@ -93,7 +92,7 @@ export function isLoopback(address: string | undefined): boolean {
   return address === '::1' || address.startsWith('127.') || address.startsWith('::ffff:127.');
 }
 
-/** Something on the way to a verified connection was refused; `rule` is stable. */
+/** A connection was refused before it was verified. `rule` is a stable id. */
 class ConnectionRefusedError extends Error {
   constructor(
     readonly rule: string,
@@ -104,15 +103,12 @@ class ConnectionRefusedError extends Error {
   }
 }
 
-/**
- * What a handshake ends with when certificates or versions do not fit; all else is the network, and worth another try
- * at once.
- */
+/** Handshake errors caused by certificates or versions. Any other error is a network problem and is retried at once. */
 const CERTIFICATE_ERROR = /^(CERT_|UNABLE_TO_|SELF_SIGNED|DEPTH_ZERO|INVALID_|PATH_LENGTH|ERR_SSL|ERR_TLS|EPROTO)/;
 
-/** What the connector of a channel found out, for who decides on the next attempt. */
+/** Reports what a channel's connector found to the code that decides on the next attempt. */
 interface DialWatch {
-  /** Null when the server may be spoken to, else why not. Not asked on plain connections. */
+  /** Returns null to accept the server, or the reason to refuse it. It is not called on plain connections. */
   accepts(identity: Identity | null): string | null;
   refused(rule: string, message: string): void;
   connected?(identity: Identity | null): void;

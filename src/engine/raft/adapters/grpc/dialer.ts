@@ -11,10 +11,10 @@ export interface Dialer {
   context: tls.SecureContext | null;
   readonly self: Omit<FrameHead, 'to'>;
   readonly founders: Founders;
-  /** Name of the state machine; undefined: not known, and not compared. */
+  /** The name of the state machine. If it is undefined, it is not compared. */
   readonly machine: string | undefined;
   readonly lineage: OwnLineage;
-  /** Where a peer is really dialled; the practice cluster puts its proxies between. */
+  /** The address to dial for a peer. The practice cluster uses this to insert its proxies. */
   address(id: string, address: string): string;
   /** Where this member can be dialled, `host:port`. */
   advertised(): string;

@@ -8,7 +8,7 @@ export const FAILURE_KEY = 'raft-inspector-failure-bin';
 
 type Rule = CallError['rule'];
 
-/** Each rule and the gRPC status that other tools see; the details decide for ours. */
+/** The gRPC status of each rule, for other tools. Our own client reads the details instead. */
 const STATUS_OF: Readonly<Record<Rule, status>> = {
   'not-leader': status.FAILED_PRECONDITION,
   overloaded: status.RESOURCE_EXHAUSTED,
@@ -59,7 +59,7 @@ export function toFailure(error: CallError): CallFailure {
   };
 }
 
-/** An outcome or a rule of a newer version that this one does not know is reported as unknown: the safe reading. */
+/** An outcome or a rule that only a newer version knows is reported as unknown, which is the safe reading. */
 export function fromFailure(failure: CallFailure): CallError {
   const isKnown = isRule(failure.rule);
   const outcome = failure.outcome === Outcome.OUTCOME_FAILED ? 'failed' : 'unknown';
@@ -76,8 +76,8 @@ export function fromFailure(failure: CallFailure): CallError {
 }
 
 /**
- * What a server ends a call with. Anything but a CallError is a bug of ours: the effect is unknown, the text stays
- * here.
+ * Converts an error to the status that ends a call. Anything but a CallError is a bug, so its effect is reported as
+ * unknown and its text is not sent.
  */
 export function toStatus(
   error: unknown,
@@ -92,8 +92,8 @@ export function toStatus(
 }
 
 /**
- * What a call ended with, as a CallError. Without details the answer came from the way between: `effect` says what is
- * known then: `none` for reads and for requests that never left, `possible` for writes that may have arrived.
+ * Converts the status of a failed call to a CallError. A status without details comes from the network, and then
+ * `effect` decides: `none` for reads and unsent requests, `possible` for writes that may have arrived.
  */
 export function fromStatus(
   error: Pick<ServiceError, 'code' | 'details'> & { metadata?: Metadata },
@@ -105,7 +105,7 @@ export function fromStatus(
     try {
       return fromFailure(CallFailure.decode(raw));
     } catch {
-      // Details that cannot be read say nothing: fall through to what the status alone allows.
+      // Unreadable details are ignored, and the status alone decides.
     }
   }
   const outcome = effect === 'none' ? 'failed' : 'unknown';

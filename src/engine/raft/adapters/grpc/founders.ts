@@ -1,15 +1,15 @@
 /**
- * Whom the cluster of a member began with, as its own configuration said at `node init`: a digest of ids and addresses.
- * Members that began with others are two clusters of one name, whose logs must never meet.
+ * A digest of the ids and addresses that a member's cluster was founded with, according to its configuration at `node
+ * init`. Members with different founders belong to different clusters, and their logs must never be mixed.
  */
 export interface Founders {
-  /** Empty: not known. A member that joined later began with nobody. */
+  /** Empty if unknown, as for a member that joined later. */
   readonly digest: string;
-  /** Noted by `node init`. Older members have only their log to tell, and may have run together for years. */
+  /** Whether `node init` recorded it. Older members derive it from their log, and may have run together for years. */
   readonly isNoted: boolean;
 }
 
-/** The rule of a refusal, and of a peer that is taken in all the same because both may have run together before. */
+/** The rule for a peer with other founders. It is refused, unless the two may have run together before. */
 export const OTHER_FOUNDERS = 'other-founders';
 export const SUSPECT_FOUNDERS = 'suspect-founders';
 

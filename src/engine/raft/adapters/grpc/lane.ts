@@ -22,7 +22,7 @@ interface Batch {
   readonly bytes: number;
 }
 
-/** How much may wait for one lane, and which message goes when there is no room. */
+/** The limits of a lane's queue, and which message is dropped when it is full. */
 interface QueueBounds {
   readonly messages: number;
   readonly bytes: number;
@@ -50,7 +50,7 @@ export class LaneQueue {
     return this.items.length - this.first;
   }
 
-  /** Returns how many messages were dropped for it, itself included. */
+  /** Returns the number of messages dropped to make room, which may include this one. */
   push(envelope: Envelope, nowMs: number): number {
     const bytes = sizeOf(envelope.body);
     if (bytes > LIMITS.messageBytes) return 1;
@@ -89,7 +89,7 @@ export class LaneQueue {
     return { head, bodies, bytes };
   }
 
-  /** Drops what waited since before `atMs`: news of a time that is over. Returns how many. */
+  /** Drops the messages queued before `atMs`, which are out of date, and returns their number. */
   dropBefore(atMs: number): number {
     let dropped = 0;
     for (let item = this.items[this.first]; item !== undefined && item.atMs < atMs; item = this.items[this.first]) {
@@ -133,11 +133,10 @@ const MIN_BACKOFF_MS = 50;
 const BUSY_BACKOFF_MS = 150;
 const IDLE_BACKOFF_MS = 1_000;
 /**
- * Most attempts are short, so that a link that swallowed them is tried anew soon; each third one is long, for slow
- * links.
+ * Most attempts are short, so that a link that dropped them is retried soon. Every third one is long, for slow links.
  */
 const ATTEMPT_MS = [1_000, 1_000, 5_000] as const;
-/** What waited longer for a connection is not worth sending. */
+/** A message that has waited longer than this for a connection is dropped. */
 const STALE_MS = 1_000;
 /** Bytes handed to the connection and not yet taken by the operating system. */
 const MAX_INFLIGHT_BYTES = 2 * 1024 * 1024;
@@ -146,7 +145,7 @@ interface LaneOptions {
   readonly lane: Lane;
   readonly peer: { readonly id: string; readonly address: string };
   readonly dialer: Dialer;
-  /** False: whoever is being looked for has to be found by another lane first. */
+  /** Returns false while another lane has to reach the peer first. */
   readonly mayDial: () => boolean;
   readonly sentFrame: () => void;
   readonly dropped: (messages: number) => void;
@@ -171,7 +170,7 @@ export class OutgoingLane {
   private attempt: Attempt | null = null;
   private retryTimer: NodeJS.Timeout | null = null;
   private isFlushDue = false;
-  /** Why the present wait is as long as it is: it may be cut short, unless the peer refused us. */
+  /** The reason for the current wait. It may be cut short, unless the peer refused us. */
   private wait: 'busy' | 'idle' | 'refused' = 'idle';
   private isClosed = false;
   private failures = 0;
@@ -192,7 +191,7 @@ export class OutgoingLane {
     return this.queue.length > 0;
   }
 
-  /** When something was last to be sent, monotonic milliseconds. */
+  /** The monotonic time, in milliseconds, at which a message was last queued. */
   get usedAtMs(): number {
     return this.pushedAtMs;
   }
@@ -222,7 +221,7 @@ export class OutgoingLane {
     }
   }
 
-  /** The peer was heard, so it can probably be reached: no need to wait out the backoff. */
+  /** The peer contacted us, so it is probably reachable and the backoff can be skipped. */
   poke(): void {
     if (this.retryTimer !== null && this.wait !== 'refused' && performance.now() - this.dialledAtMs >= MIN_BACKOFF_MS)
       this.dial();
@@ -359,7 +358,7 @@ export class OutgoingLane {
     );
   }
 
-  /** Something wants out: an idle wait of up to a second becomes a short one. A refusal is waited out. */
+  /** A message is waiting, so an idle backoff is shortened. The backoff after a refusal is not. */
   private shortenBackoff(): void {
     if (this.attempt !== null) return;
     if (this.retryTimer === null) return this.dial();
@@ -389,7 +388,7 @@ function jitter(delayMs: number): number {
   return delayMs * (0.5 + Math.random() / 2);
 }
 
-/** What the peer itself said against us, with its details; null when only the way failed. */
+/** Returns the peer's reason for refusing us, or null if only the network failed. */
 function refusalOf(error: Error): string | null {
   if (!('code' in error && 'metadata' in error)) return null;
   const { rule } = fromStatus(error as ServiceError, 'none', 'peer');

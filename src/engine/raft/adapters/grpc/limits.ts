@@ -1,4 +1,4 @@
-/** Bounds of what is sent and believed. Bytes unless said otherwise. */
+/** Limits on what is sent and accepted, in bytes unless stated otherwise. */
 export const LIMITS = {
   /** Largest frame or request taken from the network. */
   frameBytes: 9 * 1024 * 1024,
@@ -16,7 +16,7 @@ export const LIMITS = {
   downloadPieceBytes: 256 * 1024,
 } as const;
 
-/** Both directions notice a dead connection: a ping after 2 s of silence, given up 6 s later. */
+/** Both sides detect a dead connection by a ping after 2 s of silence, which times out 6 s later. */
 const KEEPALIVE = {
   'grpc.keepalive_time_ms': 2_000,
   'grpc.keepalive_timeout_ms': 6_000,

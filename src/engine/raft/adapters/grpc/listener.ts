@@ -3,15 +3,15 @@ import tls from 'node:tls';
 import { ServerCredentials, type Server } from '@grpc/grpc-js';
 import { isLoopback, type Security, type TlsMaterial, identityOf } from './credentials.ts';
 
-/** Told of each connection that was refused: which rule, and from which address. */
+/** Called for each refused connection, with the rule and the remote address. */
 export type RefusalObserver = (rule: string, from: string) => void;
 
 const HANDSHAKE_TIMEOUT_MS = 5_000;
 const MAX_CONNECTIONS = 4_096;
 
 /**
- * The one TCP port of a member. It ends TLS itself and hands verified connections to the gRPC server, because the
- * library gives no way to ask for TLS 1.3 or to see a failed handshake. Nothing unverified reaches the HTTP/2 parser.
+ * The single TCP port of a member. It terminates TLS itself and hands verified connections to the gRPC server, because
+ * the library cannot require TLS 1.3 or report a failed handshake. Nothing unverified reaches the HTTP/2 parser.
  */
 export class Listener {
   private readonly sockets = new Set<net.Socket>();
@@ -23,8 +23,7 @@ export class Listener {
   ) {}
 
   /**
-   * @throws {Error} With `code` of the operating system when the port cannot be had; `RangeError` for a plain port off
-   * loopback.
+   * @throws {Error} With the system's `code` if the port is unavailable, or a `RangeError` for plain text off loopback.
    */
   static async open(options: {
     host: string;

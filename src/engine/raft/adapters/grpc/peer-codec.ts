@@ -7,9 +7,7 @@ import { toBuffer, toPlain } from './bytes.ts';
 import { LIMITS } from './limits.ts';
 import type { Introduction } from './peer-match.ts';
 
-/**
- * What arrived is not a message of this protocol, or lies outside its bounds. Ends the stream it came on, nothing else.
- */
+/** A frame is not part of this protocol, or exceeds its limits. Only the stream that carried it is ended. */
 class MalformedFrameError extends Error {
   constructor(problem: string, options?: ErrorOptions) {
     super(problem, options);
@@ -19,7 +17,7 @@ class MalformedFrameError extends Error {
 
 export type FrameHead = Omit<Envelope, 'body'>;
 
-/** A frame as it arrived: the head all messages share, the lane, and the messages; in the first one, an introduction. */
+/** A received frame: the shared header, the lane and the messages. The first frame also has an introduction. */
 export interface Frame extends Introduction {
   readonly head: FrameHead;
   readonly lane: Lane;
@@ -202,7 +200,7 @@ function encodeResult(result: AppendReply['result']): NonNullable<wire.AppendRep
 }
 
 function decodeBody(message: wire.PeerMessage, { from, to }: FrameHead): PeerBody {
-  // Fields by name: an object that begins with a spread and grows is several times slower to make.
+  // The fields are listed by name, because building the object from a spread is several times slower.
   const { body, term } = message;
   switch (body?.$case) {
     case 'vote':
@@ -277,7 +275,7 @@ function decodeBody(message: wire.PeerMessage, { from, to }: FrameHead): PeerBod
   }
 }
 
-/** The entries must follow `prev` without a gap, in terms that never fall and never pass the sender's own. */
+/** The entries must follow `prev` without a gap, and their terms must never decrease or exceed the sender's. */
 function decodeAppend(
   append: wire.AppendRequest,
   term: number,

@@ -4,7 +4,7 @@ import { compareFounders, type Founders, NO_FOUNDERS, OTHER_FOUNDERS } from './f
 export const OTHER_MACHINE = 'other-machine';
 export const OTHER_LINEAGE = 'other-lineage';
 
-/** What a client is told. Completes a sentence that begins with the member. */
+/** The message for clients. It completes a sentence that begins with the member. */
 export const OF_OTHER_LINEAGE =
   'descends from another recovery or restore than the members that this client has used. ' +
   'Name only members of the present cluster, and start the client again';
@@ -19,7 +19,7 @@ export interface OwnLineage {
 
 export const NO_LINEAGE: OwnLineage = { id: '', adopt: () => undefined };
 
-/** What both ends of a stream say of themselves when it opens. Older versions leave fields out. */
+/** How each end of a stream identifies itself when the stream opens. Older versions omit some fields. */
 export interface Introduction {
   readonly founders?: Founders | undefined;
   readonly machine?: string | undefined;
@@ -34,7 +34,7 @@ export interface Mismatch {
   readonly problem: string;
 }
 
-/** Why the logs of two members must never meet, or null. */
+/** Returns the reason why two members must not replicate to each other, or null. */
 export function mismatchOf(own: Peer, theirs: Peer): Mismatch | null {
   if (compareFounders(own.founders ?? NO_FOUNDERS, theirs.founders ?? NO_FOUNDERS) === 'other')
     return {

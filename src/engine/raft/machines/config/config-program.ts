@@ -10,7 +10,7 @@ import {
   type Place,
 } from '../json/json-program.ts';
 
-/** One version of a value. Versions count from 1 on and never start again, not even after a deletion. */
+/** One version of a value. Versions count from 1 and never restart, even after a deletion. */
 export interface ConfigVersion {
   readonly version: number;
   /** Absent: the key was deleted by this version. */
@@ -19,7 +19,7 @@ export interface ConfigVersion {
   readonly timeMs: number;
 }
 
-/** What values below a prefix must look like. `revision` tells which one a value was checked against. */
+/** The schema for the values below a prefix. `revision` identifies the schema that a value was checked against. */
 export interface ConfigSchema {
   readonly prefix: string;
   readonly schema: unknown;
@@ -32,9 +32,9 @@ const VALUE_BYTES = 512 * 1024;
 const KEPT_VERSIONS = 64;
 
 /**
- * Configuration with versions. Rows: `value/<key>` holds the present version, `history/<key>/<version>` the newest 64,
- * `schema/<prefix>` a JSON schema. A value is checked by the member that takes the command, and the command says against
- * which schema: checking it in every member could come out differently in two versions of the software.
+ * A versioned configuration store. `value/<key>` holds the current version, `history/<key>/<version>` the newest 64,
+ * and `schema/<prefix>` a JSON schema. Only the member that receives a command validates its value, and the command
+ * records which schema it used, because two software versions might validate differently.
  */
 export const CONFIG = jsonProgram({
   name: 'config',
@@ -128,7 +128,7 @@ function change(
   value: Pick<ConfigVersion, 'value'>,
 ): Answer {
   const last = rows.get<ConfigVersion>(valueKey(key));
-  // Version 0 is that of a key that is not there, whatever it once was.
+  // A key that does not exist has version 0, even if it existed before.
   const current = last?.value === undefined ? 0 : last.version;
   if (expected !== null && expected !== current)
     return { ...refused('version-moved', `${key} has version ${current}, not ${expected}`), version: current };
@@ -147,7 +147,7 @@ function present(rows: JsonReader, key: string): ConfigVersion | null {
 function schemaFor(rows: JsonReader, key: string): ConfigSchema | null {
   for (let length = key.length; length >= 0; length--) {
     const prefix = key.slice(0, length);
-    // Schemas are few: a prefix that can have one ends where a part of the key ends.
+    // Only prefixes that end at a separator can have a schema, which keeps the number of lookups small.
     if (length > 0 && length < key.length && !/[/.:]$/.test(prefix)) continue;
     const revision = rows.revisionOf(schemaKey(prefix));
     const found = revision === null ? null : rows.get<{ schema: unknown }>(schemaKey(prefix));
@@ -167,5 +167,5 @@ function expectedVersion(fields: Fields): number | null {
 
 export const valueKey = (key: string): string => `value/${key}`;
 const schemaKey = (prefix: string): string => `schema/${prefix}`;
-// A zero byte ends the key, so that no other key's history lies between.
+// A zero byte ends the key, so that the histories of different keys do not interleave.
 const historyKey = (key: string, version: number): string => `history/${key}\0${String(version).padStart(12, '0')}`;

@@ -9,12 +9,12 @@ import {
   type JsonTable,
 } from '../json/json-program.ts';
 
-/** Work that one runner does at a time. `attempts`: how often it was given out. */
+/** A unit of work that one runner holds at a time. `attempts` counts how often it was assigned. */
 export interface Job {
   readonly state: 'waiting' | 'assigned' | 'finished';
   readonly payload: string;
   readonly attempts: number;
-  /** Who has it, or finished it. */
+  /** The runner that holds the job, or finished it. */
   readonly runner: string | null;
   readonly result: string | null;
   /** Place in the queue while it waits. */
@@ -38,7 +38,7 @@ export const JOBS = jsonProgram({
       enqueue(rows, id, index, { payload, attempts: 0 });
       return { job: id };
     },
-    /** The job that waits longest, or the one that is named. Null when none waits. */
+    /** Assigns the named job, or the one that has waited longest. Returns null if none is waiting. */
     assign(fields, rows) {
       const [runner, ttlMs] = [fields.text('runner', NAME), ttl(fields)];
       const wanted = fields.has('job') ? jobId(fields) : null;
@@ -68,7 +68,7 @@ export const JOBS = jsonProgram({
         return { job: id };
       });
     },
-    /** Only what is finished: what waits or is worked on cannot be lost by mistake. */
+    /** Only finished jobs can be removed, so that a waiting or running job cannot be lost by mistake. */
     remove(fields, rows) {
       const id = jobId(fields);
       fields.end();
@@ -103,7 +103,7 @@ export const JOBS = jsonProgram({
       return { jobs: page.items, more: page.hasMore };
     },
   },
-  /** The runner is gone: another one gets the job, after those that wait already. */
+  /** The runner is gone, so the job goes to the end of the queue. */
   expire(id, rows, { index }) {
     const job = rows.get<Job>(jobKey(id));
     if (job !== null) enqueue(rows, id, index, job);
@@ -126,7 +126,7 @@ function next(rows: JsonReader): string | null {
   return null;
 }
 
-/** For the runner that has the job. One whose lease ran out is refused. */
+/** Runs `act` for the runner that holds the job. A runner whose lease has expired is refused. */
 function held(fields: Fields, rows: JsonTable, act: (id: string, job: Job) => Answer): Answer {
   const [id, runner] = [jobId(fields), fields.text('runner', NAME)];
   fields.end();

@@ -2,30 +2,30 @@ import type { KvRecord } from '../../native/kv-record.ts';
 import { FieldError, Fields, parseFields } from '../../native/json-fields.ts';
 import type { Program, Table, TableReader } from '../table/program.ts';
 
-/** What an operation gives: any JSON object. `error` names the rule by which nothing was done. */
+/** The result of an operation, as any JSON object. `error` names the rule that refused it. */
 export type Answer = Readonly<Record<string, unknown>>;
 
-/** The answer to a command that was understood and not done. */
+/** The answer to a valid command that was refused. */
 export function refused(error: string, message: string): Answer {
   return { error, message };
 }
 
-/** Where a command stands, as the engine says it. */
+/** The position of a command in the log. */
 export interface Place {
   readonly index: number;
   readonly timeMs: number;
 }
 
-/** What a program can do, by the `op` of the command or query. All fields have to be asked for: unknown ones are refused. */
+/** A program's operations, by the `op` of the command or query. A field that the operation does not read is refused. */
 export interface JsonOperations {
   readonly name: string;
   readonly commands: Readonly<Record<string, (fields: Fields, rows: JsonTable, place: Place) => Answer>>;
   readonly queries: Readonly<Record<string, (fields: Fields, rows: JsonReader) => Answer>>;
-  /** Does what has to be done when nobody renewed a lease. Absent: the program has no leases. */
+  /** Handles a lease that was not renewed. A program without leases omits it. */
   readonly expire?: (name: string, rows: JsonTable, place: Place) => void;
 }
 
-/** Limits of what becomes part of a row's key. Half a surrogate pair would not come back from there as it went in. */
+/** The limits of a name that becomes part of a row's key. An unpaired surrogate would not survive the encoding. */
 export const NAME = { maxBytes: 255, pattern: /^\P{Surrogate}*$/u };
 
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
@@ -92,7 +92,7 @@ function operationOf<T>(operations: Readonly<Record<string, T>>, fields: Fields)
   return operation;
 }
 
-/** What is wrong with a command is its answer. */
+/** Runs an operation, and returns an error in the command as its answer. */
 function answered(run: () => Answer): Uint8Array {
   try {
     return encodeJson(run());
@@ -156,7 +156,7 @@ export class JsonReader {
     return this.reader.get(bytesOf(key))?.revision ?? null;
   }
 
-  /** In the order of their keys, behind `after`. */
+  /** Yields the rows in key order, starting after `after`. */
   *range<T>(prefix: string, after = ''): Generator<Row<T>> {
     const from = after === '' ? null : bytesOf(`${after}\0`);
     for (const [, record] of this.reader.range(bytesOf(prefix), from)) yield new Row<T>(record);
@@ -176,12 +176,12 @@ export class JsonTable extends JsonReader {
     this.table.delete(bytesOf(key));
   }
 
-  /** From now on, or anew: `expire` is called when nobody does this again for so long. */
+  /** Starts or restarts a lease. `expire` is called if it is not renewed within `ttlMs`. */
   lease(name: string, ttlMs: number): void {
     this.put(`${LEASES}${name}`, { ttlMs });
   }
 
-  /** False: there is none to renew. */
+  /** Returns false if there is no such lease. */
   renew(name: string): boolean {
     const lease = this.get<{ ttlMs: number }>(`${LEASES}${name}`);
     if (lease !== null) this.put(`${LEASES}${name}`, lease);

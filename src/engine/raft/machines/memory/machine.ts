@@ -1,25 +1,25 @@
-/** Where a command stands. Equal on every member: the only clock that logic may read. */
+/** The position of a command. It is the same on every member, and is the only clock that a machine may read. */
 export interface CommandPlace {
-  /** Of its entry in the log: higher than that of every command before it. */
+  /** The index of its log entry, which is higher than that of every earlier command. */
   readonly index: number;
   /** The leader's wall clock when it took the command, in milliseconds. It may go back when the leader changes. */
   readonly timeMs: number;
 }
 
 /**
- * A state machine as a service writes it, with its state in memory. All members apply the same commands in the same order,
- * so results and state must follow from the commands alone: no clock, no chance, no file, no network. A command that
- * cannot be done gives a result that says so; whoever throws ends the member.
+ * A state machine that a service implements, with its state in memory. All members apply the same commands in the same
+ * order, so results and state must depend only on the commands, and not on clocks, random numbers, files or the
+ * network. An invalid command must return a result that says so, because an exception stops the member.
  */
 export interface Machine {
-  /** Stored with the data, which opens with this machine alone. */
+  /** The name is stored with the data, which can then be opened only with this machine. */
   readonly name: string;
-  /** Does a command; gives what its client gets. */
+  /** Applies a command, and returns the result for its client. */
   apply(command: Uint8Array, place: CommandPlace): Uint8Array;
   /** Answers from the present state, and changes nothing. */
   query(request: Uint8Array): Uint8Array;
   /** The whole state at this moment. */
   snapshot(): Uint8Array;
-  /** Replaces the whole state by one that `snapshot` gave, here or on another member, in this version or an older one. */
+  /** Replaces the whole state with a result of `snapshot`, which may come from another member or an older version. */
   restore(snapshot: Uint8Array): void;
 }

@@ -14,8 +14,8 @@ const PIECE_BYTES = 256 * 1024;
 const NO_STATE = '0'.repeat(64);
 
 /**
- * A service's own machine: its state is in memory, so a start takes the newest snapshot and applies what follows it. The
- * digest is that of all results so far: members that differ in it have differed in an answer.
+ * Runs a service's own machine. Its state is in memory, so a start restores the newest snapshot and applies the entries
+ * after it. The digest covers all results so far, so members with different digests have given different answers.
  */
 export class MemoryMachine implements StateMachine {
   readonly name: string;

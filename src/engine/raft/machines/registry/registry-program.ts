@@ -8,7 +8,7 @@ export interface Check {
   readonly name: string;
   readonly status: CheckStatus;
   readonly output: string;
-  /** It turns critical when nobody reports for so long; null: it stays as it was reported last. */
+  /** The check turns critical if there is no report for this long. With null, it keeps its last status. */
   readonly ttlMs: number | null;
 }
 
@@ -39,9 +39,10 @@ const MAX_LISTED = 10_000;
 const MAX_LISTED_BYTES = 8 * 1024 * 1024;
 
 /**
- * Services, their instances and checks, by namespace. Rows: `instance/<ns>/<service>/<id>` with its checks inside,
- * `id/<ns>/<id>` and `check/<ns>/<id>` say where, `service/<ns>/<service>` holds the index of the last change, and stays
- * when the last instance has gone, so that it never goes back. A report that changes nothing renews the lease alone.
+ * Services, their instances and checks, by namespace. `instance/<ns>/<service>/<id>` holds an instance with its checks,
+ * and `id/<ns>/<id>` and `check/<ns>/<id>` point to it. `service/<ns>/<service>` holds the index of the last change,
+ * and outlives the last instance so that the index never decreases. A report that changes nothing only renews the
+ * lease.
  */
 export const REGISTRY = jsonProgram({
   name: 'registry',
@@ -70,7 +71,7 @@ export const REGISTRY = jsonProgram({
         if (check.ttlMs !== null) rows.lease(leaseName(ns, check.id), check.ttlMs);
       }
       rows.put(idKey(ns, id), { service, id } satisfies Owner);
-      // To register again what is there already is how agents sign on, and no news.
+      // Agents register the same instance again when they start, which does not count as a change.
       if (JSON.stringify(old) !== JSON.stringify(next)) store(rows, ns, service, next, index);
       return { index: indexOf(rows, ns, service), checks: next.checks.map((check) => check.id) };
     },
@@ -134,7 +135,7 @@ export const REGISTRY = jsonProgram({
       return { service: owner.service, instance: rows.get<Instance>(instanceKey(ns, owner.service, id)) };
     },
   },
-  /** Nobody reported: the instance stays, and counts as critical until somebody reports again. */
+  /** There was no report in time. The instance stays registered, and is critical until the next report. */
   expire(name, rows, { index }) {
     const [ns = '', id = ''] = name.split('/').map(plain);
     const owner = rows.get<Owner>(checkKey(ns, id));
@@ -143,7 +144,7 @@ export const REGISTRY = jsonProgram({
   },
 });
 
-/** Gives the index of the service, which stays where nothing changed. */
+/** Returns the index of the service, which is unchanged if the status is. */
 function setStatus(
   rows: JsonTable,
   ns: string,
@@ -177,7 +178,7 @@ function indexOf(rows: JsonReader, ns: string, service: string): number {
   return rows.get<{ index: number }>(serviceKey(ns, service))?.index ?? 0;
 }
 
-/** A check that was there before keeps what was last reported of it. */
+/** An existing check keeps its last reported status. */
 function checksOf(fields: Fields, instance: string, old: readonly Check[]): Check[] {
   if (!fields.has('checks')) return [];
   const listed = fields.list('checks', MAX_CHECKS);
@@ -236,7 +237,7 @@ function namespaceOf(fields: Fields): string {
   return fields.has('ns') ? fields.text('ns', NAME) : 'default';
 }
 
-// Names may hold any character: what separates them in a key must not be one of theirs.
+// Names may hold any character, so the separator in a key must not be ambiguous.
 const joined = (...parts: readonly string[]): string =>
   parts.map((part) => part.replaceAll('%', '%25').replaceAll('/', '%2F')).join('/');
 const plain = (part: string): string => part.replaceAll('%2F', '/').replaceAll('%25', '%');
@@ -244,5 +245,5 @@ const instanceKey = (ns: string, service: string, id = ''): string => `instance/
 const idKey = (ns: string, id: string): string => `id/${joined(ns, id)}`;
 const checkKey = (ns: string, id: string): string => `check/${joined(ns, id)}`;
 const leaseName = (ns: string, id: string): string => joined(ns, id);
-/** Changes with each change of the service: what long polls watch. */
+/** The key of the row that changes whenever the service does. Long polls watch it. */
 export const serviceKey = (ns: string, service: string): string => `service/${joined(ns, service)}`;

@@ -17,8 +17,8 @@ interface Watcher {
 }
 
 /**
- * Commands one after another: revision f64, bytes of its events u32, their number u32, and each with its length, u32.
- * As objects they would be most of what the garbage collector has to move.
+ * Packed commands: revision f64, size of the events u32, their number u32, and each event with its u32 length. As
+ * objects, they would be most of the garbage collector's work.
  */
 interface Page {
   readonly bytes: Buffer;
@@ -31,8 +31,8 @@ const HEAD_BYTES = 16;
 const LENGTH_BYTES = 4;
 
 /**
- * The newest changes, bounded by number and bytes, and who wants to hear of them. Everything above `floor` is held.
- * Kept in memory alone: after a restart the floor is the index the state was opened at.
+ * The newest changes, limited by number and size, and their watchers. Every change above `floor` is held. They are kept
+ * only in memory, so after a restart the floor is the index at which the state was opened.
  */
 export class EventRing {
   private pages: Page[] = [];
@@ -71,7 +71,7 @@ export class EventRing {
     return () => void this.watchers.delete(watcher);
   }
 
-  /** The state was replaced as a whole: every watch that may miss a change by it ends, told so. */
+  /** The whole state was replaced. Every watch that could miss a change ends with a `lost` event. */
   reset(floor: number): void {
     const lost = encodeKvEvent({ kind: 'lost', revision: floor });
     const ended = [...this.watchers].filter(({ watch }) => (watch.fromRevision ?? 0) <= floor);

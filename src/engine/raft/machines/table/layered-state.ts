@@ -20,8 +20,8 @@ class Layer {
 }
 
 /**
- * The pairs of one moment: changes not yet stored lie above those being stored, and these above the store. So reads see
- * what is applied at once, and the store is written behind, a batch at a time.
+ * The key-value pairs in three layers: pending changes, changes being stored, and the store. Reads see an applied
+ * change at once, and the store is written in the background, one batch at a time.
  */
 export class LayeredState {
   private pending = new Layer();
@@ -74,7 +74,7 @@ export class LayeredState {
       if (at[1] !== null) yield [placeFrom(at[0]), at[1]];
   }
 
-  /** Moves the pending changes to those being stored; gives them as operations. */
+  /** Marks the pending changes as being stored, and returns them as operations. */
   beginStoring(): KvOperation[] {
     this.storing = this.pending;
     this.pending = new Layer();

@@ -5,7 +5,7 @@ import { decodeSessionCall, encodeSessionAnswer, readOwner } from '../../native/
 import type { Command } from '../../ports/state-machine.ts';
 import type { LayeredState } from './layered-state.ts';
 
-/** Sessions that a cluster keeps; beyond it the one that was used longest ago ends. */
+/** The number of sessions that a cluster keeps. Beyond it, the least recently used one ends. */
 export const MAX_SESSIONS = 4096;
 /** Longest answer that is kept. */
 const MAX_ANSWER_BYTES = 64 * 1024;
@@ -35,13 +35,13 @@ interface Session {
 }
 
 /**
- * Client sessions: what was answered is answered again, and not done again. A part of the replicated state, so whatever
- * is decided here depends on the log alone: sessions end in the order of the index at which they were last used, never by
- * a clock. A row for each answer: its key is generation, index and sequence of the call, u64 each; its value the lowest
- * open sequence at that moment, u64, flags, u8, the owner where there is one, 16 bytes, and the result.
+ * Client sessions, which let a retried command get its first answer without being applied again. They are part of the
+ * replicated state, so every decision depends only on the log: sessions end in the order of their last use, never by a
+ * clock. Each answer is one row. Its key is the call's generation, index and sequence (u64 each). Its value is the
+ * lowest open sequence (u64), flags (u8), the owner if there is one (16 bytes), and the result.
  */
 export class SessionTable {
-  /** The one used longest ago first. */
+  /** Ordered from the least recently used. */
   private readonly sessions = new Map<string, Session>();
   private bytes = 0;
 
@@ -70,7 +70,7 @@ export class SessionTable {
     for (const [id, session] of byUse) this.sessions.set(id, session);
   }
 
-  /** What an earlier attempt of this call got; null: it has to be done, or is of no session known here. */
+  /** Returns the answer to an earlier attempt of this call, or null if it is new or its session is unknown. */
   earlier(call: SessionCall): (SessionAnswer & { readonly revision: number }) | null {
     const answer = this.sessionOf(call)?.answers.get(call.sequence);
     if (answer === undefined) return null;
@@ -78,7 +78,7 @@ export class SessionTable {
     return result === null ? { kind: 'unkept', revision } : { kind: 'done', result, revision };
   }
 
-  /** Result of a committed command. One that came in a session is done unless it was before. */
+  /** Returns the result of a committed command. A command in a session is executed only the first time. */
   answer(entry: Command, execute: (command: Command) => Uint8Array): Uint8Array {
     if (entry.kind !== 'session') return execute(entry);
     let decoded: ReturnType<typeof decodeSessionCall>;
@@ -114,7 +114,7 @@ export class SessionTable {
     if (call.sequence < session.lowestOpen) return { kind: 'forgotten' };
     const lowestOpen = Math.max(session.lowestOpen, Math.min(call.lowestOpen, call.sequence));
     const settled = [...session.answers.keys()].filter((sequence) => sequence < lowestOpen);
-    // Before anything changes: what a refused call said is not stored, and would be forgotten by a restart.
+    // Check this before any change, because a refused call is not stored and a restart would forget its effect.
     if (session.answers.size - settled.length >= MAX_OPEN_CALLS) return { kind: 'crowded' };
     session.lowestOpen = lowestOpen;
     for (const sequence of settled) this.drop(id, session, sequence);

@@ -32,7 +32,7 @@ import { KV_MAX_KEY_BYTES, KV_MAX_VALUE_BYTES } from '../../native/kv-command.ts
 import { pooledCopy } from '../../native/pooled-bytes.ts';
 import { END_OF_SESSIONS, frameOf, readStoredKvStream, streamHead } from '../../native/kv-stream.ts';
 
-/** How much is kept in memory. */
+/** Limits on what is kept in memory. */
 export interface TableOptions {
   /** Changes are stored once this many commands, or this many bytes of changes, are waiting. */
   readonly flushCommands: number;
@@ -60,8 +60,9 @@ interface ViewWaiter {
 }
 
 /**
- * A program over a table that lasts. Applied commands are readable at once and stored behind, many in one commit: the log has
- * them, so a crash only means applying some again. Stored index, digest and pairs change in one transaction.
+ * Runs a program over a durable table. Applied commands are readable at once and stored in the background, many per
+ * commit. They are in the log, so a crash only means applying some of them again. The stored index, the digest and the
+ * pairs change in one transaction.
  */
 export class TableMachine implements StateMachine {
   readonly name: string;
@@ -96,7 +97,7 @@ export class TableMachine implements StateMachine {
     this.events = new EventRing(0, this.options.maxEvents, this.options.maxEventBytes);
   }
 
-  /** A restore that a crash cut short leaves the state as it was before it; its half-filled database goes. */
+  /** If a crash interrupted a restore, the earlier state is still there, and the half-filled database is deleted. */
   async open(): Promise<{ readonly appliedIndex: number }> {
     const bytes = this.store.get(STATE_DATABASE, STATE_KEY);
     if (bytes !== undefined) this.adopt(decodeStateRecord(bytes));
@@ -145,7 +146,7 @@ export class TableMachine implements StateMachine {
 
   /** Stores what is waiting, then takes a view of exactly that: no later command is in it. */
   async snapshot(): Promise<StateView> {
-    // A flush beside a restore would name the old pairs again after the restore named the new ones.
+    // A flush during a restore could switch back to the old pairs after the restore has switched to the new ones.
     if (this.restoring !== null) await this.restoring;
     this.check();
     return await new Promise<StateView>((resolve, reject) => {
@@ -160,7 +161,7 @@ export class TableMachine implements StateMachine {
     await this.restoring;
   }
 
-  /** Stores what is waiting. The environment stays open: whoever opened it closes it. */
+  /** Stores the pending changes. The caller closes the environment. */
   async close(): Promise<void> {
     if (this.failure === null) await this.drain();
   }
@@ -269,7 +270,7 @@ export class TableMachine implements StateMachine {
   }
 }
 
-/** The leases of a table, kept beside it, so that a leader need not read them all each time. */
+/** An index of a table's leases, so that the leader does not have to read them all each time. */
 class LeaseBook implements NonNullable<StateMachine['leases']> {
   private leases = new Map<string, Lease>();
 
@@ -299,11 +300,11 @@ class LeaseBook implements NonNullable<StateMachine['leases']> {
 
 type Change = Exclude<KvEvent, { kind: 'lost' }>;
 
-/** The table as a program sees it while its command at `index` is applied: keeps the digest, and what was changed. */
+/** The table as a program sees it while one command is applied. It tracks the digest and the changes. */
 class OpenTable implements Table {
   private index = 0;
   private changes: Change[] = [];
-  /** What was looked up last: a command that reads a key mostly writes it next. */
+  /** The last lookup, because a command that reads a key usually writes it next. */
   private found: { readonly key: Uint8Array; readonly record: KvRecord | null } | null = null;
 
   constructor(
@@ -339,7 +340,7 @@ class OpenTable implements Table {
       );
     const before = this.get(key);
     if (before !== null) this.hash.remove(before.key, before.value, before.revision);
-    // Copies: what was decoded are views into an entry, which must not be kept alive by one small value.
+    // Copy them, because decoded values are views that would keep the whole entry in memory.
     const record = { key: pooledCopy(key), value: pooledCopy(value), revision: this.index };
     this.hash.add(record.key, record.value, record.revision);
     this.state.set(record);
@@ -361,7 +362,7 @@ const PIECE_BYTES = 256 * 1024;
 const RESTORE_BYTES = 1024 * 1024;
 const RESTORE_OPERATIONS = 2000;
 
-/** Streams pairs and sessions into fresh databases; gives their digest. */
+/** Streams pairs and sessions into new databases, and returns their digest. */
 async function fillState(store: KvStore, database: string, chunks: AsyncIterable<Uint8Array>): Promise<string> {
   const hash = KvStateHash.empty();
   const databases = { pairs: database, sessions: sessionsOf(database) };

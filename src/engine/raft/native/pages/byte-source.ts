@@ -1,8 +1,8 @@
-/** A file to be read at offsets, whoever opened it. Sizes and offsets are bytes. */
+/** A file that can be read at any offset. Sizes and offsets are in bytes. */
 export interface ByteSource {
-  /** How the file is named to people. */
+  /** The name of the file in messages. */
   readonly name: string;
-  /** Size at the moment of opening: nothing behind it is read. */
+  /** The size when the file was opened. Nothing beyond it is read. */
   readonly size: number;
   /** Fills `into` from `offset`; returns the bytes read, fewer only at the end of the file. */
   readInto(into: Uint8Array, offset: number): number;
@@ -21,7 +21,7 @@ export function memorySource(name: string, bytes: Uint8Array): ByteSource {
   };
 }
 
-/** Something in a file that cannot be true. `byteOffset` is the start of the page or node. */
+/** An inconsistency in a file. `byteOffset` is the start of the page or node. */
 export interface PageDamage {
   readonly byteOffset: number;
   readonly problem: string;

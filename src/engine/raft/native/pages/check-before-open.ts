@@ -12,10 +12,10 @@ type OpenCheck =
   | { readonly ok: false; readonly file: string; readonly byteOffset: number | null; readonly problem: string };
 
 /**
- * Whether the native library may open an LMDB environment: a damaged file ends the process there, without a word. Every
- * page that the newest transaction reaches is looked at, those of the free pages' list too. Reads only; a missing file
- * is a new environment. To be called under the directory's lock, so that no other process writes meanwhile.
- * @param directory Of the environment: where data.mdb lies.
+ * Checks whether the native library can safely open an LMDB environment, because a damaged file would crash the process
+ * without a message. It reads every page of the newest transaction, including the free list, and writes nothing. A
+ * missing file is a new environment. Call it under the directory's lock.
+ * @param directory The directory that contains data.mdb.
  */
 export function checkBeforeOpen(directory: string): OpenCheck {
   const file = path.join(directory, DATA_FILE);
@@ -47,7 +47,7 @@ export function checkBeforeOpen(directory: string): OpenCheck {
 function checkSource(source: ByteSource, bad: (problem: string, byteOffset: number) => OpenCheck): OpenCheck {
   const { views, badMetas } = openLmdb(source);
   const [badMeta, view] = [badMetas[0], views[0]];
-  // The library looks at little more than the magic number: a bad meta page it would take for the newest.
+  // The library checks little more than the magic number, and could take a damaged meta page for the newest.
   if (badMeta !== undefined) return bad(badMeta.problem, badMeta.byteOffset);
   const damage = view?.firstDamage() ?? null;
   return damage === null ? { ok: true } : bad(damage.problem, damage.byteOffset);

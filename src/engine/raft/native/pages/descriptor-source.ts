@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import type { ByteSource } from './byte-source.ts';
 
-/** An open file as a source of bytes; whoever opened it closes it. */
+/** Reads from an open file, which the caller closes. */
 export function descriptorSource(fd: number, name: string, size: number): ByteSource {
   return {
     name,

@@ -10,8 +10,8 @@ interface LaterValue {
 }
 
 /**
- * Values in leaf pages that a later transaction than the view's wrote: for when its meta page is lost. Looks at the
- * header of every page of the file; what it finds may be of a commit that was never finished.
+ * Yields the values in leaf pages that were written after the view's transaction, for use when a meta page is lost. It
+ * reads the header of every page, and the values may belong to a commit that never finished.
  */
 export function* laterValues(view: LmdbView): Generator<LaterValue, void, void> {
   const { source, meta } = view;

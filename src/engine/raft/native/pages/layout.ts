@@ -54,9 +54,7 @@ export interface TreeHead {
 
 const INVALID_PAGE = 0xffff_ffff_ffff_ffffn;
 
-/**
- * Decodes 48 bytes from `at`; a root that is neither a page number nor "none" stays Infinity, for the walk to refuse.
- */
+/** Decodes 48 bytes from `at`. An invalid root is returned as Infinity, which the tree walk then rejects. */
 export function decodeTreeHead(bytes: Buffer, at: number): TreeHead {
   return {
     flags: bytes.readUInt16LE(at + 4),

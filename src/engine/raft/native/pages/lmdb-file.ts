@@ -8,13 +8,13 @@ import { PageSet, TreeWalk, type Lost, type Pair, type SubTree, type TreeItem } 
 interface Database {
   readonly name: string;
   readonly head: TreeHead;
-  /** Where its head lies. */
+  /** The offset of its tree head. */
   readonly byteOffset: number;
 }
 
 /**
- * A data.mdb file seen as one transaction left it; read-only, without the native library: no lock, no lock file, and
- * damage is answered instead of ending the process.
+ * A read-only view of a data.mdb file as one transaction left it. It does not use the native library, so it takes no
+ * lock, and reports damage instead of crashing.
  */
 export class LmdbView {
   private catalogue: { databases: Map<string, Database>; lost: Lost[] } | null = null;
@@ -29,12 +29,12 @@ export class LmdbView {
     return this.read().databases;
   }
 
-  /** What of the list of databases cannot be read: more of them may exist. */
+  /** The unreadable parts of the list of databases, which may hide more databases. */
   lostDatabases(): readonly Lost[] {
     return this.read().lost;
   }
 
-  /** Pairs and losses of one database in key order; nothing when there is no such database. */
+  /** Yields the pairs and unreadable parts of one database in key order, or nothing if it does not exist. */
   *items(name: string, from: Buffer | null = null): Generator<Pair | Lost, void, void> {
     const database = this.databases().get(name);
     if (database === undefined) return;
@@ -51,7 +51,7 @@ export class LmdbView {
     }
   }
 
-  /** One value; undefined when the key is not there, or lies where nothing can be read. */
+  /** Returns one value, or undefined if the key is missing or in an unreadable part. */
   get(name: string, key: Buffer): { value: Buffer; byteOffset: number } | Lost | undefined {
     for (const item of this.items(name, key)) {
       if (item.kind === 'lost') return item;
@@ -60,13 +60,13 @@ export class LmdbView {
     return undefined;
   }
 
-  /** The first thing wrong in any of the view's trees, that of the free pages included; null when all hold together. */
+  /** Returns the first damage in any of the view's trees, including the free list, or null. */
   firstDamage(): PageDamage | null {
     const seen = PageSet.of(this.source, this.meta);
     return firstOf(lostOf(this.freePages(seen))) ?? firstOf(this.contentDamages(seen));
   }
 
-  /** As `firstDamage`, but for the free pages, whose loss hides no content. */
+  /** Like `firstDamage`, but ignores the free list, which holds no content. */
   contentDamage(): PageDamage | null {
     return firstOf(this.contentDamages(PageSet.of(this.source, this.meta)));
   }
@@ -75,7 +75,7 @@ export class LmdbView {
     return firstOf(lostOf(this.freePages(PageSet.of(this.source, this.meta))));
   }
 
-  /** `seen` is shared by all trees: a page in two of them shows. */
+  /** All trees share `seen`, which detects a page that is in two of them. */
   private *contentDamages(seen: PageSet): Generator<PageDamage, void, void> {
     const trees: SubTree[] = [];
     for (const item of this.walk(this.meta.main, seen).items()) {
@@ -175,8 +175,8 @@ export function openLmdb(source: ByteSource): LmdbFile {
 }
 
 /**
- * A meta page has no checksum, and one whose transaction number grew by a flipped bit would pass for the newest. Each
- * commit writes the root of the main tree anew, with its number: a root of an earlier transaction gives it away.
+ * A meta page has no checksum, so a flipped bit in its transaction number could make it look newest. Each commit
+ * rewrites the root of the main tree with its own number, so a root from an earlier transaction reveals this.
  */
 function withItsTree(source: ByteSource, meta: MetaPage): MetaPage {
   if (!isSound(meta) || meta.main.root === null) return meta;
@@ -190,7 +190,7 @@ function withItsTree(source: ByteSource, meta: MetaPage): MetaPage {
   };
 }
 
-/** Whether a writer has committed since the view was opened; then what was read of it may be half of a later one. */
+/** Whether a writer has committed since the view was opened. If so, what was read may be inconsistent. */
 export function hasMoved(view: LmdbView): boolean {
   const newest = Math.max(
     ...readMetas(view.source)

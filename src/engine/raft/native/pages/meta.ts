@@ -63,7 +63,7 @@ function rawMetas(source: ByteSource): readonly [RawMeta, RawMeta] {
   return [first, searchSecond(source)];
 }
 
-/** Where page 0 is destroyed, the second meta page lies at some page size and says the same size itself. */
+/** If page 0 is destroyed, tries each page size until it finds a second meta page that states that size. */
 function searchSecond(source: ByteSource): RawMeta {
   for (let size = MIN_PAGE_BYTES; size <= MAX_PAGE_BYTES; size *= 2) {
     const raw = rawMeta(source, size);

@@ -11,12 +11,12 @@ import {
 } from './layout.ts';
 import type { Meta } from './meta.ts';
 
-/** A branch or leaf page whose header holds together; its nodes are checked one by one. */
+/** A branch or leaf page with a valid header. Its nodes are checked one by one. */
 export interface TreePage {
   readonly number: number;
   readonly byteOffset: number;
   readonly kind: 'branch' | 'leaf';
-  /** That wrote it. */
+  /** The transaction that wrote the page. */
   readonly transaction: number;
   readonly nodes: number;
   readonly bytes: Buffer;
@@ -30,7 +30,7 @@ interface BranchNode {
 export interface LeafNode {
   readonly key: Buffer;
   readonly flags: number;
-  /** What lies in the node: the value, a tree head, or where the big value is. */
+  /** The contents of the node: the value, a tree head, or a pointer to a large value. */
   readonly inline: Buffer;
   readonly valueBytes: number;
   /** Where the value (or its pointer) begins in the file. */

@@ -5,8 +5,8 @@ import { descriptorSource } from './descriptor-source.ts';
 import { openLmdb } from './lmdb-file.ts';
 
 /**
- * One value of an LMDB environment, as its newest transaction left it; null when it is not there or cannot be read.
- * Takes no lock and makes no file: a process may have the environment open.
+ * Reads one value from the newest transaction of an LMDB environment, or null if it is missing or unreadable. It takes
+ * no lock and creates no file, so another process may have the environment open.
  */
 export function storedValue(directory: string, database: string, key: Uint8Array): Uint8Array | null {
   const file = path.join(directory, DATA_FILE);

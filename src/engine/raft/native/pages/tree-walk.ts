@@ -20,7 +20,7 @@ export interface SubTree {
   readonly byteOffset: number;
 }
 
-/** A part of the tree that cannot be read. The keys it held lie in `[from, until)`; null: unknown on that side. */
+/** A part of the tree that cannot be read. Its keys are in `[from, until)`, where null is an unknown bound. */
 export interface Lost {
   readonly kind: 'lost';
   readonly byteOffset: number;
@@ -31,10 +31,7 @@ export interface Lost {
 
 export type TreeItem = Pair | SubTree | Lost;
 
-/**
- * Pages that were reached, so that none is reached twice: the proof against cycles, and against two trees sharing a
- * page.
- */
+/** The pages visited so far. It detects cycles, and pages that two trees share. */
 export class PageSet {
   private readonly bits: Uint8Array;
 
@@ -42,12 +39,12 @@ export class PageSet {
     this.bits = new Uint8Array(Math.ceil(pages / 8));
   }
 
-  /** For a view of a file: never more than the file has room for, whatever its meta page says. */
+  /** Sizes the set by the file, so that a damaged meta page cannot make it larger. */
   static of(source: ByteSource, meta: Meta): PageSet {
     return new PageSet(Math.min(meta.lastPage, Math.ceil(source.size / meta.pageBytes)) + 1);
   }
 
-  /** False when it was in already, or is not a page of the file. */
+  /** Returns false if the page was already in the set, or is not in the file. */
   add(page: number): boolean {
     if (!(page >= 0 && page < this.pages) || this.has(page)) return false;
     this.bits[page >> 3] = (this.bits[page >> 3] ?? 0) | (1 << (page & 7));
@@ -65,8 +62,8 @@ export class PageSet {
 }
 
 /**
- * Walks one tree in key order. What is lost comes in its place, with the keys that bound it; the walk goes on behind
- * it. It ends always: each page is read at most once, and the depth is that of the tree's head.
+ * Walks one tree in key order. An unreadable part is reported in its place, with the keys that bound it, and the walk
+ * continues after it. It always ends, because each page is read at most once and the depth is limited.
  */
 export class TreeWalk {
   private last: Buffer | null = null;
@@ -128,7 +125,7 @@ export class TreeWalk {
     yield* level === 1 ? this.leaf(page, until, seek) : this.branch(page, level, from, until, seek);
   }
 
-  /** The key of node 0 stands for "everything before node 1" and says nothing. */
+  /** The key of node 0 is ignored, because that node holds everything before node 1. */
   private *branch(
     page: TreePage,
     level: number,
