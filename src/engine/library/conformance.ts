@@ -139,7 +139,7 @@ export function conformance({ create, commands, queries }: ConformanceSample): C
             assert.doesNotThrow(() => machine.query(broken), `query ${hex(broken)}`);
             assert.doesNotThrow(
               () => machine.apply(broken, { index: 1_000_000, timeMs: FIRST_TIME_MS }),
-              `command ${hex(broken)}: whoever throws ends every member`,
+              `command ${hex(broken)}: an exception would stop every member`,
             );
           }
         }

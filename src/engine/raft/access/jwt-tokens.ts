@@ -170,12 +170,14 @@ export class JwtTokens implements Tokens {
       return { subject, endsMs: (payload.exp ?? 0) * 1000, whyNot: judgeBy(payload[rolesClaim]) };
     } catch (error) {
       if (error instanceof TokenError) throw error;
-      throw error instanceof errors.JWTExpired ? expiredToken() : new TokenError('token-invalid', problemOf(error));
+      throw error instanceof errors.JWTExpired
+        ? expiredToken()
+        : new TokenError('token-invalid', describeTokenError(error));
     }
   }
 }
 
-function problemOf(error: unknown): string {
+function describeTokenError(error: unknown): string {
   if (error instanceof errors.JWTClaimValidationFailed)
     return `the claim ${error.claim} of the token is ${error.reason === 'missing' ? 'missing' : 'not accepted here'}`;
   if (error instanceof errors.JWKSMultipleMatchingKeys) return 'the token does not name its key (kid)';

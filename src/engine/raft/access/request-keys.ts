@@ -13,9 +13,11 @@ const KEYS: Readonly<Record<MachineName, KeyOf>> = {
     const query = decodeKvQuery(request);
     return query.kind === 'get' ? query.key : query.prefix;
   },
-  config: ofJson('value/', (fields) => textOf(fields, textOf(fields, 'op') === 'list' ? 'prefix' : 'key')),
-  jobs: ofJson('job/', (fields) => textOf(fields, textOf(fields, 'op') === 'list' ? 'prefix' : 'job')),
-  registry: ofJson(null, (fields) => namespaceKey(fields.has('ns') ? textOf(fields, 'ns') : 'default')),
+  config: ofJson('value/', (fields) =>
+    readTextField(fields, readTextField(fields, 'op') === 'list' ? 'prefix' : 'key'),
+  ),
+  jobs: ofJson('job/', (fields) => readTextField(fields, readTextField(fields, 'op') === 'list' ? 'prefix' : 'job')),
+  registry: ofJson(null, (fields) => namespaceKey(fields.has('ns') ? readTextField(fields, 'ns') : 'default')),
 };
 
 /** Rights in the registry go by namespace. A slash is escaped, or `team/` would cover the namespace `team/x`. */
@@ -52,7 +54,7 @@ function ofJson(rows: string | null, keyOf: (fields: Fields) => string): KeyOf {
   };
 }
 
-function textOf(fields: Fields, name: string): string {
+function readTextField(fields: Fields, name: string): string {
   const value = fields.has(name) ? fields.value(name) : '';
   return typeof value === 'string' ? value : '';
 }

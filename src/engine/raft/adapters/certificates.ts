@@ -1,6 +1,6 @@
 import { webcrypto } from 'node:crypto';
 import type * as X509 from '@peculiar/x509';
-import { uriOf } from './grpc/credentials.ts';
+import { formatIdentityUri } from './grpc/credentials.ts';
 import { provideMetadataReflection } from './metadata-reflection.ts';
 
 /** A certificate and its private key, as PEM. The caller must write the key atomically and with mode 0600. */
@@ -59,7 +59,7 @@ export async function issueMember(
 ): Promise<IssuedCertificate> {
   return await issue(
     authority,
-    uriOf({ clusterId: member.clusterId, kind: 'member', name: member.memberId }),
+    formatIdentityUri({ clusterId: member.clusterId, kind: 'member', name: member.memberId }),
     member.memberId,
     member.hosts ?? [],
     'member',
@@ -75,7 +75,7 @@ export async function issueClient(
 ): Promise<IssuedCertificate> {
   return await issue(
     authority,
-    uriOf({ clusterId: client.clusterId, kind: 'client', name: client.name }),
+    formatIdentityUri({ clusterId: client.clusterId, kind: 'client', name: client.name }),
     client.name,
     [],
     'client',

@@ -31,7 +31,7 @@ type Header = wire.RequestHeader | undefined;
  */
 export class GrpcService {
   readonly definition: ServiceDefinition = Object.fromEntries(
-    Object.entries(METHODS).map(([name, method]) => [name, definitionOf(method as ClientMethod<unknown, unknown>)]),
+    Object.entries(METHODS).map(([name, method]) => [name, methodDefinition(method as ClientMethod<unknown, unknown>)]),
   );
   private readonly guard: CallGuard;
   private api: NodeApi | null = null;
@@ -227,7 +227,7 @@ function progressReporter(call: ServerWritableStream<Buffer, wire.WatchResponse>
   };
 }
 
-function definitionOf(method: ClientMethod<unknown, unknown>): ServiceDefinition[string] {
+function methodDefinition(method: ClientMethod<unknown, unknown>): ServiceDefinition[string] {
   return {
     path: method.path,
     requestStream: method.streams === 'both',

@@ -12,11 +12,11 @@ import type { MayCall } from '../ports/caller.ts';
 import type { Tokens } from '../ports/tokens.ts';
 import { GrpcService } from './grpc-service.ts';
 import { certificateEndsMs, contextOf, securityOf, type TlsMaterial, identityOf } from './grpc/credentials.ts';
-import { type Dialer, introductionOf } from './grpc/dialer.ts';
+import { type Dialer, buildIntroduction } from './grpc/dialer.ts';
 import { type Founders, NO_FOUNDERS, compareFounders, SUSPECT_FOUNDERS } from './grpc/founders.ts';
 import { SERVER_OPTIONS } from './grpc/limits.ts';
 import { Listener, type RefusalObserver } from './grpc/listener.ts';
-import { NO_LINEAGE, type OwnLineage, mismatchOf } from './grpc/peer-match.ts';
+import { NO_LINEAGE, type OwnLineage, findMismatch } from './grpc/peer-match.ts';
 import { OutgoingLane, DELIVER_PATH } from './grpc/lane.ts';
 import { DeliverResponse } from './generated/raft_inspector/v1/peer.ts';
 import { toBuffer } from './grpc/bytes.ts';
@@ -459,7 +459,7 @@ export class PeerService {
   private greet(call: Call, frame: Frame): boolean {
     const { dialer } = this.options;
     const { from, generation } = frame.head;
-    const mismatch = mismatchOf(introductionOf(dialer), { ...frame, generation });
+    const mismatch = findMismatch(buildIntroduction(dialer), { ...frame, generation });
     if (mismatch === null && generation === dialer.self.generation) {
       dialer.lineage.adopt(frame.lineageId ?? '');
       if (dialer.lineage.id === null) {
@@ -469,7 +469,7 @@ export class PeerService {
       }
     }
     // A refused peer gets the introduction too, so that it can log the reason.
-    call.write({ ...introductionOf(dialer), to: from });
+    call.write({ ...buildIntroduction(dialer), to: from });
     if (compareFounders(dialer.founders, frame.founders ?? NO_FOUNDERS) === 'suspect')
       this.options.refused(SUSPECT_FOUNDERS, from);
     if (mismatch !== null) this.refuse(call, 'wrong-lineage', mismatch.rule, from, `${from} ${mismatch.problem}`);

@@ -212,7 +212,7 @@ export class LmdbKvStore implements KvStore {
   }
 
   async #failed(error: unknown): Promise<Error> {
-    const cause = await causeOf(error);
+    const cause = await commitError(error);
     const isFull =
       /MDB_MAP_FULL|ENOSPC|No space left/.test(cause.message) ||
       cause.code === 28 ||
@@ -283,7 +283,7 @@ function isEmpty(table: Table, within: RangeOptions): boolean {
 }
 
 /** Returns the error from LMDB's thread, which a rejected commit carries as a promise. */
-async function causeOf(error: unknown): Promise<Error & { code?: unknown }> {
+async function commitError(error: unknown): Promise<Error & { code?: unknown }> {
   if (error instanceof Error && 'commitError' in error) {
     try {
       await error.commitError;

@@ -11,14 +11,14 @@ export function provideMetadataReflection(): void {
   if ('getMetadata' in Reflect) return;
   Object.assign(Reflect, {
     defineMetadata: (key: unknown, value: unknown, target: Holder, property?: string | symbol) =>
-      void tableOf(target, property).set(key, value),
+      void metadataTable(target, property).set(key, value),
     getOwnMetadata: (key: unknown, target: Holder, property?: string | symbol) =>
       tables.get(target)?.get(property)?.get(key),
     getMetadata: inherited,
     hasOwnMetadata: (key: unknown, target: Holder, property?: string | symbol) =>
       tables.get(target)?.get(property)?.has(key) ?? false,
     metadata: (key: unknown, value: unknown) => (target: Holder, property?: string | symbol) =>
-      void tableOf(target, property).set(key, value),
+      void metadataTable(target, property).set(key, value),
   });
 }
 
@@ -30,7 +30,7 @@ function inherited(key: unknown, target: Holder, property?: string | symbol): un
   return undefined;
 }
 
-function tableOf(target: Holder, property: string | symbol | undefined): Metadata {
+function metadataTable(target: Holder, property: string | symbol | undefined): Metadata {
   const properties = tables.get(target) ?? new Map<string | symbol | undefined, Metadata>();
   tables.set(target, properties);
   const table = properties.get(property) ?? new Map<unknown, unknown>();

@@ -1,5 +1,5 @@
 import { CallError, type Lineage, type NodeStatus } from '../ports/node-api.ts';
-import { checkLineageId, lineageIdOf } from './lineage-check.ts';
+import { checkLineageId, reportedLineageId } from './lineage-check.ts';
 import type { Link } from './link.ts';
 import type { Deadline } from './retry.ts';
 
@@ -157,11 +157,11 @@ export class AddressBook {
         `${link.address} is of cluster ${clusterId}, generation ${generation}; ${other}`,
       );
     }
-    checkLineageId(this.known, link.address, lineageIdOf(status));
+    checkLineageId(this.known, link.address, reportedLineageId(status));
     this.known = {
       ...this.known,
       founders: this.known.founders || founders,
-      lineageId: this.known.lineageId ?? lineageIdOf(status),
+      lineageId: this.known.lineageId ?? reportedLineageId(status),
     };
     if (founders !== '' && founders !== this.known.founders)
       throw new CallError(

@@ -2,7 +2,7 @@ import { OF_OTHER_LINEAGE } from '../adapters/grpc/peer-match.ts';
 import { CallError, type Lineage, type NodeStatus } from '../ports/node-api.ts';
 
 /** Empty: the member's lineage has no id. Undefined: an empty member, which may still join any lineage. */
-export function lineageIdOf({ lineageId, term }: NodeStatus): string | undefined {
+export function reportedLineageId({ lineageId, term }: NodeStatus): string | undefined {
   return lineageId ?? (term === 0 ? undefined : '');
 }
 

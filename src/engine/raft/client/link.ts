@@ -12,7 +12,7 @@ import type { SessionCall } from '../ports/session.ts';
 import { CallError, type Lineage, type NodeStatus } from '../ports/node-api.ts';
 import { PROTOCOL_VERSION } from '../ports/transport.ts';
 import { CallPipe, type Done } from './call-pipe.ts';
-import { checkLineageId, lineageIdOf } from './lineage-check.ts';
+import { checkLineageId, reportedLineageId } from './lineage-check.ts';
 import type { Timing } from './timing.ts';
 
 /** The transport for calls to one member. */
@@ -56,7 +56,7 @@ const LONGEST_PATIENCE_MS = 24_000;
 const VOUCHED_MS = 400;
 
 /** Returns the path of a method and the functions that encode and decode its messages. */
-function wireOf<Request, Response>({ path, request, response }: ClientMethod<Request, Response>) {
+function callArguments<Request, Response>({ path, request, response }: ClientMethod<Request, Response>) {
   return [
     path,
     (message: Request) => toBuffer(request.encode(message).finish()),
@@ -65,7 +65,7 @@ function wireOf<Request, Response>({ path, request, response }: ClientMethod<Req
 }
 
 /** @throws {CallError} When no header could carry the token: gRPC's own error would quote it. */
-function metadataOf(token: string | undefined): Metadata {
+function tokenMetadata(token: string | undefined): Metadata {
   const metadata = new Metadata();
   if (token === undefined) return metadata;
   if (!/^[!-~]{1,8192}$/.test(token.trim()))
@@ -109,7 +109,7 @@ export class Link {
     this.checking ??= this.unary(METHODS.getStatus, (header) => ({ header }), timeoutMs, 'none', 'any')
       .then(decodeStatus)
       .then((answer) => {
-        if (this.channel !== null) this.channel.lineageId = lineageIdOf(answer);
+        if (this.channel !== null) this.channel.lineageId = reportedLineageId(answer);
         return answer;
       })
       .finally(() => (this.checking = null));
@@ -133,7 +133,7 @@ export class Link {
 
   private async identify(timeoutMs: number): Promise<void> {
     const answer = await this.status(timeoutMs);
-    checkLineageId(this.options.lineage(), this.address, lineageIdOf(answer));
+    checkLineageId(this.options.lineage(), this.address, reportedLineageId(answer));
   }
 
   /** @throws {CallError} */
@@ -148,9 +148,9 @@ export class Link {
     const asked = request(this.header(timeoutMs, lineage));
     return new Promise((resolve, reject) => {
       channel.client.makeUnaryRequest(
-        ...wireOf(method),
+        ...callArguments(method),
         asked,
-        metadataOf(lineage === 'known' ? this.options.token?.() : undefined),
+        tokenMetadata(lineage === 'known' ? this.options.token?.() : undefined),
         { deadline: this.options.pace.deadline(timeoutMs) },
         (error, response) => {
           if (error === null && response !== undefined) {
@@ -168,7 +168,11 @@ export class Link {
     const channel = this.piped();
     if (channel.proposals?.isEnded !== false)
       channel.proposals = new CallPipe(
-        channel.client.makeBidiStreamRequest(...wireOf(METHODS.proposeStream), metadataOf(channel.pipeToken), {}),
+        channel.client.makeBidiStreamRequest(
+          ...callArguments(METHODS.proposeStream),
+          tokenMetadata(channel.pipeToken),
+          {},
+        ),
         {
           unanswered: 'unknown',
           message: (proposals, isFirst) => ({
@@ -199,7 +203,11 @@ export class Link {
       return await this.unary(METHODS.query, (header) => ({ header, request, level }), timeoutMs, 'none');
     if (channel.queries?.isEnded !== false)
       channel.queries = new CallPipe(
-        channel.client.makeBidiStreamRequest(...wireOf(METHODS.queryStream), metadataOf(channel.pipeToken), {}),
+        channel.client.makeBidiStreamRequest(
+          ...callArguments(METHODS.queryStream),
+          tokenMetadata(channel.pipeToken),
+          {},
+        ),
         {
           unanswered: 'failed',
           message: (queries, isFirst) => ({ header: isFirst ? this.header(timeoutMs, 'known') : undefined, queries }),
@@ -227,7 +235,12 @@ export class Link {
     const asked = request(this.header(timeoutMs ?? 0, 'known'));
     const options = timeoutMs === null ? {} : { deadline: this.options.pace.deadline(timeoutMs) };
     const token = this.options.token?.();
-    const stream = channel.client.makeServerStreamRequest(...wireOf(method), asked, metadataOf(token), options);
+    const stream = channel.client.makeServerStreamRequest(
+      ...callArguments(method),
+      asked,
+      tokenMetadata(token),
+      options,
+    );
     const toError = (error: unknown): CallError => {
       const failure = error instanceof CallError ? error : this.failed(channel, error as ServiceError, 'none');
       const isRenewed = failure.rule === 'not-authorized' && this.options.token?.() !== token;

@@ -13,7 +13,7 @@ const BASE_MS = 20;
 const CAP_MS = 200;
 
 /** Refusals that are temporary or specific to one member. In all of them nothing was executed, so a retry is safe. */
-const PASSING: ReadonlySet<CallError['rule']> = new Set([
+const RETRYABLE: ReadonlySet<CallError['rule']> = new Set([
   'not-leader',
   'overloaded',
   'transferring',
@@ -25,14 +25,14 @@ const PASSING: ReadonlySet<CallError['rule']> = new Set([
   'timeout',
 ]);
 /** How informative a failure is. A member's refusal ranks above a failed connection, and that above a timeout. */
-const WORTH: Partial<Record<CallError['rule'], number>> = { timeout: 0, unreachable: 1 };
+const INFORMATIVENESS: Partial<Record<CallError['rule'], number>> = { timeout: 0, unreachable: 1 };
 const ANSWERED = 2;
 /** Reads that one member cannot answer and another may. */
 const ELSEWHERE: ReadonlySet<CallError['rule']> = new Set(['too-stale', 'behind-token']);
 
 /** Whether a call may be retried. One with an unknown outcome never is, because it could take effect twice. */
 export function mayRetry(error: CallError, kind: 'write' | 'read'): boolean {
-  return error.outcome === 'failed' && (PASSING.has(error.rule) || (kind === 'read' && ELSEWHERE.has(error.rule)));
+  return error.outcome === 'failed' && (RETRYABLE.has(error.rule) || (kind === 'read' && ELSEWHERE.has(error.rule)));
 }
 
 /**
@@ -102,7 +102,8 @@ export async function withRetries<T>(
     } catch (error) {
       if (!(error instanceof CallError)) throw error;
       const verdict = judge(error);
-      if (error.outcome === 'failed' && (best === null || worthOf(error) >= worthOf(best))) best = error;
+      if (error.outcome === 'failed' && (best === null || informativeness(error) >= informativeness(best)))
+        best = error;
       const reported = error.outcome === 'failed' && best !== null ? best : error;
       if (verdict === 'give-up' || deadline.isOver) throw reported;
       hops = verdict === 'again-now' ? hops + 1 : 0;
@@ -113,6 +114,6 @@ export async function withRetries<T>(
   }
 }
 
-function worthOf(error: CallError): number {
-  return WORTH[error.rule] ?? ANSWERED;
+function informativeness(error: CallError): number {
+  return INFORMATIVENESS[error.rule] ?? ANSWERED;
 }

@@ -45,7 +45,7 @@ export async function* watchFrom(options: WatchOptions, pace: Timing, source: Wa
       link = await source.find();
       // Record the current index, so that a break before the first event does not lose the changes made meanwhile.
       const start = next ?? (await source.ask(link)).appliedIndex + 1;
-      for await (const event of eventsOf(link, options, next, source, pace, failures > 0)) {
+      for await (const event of streamEvents(link, options, next, source, pace, failures > 0)) {
         failures = 0;
         next ??= start;
         if (typeof event === 'number') next = Math.max(next, event + 1);
@@ -80,7 +80,7 @@ const MOST_LEADERLESS = 2;
  * Yields null once, when the watch is established. A number is the index up to which all events were sent.
  * @throws {CallError} Also when the member was removed, has no leader or gets no entries, since it would stay silent.
  */
-async function* eventsOf(
+async function* streamEvents(
   link: Link,
   options: WatchOptions,
   from: number | null,

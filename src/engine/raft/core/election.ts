@@ -21,7 +21,7 @@ export function mayCampaign(state: RaftState): boolean {
 
 /** Asks first whether an election could be won, without touching any term (Ongaro thesis 9.6). */
 export function startPreVote(state: RaftState, out: Outbox): RaftState {
-  const quiet = failReads(withFields(state, { leader: null }), 'not-leader', 'the leader is no longer heard', out);
+  const quiet = failReads(withFields(state, { leader: null }), 'not-leader', 'contact with the leader was lost', out);
   const campaign: Campaign = {
     number: state.lastCampaign + 1,
     phase: 'pre-vote',
@@ -34,7 +34,7 @@ export function startPreVote(state: RaftState, out: Outbox): RaftState {
     withFields(quiet, { role: 'pre-candidate', lastCampaign: campaign.number, campaign }),
   );
   if (isWon(next, campaign)) return startVote(next, 'timeout', out);
-  for (const request of requestsOf(next, campaign)) send(out, request);
+  for (const request of voteRequests(next, campaign)) send(out, request);
   return next;
 }
 
@@ -58,11 +58,11 @@ function startVote(state: RaftState, cause: 'timeout' | 'transfer', out: Outbox)
     lastCampaign: campaign.number,
     campaign,
   });
-  for (const request of requestsOf(next, campaign)) sendAfterWrite(out, request);
+  for (const request of voteRequests(next, campaign)) sendAfterWrite(out, request);
   return next;
 }
 
-function requestsOf(state: RaftState, campaign: Campaign): VoteRequest[] {
+function voteRequests(state: RaftState, campaign: Campaign): VoteRequest[] {
   const { number, phase, isTransfer } = campaign;
   const term = phase === 'pre-vote' ? state.term + 1 : state.term;
   const lastEntry = lastPosition(state.log);

@@ -60,7 +60,7 @@ export function refusal(state: RaftState, rule: Refusal['rule'], message: string
 
 /** Ends a step. Everything that must be stored becomes one write, and the state records its number. */
 export function finish(before: RaftState, after: RaftState, out: Outbox): Step<RaftState> {
-  const write = writeOf(after, out);
+  const write = buildWrite(after, out);
   const state = write === null ? after : withWrite(after, write);
   const configuration = activeConfiguration(state);
   return {
@@ -82,7 +82,7 @@ export function finish(before: RaftState, after: RaftState, out: Outbox): Step<R
   };
 }
 
-function writeOf(state: RaftState, out: Outbox): Write | null {
+function buildWrite(state: RaftState, out: Outbox): Write | null {
   const stored = state.disk.hardState;
   const isNeeded =
     out.entries.length > 0 ||

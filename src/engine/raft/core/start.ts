@@ -12,7 +12,7 @@ const ATTEMPTS_A_LIFE = 2 ** 32;
 /**
  * A rolled-back disk repeats an incarnation, so the ids also begin at a random point in the first half of their range.
  */
-function firstAttemptOf({ incarnation, seed }: Start): number {
+function firstAttemptId({ incarnation, seed }: Start): number {
   return incarnation * ATTEMPTS_A_LIFE + (seed >>> 1);
 }
 
@@ -25,7 +25,7 @@ export function startRaft(start: Start): RaftState {
   const { hardState, snapshot, settings } = start;
   // The commit index is stored only occasionally, so the state machine may be ahead of it, but never ahead of the log.
   const commit = Math.max(hardState.commit, snapshot.index, start.lastApplied, log.base.index);
-  if (commit > log.last) throw new RangeError(`commit index ${commit} lies beyond the log, which ends at ${log.last}`);
+  if (commit > log.last) throw new RangeError(`commit index ${commit} is beyond the log, which ends at ${log.last}`);
   if (snapshot.index < log.base.index)
     throw new RangeError(`the log begins behind ${log.base.index}, the snapshot covers only ${snapshot.index}`);
   if (snapshot.index > 0 && termAt(log, snapshot.index) !== snapshot.term)
@@ -76,7 +76,7 @@ export function startRaft(start: Start): RaftState {
     leading: null,
     lastRound: 0,
     lastNumber: 0,
-    lastAttempt: firstAttemptOf(start),
+    lastAttempt: firstAttemptId(start),
     asked: null,
     unasked: null,
     handover: null,

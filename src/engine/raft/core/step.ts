@@ -242,7 +242,7 @@ function tickFollower(state: RaftState, now: number, ticks: number, out: Outbox)
   if (next.isRemoved) return retryReads(resetElection(next), out);
   // A learner that went on naming a leader would look healthy to watches and probes while it is cut off.
   const alone = resetElection(withFields(next, { leader: null }));
-  return failReads(alone, 'not-leader', 'the leader is no longer heard', out);
+  return failReads(alone, 'not-leader', 'contact with the leader was lost', out);
 }
 
 /** Campaigning now would queue another write, and a slow disk would never catch up. */

@@ -105,7 +105,7 @@ export function configRoutes(backend: Backend): Route[] {
 }
 
 /** The key that a token must cover. A schema can keep a member busy, so setting one needs the right to every key. */
-export function configKeyOf({ params, query }: Incoming<unknown, unknown>): string {
+export function requestedConfigKey({ params, query }: Incoming<unknown, unknown>): string {
   return params['key'] ?? (query as Partial<z.output<typeof listing>>).prefix ?? '';
 }
 

@@ -6,7 +6,7 @@ import { type TlsMaterial, identityOf } from '../adapters/grpc/credentials.ts';
 import { RefusedCommandError } from '../client/json-client.ts';
 import type { Caller } from '../ports/caller.ts';
 import { CallError } from '../ports/node-api.ts';
-import { bearerOf } from '../ports/tokens.ts';
+import { parseBearerToken } from '../ports/tokens.ts';
 import { type LeaderContact, match, type Reply, route, type Route } from './route.ts';
 
 const MAX_BODY_BYTES = 1024 * 1024;
@@ -101,7 +101,7 @@ async function answer(
     return caller.signal;
   };
   try {
-    const reply = await serve(routes, request, callerOf(options, request), gone);
+    const reply = await serve(routes, request, identifyCaller(options, request), gone);
     send(response, reply, /[?&]stale\b/.test(request.url ?? '') ? await options.leaderContact() : CONFIRMED);
   } catch (error) {
     if (response.destroyed) return;
@@ -115,13 +115,13 @@ async function answer(
 /** Connections whose certificate was checked: reading one takes longer than most replies. */
 const admitted = new WeakMap<object, Caller>();
 
-function callerOf({ tls, clusterId, refused }: HttpOptions, { socket }: http.IncomingMessage): Caller {
+function identifyCaller({ tls, clusterId, refused }: HttpOptions, { socket }: http.IncomingMessage): Caller {
   const known = tls === null ? LOOPBACK : admitted.get(socket);
   if (known !== undefined) return known;
   const identity = identityOf((socket as TLSSocket).getPeerCertificate());
   if (identity?.clusterId !== clusterId) {
     refused('http:certificate-cluster', identity?.name ?? 'unknown');
-    throw new HttpError(403, `the certificate names nobody of cluster ${clusterId}`);
+    throw new HttpError(403, `the certificate does not belong to cluster ${clusterId}`);
   }
   const caller = { kind: identity.kind, name: identity.name };
   admitted.set(socket, caller);
@@ -138,7 +138,7 @@ async function serve(
   if (url === null) throw new HttpError(400, 'the path is not well formed');
   const parts = url.pathname.split('/');
   const there = routes.flatMap((route) => {
-    const params = pathOf(route, parts);
+    const params = matchPath(route, parts);
     return params === null ? [] : [{ route, params }];
   });
   if (there.length === 0) throw new HttpError(404, `there is no ${url.pathname}: see /v1/openapi.json`);
@@ -146,10 +146,10 @@ async function serve(
   if (found === undefined)
     throw new HttpError(405, `${url.pathname} takes ${there.map(({ route }) => route.method).join(', ')}`);
   const { route, params } = found;
-  const query = parsed(route.query, queryOf(url), 'query');
-  const body = route.body === null ? null : parsed(route.body, await bodyOf(request), 'body');
+  const query = parsed(route.query, parseQuery(url), 'query');
+  const body = route.body === null ? null : parsed(route.body, await readBody(request), 'body');
   const { authorization, traceparent, 'x-consul-token': consulToken } = request.headers;
-  const token = bearerOf(authorization) ?? consulToken?.toString();
+  const token = parseBearerToken(authorization) ?? consulToken?.toString();
   const incoming = { params, query, body, gone, caller, token, traceparent: traceparent?.toString() };
   return await route.handle({ ...incoming, judge: refuseUnguarded });
 }
@@ -160,13 +160,13 @@ function refuseUnguarded(): never {
 }
 
 /** `tag` may be repeated; of any other name the last value counts. */
-function queryOf({ searchParams }: URL): Record<string, unknown> {
+function parseQuery({ searchParams }: URL): Record<string, unknown> {
   const query: Record<string, unknown> = Object.fromEntries(searchParams);
   if (searchParams.has('tag')) query['tag'] = searchParams.getAll('tag');
   return query;
 }
 
-function pathOf(route: Route, parts: readonly string[]): Record<string, string> | null {
+function matchPath(route: Route, parts: readonly string[]): Record<string, string> | null {
   try {
     return match(route.parts, parts);
   } catch {
@@ -181,7 +181,7 @@ function parsed(schema: Route['query'], value: unknown, what: string): unknown {
   throw new HttpError(400, `${what}: ${[...(issue?.path ?? []).map(String), issue?.message].join(': ')}`);
 }
 
-async function bodyOf(request: http.IncomingMessage): Promise<unknown> {
+async function readBody(request: http.IncomingMessage): Promise<unknown> {
   const pieces: Buffer[] = [];
   let bytes = 0;
   for await (const piece of request as AsyncIterable<Buffer>) {

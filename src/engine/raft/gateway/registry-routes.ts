@@ -160,20 +160,22 @@ export function registryRoutes(backend: Backend): Route[] {
           request,
         );
         if (instance === null) throw new HttpError(404, `no instance ${params['id']} is registered`);
-        return { body: entryOf(String(service), instance as Instance).Service };
+        return { body: toHealthEntry(String(service), instance as Instance).Service };
       },
     ),
   ];
 }
 
 /** The key that a token has to cover. */
-export function registryKeyOf({ query }: Incoming<unknown, unknown>): string {
+export function requestedRegistryKey({ query }: Incoming<unknown, unknown>): string {
   return namespaceKey(inSpace.parse(query).ns);
 }
 
 function instances(name: 'health' | 'catalog', service: string, { ns, passing, tag }: z.output<typeof read>): View {
   const shown = (instance: Instance): object =>
-    name === 'health' ? { Node: nodeOf(instance), ...entryOf(service, instance) } : catalogOf(service, instance);
+    name === 'health'
+      ? { Node: toConsulNode(instance), ...toHealthEntry(service, instance) }
+      : toCatalogEntry(service, instance);
   return {
     name,
     question: {
@@ -203,11 +205,11 @@ function shortened(output: string): string {
 }
 
 /** Consul distinguishes nodes from services. Here an instance is both. */
-function nodeOf({ id, address }: Instance): object {
+function toConsulNode({ id, address }: Instance): object {
   return { ID: '', Node: address || id, Address: address, Datacenter: 'dc1', TaggedAddresses: null, Meta: {} };
 }
 
-function entryOf(service: string, { id, address, port, tags, meta, checks, created }: Instance) {
+function toHealthEntry(service: string, { id, address, port, tags, meta, checks, created }: Instance) {
   return {
     Service: {
       ID: id,
@@ -235,10 +237,10 @@ function entryOf(service: string, { id, address, port, tags, meta, checks, creat
   };
 }
 
-function catalogOf(service: string, instance: Instance): object {
+function toCatalogEntry(service: string, instance: Instance): object {
   const { id, address, port, tags, meta, created } = instance;
   return {
-    ...nodeOf(instance),
+    ...toConsulNode(instance),
     ...{ ServiceID: id, ServiceName: service, ServiceAddress: address, ServicePort: port, ServiceTags: tags },
     ...{ ServiceMeta: meta, CreateIndex: created },
   };

@@ -5,9 +5,9 @@ import { CONFIG } from '../machines/config/config-program.ts';
 import { REGISTRY } from '../machines/registry/registry-program.ts';
 import { type NodeApi, CallError, type NodeStatus } from '../ports/node-api.ts';
 import { Backend, TIMEOUT_MS } from './backend.ts';
-import { configKeyOf, configMarks, configRoutes } from './config-routes.ts';
+import { requestedConfigKey, configMarks, configRoutes } from './config-routes.ts';
 import { HttpServer, HttpError } from './http-server.ts';
-import { registryKeyOf, registryMarks, registryRoutes } from './registry-routes.ts';
+import { requestedRegistryKey, registryMarks, registryRoutes } from './registry-routes.ts';
 import { memberFieldsProblem } from '../core/member-fields.ts';
 import { route, type Route, type Incoming, type Reply } from './route.ts';
 import { wallClockAlarm } from '../adapters/wall-clock-alarm.ts';
@@ -32,7 +32,7 @@ function clusterRoutes(backend: Backend): Route[] {
       Promise.resolve({ body: status().members.flatMap(({ role, address }) => (role === 'voter' ? [address] : [])) }),
     ),
     route('GET', '/v1/raft/stats', 'How far this member is', { query: nothing, body: null }, () =>
-      Promise.resolve({ body: statsOf(status()) }),
+      Promise.resolve({ body: toRaftStats(status()) }),
     ),
     route(
       'POST',
@@ -90,7 +90,7 @@ function change(
 }
 
 /** Uses the names of hashicorp/raft's statistics, so that existing monitoring works. */
-function statsOf(status: NodeStatus): Record<string, string> {
+function toRaftStats(status: NodeStatus): Record<string, string> {
   const { role, term, lastEntry, commitIndex, appliedIndex, snapshotIndex, members, memberId, leader } = status;
   const state = role === 'leader' ? 'Leader' : role === 'follower' ? 'Follower' : 'Candidate';
   return Object.fromEntries(
@@ -117,8 +117,8 @@ export interface GatewayOptions extends RouteGuard {
 
 /** The machines that speak HTTP, and the rows whose changes wake long polls. */
 const MACHINES = {
-  registry: { program: REGISTRY, marks: registryMarks, routes: registryRoutes, keyOf: registryKeyOf },
-  config: { program: CONFIG, marks: configMarks, routes: configRoutes, keyOf: configKeyOf },
+  registry: { program: REGISTRY, marks: registryMarks, routes: registryRoutes, keyOf: requestedRegistryKey },
+  config: { program: CONFIG, marks: configMarks, routes: configRoutes, keyOf: requestedConfigKey },
 } as const;
 
 export type GatewayMachine = keyof typeof MACHINES;

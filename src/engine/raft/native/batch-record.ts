@@ -81,7 +81,7 @@ function decodeBatchBody(body: Buffer, keys: Keyring): Decoded<Batch> {
     if (decoded.value.entry.index !== first + n)
       return undecodable(
         'record-invalid',
-        `batch ${first}: entry ${decoded.value.entry.index} lies where ${first + n} belongs`,
+        `batch ${first}: entry ${decoded.value.entry.index} is stored where ${first + n} belongs`,
       );
     entries.push(decoded.value);
     offset = decoded.value.end;

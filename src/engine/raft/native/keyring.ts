@@ -51,7 +51,7 @@ export class Keyring {
 
   /** @param keys Of `KEY_BYTES` each; the first one encrypts. */
   constructor(keys: readonly Uint8Array[], use: 'encrypt' | 'encrypt-all' | 'decrypt-only' = 'encrypt') {
-    this.#keys = new Map(keys.map((key) => [idOf(key), key]));
+    this.#keys = new Map(keys.map((key) => [deriveKeyId(key), key]));
     this.currentId = use === 'decrypt-only' ? null : (this.ids[0] ?? null);
     this.isStrict = use === 'encrypt-all';
   }
@@ -78,7 +78,7 @@ export class Keyring {
       this.#counter = 0;
     }
     this.#head.writeUInt32BE(this.#counter++, SALT_END);
-    const cipher = createCipheriv(CIPHER, this.#subkey(this.#head), nonceOf(this.#head)).setAAD(place);
+    const cipher = createCipheriv(CIPHER, this.#subkey(this.#head), readNonce(this.#head)).setAAD(place);
     return Buffer.concat([this.#head, cipher.update(content), cipher.final(), cipher.getAuthTag()]);
   }
 
@@ -88,7 +88,7 @@ export class Keyring {
     if (envelope.length < ENVELOPE_BYTES) return undecodable('record-invalid', 'is too short to be encrypted');
     const id = keyIdOf(envelope);
     if (!this.#keys.has(id)) return undecodable('record-encrypted', `is encrypted with key ${id}`);
-    const cipher = createDecipheriv(CIPHER, this.#subkey(envelope), nonceOf(envelope));
+    const cipher = createDecipheriv(CIPHER, this.#subkey(envelope), readNonce(envelope));
     cipher.setAAD(place).setAuthTag(envelope.subarray(-TAG_BYTES));
     const content = cipher.update(envelope.subarray(HEAD_BYTES, -TAG_BYTES));
     try {
@@ -118,11 +118,11 @@ export function keyIdOf(envelope: Uint8Array): string {
 }
 
 /** The label is longer than a salt, so an id is never a part of a subkey. */
-function idOf(key: Uint8Array): string {
+function deriveKeyId(key: Uint8Array): string {
   return keyIdOf(createHmac('sha256', key).update('raft-inspector key id').digest());
 }
 
-function nonceOf(head: Buffer): Buffer {
+function readNonce(head: Buffer): Buffer {
   const nonce = Buffer.alloc(NONCE_BYTES);
   nonce.writeUInt32BE(head.readUInt32BE(SALT_END), NONCE_BYTES - 4);
   return nonce;

@@ -101,7 +101,7 @@ export function unframeRecord(type: RecordType, bytes: Uint8Array): Decoded<Buff
   if (record.readUInt8(1) !== RECORD_TYPE[type])
     return undecodable(
       'record-invalid',
-      `a record of type ${record.readUInt8(1)} lies where a ${type} record (type ${RECORD_TYPE[type]}) belongs`,
+      `a record of type ${record.readUInt8(1)} is stored where a ${type} record (type ${RECORD_TYPE[type]}) belongs`,
     );
   const keyId = record.readUInt16BE(2);
   if (keyId !== NO_KEY) return undecodable('record-encrypted', `${type} record is encrypted with key ${keyId}`);

@@ -153,7 +153,7 @@ export function frameContent(
   content: Uint8Array,
   key: ContentKey | null,
 ): Buffer {
-  const stored = key?.keys.encrypt(content, placeOf(type, number, key)) ?? content;
+  const stored = key?.keys.encrypt(content, associatedData(type, number, key)) ?? content;
   const record = emptyFrame(NUMBER_BYTES + stored.length);
   record.writeUInt32BE(number, BODY_OFFSET);
   record.set(stored, BODY_OFFSET + NUMBER_BYTES);
@@ -171,15 +171,16 @@ export function unframeContent(
   if (!body.ok) return body;
   if (body.value.length <= NUMBER_BYTES) return undecodable('record-invalid', `${type} of ${body.value.length} bytes`);
   const found = body.value.readUInt32BE(0);
-  if (found !== number) return undecodable('record-invalid', `${type} ${found} lies where ${type} ${number} belongs`);
+  if (found !== number)
+    return undecodable('record-invalid', `${type} ${found} is stored where ${type} ${number} belongs`);
   const stored = body.value.subarray(NUMBER_BYTES);
   if (key === null) return decoded(stored);
   if (keyIdOf(stored) !== key.id)
     return undecodable('record-invalid', `${type} ${number} is not encrypted with key ${key.id}`);
-  const content = key.keys.decrypt(stored, placeOf(type, number, key));
+  const content = key.keys.decrypt(stored, associatedData(type, number, key));
   return content.ok ? content : undecodable(content.rule, `${type} ${number} ${content.problem}`);
 }
 
-function placeOf(type: string, number: number, { term, index }: Position): Buffer {
+function associatedData(type: string, number: number, { term, index }: Position): Buffer {
   return Buffer.from(`${type} ${term} ${index} ${number}`);
 }

@@ -55,7 +55,7 @@ export interface WalContent {
   readonly newest: number;
 }
 
-export function contentBytesOf(puts: readonly KvPut[]): number {
+export function contentSize(puts: readonly KvPut[]): number {
   let bytes = 0;
   for (const { database, key, value } of puts)
     bytes += LENGTHS_BYTES + database.length + key.length + CRC_BYTES + value.length;

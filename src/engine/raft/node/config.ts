@@ -241,7 +241,7 @@ function toConfigError(file: string, issues: readonly z.core.$ZodIssue[]): Confi
     return new ConfigError(
       file,
       place,
-      `unknown ${issue.keys.length > 1 ? 'keys' : 'key'} ${firstOf(issue.keys)}`,
+      `unknown ${issue.keys.length > 1 ? 'keys' : 'key'} ${formatFirstKeys(issue.keys)}`,
       'Correct the spelling, or remove it: an unknown key is never ignored',
     );
   }
@@ -254,7 +254,7 @@ function toConfigError(file: string, issues: readonly z.core.$ZodIssue[]): Confi
 }
 
 /** A file of another kind has nothing but unknown keys. */
-function firstOf(keys: readonly string[]): string {
+function formatFirstKeys(keys: readonly string[]): string {
   const shown = keys.slice(0, 5).map((key) => key.slice(0, 80));
   return `${shown.join(', ')}${keys.length > shown.length ? ` and ${keys.length - shown.length} more` : ''}`;
 }

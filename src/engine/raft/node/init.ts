@@ -13,7 +13,7 @@ import { keepBallast } from './ballast.ts';
 import { foundersDigest, openEnvironment } from './environment.ts';
 import { ConfigError } from './config-error.ts';
 import type { NodeConfig } from './config.ts';
-import { keysOf } from './member-keys.ts';
+import { readConfiguredKeys } from './member-keys.ts';
 
 export interface Initialised {
   readonly dataDir: string;
@@ -24,7 +24,7 @@ export interface Initialised {
 }
 
 /** The name prefix of the temporary directory in which a member is built, inside an empty data directory. */
-const WORKSHOP = `${WORK_DIRECTORY}-init-`;
+const STAGING_PREFIX = `${WORK_DIRECTORY}-init-`;
 
 /**
  * Creates the data directory of a new member. It is built aside and renamed, so it is either complete or absent. An
@@ -36,9 +36,9 @@ export async function initMember(config: NodeConfig): Promise<Initialised> {
   const target = path.resolve(dataDir);
   finishEarlier(target);
   refuseTaken(dataDir);
-  const keys = keysOf(config);
+  const keys = readConfiguredKeys(config);
   const isThere = fs.existsSync(dataDir);
-  const home = isThere ? path.join(target, `${WORKSHOP}${process.pid}`) : `${target}.new-${process.pid}`;
+  const home = isThere ? path.join(target, `${STAGING_PREFIX}${process.pid}`) : `${target}.new-${process.pid}`;
   const aside = isThere ? path.join(home, 'new') : home;
   try {
     fs.mkdirSync(path.dirname(dataDir), { recursive: true });
@@ -84,7 +84,7 @@ function finishEarlier(dataDir: string): void {
     return; // `refuseTaken` reports it
   }
   if (names.includes(RAFT_DIRECTORY) || names.every(isNotData)) return;
-  const homes = names.filter((name) => name.startsWith(WORKSHOP)).map((name) => path.join(dataDir, name));
+  const homes = names.filter((name) => name.startsWith(STAGING_PREFIX)).map((name) => path.join(dataDir, name));
   const home = homes.find((place) => waitingIn(REAL_FILES, place) !== null);
   if (home === undefined) return;
   settle(REAL_FILES, home, waitingIn(REAL_FILES, home) ?? home, dataDir);

@@ -21,7 +21,7 @@ const MAKE_ONE = `Put one key on each line, in base64 or hex. To make one: opens
 export function readKeyring(source: KeySource, directory = '.'): Keyring {
   return 'keyFile' in source
     ? parseKeys(readKeyFile(source.keyFile), source.keyFile)
-    : parseKeys(outputOf(source.keyCommand, directory), 'the output of the key command');
+    : parseKeys(runKeyCommand(source.keyCommand, directory), 'the output of the key command');
 }
 
 export function endsLikeKey(text: string): boolean {
@@ -43,7 +43,7 @@ function readKeyFile(file: string): string {
   }
 }
 
-function outputOf(command: string, cwd: string): string {
+function runKeyCommand(command: string, cwd: string): string {
   const timeout = withinTimeLimit(COMMAND_MS);
   const { stdout, status, signal, error } = spawnSync('/bin/sh', ['-c', command], {
     cwd,

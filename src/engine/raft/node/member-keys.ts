@@ -8,7 +8,7 @@ import { putMeta, readMeta } from '../storage/meta.ts';
 import type { NodeConfig } from './config.ts';
 import { readKeyring } from './key-source.ts';
 
-export function keysOf({ encryption, file }: NodeConfig): Keyring {
+export function readConfiguredKeys({ encryption, file }: NodeConfig): Keyring {
   return encryption === undefined ? NO_KEYS : readKeyring(encryption, path.dirname(file));
 }
 
@@ -41,13 +41,13 @@ export async function noteKey(raft: KvStore, keys: Keyring): Promise<void> {
  * @throws {RefusedError} `wrong-key` or `not-encrypted`, before anything is changed.
  */
 export async function openKeys(raft: KvStore, config: NodeConfig): Promise<Keyring> {
-  const keys = keysOf(config);
+  const keys = readConfiguredKeys(config);
   checkKeys(raft, keys, config);
   if (keys.currentId === null) return keys;
   if (keysInUse(raft).includes(NO_KEY))
     throw new RefusedError(
       'not-encrypted',
-      `${config.file} turns encryption on, and ${config.dataDir} holds data in clear`,
+      `${config.file} turns encryption on, and ${config.dataDir} holds unencrypted data`,
       `Encrypt it first: raft-inspector node rekey --config ${shellQuote(config.file)}`,
     );
   await noteKey(raft, keys);

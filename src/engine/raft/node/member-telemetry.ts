@@ -15,11 +15,11 @@ import { OTHER_LINEAGE, OTHER_MACHINE } from '../adapters/grpc/peer-match.ts';
 const QUIET_MS = 10_000;
 const MAX_KINDS = 256;
 /** Explanations for the rules whose names are not enough. */
-const SAYINGS: Readonly<Record<string, string>> = {
+const RULE_EXPLANATIONS: Readonly<Record<string, string>> = {
   [BAD_ADDRESS]: 'the address of this peer cannot be dialled. Correct it with raft-inspector member update',
   [OTHER_FOUNDERS]:
     'refused: the two were set up with other initialMembers, and would be two clusters of one name. ' +
-    'Compare their configurations, and set the wrong one up anew',
+    'Compare their configurations, and set up the wrong one again',
   [OTHER_MACHINE]:
     'refused: the two run different state machines. raft-inspector member list shows which member to replace',
   [OTHER_LINEAGE]:
@@ -98,7 +98,7 @@ export class MemberLog implements NodeObserver {
     }
     if (known === undefined && this.refusals.size >= MAX_KINDS) this.refusals.clear();
     this.refusals.set(key, { count: 0, saidAtMs: now });
-    this.log.write('warn', SAYINGS[rule] ?? 'refused', {
+    this.log.write('warn', RULE_EXPLANATIONS[rule] ?? 'refused', {
       rule,
       from,
       ...(known !== undefined && known.count > 0 ? { unsaid: known.count } : {}),

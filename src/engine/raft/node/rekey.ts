@@ -18,7 +18,7 @@ import { readStore } from '../storage/stored-state.ts';
 import { ConfigError } from './config-error.ts';
 import type { NodeConfig } from './config.ts';
 import { checkIdentity, checkInitialised, openEnvironment, openLog } from './environment.ts';
-import { checkKeys, keysInUse, keysOf, noteKey } from './member-keys.ts';
+import { checkKeys, keysInUse, readConfiguredKeys, noteKey } from './member-keys.ts';
 
 export interface Rekeyed {
   readonly dataDir: string;
@@ -32,7 +32,7 @@ export interface Rekeyed {
 }
 
 /** Where a new file is built: in the directory of the old one, which may be a mount point. */
-const WORKSHOP = 'rekey.new';
+const STAGING_DIRECTORY = 'rekey.new';
 
 /**
  * Rewrites all data of a stopped member, with its first key or without encryption. Each file is built aside and renamed
@@ -47,7 +47,7 @@ export async function rekeyMember(config: NodeConfig, wanted: 'encrypted' | 'cle
     throw new ConfigError(config.file, 'encryption', 'is missing', 'Add encryption: {keyFile: <file>}');
   checkInitialised(config);
   checkOwner(dataDir);
-  const keys = wanted === 'clear' ? keysOf(config).to('decrypt-only') : keysOf(config);
+  const keys = wanted === 'clear' ? readConfiguredKeys(config).to('decrypt-only') : readConfiguredKeys(config);
   const lock = DataLock.take(dataDir);
   try {
     const { memberId, from } = await inLog(dataDir, async (raft) => {
@@ -63,7 +63,7 @@ export async function rekeyMember(config: NodeConfig, wanted: 'encrypted' | 'cle
   } finally {
     // Earlier versions built in the data directory itself.
     for (const name of ['', RAFT_DIRECTORY, STATE_DIRECTORY])
-      fs.rmSync(path.join(dataDir, name, WORKSHOP), { recursive: true, force: true });
+      fs.rmSync(path.join(dataDir, name, STAGING_DIRECTORY), { recursive: true, force: true });
     lock.release();
   }
 }
@@ -111,7 +111,7 @@ async function replaceEnvironment(
   name: string,
   fill: (from: KvStore, to: KvStore) => Promise<void>,
 ): Promise<string> {
-  const [directory, workshop] = [path.join(dataDir, name), path.join(dataDir, name, WORKSHOP)];
+  const [directory, workshop] = [path.join(dataDir, name), path.join(dataDir, name, STAGING_DIRECTORY)];
   const [file, built] = [path.join(directory, DATA_FILE), path.join(workshop, DATA_FILE)];
   fs.rmSync(workshop, { recursive: true, force: true });
   fs.mkdirSync(workshop, { mode: 0o700 });

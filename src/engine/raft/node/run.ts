@@ -11,7 +11,7 @@ import { LineLog } from './line-log.ts';
 import { Member } from './member.ts';
 
 /** The hooks through which a practice cluster controls a member's process. A real member has none. */
-export interface LabHand {
+export interface LabHooks {
   readonly decorators: Decorators;
   dial(id: string, address: string): string;
   ready(status: Member['status']): void;
@@ -28,7 +28,7 @@ export interface RunOptions {
   /**
    * Given for a member of a practice cluster, and only then. `orphaned` is to be called when its supervisor is gone.
    */
-  readonly attachLab?: (orphaned: () => void) => Promise<LabHand>;
+  readonly attachLab?: (orphaned: () => void) => Promise<LabHooks>;
 }
 
 /** How a member's process ended. */
@@ -53,7 +53,7 @@ export async function runMember(config: NodeConfig, options: RunOptions): Promis
   const startedAt = performance.now();
   const onBug = (error: Error): never => endAtOnce(log, lab, error, config);
   process.on('uncaughtException', onBug);
-  let lab: LabHand | undefined;
+  let lab: LabHooks | undefined;
   try {
     log.write('info', 'starting', {
       version: options.version,
@@ -92,7 +92,7 @@ export async function runMember(config: NodeConfig, options: RunOptions): Promis
     const error = thrown instanceof Error ? thrown : new Error(String(thrown));
     log.last('fatal', error.message, describe(error, config));
     lab?.ended(error);
-    return { memberId: config.member.id, reason: 'failed', exit: exitOf(error), error };
+    return { memberId: config.member.id, reason: 'failed', exit: exitCodeFor(error), error };
   } finally {
     asked.forget();
     process.off('uncaughtException', onBug);
@@ -105,11 +105,11 @@ export async function runMember(config: NodeConfig, options: RunOptions): Promis
  * Ends the process without sending anything more, when the state of the disk is unknown or the member must not
  * continue.
  */
-function endAtOnce(log: LineLog, lab: LabHand | undefined, error: Error, config: NodeConfig): never {
+function endAtOnce(log: LineLog, lab: LabHooks | undefined, error: Error, config: NodeConfig): never {
   fenceForGood(config.dataDir, error);
   log.last('fatal', error.message, describe(error, config));
   lab?.ended(error);
-  process.exit(exitOf(error));
+  process.exit(exitCodeFor(error));
 }
 
 function endOrphan(log: LineLog): never {
@@ -117,7 +117,7 @@ function endOrphan(log: LineLog): never {
   process.exit(EXIT.ok);
 }
 
-function exitOf(error: Error): ExitCode {
+function exitCodeFor(error: Error): ExitCode {
   return error instanceof InspectorError ? error.exitCode : EXIT.bug;
 }
 

@@ -36,6 +36,6 @@ export function expiredToken(): TokenError {
 }
 
 /** The token of an `Authorization` header. */
-export function bearerOf(header: unknown): string | undefined {
+export function parseBearerToken(header: unknown): string | undefined {
   return typeof header === 'string' ? /^Bearer +(\S+)$/i.exec(header)?.[1] : undefined;
 }

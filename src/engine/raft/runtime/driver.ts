@@ -37,7 +37,7 @@ export class Driver {
   readonly tail: EntryTail;
   readonly writes: WriteQueue;
   private readonly inputs: Input[] = [];
-  private readonly standing = new Standing();
+  private readonly standing = new LeadershipCertainty();
   private isStepping = false;
   private hasEnded = false;
   private readonly endings = new Set<(error: Error) => void>();
@@ -68,7 +68,7 @@ export class Driver {
     return this.hasEnded;
   }
 
-  /** Of a leader: see `Standing`. */
+  /** Of a leader: see `LeadershipCertainty`. */
   get doubtMs(): number {
     return this.standing.doubtMs(this.current, this.ports.clock.nowMs());
   }
@@ -207,7 +207,7 @@ export class Driver {
  * restart a voter does not wait for its election timeout, and old answers look new to a process that was paused. Only
  * reads with bounded staleness rely on this; linearizable reads do not depend on a clock.
  */
-export class Standing {
+export class LeadershipCertainty {
   /** Rounds that no quorum has answered yet, oldest first. */
   private readonly open: { readonly round: number; readonly sentMs: number }[] = [];
   private confirmedMs = Number.NEGATIVE_INFINITY;
@@ -273,7 +273,7 @@ export class EntryTail {
     if (truncateFrom !== null) this.truncate(truncateFrom);
     for (const entry of entries) {
       this.held.push(entry);
-      this.heldBytes += costOf(entry);
+      this.heldBytes += memoryCost(entry);
     }
     this.shrink();
   }
@@ -327,7 +327,8 @@ export class EntryTail {
 
   private truncate(from: LogIndex): void {
     const kept = Math.max(0, from - this.first);
-    for (const entry of this.held.splice(this.start + kept)) this.heldBytes -= entry === undefined ? 0 : costOf(entry);
+    for (const entry of this.held.splice(this.start + kept))
+      this.heldBytes -= entry === undefined ? 0 : memoryCost(entry);
     if (from < this.first) [this.held, this.start, this.first] = [[], 0, from];
     this.durable = Math.min(this.durable, from - 1);
   }
@@ -336,7 +337,7 @@ export class EntryTail {
     while ((this.heldBytes > this.maxBytes || this.first <= this.doneWith) && this.first <= this.durable) {
       const oldest = this.held[this.start];
       if (oldest === undefined) break;
-      this.heldBytes -= costOf(oldest);
+      this.heldBytes -= memoryCost(oldest);
       this.held[this.start++] = undefined;
       this.first++;
     }
@@ -344,6 +345,6 @@ export class EntryTail {
   }
 }
 
-function costOf(entry: Entry): number {
+function memoryCost(entry: Entry): number {
   return entry.payload.length + ENTRY_OVERHEAD_BYTES;
 }

@@ -19,7 +19,7 @@ import { Expiry } from './expiry.ts';
 import { IncomingSnapshot } from './snapshot-receiver.ts';
 import { SnapshotKeeper } from './snapshot-keeper.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
-import { checkStored, openMachine, restoreFrom, startOf } from './start-up.ts';
+import { checkStored, openMachine, restoreFrom, buildStart } from './start-up.ts';
 import { Ticker } from './ticker.ts';
 import type { Clock } from '../ports/clock.ts';
 import { PendingCall } from './pending-call.ts';
@@ -73,7 +73,7 @@ export class RaftNode implements NodeApi {
   ) {
     const { clock, machine, snapshots } = ports;
     this.peerLevels = new PeerLevels(options.maxFeatureLevel);
-    const state = startRaft(startOf(ports, options, stored, appliedIndex));
+    const state = startRaft(buildStart(ports, options, stored, appliedIndex));
     const driver = new Driver(
       ports,
       options,
@@ -338,7 +338,7 @@ export class RaftNode implements NodeApi {
           'unknown',
           'leadership-lost',
           'leadership was lost after the entry was appended',
-          placeOf(this.driver.state),
+          findMemberAddress(this.driver.state),
         ),
     );
   }
@@ -433,11 +433,11 @@ function envelopeProblem(envelope: Envelope, own: Addressee): EnvelopeRule | nul
 
 /** Converts a refusal of the core to the caller's error. A refused request was never appended. */
 function refusalError(state: RaftState, refusal: Refusal, outcome: 'failed' | 'unknown' = 'failed'): CallError {
-  return new CallError(outcome, refusal.rule, refusal.message, placeOf(state, refusal.leader));
+  return new CallError(outcome, refusal.rule, refusal.message, findMemberAddress(state, refusal.leader));
 }
 
 /** Returns a member's id and address, or null if it is not a member. */
-function placeOf(state: RaftState, member = state.leader): CallError['leader'] {
+function findMemberAddress(state: RaftState, member = state.leader): CallError['leader'] {
   const found = state.configurations.at(-1)?.configuration.members.find(({ id }) => id === member);
   return found === undefined ? null : { id: found.id, address: found.address };
 }

@@ -48,10 +48,11 @@ export class Proposals {
     const earlier = this.ports.machine.earlier(call);
     // Once that entry is compacted its term is unknown: the repeat then goes through the log and gets a place of its own.
     const term = earlier === null ? null : termAt(this.driver.state.log, earlier.revision);
-    if (earlier !== null && term !== null) return { index: earlier.revision, term, result: resultOf(earlier) };
+    if (earlier !== null && term !== null)
+      return { index: earlier.revision, term, result: unwrapSessionAnswer(earlier) };
     this.checkSessions();
     const applied = await this.append(id, 'session', encodeSessionCall(call, command), timeoutMs);
-    return { ...applied, result: resultOf(decodeSessionAnswer(applied.result)) };
+    return { ...applied, result: unwrapSessionAnswer(decodeSessionAnswer(applied.result)) };
   }
 
   clear(): void {
@@ -96,7 +97,7 @@ export class Proposals {
 }
 
 /** Returns the state machine's result. @throws {CallError} When the session refused the command or lost its result. */
-function resultOf(answer: SessionAnswer): Uint8Array {
+function unwrapSessionAnswer(answer: SessionAnswer): Uint8Array {
   switch (answer.kind) {
     case 'done':
       return answer.result;

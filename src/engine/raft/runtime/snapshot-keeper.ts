@@ -74,7 +74,7 @@ export class SnapshotKeeper {
     manifest: SnapshotManifest,
     keepsSuffix: boolean,
   ): { readonly snapshot: NamedSnapshot; readonly named: readonly NamedSnapshot[] } {
-    const snapshot = nameOf(manifest);
+    const snapshot = toNamedSnapshot(manifest);
     const older = keepsSuffix ? this.named.filter((named) => named.index < snapshot.index) : [];
     this.named = [snapshot, ...older].slice(0, KEPT);
     return { snapshot, named: this.named };
@@ -128,7 +128,9 @@ export class SnapshotKeeper {
       throw new CallError('failed', 'bad-request', 'nothing was applied yet: there is nothing to take a snapshot of');
     if (newest !== null && newest.index >= view.index) return newest;
     const head = this.headOf(view);
-    return nameOf((await this.writeIncrement(head, view)) ?? (await this.ports.snapshots.write(head, view.chunks())));
+    return toNamedSnapshot(
+      (await this.writeIncrement(head, view)) ?? (await this.ports.snapshots.write(head, view.chunks())),
+    );
   }
 
   /**
@@ -180,7 +182,7 @@ export class SnapshotKeeper {
     // Update the list only now, because trimming must follow the names on disk. A snapshot installed meanwhile is
     // newer.
     if (this.newest === newest) this.named = named;
-    this.driver.input({ kind: 'snapshot-taken', snapshot: positionOf(snapshot) });
+    this.driver.input({ kind: 'snapshot-taken', snapshot: toSnapshotPosition(snapshot) });
     await this.sweep();
     await this.compact();
     return snapshot;
@@ -211,12 +213,12 @@ export class SnapshotKeeper {
   }
 }
 
-function nameOf(manifest: SnapshotManifest): NamedSnapshot {
+function toNamedSnapshot(manifest: SnapshotManifest): NamedSnapshot {
   const { id, index, term, chainHash, configuration } = manifest;
   return { id, index, term, chainHash, configuration };
 }
 
-function positionOf(snapshot: Pick<NamedSnapshot, 'index' | 'term' | 'configuration'>): SnapshotPosition {
+function toSnapshotPosition(snapshot: Pick<NamedSnapshot, 'index' | 'term' | 'configuration'>): SnapshotPosition {
   const { index, term, configuration } = snapshot;
   return { index, term, configuration: configuration.configuration, configurationIndex: configuration.index };
 }

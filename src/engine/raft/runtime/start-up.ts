@@ -7,7 +7,7 @@ import type { NodeOptions, NodePorts } from './contract.ts';
 /** Checks a member's own data before it runs. @throws {StorageDamagedError} Nothing is repaired. */
 export function checkStored(stored: StoredState): void {
   const { log, hardState, snapshots } = stored;
-  const last = lastIndexOf(stored);
+  const last = lastStoredIndex(stored);
   const newest = snapshots[0]?.index ?? 0;
   if (hardState.commit > last)
     throw new StorageDamagedError(
@@ -43,7 +43,7 @@ export function checkStored(stored: StoredState): void {
  */
 export async function openMachine(ports: NodePorts, stored: StoredState): Promise<LogIndex> {
   const { appliedIndex } = await ports.machine.open();
-  const last = lastIndexOf(stored);
+  const last = lastStoredIndex(stored);
   if (appliedIndex > last)
     throw new StorageDamagedError(
       'state-beyond-log',
@@ -85,7 +85,7 @@ export async function restoreFrom(ports: NodePorts, snapshot: NamedSnapshot): Pr
 }
 
 /** What the core starts from. */
-export function startOf(ports: NodePorts, options: NodeOptions, stored: StoredState, lastApplied: LogIndex): Start {
+export function buildStart(ports: NodePorts, options: NodeOptions, stored: StoredState, lastApplied: LogIndex): Start {
   const newest = stored.snapshots[0];
   return {
     id: stored.identity.memberId,
@@ -100,6 +100,6 @@ export function startOf(ports: NodePorts, options: NodeOptions, stored: StoredSt
   };
 }
 
-function lastIndexOf(stored: StoredState): LogIndex {
+function lastStoredIndex(stored: StoredState): LogIndex {
   return stored.log.base.index + stored.log.sizes.length;
 }

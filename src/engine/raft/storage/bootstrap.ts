@@ -165,11 +165,11 @@ function readOldStore(reader: KvReader): OldStore {
       `the log ends at entry ${walked.tail.index}, the tail descriptor says ${tail.index}`,
     );
   }
-  const edit = new LogEdit({ base, tail: walked.tail, firsts: walked.firsts }, (first) => batchOf(reader, first));
+  const edit = new LogEdit({ base, tail: walked.tail, firsts: walked.firsts }, (first) => readBatchAt(reader, first));
   return { identity, hardState, snapshots, walked, edit, recoveries: readRecoveries(reader) };
 }
 
-function batchOf(reader: KvReader, first: LogIndex): readonly ChainedEntry[] {
+function readBatchAt(reader: KvReader, first: LogIndex): readonly ChainedEntry[] {
   const name = segmentName(segmentStart(first));
   const bytes = reader.get(name, indexKey(first));
   if (bytes === undefined)

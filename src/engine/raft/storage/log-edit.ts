@@ -144,7 +144,7 @@ export class LogEdit {
     const [base, rest] = [entries[until - 1 - first], entries.slice(until - first)];
     if (base === undefined) throw new StorageMisuseError('trim-outside-log', `no entry ${until - 1}`);
     this.#from = at + 1;
-    this.#base = positionOf(base);
+    this.#base = toChainPosition(base);
     this.#added.push(
       encoded(
         rest.map((part) => part.entry),
@@ -208,7 +208,7 @@ export class LogEdit {
       const batch = encoded(entries.slice(start, end), this.#tail.chainHash, this.#keys);
       this.#added.push(batch);
       const last = batch.entries.at(-1);
-      if (last !== undefined) this.#tail = positionOf(last);
+      if (last !== undefined) this.#tail = toChainPosition(last);
       start = end;
     }
   }
@@ -224,7 +224,7 @@ export class LogEdit {
     const first = this.#extent.firsts[at] ?? 0;
     const found = this.#read(first)[index - first];
     if (found === undefined) throw new StorageMisuseError('trim-outside-log', `no entry ${index}`);
-    return positionOf(found);
+    return toChainPosition(found);
   }
 
   #lastOf(at: number): LogIndex {
@@ -242,6 +242,6 @@ function encoded(entries: readonly Entry[], previousChain: Uint8Array, keys: Key
   };
 }
 
-function positionOf({ entry, chainHash }: ChainedEntry): ChainPosition {
+function toChainPosition({ entry, chainHash }: ChainedEntry): ChainPosition {
   return { index: entry.index, term: entry.term, chainHash };
 }

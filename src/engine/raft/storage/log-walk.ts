@@ -51,7 +51,10 @@ export function walkLog(
       if (run?.term === entry.term) run.last = entry.index;
       else termRuns.push({ term: entry.term, first: entry.index, last: entry.index });
       if (entry.kind === 'confChange')
-        configurations.push({ index: entry.index, configuration: configurationOf(where, entry.index, entry.payload) });
+        configurations.push({
+          index: entry.index,
+          configuration: decodeStoredConfiguration(where, entry.index, entry.payload),
+        });
       if (wanted.has(entry.index)) positions.set(entry.index, tail);
     }
   }
@@ -122,13 +125,17 @@ function misplaced(where: string, first: LogIndex, tail: ChainPosition, isFirst:
       'log-overlap',
       where,
       isFirst
-        ? `a batch begins at entry ${first}, which lies before the log's first entry ${tail.index + 1}`
+        ? `a batch begins at entry ${first}, which is before the log's first entry ${tail.index + 1}`
         : `a batch begins at entry ${first}, which is there already`,
     );
   return new StorageDamagedError('log-gap', where, `entries ${tail.index + 1} to ${first - 1} are missing`);
 }
 
-function configurationOf(where: string, index: LogIndex, payload: Uint8Array): PlacedConfiguration['configuration'] {
+function decodeStoredConfiguration(
+  where: string,
+  index: LogIndex,
+  payload: Uint8Array,
+): PlacedConfiguration['configuration'] {
   try {
     return decodeConfiguration(payload);
   } catch (error) {

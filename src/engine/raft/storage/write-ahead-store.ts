@@ -1,6 +1,6 @@
 import { META_DATABASE, META_KEY, WAL_FILE } from '../native/layout.ts';
 import { decodeFormat, encodeFormat } from '../native/named-records.ts';
-import { type WalMark, contentBytesOf, decodeWal, encodeCommit } from '../native/wal-commits.ts';
+import { type WalMark, contentSize, decodeWal, encodeCommit } from '../native/wal-commits.ts';
 import type { Clock, Rng, Timer } from '../ports/clock.ts';
 import { StorageFailedError, StorageDamagedError } from '../ports/damage.ts';
 import type { Disk, DiskFile } from '../ports/disk.ts';
@@ -251,13 +251,13 @@ class UnstoredPuts implements KvReader {
   }
 
   add(puts: readonly KvPut[]): void {
-    for (const put of puts) this.puts.set(nameOf(put.database, put.key), put);
+    for (const put of puts) this.puts.set(putId(put.database, put.key), put);
   }
 
   /** These puts are now in the store. Newer puts of the same keys are kept. */
   stored(puts: readonly KvPut[]): void {
     for (const put of puts) {
-      const name = nameOf(put.database, put.key);
+      const name = putId(put.database, put.key);
       if (this.puts.get(name) === put) this.puts.delete(name);
     }
   }
@@ -268,7 +268,7 @@ class UnstoredPuts implements KvReader {
   }
 
   get(database: string, key: Uint8Array): Uint8Array | undefined {
-    const put = this.puts.get(nameOf(database, key));
+    const put = this.puts.get(putId(database, key));
     return put === undefined ? this.store.get(database, key) : new Uint8Array(put.value);
   }
 
@@ -305,7 +305,7 @@ class UnstoredPuts implements KvReader {
   }
 }
 
-function nameOf(database: string, key: Uint8Array): string {
+function putId(database: string, key: Uint8Array): string {
   return `${database}/${asBuffer(key).toString('latin1')}`;
 }
 
@@ -350,7 +350,7 @@ class WalFile {
   }
 
   hasRoom(puts: readonly KvPut[], stored: WalMark): boolean {
-    const sectors = sectorsFor(contentBytesOf(puts));
+    const sectors = sectorsFor(contentSize(puts));
     // The ring is never completely full, because a reader finds its end by a block from the previous lap.
     return sectors <= MAX_COMMIT_SECTORS && this.next + sectors < stored.from + WAL_SECTORS;
   }

@@ -32,7 +32,7 @@ export async function serveMetrics(
   address: { readonly host: string; readonly port: number },
 ): Promise<() => void> {
   const server = http.createServer((request, response) => {
-    void pageOf(metrics, request)
+    void renderPage(metrics, request)
       .catch((error: unknown): Page => [500, `${String(error)}\n`])
       .then(([status, text, type = 'text/plain; charset=utf-8']) =>
         response.writeHead(status, { 'content-type': type }).end(text),
@@ -45,7 +45,10 @@ export async function serveMetrics(
   return () => server.close().closeAllConnections();
 }
 
-async function pageOf({ registry, vitals }: MemberMetrics, { method, url = '' }: http.IncomingMessage): Promise<Page> {
+async function renderPage(
+  { registry, vitals }: MemberMetrics,
+  { method, url = '' }: http.IncomingMessage,
+): Promise<Page> {
   if (method !== 'GET' && method !== 'HEAD') return [405, 'only GET is served\n'];
   switch (url.split('?')[0] ?? '') {
     case '/metrics':

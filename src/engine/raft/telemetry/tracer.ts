@@ -47,7 +47,7 @@ export function sampledContext(traceparent: string): Context | null {
   return ((trace.getSpanContext(context)?.traceFlags ?? 0) & TraceFlags.SAMPLED) === 0 ? null : context;
 }
 
-export function traceparentOf(span: Span): string {
+export function formatTraceparent(span: Span): string {
   const { traceId, spanId } = span.spanContext();
   return `00-${traceId}-${spanId}-01`;
 }

@@ -7,7 +7,7 @@ import type { LogIndex, LogPosition, Term } from '../core/types.ts';
 import { CallError } from '../ports/node-api.ts';
 import type { TracedEntry, Transport } from '../ports/transport.ts';
 import type { NodeObserver } from '../runtime/contract.ts';
-import { sampledContext, traceparentOf } from './tracer.ts';
+import { sampledContext, formatTraceparent } from './tracer.ts';
 
 /** Entries followed at one time, and traces kept for followers that lag. */
 const MAX_TRACES = 1024;
@@ -42,7 +42,7 @@ export class WriteTraces implements NodeObserver {
     const parent = sampledContext(traceparent);
     if (parent === null || !this.takeRoom()) return;
     const span = this.tracer.startSpan('raft.propose', { kind: SpanKind.SERVER }, parent);
-    this.unplaced.set(id, traceparentOf(span));
+    this.unplaced.set(id, formatTraceparent(span));
     void outcome
       .catch((error: unknown) => {
         const { rule, outcome } = error instanceof CallError ? error : { rule: 'bug', outcome: 'unknown' };

@@ -1,7 +1,11 @@
 import assert from 'node:assert/strict';
 import { createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto';
 import { issueClient, issueMember, makeAuthority } from '../../../../src/engine/raft/adapters/certificates.ts';
-import { identityOf, isIdentityName, uriOf } from '../../../../src/engine/raft/adapters/grpc/credentials.ts';
+import {
+  identityOf,
+  isIdentityName,
+  formatIdentityUri,
+} from '../../../../src/engine/raft/adapters/grpc/credentials.ts';
 
 const DAY_MS = 86_400_000;
 
@@ -82,7 +86,7 @@ describe('certificates', () => {
     const authority = await makeAuthority('x');
     for (const name of ['', 'a/b', 'a b', 'a,b', 'ä', '-a', 'a'.repeat(129)]) {
       assert.equal(isIdentityName(name), false);
-      assert.throws(() => uriOf({ clusterId: 'c', kind: 'member', name }), RangeError);
+      assert.throws(() => formatIdentityUri({ clusterId: 'c', kind: 'member', name }), RangeError);
       await assert.rejects(issueMember(authority, { clusterId: name, memberId: 'n1' }), RangeError);
     }
   });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import type { PeerBody } from '../../../../src/engine/raft/ports/transport.ts';
-import { decodeFrame, encodeFrame, sizeOf } from '../../../../src/engine/raft/adapters/grpc/peer-codec.ts';
+import { decodeFrame, encodeFrame, estimateSize } from '../../../../src/engine/raft/adapters/grpc/peer-codec.ts';
 import { QUEUE_BOUNDS, LaneQueue } from '../../../../src/engine/raft/adapters/grpc/lane.ts';
 import { LIMITS } from '../../../../src/engine/raft/adapters/grpc/limits.ts';
 import { envelope, heartbeat } from '../../../helpers/transport-pair.ts';
@@ -88,7 +88,7 @@ describe('messages between members', () => {
     const empty = encodeFrame({ head: frameHead, lane: 'append', address: '', bodies: [] }).length;
     for (const body of bodies) {
       const size = encodeFrame({ head: frameHead, lane: 'append', address: '', bodies: [body] }).length - empty;
-      assert.ok(size <= sizeOf(body) + 32, `${body.kind}: ${size} bytes, estimated ${sizeOf(body)}`);
+      assert.ok(size <= estimateSize(body) + 32, `${body.kind}: ${size} bytes, estimated ${estimateSize(body)}`);
     }
   });
 

@@ -159,7 +159,7 @@ describe('snapshot increments', () => {
 
   it('refuse patches that do not fit their chunk or base', () => {
     for (const [number, pieces, says] of [
-      [1, [new Uint8Array(10)], /patch 1 lies where patch 0 belongs/],
+      [1, [new Uint8Array(10)], /patch 1 is stored where patch 0 belongs/],
       [0, [new Uint8Array(11)], /gives 11 bytes/],
       [0, [{ baseOffset: 95, length: 10 }], /needs 105 bytes/],
       [

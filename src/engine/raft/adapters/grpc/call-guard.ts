@@ -2,7 +2,7 @@ import type { ServerSurfaceCall } from '@grpc/grpc-js/build/src/server-call.js';
 import type { Caller, CallMethod, MayCall } from '../../ports/caller.ts';
 import { CallError } from '../../ports/node-api.ts';
 import type { SessionCall } from '../../ports/session.ts';
-import { ANY_KEY, bearerOf, expiredToken, type Grant, TokenError, type Tokens } from '../../ports/tokens.ts';
+import { ANY_KEY, parseBearerToken, expiredToken, type Grant, TokenError, type Tokens } from '../../ports/tokens.ts';
 import { PROTOCOL_VERSION } from '../../ports/transport.ts';
 import type { RequestHeader } from '../generated/raft_inspector/v1/client.ts';
 import { wallClockAlarm } from '../wall-clock-alarm.ts';
@@ -67,7 +67,7 @@ export class CallGuard {
     const { tokens } = this.options;
     if (tokens === undefined) return serve();
     void tokens
-      .verify(bearerOf(call.metadata.get('authorization')[0]))
+      .verify(parseBearerToken(call.metadata.get('authorization')[0]))
       .catch((error: unknown) => (error instanceof TokenError ? error : null))
       .then((result) => {
         if (result !== null) this.verified.set(call, result);

@@ -56,15 +56,15 @@ export function decodeStatus(status: wire.GetStatusResponse): NodeStatus & Pick<
     ...(lineageId !== undefined && { lineageId }),
     ...(Object.keys(sharedSettings).length > 0 && { sharedSettings }),
     machine: same.machine === '' ? 'kv' : same.machine,
-    role: keyOf(ROLES, role, 'role'),
+    role: decodeEnum(ROLES, role, 'role'),
     votedFor: votedFor ?? null,
     leader: leader ?? null,
     leaderSinceMs: leaderSinceMs ?? null,
     lastEntry: { index: lastIndex, term: lastTerm },
     members: members.map((member) => ({
       ...member,
-      role: keyOf(MEMBER_ROLES, member.role, 'role of a member'),
-      state: keyOf(STATES, member.state, 'state of a member'),
+      role: decodeEnum(MEMBER_ROLES, member.role, 'role of a member'),
+      state: decodeEnum(STATES, member.state, 'state of a member'),
       matchIndex: member.matchIndex ?? null,
       lastContactMs: member.lastContactMs ?? null,
       version: member.version ?? null,
@@ -141,7 +141,7 @@ function rounded(value: number | null): number | undefined {
   return value === null ? undefined : Math.max(0, Math.round(value));
 }
 
-function keyOf<K extends string>(table: Readonly<Record<K, number>>, value: number, what: string): K {
+function decodeEnum<K extends string>(table: Readonly<Record<K, number>>, value: number, what: string): K {
   for (const key of Object.keys(table) as K[]) if (table[key] === value) return key;
   throw new CallError('failed', 'bad-request', `${what} ${value} is not known`);
 }

@@ -24,7 +24,7 @@ export function isIdentityName(name: string): boolean {
 }
 
 /** @throws {RangeError} When a name holds a character that a certificate could not carry unambiguously. */
-export function uriOf(identity: Identity): string {
+export function formatIdentityUri(identity: Identity): string {
   for (const name of [identity.clusterId, identity.name]) {
     if (!isIdentityName(name))
       throw new RangeError(

@@ -20,6 +20,11 @@ export interface Dialer {
   advertised(): string;
 }
 
-export function introductionOf({ self, founders, machine, lineage }: Dialer): Required<Introduction> & Dialer['self'] {
+export function buildIntroduction({
+  self,
+  founders,
+  machine,
+  lineage,
+}: Dialer): Required<Introduction> & Dialer['self'] {
   return { ...self, founders, machine, lineageId: lineage.id ?? undefined };
 }

@@ -3,11 +3,11 @@ import { Client, Metadata, type ClientDuplexStream, type ServiceError } from '@g
 import type { Envelope, Lane, PeerBody } from '../../ports/transport.ts';
 import { DeliverResponse } from '../generated/raft_inspector/v1/peer.ts';
 import { type Identity, DialCredentials } from './credentials.ts';
-import { type Dialer, introductionOf } from './dialer.ts';
+import { type Dialer, buildIntroduction } from './dialer.ts';
 import { CHANNEL_OPTIONS, LIMITS } from './limits.ts';
 import { fromStatus } from './failure.ts';
-import { encodeFrame, sizeOf, type FrameHead } from './peer-codec.ts';
-import { mismatchOf } from './peer-match.ts';
+import { encodeFrame, estimateSize, type FrameHead } from './peer-codec.ts';
+import { findMismatch } from './peer-match.ts';
 
 interface Queued {
   readonly envelope: Envelope;
@@ -52,7 +52,7 @@ export class LaneQueue {
 
   /** Returns the number of messages dropped to make room, which may include this one. */
   push(envelope: Envelope, nowMs: number): number {
-    const bytes = sizeOf(envelope.body);
+    const bytes = estimateSize(envelope.body);
     if (bytes > LIMITS.messageBytes) return 1;
     if (this.bounds.drop === 'newest' && this.isFull(bytes)) return 1;
     let dropped = 0;
@@ -255,7 +255,7 @@ export class OutgoingLane {
     const attempt: Attempt = { client, credentials, stream, timer: null, isGreeted: false };
     this.attempt = attempt;
     this.inflightBytes = 0;
-    const fail = (error: Error, wasTimeout = false, rule = refusal ?? refusalOf(error)): void => {
+    const fail = (error: Error, wasTimeout = false, rule = refusal ?? describeRefusal(error)): void => {
       if (this.attempt !== attempt) return;
       this.endAttempt();
       this.retry(rule, wasTimeout && !attempt.isGreeted);
@@ -270,7 +270,7 @@ export class OutgoingLane {
     );
     stream.write(
       encodeFrame({
-        ...introductionOf(dialer),
+        ...buildIntroduction(dialer),
         head: { ...dialer.self, to: peer.id },
         lane: this.options.lane,
         address: dialer.advertised(),
@@ -294,7 +294,7 @@ export class OutgoingLane {
       this.options.refused('greeting');
       return fail(new Error('the greeting is of another member'));
     }
-    const mismatch = mismatchOf(introductionOf(this.options.dialer), greeting);
+    const mismatch = findMismatch(buildIntroduction(this.options.dialer), greeting);
     if (mismatch !== null) return fail(new Error(`the peer ${mismatch.problem}`), false, mismatch.rule);
     if (attempt.timer !== null) clearTimeout(attempt.timer);
     attempt.timer = null;
@@ -389,7 +389,7 @@ function jitter(delayMs: number): number {
 }
 
 /** Returns the peer's reason for refusing us, or null if only the network failed. */
-function refusalOf(error: Error): string | null {
+function describeRefusal(error: Error): string | null {
   if (!('code' in error && 'metadata' in error)) return null;
   const { rule } = fromStatus(error as ServiceError, 'none', 'peer');
   return rule === 'unreachable' || rule === 'timeout' ? null : `peer:${rule}`;

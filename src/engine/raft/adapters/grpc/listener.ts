@@ -73,7 +73,7 @@ export class Listener {
 
   private serveTls(server: tls.Server): void {
     server.on('tlsClientError', (error: NodeJS.ErrnoException, socket) => {
-      this.onRefused(handshakeRule(error, socket), addressOf(socket));
+      this.onRefused(handshakeRule(error, socket), formatRemoteAddress(socket));
       socket.destroy();
     });
     server.on('secureConnection', (socket) => {
@@ -97,7 +97,7 @@ export class Listener {
   }
 
   private refuse(socket: net.Socket, rule: string): void {
-    this.onRefused(rule, addressOf(socket));
+    this.onRefused(rule, formatRemoteAddress(socket));
     socket.destroy();
   }
 
@@ -129,6 +129,6 @@ function handshakeRule(error: NodeJS.ErrnoException, socket: tls.TLSSocket): str
   return 'tls-handshake';
 }
 
-function addressOf(socket: net.Socket): string {
+function formatRemoteAddress(socket: net.Socket): string {
   return `${socket.remoteAddress ?? 'unknown'}:${socket.remotePort ?? 0}`;
 }

@@ -84,7 +84,7 @@ export function decodeFrame(bytes: Uint8Array): Frame {
   if (frame.lineageId && !LINEAGE_ID.test(frame.lineageId)) throw new MalformedFrameError('not a lineage id');
   return {
     head,
-    lane: keyOf(LANES, frame.lane, 'lane'),
+    lane: decodeEnum(LANES, frame.lane, 'lane'),
     address: frame.address,
     ...(frame.founders === undefined ? {} : { founders: frame.founders }),
     ...(frame.machine === undefined ? {} : { machine: frame.machine }),
@@ -94,7 +94,7 @@ export function decodeFrame(bytes: Uint8Array): Frame {
 }
 
 /** Rough size of an encoded body, for queues; never too small by more than a few bytes a number. */
-export function sizeOf(body: PeerBody): number {
+export function estimateSize(body: PeerBody): number {
   if (body.kind === 'append') return body.entries.reduce((sum, entry) => sum + entry.payload.length + 40, 64);
   if (body.kind === 'snapshot-chunk') return body.bytes.length + (body.manifest?.length ?? 0) + 128;
   return 64;
@@ -209,7 +209,7 @@ function decodeBody(message: wire.PeerMessage, { from, to }: FrameHead): PeerBod
         to,
         term,
         kind: 'vote',
-        phase: keyOf(PHASES, body.value.phase, 'phase'),
+        phase: decodeEnum(PHASES, body.value.phase, 'phase'),
         campaign: body.value.campaign,
         lastEntry: position(body.value.lastEntry),
         isTransfer: body.value.isTransfer,
@@ -220,7 +220,7 @@ function decodeBody(message: wire.PeerMessage, { from, to }: FrameHead): PeerBod
         to,
         term,
         kind: 'vote-reply',
-        phase: keyOf(PHASES, body.value.phase, 'phase'),
+        phase: decodeEnum(PHASES, body.value.phase, 'phase'),
         campaign: body.value.campaign,
         isGranted: body.value.isGranted,
       };
@@ -268,7 +268,7 @@ function decodeBody(message: wire.PeerMessage, { from, to }: FrameHead): PeerBod
         kind: 'snapshot-ack',
         snapshotId: name(body.value.snapshotId, 'snapshot id'),
         offset: body.value.offset,
-        status: keyOf(STATUSES, body.value.status, 'status'),
+        status: decodeEnum(STATUSES, body.value.status, 'status'),
       };
     case undefined:
       throw new MalformedFrameError('a message of a kind this version does not know');
@@ -293,7 +293,13 @@ function decodeAppend(
       );
     last = entry;
     const { index, wallClockMs, payload, traceparent } = entry;
-    const decoded = { index, term: entry.term, kind: keyOf(KINDS, entry.kind, 'kind of entry'), wallClockMs, payload };
+    const decoded = {
+      index,
+      term: entry.term,
+      kind: decodeEnum(KINDS, entry.kind, 'kind of entry'),
+      wallClockMs,
+      payload,
+    };
     return traceparent?.length === TRACEPARENT_LENGTH ? { ...decoded, traceparent } : decoded;
   });
   return { number: append.number, prev, entries, commit: append.commit };
@@ -344,7 +350,7 @@ function name(text: string, what: string): string {
   throw new MalformedFrameError(`a ${what} of ${text.length} characters`);
 }
 
-function keyOf<K extends string>(table: Readonly<Record<K, number>>, value: number, what: string): K {
+function decodeEnum<K extends string>(table: Readonly<Record<K, number>>, value: number, what: string): K {
   for (const key in table) if (table[key] === value) return key;
   throw new MalformedFrameError(`${what} ${value} is not known`);
 }

@@ -35,7 +35,7 @@ export interface Mismatch {
 }
 
 /** Returns the reason why two members must not replicate to each other, or null. */
-export function mismatchOf(own: Peer, theirs: Peer): Mismatch | null {
+export function findMismatch(own: Peer, theirs: Peer): Mismatch | null {
   if (compareFounders(own.founders ?? NO_FOUNDERS, theirs.founders ?? NO_FOUNDERS) === 'other')
     return {
       rule: OTHER_FOUNDERS,

@@ -43,7 +43,7 @@ export const CONFIG = jsonProgram({
       const [key, value, expected] = [configKey(fields), fields.value('value'), expectedVersion(fields)];
       const checked = fields.has('schema') ? fields.counter('schema') : 0;
       fields.end();
-      const refusal = refusalOf('value', value);
+      const refusal = refuseUnstorable('value', value);
       if (refusal !== null) return refusal;
       const schema = schemaFor(rows, key)?.revision ?? 0;
       if (schema !== checked)
@@ -59,7 +59,7 @@ export const CONFIG = jsonProgram({
     schema(fields, rows) {
       const [prefix, schema] = [fields.text('prefix', { ...KEY, mayBeEmpty: true }), fields.value('schema')];
       fields.end();
-      const refusal = refusalOf('schema', schema);
+      const refusal = refuseUnstorable('schema', schema);
       if (refusal !== null) return refusal;
       if (schema === null) rows.delete(schemaKey(prefix));
       else if (typeof schema === 'object' && !Array.isArray(schema)) rows.put(schemaKey(prefix), { schema });
@@ -113,7 +113,7 @@ export const CONFIG = jsonProgram({
   },
 });
 
-function refusalOf(what: 'value' | 'schema', json: unknown): Answer | null {
+function refuseUnstorable(what: 'value' | 'schema', json: unknown): Answer | null {
   const problem = whyNotStorable(json);
   if (problem !== null) return refused('bad-request', `the ${what} ${problem}`);
   const isTooLarge = Buffer.byteLength(JSON.stringify(json)) > VALUE_BYTES;

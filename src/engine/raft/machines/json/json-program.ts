@@ -44,18 +44,18 @@ export function jsonProgram(operations: JsonOperations): Program {
         const fields = parseFields(payload, 'command');
         const [rows, place] = [new JsonTable(table), { index, timeMs: wallClockMs }];
         if (expire !== undefined && fields.has('expired')) return expireAll(fields, rows, place, expire);
-        return operationOf(commands, fields)(fields, rows, place);
+        return findOperation(commands, fields)(fields, rows, place);
       }),
     query: (request, table) =>
       answered(() => {
         const fields = parseFields(request, 'query');
-        return operationOf(queries, fields)(fields, new JsonReader(table));
+        return findOperation(queries, fields)(fields, new JsonReader(table));
       }),
     ...(expire === undefined
       ? {}
       : {
           leases: {
-            prefix: bytesOf(LEASES),
+            prefix: encodeText(LEASES),
             ttlMsOf: (value) => parseFields(value, 'lease').counter('ttlMs'),
             expire: (due) =>
               encodeJson({ expired: due.slice(0, MAX_EXPIRED).map(({ key, revision }) => ({ key, revision })) }),
@@ -84,7 +84,7 @@ function expireAll(
   return { expired };
 }
 
-function operationOf<T>(operations: Readonly<Record<string, T>>, fields: Fields): T {
+function findOperation<T>(operations: Readonly<Record<string, T>>, fields: Fields): T {
   const op = fields.text('op', { maxBytes: 64 });
   const operation = Object.hasOwn(operations, op) ? operations[op] : undefined;
   if (operation === undefined)
@@ -103,10 +103,10 @@ function answered(run: () => Answer): Uint8Array {
 }
 
 function encodeJson(value: unknown): Uint8Array {
-  return bytesOf(JSON.stringify(value));
+  return encodeText(JSON.stringify(value));
 }
 
-function bytesOf(text: string): Uint8Array {
+function encodeText(text: string): Uint8Array {
   return encoder.encode(text);
 }
 
@@ -138,7 +138,7 @@ export class Row<T> {
   }
 
   get value(): T {
-    return valueOf<T>(this.record);
+    return decodeValue<T>(this.record);
   }
 }
 
@@ -147,19 +147,19 @@ export class JsonReader {
   constructor(private readonly reader: TableReader) {}
 
   get<T>(key: string): T | null {
-    const found = this.reader.get(bytesOf(key));
-    return found === null ? null : valueOf<T>(found);
+    const found = this.reader.get(encodeText(key));
+    return found === null ? null : decodeValue<T>(found);
   }
 
   /** Index of the command that wrote the row last; null when there is none. */
   revisionOf(key: string): number | null {
-    return this.reader.get(bytesOf(key))?.revision ?? null;
+    return this.reader.get(encodeText(key))?.revision ?? null;
   }
 
   /** Yields the rows in key order, starting after `after`. */
   *range<T>(prefix: string, after = ''): Generator<Row<T>> {
-    const from = after === '' ? null : bytesOf(`${after}\0`);
-    for (const [, record] of this.reader.range(bytesOf(prefix), from)) yield new Row<T>(record);
+    const from = after === '' ? null : encodeText(`${after}\0`);
+    for (const [, record] of this.reader.range(encodeText(prefix), from)) yield new Row<T>(record);
   }
 }
 
@@ -169,11 +169,11 @@ export class JsonTable extends JsonReader {
   }
 
   put(key: string, value: object): void {
-    this.table.put(bytesOf(key), encodeJson(value));
+    this.table.put(encodeText(key), encodeJson(value));
   }
 
   delete(key: string): void {
-    this.table.delete(bytesOf(key));
+    this.table.delete(encodeText(key));
   }
 
   /** Starts or restarts a lease. `expire` is called if it is not renewed within `ttlMs`. */
@@ -193,6 +193,6 @@ export class JsonTable extends JsonReader {
   }
 }
 
-function valueOf<T>({ value }: KvRecord): T {
+function decodeValue<T>({ value }: KvRecord): T {
   return JSON.parse(decoder.decode(value)) as T;
 }

@@ -33,7 +33,7 @@ export const KV: Program = {
         request,
         decodeKvQuery,
         (query) =>
-          query.kind === 'range' ? range(query, table) : { kind: 'value', found: foundOf(table.get(query.key)) },
+          query.kind === 'range' ? range(query, table) : { kind: 'value', found: toFound(table.get(query.key)) },
         (reason): KvAnswer => ({ kind: 'bad', reason }),
       ),
     );
@@ -70,7 +70,7 @@ function execute(command: KvCommand, revision: number, table: Table): KvResult {
       table.delete(key);
       return { status: 'ok', revision, existed: before !== null };
     case 'cas':
-      return holds(command.expected, before) ? write(command.value) : { status: 'conflict', found: foundOf(before) };
+      return holds(command.expected, before) ? write(command.value) : { status: 'conflict', found: toFound(before) };
     case 'append': {
       const head = before?.value ?? new Uint8Array(0);
       const bytes = head.length + command.value.length;
@@ -107,7 +107,7 @@ function holds(expected: KvExpectation, found: KvFound | null): boolean {
   }
 }
 
-function foundOf(found: KvFound | null): KvFound | null {
+function toFound(found: KvFound | null): KvFound | null {
   return found === null ? null : { value: found.value, revision: found.revision };
 }
 

@@ -48,7 +48,7 @@ export const REGISTRY = jsonProgram({
   name: 'registry',
   commands: {
     register(fields, rows, { index }) {
-      const [ns, service, id] = [namespaceOf(fields), fields.text('service', NAME), fields.text('id', NAME)];
+      const [ns, service, id] = [parseNamespace(fields), fields.text('service', NAME), fields.text('id', NAME)];
       const owner = rows.get<Owner>(idKey(ns, id));
       if (owner !== null && owner.service !== service)
         return refused('id-in-use', `${id} is an instance of ${owner.service}`);
@@ -56,10 +56,10 @@ export const REGISTRY = jsonProgram({
       const next: Instance = {
         id,
         address: fields.text('address', { ...NAME, mayBeEmpty: true }),
-        port: portOf(fields),
-        tags: tagsOf(fields),
-        meta: metaOf(fields),
-        checks: checksOf(fields, id, old?.checks ?? []),
+        port: parsePort(fields),
+        tags: parseTags(fields),
+        meta: parseMeta(fields),
+        checks: parseChecks(fields, id, old?.checks ?? []),
         created: old?.created ?? index,
       };
       fields.end();
@@ -73,10 +73,10 @@ export const REGISTRY = jsonProgram({
       rows.put(idKey(ns, id), { service, id } satisfies Owner);
       // Agents register the same instance again when they start, which does not count as a change.
       if (JSON.stringify(old) !== JSON.stringify(next)) store(rows, ns, service, next, index);
-      return { index: indexOf(rows, ns, service), checks: next.checks.map((check) => check.id) };
+      return { index: serviceIndex(rows, ns, service), checks: next.checks.map((check) => check.id) };
     },
     deregister(fields, rows, { index }) {
-      const [ns, id] = [namespaceOf(fields), fields.text('id', NAME)];
+      const [ns, id] = [parseNamespace(fields), fields.text('id', NAME)];
       fields.end();
       const owner = rows.get<Owner>(idKey(ns, id));
       if (owner === null) return refused('no-instance', `no instance ${id} is registered`);
@@ -89,7 +89,11 @@ export const REGISTRY = jsonProgram({
     },
     /** The result of a check. For one with a TTL it also renews the lease. */
     report(fields, rows, { index }) {
-      const [ns, id, status] = [namespaceOf(fields), fields.text('check', NAME), statusOf(fields.value('status'))];
+      const [ns, id, status] = [
+        parseNamespace(fields),
+        fields.text('check', NAME),
+        parseStatus(fields.value('status')),
+      ];
       const output = fields.has('output') ? fields.text('output', OUTPUT) : '';
       fields.end();
       const owner = rows.get<Owner>(checkKey(ns, id));
@@ -99,9 +103,9 @@ export const REGISTRY = jsonProgram({
   },
   queries: {
     health(fields, rows) {
-      const [ns, service] = [namespaceOf(fields), fields.text('service', NAME)];
+      const [ns, service] = [parseNamespace(fields), fields.text('service', NAME)];
       const onlyPassing = fields.has('passing') && fields.value('passing') === true;
-      const tags = tagsOf(fields);
+      const tags = parseTags(fields);
       fields.end();
       const instances: Instance[] = [];
       let listedBytes = 0;
@@ -112,10 +116,10 @@ export const REGISTRY = jsonProgram({
         instances.push(value);
         if (instances.length === MAX_LISTED) break;
       }
-      return { index: indexOf(rows, ns, service), instances };
+      return { index: serviceIndex(rows, ns, service), instances };
     },
     services(fields, rows) {
-      const ns = namespaceOf(fields);
+      const ns = parseNamespace(fields);
       fields.end();
       const services = new Map<string, string[]>();
       let index = 0;
@@ -128,7 +132,7 @@ export const REGISTRY = jsonProgram({
       return { index, services: Object.fromEntries(services) };
     },
     instance(fields, rows) {
-      const [ns, id] = [namespaceOf(fields), fields.text('id', NAME)];
+      const [ns, id] = [parseNamespace(fields), fields.text('id', NAME)];
       fields.end();
       const owner = rows.get<Owner>(idKey(ns, id));
       if (owner === null) return { service: null, instance: null };
@@ -156,9 +160,9 @@ function setStatus(
 ): number {
   const instance = rows.get<Instance>(instanceKey(ns, service, id));
   const check = instance?.checks.find((known) => known.id === checkId);
-  if (instance === null || check === undefined) return indexOf(rows, ns, service);
+  if (instance === null || check === undefined) return serviceIndex(rows, ns, service);
   if (check.ttlMs !== null && lease === 'renewed') rows.lease(leaseName(ns, checkId), check.ttlMs);
-  if (check.status === found.status && check.output === found.output) return indexOf(rows, ns, service);
+  if (check.status === found.status && check.output === found.output) return serviceIndex(rows, ns, service);
   const checks = instance.checks.map((known) => (known.id === checkId ? { ...known, ...found } : known));
   store(rows, ns, service, { ...instance, checks }, index);
   return index;
@@ -174,12 +178,12 @@ function forget(rows: JsonTable, ns: string, { id }: Check): void {
   rows.release(leaseName(ns, id));
 }
 
-function indexOf(rows: JsonReader, ns: string, service: string): number {
+function serviceIndex(rows: JsonReader, ns: string, service: string): number {
   return rows.get<{ index: number }>(serviceKey(ns, service))?.index ?? 0;
 }
 
 /** An existing check keeps its last reported status. */
-function checksOf(fields: Fields, instance: string, old: readonly Check[]): Check[] {
+function parseChecks(fields: Fields, instance: string, old: readonly Check[]): Check[] {
   if (!fields.has('checks')) return [];
   const listed = fields.list('checks', MAX_CHECKS);
   const checks = listed.map((raw, at): Check => {
@@ -192,7 +196,7 @@ function checksOf(fields: Fields, instance: string, old: readonly Check[]): Chec
     const known = old.find((before) => before.id === id);
     const name = check.has('name') ? check.text('name', NAME) : `Service '${instance}' check`;
     const ttlMs = check.has('ttlMs') ? Math.max(1000, check.counter('ttlMs')) : null;
-    const status = check.has('status') ? statusOf(check.value('status')) : (known?.status ?? 'critical');
+    const status = check.has('status') ? parseStatus(check.value('status')) : (known?.status ?? 'critical');
     check.end();
     return { id, name, status, output: known?.output ?? '', ttlMs };
   });
@@ -200,40 +204,40 @@ function checksOf(fields: Fields, instance: string, old: readonly Check[]): Chec
   return checks;
 }
 
-function tagsOf(fields: Fields): string[] {
-  return fields.has('tags') ? fields.list('tags', MAX_ITEMS).map((tag) => textOf(tag, 'tag')) : [];
+function parseTags(fields: Fields): string[] {
+  return fields.has('tags') ? fields.list('tags', MAX_ITEMS).map((tag) => parseText(tag, 'tag')) : [];
 }
 
-function metaOf(fields: Fields): Record<string, string> {
+function parseMeta(fields: Fields): Record<string, string> {
   const raw = fields.has('meta') ? fields.value('meta') : {};
   if (typeof raw !== 'object' || raw === null || Array.isArray(raw))
     throw new FieldError('command: meta is not an object');
   const items = Object.entries(raw).map(
-    ([name, value]) => [textOf(name, 'name in meta'), textOf(value, name)] as const,
+    ([name, value]) => [parseText(name, 'name in meta'), parseText(value, name)] as const,
   );
   if (items.length > MAX_ITEMS) throw new FieldError(`command: meta has ${items.length} items, limit ${MAX_ITEMS}`);
   return Object.fromEntries(items.sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
-function textOf(value: unknown, what: string): string {
+function parseText(value: unknown, what: string): string {
   if (typeof value !== 'string' || Buffer.byteLength(value) > 512)
     throw new FieldError(`command: ${what} is not a short text`);
   return value;
 }
 
-function statusOf(value: unknown): CheckStatus {
+function parseStatus(value: unknown): CheckStatus {
   const status = STATUSES.find((known) => known === value);
   if (status === undefined) throw new FieldError(`command: status is ${STATUSES.join(', ')}`);
   return status;
 }
 
-function portOf(fields: Fields): number {
+function parsePort(fields: Fields): number {
   const port = fields.has('port') ? fields.counter('port') : 0;
   if (port > 65_535) throw new FieldError(`command: port ${port} is above 65535`);
   return port;
 }
 
-function namespaceOf(fields: Fields): string {
+function parseNamespace(fields: Fields): string {
   return fields.has('ns') ? fields.text('ns', NAME) : 'default';
 }
 

@@ -114,13 +114,13 @@ export class EventRing {
     this.floor = page.bytes.readDoubleBE(page.start);
     this.bytes -= page.bytes.readUInt32BE(page.start + 8);
     this.commands -= 1;
-    page.start = endOf(page, page.start);
+    page.start = commandEnd(page, page.start);
     if (page.start === page.end) this.pages.shift();
   }
 
   private *since(from: number): Generator<Held, void, void> {
     for (const page of this.pages)
-      for (let at = page.start; at < page.end; at = endOf(page, at)) {
+      for (let at = page.start; at < page.end; at = commandEnd(page, at)) {
         const revision = page.bytes.readDoubleBE(at);
         if (revision < from) continue;
         const events = new ByteCursor(new Uint8Array(page.bytes.buffer, page.bytes.byteOffset + at + 12));
@@ -130,7 +130,7 @@ export class EventRing {
   }
 }
 
-function endOf({ bytes }: Page, at: number): number {
+function commandEnd({ bytes }: Page, at: number): number {
   return at + HEAD_BYTES + bytes.readUInt32BE(at + 8) + LENGTH_BYTES * bytes.readUInt32BE(at + 12);
 }
 

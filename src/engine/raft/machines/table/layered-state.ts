@@ -14,7 +14,7 @@ class Layer {
   bytes = 0;
 
   set(place: Uint8Array, record: KvRecord | null): void {
-    this.changes.set(nameOf(place), record);
+    this.changes.set(toLatin1(place), record);
     this.bytes += place.length + (record?.value.length ?? 0) + CHANGE_OVERHEAD_BYTES;
   }
 }
@@ -59,7 +59,7 @@ export class LayeredState {
       ...(from.length === 0 ? {} : { from }),
       ...(until === undefined ? {} : { until }),
     })) {
-      const name = nameOf(place);
+      const name = toLatin1(place);
       for (let at = changed[next]; at !== undefined && at[0] < name; at = changed[++next])
         if (at[1] !== null) yield [placeFrom(at[0]), at[1]];
       const change = changed[next];
@@ -95,7 +95,7 @@ export class LayeredState {
   }
 
   private at(place: Uint8Array): KvRecord | null {
-    const name = nameOf(place);
+    const name = toLatin1(place);
     const change =
       this.pending.changes.get(name) ?? (this.pending.changes.has(name) ? null : this.storing?.changes.get(name));
     if (change !== undefined) return change;
@@ -104,7 +104,7 @@ export class LayeredState {
   }
 
   private changedIn(from: Uint8Array, until: Uint8Array | undefined): (readonly [string, KvRecord | null])[] {
-    const [first, end] = [nameOf(from), until === undefined ? null : nameOf(until)];
+    const [first, end] = [toLatin1(from), until === undefined ? null : toLatin1(until)];
     const merged = new Map<string, KvRecord | null>();
     for (const layer of [this.storing, this.pending]) {
       for (const [name, record] of layer?.changes ?? [])
@@ -114,7 +114,7 @@ export class LayeredState {
   }
 }
 
-function nameOf(place: Uint8Array): string {
+function toLatin1(place: Uint8Array): string {
   // For short ones this is several times faster than a Buffer's `toString`.
   if (place.length <= 64) return String.fromCharCode.apply(null, place as unknown as number[]);
   return Buffer.from(place.buffer, place.byteOffset, place.byteLength).toString('latin1');

@@ -134,7 +134,7 @@ export class SessionTable {
       .raw(Buffer.from(session.owner ?? '', 'hex'))
       .raw(isKept ? result : new Uint8Array(0))
       .build();
-    const key = keyOf(call.generation, call.index, call.sequence);
+    const key = answerKey(call.generation, call.index, call.sequence);
     const kept = { revision, result: isKept ? new Uint8Array(result) : null, value: value.slice() };
     session.answers.set(call.sequence, kept);
     this.bytes += value.length + ROW_BYTES;
@@ -146,7 +146,7 @@ export class SessionTable {
     const answer = session.answers.get(sequence);
     if (answer === undefined) return;
     const [generation = 0, index = 0] = id.split('.').map(Number);
-    const key = keyOf(generation, index, sequence);
+    const key = answerKey(generation, index, sequence);
     session.answers.delete(sequence);
     this.bytes -= answer.value.length + ROW_BYTES;
     this.hash.remove(key, answer.value, answer.revision);
@@ -162,6 +162,6 @@ export class SessionTable {
   }
 }
 
-function keyOf(generation: number, index: number, sequence: number): Uint8Array {
+function answerKey(generation: number, index: number, sequence: number): Uint8Array {
   return new ByteBuilder().u64(generation).u64(index).u64(sequence).build();
 }

@@ -63,16 +63,16 @@ export class LmdbView {
   /** Returns the first damage in any of the view's trees, including the free list, or null. */
   firstDamage(): PageDamage | null {
     const seen = PageSet.of(this.source, this.meta);
-    return firstOf(lostOf(this.freePages(seen))) ?? firstOf(this.contentDamages(seen));
+    return takeFirst(lostParts(this.freePages(seen))) ?? takeFirst(this.contentDamages(seen));
   }
 
   /** Like `firstDamage`, but ignores the free list, which holds no content. */
   contentDamage(): PageDamage | null {
-    return firstOf(this.contentDamages(PageSet.of(this.source, this.meta)));
+    return takeFirst(this.contentDamages(PageSet.of(this.source, this.meta)));
   }
 
   freeDamage(): PageDamage | null {
-    return firstOf(lostOf(this.freePages(PageSet.of(this.source, this.meta))));
+    return takeFirst(lostParts(this.freePages(PageSet.of(this.source, this.meta))));
   }
 
   /** All trees share `seen`, which detects a page that is in two of them. */
@@ -84,7 +84,7 @@ export class LmdbView {
     }
     for (const { head, byteOffset } of trees) {
       if (head.flags !== 0) yield { byteOffset, problem: `a database with flags ${head.flags}` };
-      yield* lostOf(this.walk(head, seen).items());
+      yield* lostParts(this.walk(head, seen).items());
     }
   }
 
@@ -118,12 +118,12 @@ export class LmdbView {
   }
 }
 
-function firstOf(damages: Iterable<PageDamage>): PageDamage | null {
+function takeFirst(damages: Iterable<PageDamage>): PageDamage | null {
   for (const { byteOffset, problem } of damages) return { byteOffset, problem };
   return null;
 }
 
-function* lostOf(items: Iterable<TreeItem>): Generator<PageDamage, void, void> {
+function* lostParts(items: Iterable<TreeItem>): Generator<PageDamage, void, void> {
   for (const item of items) if (item.kind === 'lost') yield item;
 }
 

@@ -46,7 +46,7 @@ export function readPage(source: ByteSource, meta: Meta, number: number): TreePa
   const byteOffset = Number.isFinite(number) ? number * meta.pageBytes : 0;
   const bad = (problem: string): PageDamage => ({ byteOffset, problem: `page ${number} ${problem}` });
   if (!Number.isInteger(number) || number < 2 || number > meta.lastPage)
-    return { byteOffset: 0, problem: `page ${number} lies outside of the pages 2..${meta.lastPage}` };
+    return { byteOffset: 0, problem: `page ${number} is outside the pages 2..${meta.lastPage}` };
   const bytes = Buffer.allocUnsafe(meta.pageBytes);
   const got = byteOffset < source.size ? source.readInto(bytes, byteOffset) : 0;
   if (got < meta.pageBytes) return bad(`is cut: the file ends at byte ${source.size}`);
@@ -90,7 +90,7 @@ export function branchNode(page: TreePage, i: number): BranchNode | PageDamage {
     return { byteOffset: page.byteOffset, problem: `branch page ${page.number} has an impossible node ${i}` };
   const { bytes } = page;
   const child = bytes.readUInt32LE(at) + bytes.readUInt16LE(at + 4) * 0x1_0000_0000;
-  return { key: keyOf(bytes, at), child };
+  return { key: readNodeKey(bytes, at), child };
 }
 
 export function leafNode(page: TreePage, i: number): LeafNode | PageDamage {
@@ -102,7 +102,7 @@ export function leafNode(page: TreePage, i: number): LeafNode | PageDamage {
   if (at === null) return bad('leads out of the page');
   const { bytes } = page;
   const [valueBytes, flags] = [bytes.readUInt32LE(at), bytes.readUInt16LE(at + 4)];
-  const key = keyOf(bytes, at);
+  const key = readNodeKey(bytes, at);
   const from = at + NODE_HEADER_BYTES + key.length;
   if (flags !== 0 && flags !== NODE.bigValue && flags !== NODE.subTree) return bad(`has flags ${flags}`);
   if (flags === NODE.subTree && valueBytes !== TREE_BYTES) return bad(`names a database in ${valueBytes} bytes`);
@@ -117,7 +117,7 @@ export function leafNode(page: TreePage, i: number): LeafNode | PageDamage {
   };
 }
 
-function keyOf(bytes: Buffer, at: number): Buffer {
+function readNodeKey(bytes: Buffer, at: number): Buffer {
   return bytes.subarray(at + NODE_HEADER_BYTES, at + NODE_HEADER_BYTES + bytes.readUInt16LE(at + 6));
 }
 
@@ -138,7 +138,7 @@ export function readBigValue(source: ByteSource, meta: Meta, node: LeafNode): Bi
   if (pages !== Math.floor((PAGE_HEADER_BYTES - 1 + node.valueBytes) / meta.pageBytes) + 1)
     return bad(`is said to fill ${pages} pages`);
   if (first < 2 || first + pages - 1 > meta.lastPage)
-    return bad(`lies at page ${first}, outside of the pages 2..${meta.lastPage}`);
+    return bad(`is at page ${first}, outside the pages 2..${meta.lastPage}`);
   const byteOffset = first * meta.pageBytes;
   const end = byteOffset + PAGE_HEADER_BYTES + node.valueBytes;
   if (end > source.size) return bad(`is cut: the file ends at byte ${source.size}`, byteOffset);
@@ -146,8 +146,8 @@ export function readBigValue(source: ByteSource, meta: Meta, node: LeafNode): Bi
   const bytes = Buffer.allocUnsafe(PAGE_HEADER_BYTES + node.valueBytes);
   if (source.readInto(bytes, byteOffset) < bytes.length) return bad('is cut', byteOffset);
   const problem = headerProblem(bytes, first, meta);
-  if (problem !== null) return bad(`lies on page ${first}, which ${problem}`, byteOffset);
+  if (problem !== null) return bad(`is on page ${first}, which ${problem}`, byteOffset);
   if (bytes.readUInt16LE(18) !== PAGE.overflow || bytes.readUInt32LE(20) !== pages)
-    return bad(`lies on page ${first}, which is not an overflow page of ${pages}`, byteOffset);
+    return bad(`is on page ${first}, which is not an overflow page of ${pages}`, byteOffset);
   return { first, pages, byteOffset: byteOffset + PAGE_HEADER_BYTES, value: bytes.subarray(PAGE_HEADER_BYTES) };
 }
