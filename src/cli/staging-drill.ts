@@ -1,118 +1,115 @@
 import { randomBytes } from 'node:crypto';
 import { UsageError } from '../engine/errors.ts';
 import type { MemberList } from '../engine/live/member-list.ts';
+import { productNamed } from '../engine/products/index.ts';
 import type { DrillOptions } from '../engine/workflows/drill/run.ts';
 import type { Scenario } from '../engine/workflows/drill/scenario.ts';
 import type { DrillSource } from '../engine/workflows/drill/source.ts';
-import { hookLine, StagingJournal } from '../engine/workflows/drill/staging/staging-journal.ts';
+import { newSeed } from '../engine/workflows/drill/random.ts';
+import { scenarioNamed } from '../engine/workflows/drill/scenarios/index.ts';
+import { StagingJournal } from '../engine/workflows/drill/staging/staging-journal.ts';
+import { planStaging, refuseScenario, tryKey } from '../engine/workflows/drill/staging/staging-plan.ts';
+import { startEarlier, removeDrillKeys, undoEarlier } from '../engine/workflows/drill/staging/staging-keys.ts';
+import { claimCluster } from '../engine/workflows/upgrade/claim.ts';
 import { consentTo } from './consent.ts';
 import { escapeLine } from './escape.ts';
 import { withCluster } from './live-command.ts';
 import type { LiveFlagValues, OpenedCluster } from './live-flags.ts';
 import { manner } from './manner.ts';
 import { writeError } from './output.ts';
-import { stagingPlanScreen } from './render/staging-plan.ts';
+import { stagingPlanScreen } from './render/drill.ts';
 import type { Lines, Style } from './render/style.ts';
 
 const ASK_MS = 10_000;
 const REACH_MS = 2000;
 
-/** How a drill on a running cluster was asked for. */
-export interface StagingWords {
-  readonly flags: LiveFlagValues;
-  readonly hookStop: string | undefined;
-  readonly hookStart: string | undefined;
+export interface StagingFlags extends LiveFlagValues {
+  readonly 'hook-stop': string | undefined;
+  readonly 'hook-start': string | undefined;
   readonly confirm: string | undefined;
   readonly history: string;
-  /** The same command again. */
+}
+
+interface StagingRequest {
+  readonly flags: StagingFlags;
+  /** The command that repeats this run. */
   readonly command: string;
   readonly isQuiet: boolean;
-  /** Told of the journal before anything is stopped. */
+  /** Receives the journal before any member is stopped. */
   readonly onJournal: (journal: StagingJournal) => void;
 }
 
 type Staging = NonNullable<DrillOptions['staging']>;
 
-/** Runs the drill on what it is given. */
+/** Runs the drill on the prepared cluster. */
 type Work<T> = (source: DrillSource, staging: Staging) => Promise<T>;
 
 /**
- * Shows what a drill will do to a running cluster, asks for the cluster's id, and hands over what the drill needs. What
- * an earlier drill left behind when it was killed is undone first.
- * @throws {UsageError} Without both hooks, or for a drill that needs more than to stop members.
+ * Shows what a drill will do to a running cluster, asks for the cluster's id, and then calls `work`. If an earlier
+ * drill was killed, its changes are undone first.
+ * @throws {UsageError} When a hook is missing, or the drill does more than stop and start members.
  */
-export async function onStagingCluster<T>(source: DrillSource, work: Work<T>, words: StagingWords): Promise<T> {
-  const hooks = hooksOf(words);
-  const { refuseScenario } = await import('../engine/workflows/drill/staging/staging-plan.ts');
-  const { scenarioOf } = await import('../engine/workflows/drill/scenarios/index.ts');
-  const { startEarlier, undoEarlier } = await import('../engine/workflows/drill/staging/take-back.ts');
-  const scenario = scenarioOf(source.file.scenario);
+export async function onStagingCluster<T>(source: DrillSource, work: Work<T>, request: StagingRequest): Promise<T> {
+  const hooks = requireHooks(request.flags);
+  const scenario = scenarioNamed(source.file.scenario);
   refuseScenario(scenario);
-  const journal = new StagingJournal(words.history);
-  words.onJournal(journal);
+  const journal = new StagingJournal(request.flags.history);
+  request.onJournal(journal);
   const tell = (line: string): void => show(() => [line]);
   try {
     const earlier = await startEarlier(journal, hooks.start, tell);
-    const { 'cluster-kind': kind = earlier?.kind, ...flags } = words.flags;
+    const { 'cluster-kind': kind = earlier?.kind, ...flags } = request.flags;
     return await withCluster({ ...flags, 'cluster-kind': kind }, async (opened) => {
       if (earlier !== null) await undoEarlier(opened.cluster, journal, tell);
-      return agreed(opened, { source, scenario, hooks, journal, words }, work);
+      return planAndRun(opened, { source, scenario, hooks, journal, request }, work);
     });
   } finally {
     journal.close();
   }
 }
 
-interface Asked {
+interface Prepared {
   readonly source: DrillSource;
   readonly scenario: Scenario;
   readonly hooks: Staging['hooks'];
   readonly journal: StagingJournal;
-  readonly words: StagingWords;
+  readonly request: StagingRequest;
 }
 
-/** Plans, asks, and works on a cluster that is well. */
-async function agreed<T>(
+/** Plans the drill on a healthy cluster, asks for confirmation, and runs it. */
+async function planAndRun<T>(
   { cluster, endpoints, isLab, through }: OpenedCluster,
-  { source, scenario, hooks, journal, words }: Asked,
+  { source, scenario, hooks, journal, request }: Prepared,
   work: Work<T>,
 ): Promise<T> {
-  const { planStaging, tryKey } = await import('../engine/workflows/drill/staging/staging-plan.ts');
-  const { takeKeysBack } = await import('../engine/workflows/drill/staging/take-back.ts');
-  const { claimCluster } = await import('../engine/workflows/upgrade/claim.ts');
   const list = await cluster.memberList({ timeoutMs: ASK_MS });
   const { clusterId } = list;
   const runId = `drill-${randomBytes(4).toString('hex')}`;
-  const seed = source.file.seed ?? String(randomBytes(3).readUIntBE(0, 3));
+  const seed = source.file.seed ?? newSeed();
   const plan = planStaging(cluster, list, scenario, { load: source.file.load, runId, seed });
-  if (!words.isQuiet) show((style) => stagingPlanScreen(plan, hooks, endpoints, style));
+  if (!request.isQuiet) show((style) => stagingPlanScreen(plan, hooks, endpoints, style));
   const severe = 'the drill stops members of this cluster';
-  await consentTo({ execute: true, confirm: words.confirm, clusterId, isLab, severe, preview: () => [] });
+  await consentTo({ execute: true, confirm: request.flags.confirm, clusterId, isLab, severe, preview: () => [] });
   await tryKey(cluster, plan.prefix);
   const routes: Staging['cluster'][] = [];
   try {
     journal.noteKeys({ kind: cluster.kind, clusterId, runId, prefix: plan.prefix, upTo: 0 });
     await claimCluster(cluster, runId);
-    for (const route of await routesOf(endpoints, cluster.kind, { list, through })) routes.push(await through(route));
+    for (const route of await findRoutes(endpoints, cluster.kind, { list, through })) routes.push(await through(route));
     const onStop = (name: string, line: string): void => {
-      if (!words.isQuiet) show(() => [`${' '.repeat(11)}if ${name} stays down: ${line}`]);
+      if (!request.isQuiet) show(() => [`${' '.repeat(11)}if ${name} stays down: ${line}`]);
     };
-    const { command } = words;
+    const { command } = request;
     const staging = { cluster, routes, endpoints, list, hooks, journal, runId, plan, onStop, command };
     return await work({ ...source, file: { ...source.file, seed } }, staging);
   } finally {
     await Promise.all(routes.map((route) => route.close()));
-    // Usually the drill has done so: this is for one that did not begin.
-    if (journal.stopped().length === 0) await takeKeysBack(cluster, journal);
+    // The drill normally removes its keys itself. This covers a drill that never began.
+    if (journal.stopped().length === 0) await removeDrillKeys(cluster, journal);
   }
 }
 
-/** The members that a drill left down, and what starts each, to be typed as it stands. */
-export function leftDown(journal: StagingJournal | null): { readonly name: string; readonly line: string }[] {
-  return (journal?.stopped() ?? []).map(({ member, start }) => ({ name: member.name, line: hookLine(member, start) }));
-}
-
-function hooksOf({ hookStop = '', hookStart = '' }: StagingWords): Staging['hooks'] {
+function requireHooks({ 'hook-stop': hookStop = '', 'hook-start': hookStart = '' }: StagingFlags): Staging['hooks'] {
   const missing = [hookStop.trim() === '' ? '--hook-stop' : [], hookStart.trim() === '' ? '--hook-start' : []].flat();
   if (missing.length === 0) return { stop: hookStop, start: hookStart };
   throw new UsageError(
@@ -123,17 +120,17 @@ function hooksOf({ hookStop = '', hookStart = '' }: StagingWords): Staging['hook
 }
 
 /**
- * Ways to the cluster by every address where it takes clients, each with another one first. Members may announce
- * addresses that cannot be reached from here: waiting for those would look like an outage.
+ * Lists all client addresses several times, each time with another one first. Members may announce addresses that are
+ * unreachable from here. These are left out, because waiting for them would look like an outage.
  */
-async function routesOf(
+async function findRoutes(
   endpoints: readonly string[],
   kind: Staging['cluster']['kind'],
   { list, through }: { readonly list: MemberList; readonly through: OpenedCluster['through'] },
 ): Promise<string[][]> {
-  // Members of the embedded engine take clients and peers at one address.
+  const { usesPeerAddress } = productNamed(kind).client;
   const announced = list.members.flatMap(({ addresses, clientUrls = [] }) =>
-    kind === 'native' ? addresses : clientUrls,
+    usesPeerAddress ? addresses : clientUrls,
   );
   const answers = async (endpoint: string): Promise<string[]> => {
     const cluster = await through([endpoint]);

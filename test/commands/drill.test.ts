@@ -2,8 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import type { DrillRecord } from '../../src/engine/model/drill-record.ts';
-import type { DrillComparison } from '../../src/engine/workflows/drill/compare.ts';
-import type { ScenarioStanding } from '../../src/engine/workflows/drill/history.ts';
+import type { DrillComparison, DrillSummary } from '../../src/engine/workflows/drill/history.ts';
 import { drillRecord } from '../helpers/drill-record.ts';
 import { ensureBuilt, type Envelope, runCli, runJson } from '../helpers/cli.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
@@ -30,7 +29,7 @@ describe('drill commands', function () {
   }
 
   describe('history', () => {
-    type Data = { standings: ScenarioStanding[]; due: string[] };
+    type Data = { standings: DrillSummary[]; due: string[] };
 
     it('--due is exit 10 when the last good run is older than 90 days, exit 0 when it is not', () => {
       const fresh = history('fresh', drillRecord({ startedAt: daysAgo(89) }));

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { programOf, supervisorOf } from '../../src/cli/lab-frame.ts';
 import { drillSchema } from '../../src/engine/workflows/drill/drill-file.ts';
 import { finish } from '../../src/engine/workflows/drill/finish.ts';
-import { HistoryFile } from '../../src/engine/workflows/drill/history-file.ts';
+import { HistoryFile } from '../../src/engine/workflows/drill/traffic.ts';
 import { Recorder } from '../../src/engine/workflows/drill/recorder.ts';
 import { LabStage } from '../../src/engine/workflows/drill/stage/lab-stage.ts';
 import { labPaths } from '../../src/engine/workflows/lab/lab-file.ts';
@@ -63,8 +63,8 @@ export class Chaos {
   /** Waits until the cluster is whole and the traffic at its rate; gives the leader. */
   async calm(): Promise<string> {
     const { stage } = this;
-    await stage.whole();
-    await stage.arranged('traffic', () => stage.traffic.rate(300) >= LOAD.minRate);
+    await stage.waitUntilHealthy();
+    await stage.waitForPrecondition('traffic', () => stage.traffic.rate(300) >= LOAD.minRate);
     return await stage.leader(60_000);
   }
 
@@ -92,7 +92,7 @@ export class Chaos {
     const killedAt = await stage.kill([id]);
     const before = stage.traffic.writes.length;
     await this.release();
-    await stage.arranged('a new write', () =>
+    await stage.waitForPrecondition('a new write', () =>
       stage.traffic.writes.slice(before).some(({ outcome }) => outcome === 'ok'),
     );
     this.took('kill to new write', killedAt, 1000);

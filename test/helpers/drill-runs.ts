@@ -5,7 +5,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { dump } from 'js-yaml';
 import type { DrillRecord } from '../../src/engine/model/drill-record.ts';
-import { scenarioOf } from '../../src/engine/workflows/drill/scenarios/index.ts';
+import { scenarioNamed } from '../../src/engine/workflows/drill/scenarios/index.ts';
 import { BIN, ensureBuilt, type Envelope } from './cli.ts';
 import { temporaryDirectory } from './temporary-directory.ts';
 
@@ -60,7 +60,7 @@ export class DrillRuns {
     more: Record<string, unknown> = {},
   ): Promise<{ code: number | null; record: DrillRecord; results: string }> {
     const file = path.join(this.root, `drill-${(this.files += 1)}.yaml`);
-    const { limits, load } = scenarioOf(scenario);
+    const { limits, load } = scenarioNamed(scenario);
     // Only what the scenario itself measures: an objective that cannot be measured is missed.
     const objectives = Object.fromEntries(
       Object.entries(limits).map(([name, limit]) => [name, PATIENT[name] ?? limit]),

@@ -1,24 +1,29 @@
-import type { DrillComparison } from '../../engine/workflows/drill/compare.ts';
 import * as history from '../../engine/workflows/drill/history.ts';
+import type { DrillComparison } from '../../engine/workflows/drill/history.ts';
 import { type DrillRecord, STARTED_AGAIN } from '../../engine/model/drill-record.ts';
 import { drillName, isSameDrill } from '../../engine/report/drill-page.ts';
 import { objectiveTitle, objectiveValue } from '../../engine/report/words.ts';
 import { showDuration } from '../measure.ts';
 import { capitals, checks, grid, head, paragraphs, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
-import { counted } from './words.ts';
+import { counted, listOf } from './words.ts';
 import { IN_DOUBT_CHECK, isGrowPhase, NO_REDUNDANCY, NO_SERVICE } from '../../engine/model/drill-names.ts';
+import type { Hooks } from '../../engine/workflows/drill/staging/staging-journal.ts';
+import { writesKeys } from '../../engine/workflows/drill/engines.ts';
+import type { StagingPlan, StagingStep } from '../../engine/workflows/drill/staging/staging-plan.ts';
 
 const BAR_CELLS = 42;
 const SHOWN_RUNS = 8;
-/** Heights of a row of figures, lowest first. */
+/** The characters of a trend, from lowest to highest. */
 const LEVELS = ['_', '.', '-', '=', '+', '*', '#'];
 const RESCUE = ['stop traffic', 'identify', 'rebuild', 'check'];
 const MEASURES = ['rtoMs', 'rpoLost', 'rpoDuplicated', 'electionMs', 'failureRatePercent'] as const;
 
 type Measure = (typeof MEASURES)[number];
 
-/** The screen of a run: verdict, measures beside their limits and the run before, what was down, what is left to do. */
+/**
+ * Shows the verdict, the measurements with their limits and previous values, the outages, and the open action items.
+ */
 export function* drillScreen(record: DrillRecord, past: readonly DrillRecord[], style: Style): Lines {
   const { scenario, engine, nodes, seed, drillId, objectives, cluster } = record;
   const members = cluster === null ? `${nodes} processes` : `${nodes} members of ${cluster.id}`;
@@ -34,28 +39,33 @@ export function* drillScreen(record: DrillRecord, past: readonly DrillRecord[], 
   const shown = (name: Measure, value: number | null | undefined): string | null =>
     value == null ? null : objectiveValue(name, value);
   const judged = (name: Measure): string | null => {
-    const [value, objective] = [shown(name, measureOf(record, name)), objectiveOf(name)];
+    const [value, objective] = [shown(name, measuredValue(record, name)), objectiveOf(name)];
     return value && objective ? style[objective.ok ? 'good' : 'bad'](value) : value;
   };
   const date = before?.startedAt.slice(0, 10) ?? '';
-  const measured = MEASURES.filter((name) => objectiveOf(name) !== undefined || measureOf(record, name) !== null);
+  const measured = MEASURES.filter((name) => objectiveOf(name) !== undefined || measuredValue(record, name) !== null);
   yield* table(style, measured, [
     { header: '', cell: objectiveTitle },
     { header: 'MEASURED', cell: judged, align: 'right' },
     { header: 'LIMIT', cell: (name) => shown(name, objectiveOf(name)?.limit), align: 'right' },
-    { header: date, cell: (name) => before && shown(name, measureOf(before, name)), align: 'right', when: !!before },
+    {
+      header: date,
+      cell: (name) => before && shown(name, measuredValue(before, name)),
+      align: 'right',
+      when: !!before,
+    },
     { header: '', cell: (name) => style.dim(meaning(record, name)), drop: 1 },
   ]);
   yield* bars(record, style);
   const isUnwritten = record.timeline.counts === 'requests';
   yield* paragraphs(style, [['writes', isUnwritten ? 'none were made, so lost ones were not counted' : null]]);
-  // The problem above is one of them already.
+  // One failed check has already been shown as the problem.
   const isTold = ({ detail }: DrillRecord['checks'][number]): boolean =>
     detail !== '' && record.problem?.endsWith(detail) === true;
   const made = record.checks.filter((check) => style.verbose || (check.ok === false && !isTold(check)));
   const named = made.map(({ ok, name, detail }) => ({ ok, detail: `${name}: ${detail}` }));
   yield* checks(style, named);
-  const worse = history.regressionsOf(record, past).map(regressionWords);
+  const worse = history.findRegressions(record, past).map(regressionWords);
   yield* paragraphs(style, [['REGRESSION', worse, style.caution]]);
   yield* grid(style, endWords(record));
 }
@@ -65,7 +75,7 @@ export function regressionWords({ measure, measured, median, percent }: history.
   return `${objectiveTitle(measure)} ${showDuration(measured)}, ${percent} % above ${usual}`;
 }
 
-function measureOf({ rpo, ...record }: DrillRecord, name: Measure): number | null {
+function measuredValue({ rpo, ...record }: DrillRecord, name: Measure): number | null {
   return name === 'rpoLost' ? rpo.lost : name === 'rpoDuplicated' ? rpo.duplicated : record[name];
 }
 
@@ -76,7 +86,7 @@ function meaning({ rpo, objectives, checks: made }: DrillRecord, name: Measure):
   return rto === undefined || name !== 'rtoMs' || rto.measured === null ? '' : `${rto.from} -> ${rto.to}`;
 }
 
-/** Two bars over the whole run: when nothing was served, and when no further member could have been lost. */
+/** Two bars that span the run. They show when service was down, and when no further member could have been lost. */
 function bars({ timeline: { fromMs, toMs, brackets, phases } }: DrillRecord, style: Style): string[] {
   const cellMs = Math.max(1, toMs - fromMs) / BAR_CELLS;
   const bar = (lost: string, [never, down]: [string, string], isCause: (phase: string) => boolean): string => {
@@ -115,23 +125,23 @@ function endWords({ checks: list, followUps, startedAt, verdict }: DrillRecord):
 }
 
 export interface ShownHistory {
-  readonly standings: readonly history.ScenarioStanding[];
+  readonly standings: readonly history.DrillSummary[];
   readonly runs: readonly DrillRecord[];
   readonly due: readonly string[];
   readonly directory: string;
 }
 
-/** One line a drill: when it ran, how it went, when it is due, and how its RTO moved. */
+/** One line per drill, with its last result, its due date, and the trend of its RTO. */
 export function* drillHistoryScreen({ standings, runs, due, directory }: ShownHistory, style: Style): Lines {
   const context = `${counted(runs.length, 'run')} in ${directory}`;
   const count = `${due.length} of ${Math.max(standings.length, due.length)} drills due: ${due.join(', ')}`;
   yield* head(style, due.length > 0 ? 'DUE' : 'OK', due.length > 0 ? count : 'no drill is due', context);
   if (standings.length === 0) return;
   const rto = (value: number | null): string | null => (value === null ? null : showDuration(value));
-  const name = (drill: history.ScenarioStanding): string =>
+  const name = (drill: history.DrillSummary): string =>
     `${style.strong(drill.scenario)}${drillName(drill).slice(drill.scenario.length)}`;
   const last = (verdict: DrillRecord['verdict']): string => style.state(verdict.replaceAll('-', ' '));
-  const next = ({ isDue, dueOn }: history.ScenarioStanding): string | null =>
+  const next = ({ isDue, dueOn }: history.DrillSummary): string | null =>
     isDue ? style.caution(`${dueOn ?? 'now'}, due`) : dueOn;
   yield* table(style, standings, [
     { header: 'DRILL', cell: name },
@@ -141,7 +151,7 @@ export function* drillHistoryScreen({ standings, runs, due, directory }: ShownHi
     { header: 'DUE', cell: next },
     { header: 'RTO', cell: (row) => rto(row.lastRtoMs), align: 'right' },
     { header: 'MEDIAN', cell: (row) => rto(row.medianRtoMs), align: 'right', drop: 2 },
-    { header: 'TREND', cell: (row) => trendOf(row, runs), drop: 1 },
+    { header: 'TREND', cell: (row) => formatTrend(row, runs), drop: 1 },
   ]);
   const worse = standings.flatMap((drill) =>
     drill.regressions.map((each) => `${drill.scenario}: ${regressionWords(each)}`),
@@ -157,8 +167,8 @@ export function* drillHistoryScreen({ standings, runs, due, directory }: ShownHi
     ]);
 }
 
-/** The last runs of a drill as a row of heights; `x` failed, `?` could not run or measured nothing. */
-function trendOf(drill: history.ScenarioStanding, runs: readonly DrillRecord[]): string {
+/** Draws the last runs as a row of levels. `x` is a failed run, and `?` one that could not run or measured nothing. */
+function formatTrend(drill: history.DrillSummary, runs: readonly DrillRecord[]): string {
   const last = runs.filter((run) => isSameDrill(run, drill));
   const heights = last.slice(-SHOWN_RUNS).map((run) => ({ ...run, measured: run.rtoMs ?? run.electionMs }));
   const highest = Math.max(1, ...heights.map((run) => run.measured ?? 0));
@@ -198,4 +208,38 @@ export function* drillComparisonScreen(comparison: DrillComparison, style: Style
   const changed = compared.filter((check) => check.a !== check.b);
   for (const check of changed) yield `  ${check.name}: ${outcome(check.a)} -> ${outcome(check.b)}`;
   if (changed.length === 0) yield style.dim(`  ${compared.length} checks, all as before`);
+}
+
+/** Shows which members a drill will stop, what it will write, and how everything is restored. */
+export function* stagingPlanScreen(plan: StagingPlan, hooks: Hooks, endpoints: readonly string[], style: Style): Lines {
+  const { kind, clusterId, scenario, steps, members, prefix, rate, seconds } = plan;
+  yield* head(
+    style,
+    'DRILL',
+    `${scenario.name} on your own cluster ${clusterId}`,
+    `${kind}, ${counted(members.length, 'member')}`,
+  );
+  yield* table(style, steps, [
+    { header: '', cell: (step) => String(steps.indexOf(step) + 1) },
+    { header: 'STOPS', cell: (step) => style.strong(listOf(step.members)) },
+    { header: 'WHICH IS', cell: whoIs },
+  ]);
+  yield* paragraphs(style, [
+    ['stop', hooks.stop],
+    ['start', hooks.start],
+    writesKeys(kind)
+      ? ['writes', `${rate} operations a second, on keys under ${prefix} only; removed at the end`]
+      : ['writes', `nothing: ${rate} requests a second show whether it serves, and lost writes are not counted`],
+    ['lasts', `about ${seconds} s${steps.length > 1 ? '; a member is well again before the next one is stopped' : ''}`],
+    ['contacts', endpoints.length === 0 ? null : `${endpoints.join(', ')}, and the members they name`],
+    [
+      'way back',
+      'What is stopped is started again, also after Ctrl-C or an error. After a kill, run the same command again',
+    ],
+  ]);
+}
+
+function whoIs({ stops }: StagingStep): string {
+  if (stops === 'majority') return 'a majority: nothing is served meanwhile';
+  return stops === 'leader' ? 'the leader, or whoever leads by then' : 'a follower';
 }

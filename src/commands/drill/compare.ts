@@ -1,11 +1,9 @@
-import fs from 'node:fs';
-import path from 'node:path';
-import { Args, Flags } from '@oclif/core';
+import { Args } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
+import { historyFlag } from '../../cli/drill-session.ts';
 import { drillComparisonScreen } from '../../cli/render/drill.ts';
-import { compareDrills, type DrillComparison } from '../../engine/workflows/drill/compare.ts';
-import { HISTORY_DIRECTORY } from '../../engine/workflows/drill/history.ts';
+import { compareDrills, type DrillComparison, locateRecord, readRecord } from '../../engine/workflows/drill/history.ts';
 import { finding } from '../../engine/model/finding.ts';
 
 export default class DrillCompare extends BaseCommand<DrillComparison> {
@@ -24,19 +22,13 @@ anything that is more than 50% worse. Runs of different drills are shown without
     b: Args.string({ required: true, description: 'Later run' }),
   };
   static override flags = {
-    history: Flags.string({
-      helpValue: '<dir>',
-      default: `./${HISTORY_DIRECTORY}`,
-      summary: 'Directory of past runs',
-    }),
+    history: historyFlag(),
   };
 
   protected async execute(): Promise<Answer<DrillComparison>> {
     const { args, flags } = await this.parse(DrillCompare);
-    const { readRecord } = await import('../../engine/workflows/drill/record-file.ts');
-    const [a, b] = [args.a, args.b].map((word) => readRecord(fileOf(word, flags.history)));
-    if (a === undefined || b === undefined) throw new Error('two records were named');
-    const compared = compareDrills(a, b);
+    const read = (word: string) => readRecord(locateRecord(word, flags.history));
+    const compared = compareDrills(read(args.a), read(args.b));
     const worse = [...compared.measures, ...compared.phases].filter((measure) => measure.isWorse);
     return {
       data: compared,
@@ -47,9 +39,4 @@ anything that is more than 50% worse. Runs of different drills are shown without
       screen: (style) => drillComparisonScreen(compared, style),
     };
   }
-}
-
-function fileOf(word: string, history: string): string {
-  if (/^\d{4}-\d{2}-\d{2}-[0-9a-f]+$/.test(word)) return path.join(history, `${word}.json`);
-  return fs.statSync(word, { throwIfNoEntry: false })?.isDirectory() === true ? path.join(word, 'record.json') : word;
 }

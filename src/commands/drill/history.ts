@@ -2,41 +2,46 @@ import path from 'node:path';
 import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
+import { historyFlag } from '../../cli/drill-session.ts';
 import { durationFlag, givenFlags } from '../../cli/flags.ts';
 import { drillHistoryScreen } from '../../cli/render/drill.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import {
   DUE_AFTER_DAYS,
-  HISTORY_DIRECTORY,
   isAhead,
   readHistory,
   runsBefore,
-  type ScenarioStanding,
-  standingsOf,
+  type DrillSummary,
+  summarizeHistory,
 } from '../../engine/workflows/drill/history.ts';
+import { PRACTICE_ENGINE } from '../../engine/workflows/drill/engines.ts';
 import { EXIT } from '../../engine/errors.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { drillName } from '../../engine/report/drill-page.ts';
 import type { DrillRecord } from '../../engine/model/drill-record.ts';
 import { command, type Command, type CommandFlags, commandText } from '../../engine/model/command.ts';
 
+/** The fields of a record that the list of runs includes. */
+const RUN_FIELDS = [
+  'drillId',
+  'scenario',
+  'engine',
+  'nodes',
+  'cluster',
+  'verdict',
+  'startedAt',
+  'rtoMs',
+  'rpo',
+  'electionMs',
+  'durationMs',
+  'tool',
+] as const;
+
+type ListedRun = Pick<DrillRecord, (typeof RUN_FIELDS)[number]>;
+
 export interface DrillHistoryReport {
-  standings: ScenarioStanding[];
-  runs: Pick<
-    DrillRecord,
-    | 'drillId'
-    | 'scenario'
-    | 'engine'
-    | 'nodes'
-    | 'cluster'
-    | 'verdict'
-    | 'startedAt'
-    | 'rtoMs'
-    | 'rpo'
-    | 'electionMs'
-    | 'durationMs'
-    | 'tool'
-  >[];
+  standings: DrillSummary[];
+  runs: ListedRun[];
   /** Scenarios that last passed too long ago, and requested ones that have never run. */
   due: string[];
 }
@@ -53,11 +58,7 @@ limit.`;
     '<%= config.bin %> drill history --due --scenario quorum-loss-3 --max-age 30d',
   ];
   static override flags = {
-    history: Flags.string({
-      helpValue: '<dir>',
-      default: `./${HISTORY_DIRECTORY}`,
-      summary: 'Directory of past runs',
-    }),
+    history: historyFlag(),
     scenario: Flags.string({ helpValue: '<name>', summary: 'Show only this drill' }),
     due: Flags.boolean({ summary: 'Exit 10 if a drill is due (for cron or a systemd timer)' }),
     'max-age': durationFlag({ summary: `Age at which a drill is due again (default ${DUE_AFTER_DAYS}d)` }),
@@ -77,7 +78,7 @@ limit.`;
           { fix: 'Correct the clock, and run the drill again' },
         ),
       );
-    const standings = standingsOf(wanted, now, flags['max-age'] ?? DUE_AFTER_DAYS * DAY_MS);
+    const standings = summarizeHistory(wanted, now, flags['max-age'] ?? DUE_AFTER_DAYS * DAY_MS);
     const missing = standings.length > 0 ? [] : [flags.scenario ?? 'quorum-loss-3'];
     const due = [
       ...new Set([...missing, ...standings.filter((standing) => standing.isDue).map((standing) => standing.scenario)]),
@@ -98,8 +99,8 @@ limit.`;
     const { catalogue } = await import('../../engine/workflows/drill/scenarios/index.ts');
     const run = (drill: string): Command => command('drill run', [drill], kept);
     // A drill that used other servers or another size than the built-in one is repeated from its record.
-    const isNamed = ({ scenario, engine, nodes }: ScenarioStanding): boolean =>
-      engine === 'native' && catalogue().some((drill) => drill.name === scenario && drill.nodes === nodes);
+    const isNamed = ({ scenario, engine, nodes }: DrillSummary): boolean =>
+      engine === PRACTICE_ENGINE && catalogue().some((drill) => drill.name === scenario && drill.nodes === nodes);
     const again = [
       ...missing.map(run),
       ...late.map((drill) =>
@@ -110,39 +111,7 @@ limit.`;
     ];
     const shownDue = late.map(drillName);
     return {
-      data: {
-        standings,
-        runs: wanted.map(
-          ({
-            drillId,
-            scenario,
-            engine,
-            nodes,
-            cluster,
-            verdict,
-            startedAt,
-            rtoMs,
-            rpo,
-            electionMs,
-            durationMs,
-            tool,
-          }) => ({
-            drillId,
-            scenario,
-            engine,
-            nodes,
-            cluster,
-            verdict,
-            startedAt,
-            rtoMs,
-            rpo,
-            electionMs,
-            durationMs,
-            tool,
-          }),
-        ),
-        due,
-      },
+      data: { standings, runs: wanted.map(toListedRun), due },
       findings,
       exits: flags.due && due.length > 0 ? [EXIT['objective-missed']] : [],
       next: again.slice(0, 3),
@@ -161,9 +130,13 @@ limit.`;
   }
 }
 
+function toListedRun(record: DrillRecord): ListedRun {
+  return Object.fromEntries(RUN_FIELDS.map((field) => [field, record[field]])) as ListedRun;
+}
+
 /** The command that compares the last run with the one before it. */
 function compareCommand(
-  { lastId }: ScenarioStanding,
+  { lastId }: DrillSummary,
   records: readonly DrillRecord[],
   kept: CommandFlags<'drill compare'>,
 ): string {

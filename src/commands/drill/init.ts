@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { ENGINES } from '../../engine/workflows/drill/engines.ts';
+import { ENGINES, PRACTICE_ENGINE } from '../../engine/workflows/drill/engines.ts';
 import { columns } from '../../cli/render/table.ts';
 import { command } from '../../engine/model/command.ts';
 
@@ -39,15 +39,15 @@ file that explains every field, or writes it to the file given with -o.`;
     'cluster-kind': Flags.option({
       aliases: ['engine'],
       options: ENGINES,
-      default: 'native' as const,
+      default: PRACTICE_ENGINE,
       summary: 'Servers to run the drill on; the limits in the file are set for them',
     })(),
   };
 
   protected async execute(): Promise<Answer<DrillInitReport>> {
     const { args, flags } = await this.parse(DrillInit);
-    const { catalogue, enginesOf } = await import('../../engine/workflows/drill/scenarios/index.ts');
-    const { drillTemplate } = await import('../../engine/workflows/drill/template.ts');
+    const { catalogue, supportedEngines: enginesOf } = await import('../../engine/workflows/drill/scenarios/index.ts');
+    const { drillTemplate } = await import('../../engine/workflows/drill/source.ts');
     const scenarios = catalogue().map((scenario) => {
       const { name, topic, title, nodes, seconds, limits } = scenario;
       return {

@@ -1,12 +1,11 @@
-import fs from 'node:fs';
-import path from 'node:path';
 import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
+import { historyFlag } from '../../cli/drill-session.ts';
 import { drillScreen } from '../../cli/render/drill.ts';
 import { reportFormat } from '../../cli/report-output.ts';
 import { UsageError } from '../../engine/errors.ts';
-import { HISTORY_DIRECTORY, readHistory, runsBefore } from '../../engine/workflows/drill/history.ts';
+import { locateRecord, readHistory, readRecord, runsBefore } from '../../engine/workflows/drill/history.ts';
 import type { DrillRecord } from '../../engine/model/drill-record.ts';
 import { shellCommand } from '../../engine/model/command.ts';
 
@@ -33,25 +32,16 @@ HTML report is a single printable file without scripts, and includes the trend o
       summary: 'Output format (default table, or from the file name)',
     }),
     output: Flags.string({ char: 'o', helpValue: '<file>', summary: 'File to create' }),
-    history: Flags.string({
-      helpValue: '<dir>',
-      default: `./${HISTORY_DIRECTORY}`,
-      summary: 'Directory of past runs, for the trend',
-    }),
+    history: historyFlag('Directory of past runs, for the trend'),
   };
 
   protected async execute(): Promise<Answer<DrillRecord>> {
     const { args, flags } = await this.parse(DrillReport);
-    const { readRecord } = await import('../../engine/workflows/drill/record-file.ts');
     const { pageOfDrill } = await import('../../engine/report/drill-page.ts');
     const { renderHtml } = await import('../../engine/report/html.ts');
     const { renderJunit } = await import('../../engine/report/junit.ts');
     const { renderMarkdown } = await import('../../engine/report/markdown.ts');
-    const file =
-      fs.statSync(args.record, { throwIfNoEntry: false })?.isDirectory() === true
-        ? path.join(args.record, 'record.json')
-        : args.record;
-    const record = readRecord(file);
+    const record = readRecord(locateRecord(args.record));
     const { records, findings } = readHistory(flags.history);
     const page = pageOfDrill(record, records);
     if (flags.output !== undefined && (flags.format === 'table' || flags.format === 'yaml'))

@@ -52,13 +52,13 @@ class Subject {
     const changeId = randomUUID();
     for (;;) {
       const leader = await this.otherLeader();
-      const follower = stage.voterBut([leader, this.id]);
+      const follower = stage.pickVoterExcept([leader, this.id]);
       const before = (await this.operator.status(CALL)).configurationIndex;
       await this.hold(moment, leader, follower);
       let isOver = false;
       const asking = this.ask(change, changeId).finally(() => (isOver = true));
       const isThere = async (): Promise<boolean> => isOver || isAt(moment, await this.statuses(), leader, before);
-      const isHit = (await stage.comesAbout(moment, isThere, 3000)) && !isOver;
+      const isHit = (await stage.becomesTrue(moment, isThere, 3000)) && !isOver;
       const killed = { leader, follower, subject: this.id }[victim];
       const killedAt = isHit ? await chaos.kill(killed) : await chaos.release();
       const first = await asking;
@@ -76,7 +76,7 @@ class Subject {
   /** Asks until it is done, and checks that all members have exactly this change. Gives its index. */
   async complete(change: MembershipChange, changeId: string = randomUUID()): Promise<number> {
     const { stage } = this.chaos;
-    const index = await stage.arranged(change.kind, async () => {
+    const index = await stage.waitForPrecondition(change.kind, async () => {
       const outcome = await this.ask(change, changeId);
       return typeof outcome === 'number' && outcome;
     });
@@ -114,13 +114,13 @@ class Subject {
   private async hold(moment: Moment, leader: string, follower: string): Promise<void> {
     const { stage } = this.chaos;
     if (moment === 'its reply held') return this.chaos.withholdReplies();
-    if (moment === 'committed, not applied') return await stage.afflict([leader], { holdsApplying: true });
+    if (moment === 'committed, not applied') return await stage.setFaults([leader], { holdsApplying: true });
     const to = [...stage.members, this.id].filter((id) => moment !== 'on a minority' || id !== follower);
-    await stage.afflict([leader], { messages: [{ action: 'hold', kinds: ['append'], to }] });
+    await stage.setFaults([leader], { messages: [{ action: 'hold', kinds: ['append'], to }] });
   }
 
   private agreed(ids: readonly string[]): Promise<NodeStatus> {
-    return this.chaos.stage.arranged('one committed configuration', async () => {
+    return this.chaos.stage.waitForPrecondition('one committed configuration', async () => {
       const all = (await this.statuses()).filter(
         ({ memberId, isChangePending }) => ids.includes(memberId) && !isChangePending,
       );
@@ -178,10 +178,10 @@ describe('lab: a member is killed inside a membership change', function () {
           const cutAt = await stage.cut([subject.id], 'cut off');
           await subject.complete(remove);
           chaos.took('cut to removed', cutAt, 10_000);
-          const terms = await stage.termsOf(stage.members);
+          const terms = await stage.describeTerms(stage.members);
           await stage.heal();
           await stage.pause(10_000);
-          assert.equal(await stage.termsOf(stage.members), terms);
+          assert.equal(await stage.describeTerms(stage.members), terms);
           assert.equal((await subject.statuses()).find(({ memberId }) => memberId === subject.id)?.isRemoved, true);
           await stage.kill([subject.id]);
         }

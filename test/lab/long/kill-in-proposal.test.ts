@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { decodeJsonEntry } from '../../../src/engine/products/embedded/disk/kv-commands.ts';
 import { nativeReader } from '../../../src/engine/products/embedded/disk/reader.ts';
-import { RetriedJobs } from '../../../src/engine/workflows/drill/retried-jobs.ts';
+import { RetriedJobs } from '../../../src/engine/workflows/drill/scenarios/failover.ts';
 import { NO_APPENDS } from '../../../src/engine/workflows/drill/stage/lab-stage.ts';
 import { Chaos } from '../../helpers/chaos.ts';
 
@@ -33,28 +33,28 @@ async function killIn(
   const [near = '', far = ''] = stage.members.filter((id) => id !== leader);
   using jobs = new RetriedJobs({ ...stage.connection(), dial: await chaos.throughProxies() }, JOBS, prefix);
   await jobs.signOn();
-  if (window === 'on the leader alone') await stage.afflict([leader], NO_APPENDS);
+  if (window === 'on the leader alone') await stage.setFaults([leader], NO_APPENDS);
   else if (window === 'committed, the reply held') chaos.withholdReplies();
   else {
-    await stage.afflict([leader], { messages: [{ action: 'hold', kinds: ['append'], to: [far] }] });
-    await stage.afflict([near], { messages: [{ action: 'hold', kinds: ['append-reply'] }] });
+    await stage.setFaults([leader], { messages: [{ action: 'hold', kinds: ['append'], to: [far] }] });
+    await stage.setFaults([near], { messages: [{ action: 'hold', kinds: ['append-reply'] }] });
   }
   jobs.send();
   await stage.pause(waitMs);
   const { members } = await stage.status();
   await chaos.kill(leader);
   assert.deepEqual(await jobs.audit(), [], 'each job is assigned once, to the runner that asked');
-  const indexes = assignments(stage.dataOf(leader), prefix);
+  const indexes = assignments(stage.dataDir(leader), prefix);
 
   const startedAt = stage.nowMs();
   await stage.start(leader);
-  await stage.arranged(
+  await stage.waitForPrecondition(
     'a follower',
-    stage.seen([leader], (member) => member.role === 'follower' && member.leader !== null),
+    stage.allMatch([leader], (member) => member.role === 'follower' && member.leader !== null),
   );
   chaos.took('start to follower', startedAt, 5000);
   await stage.traffic.stop();
-  await stage.arranged('equal members', async () => {
+  await stage.waitForPrecondition('equal members', async () => {
     const states = (await stage.status()).members.map(({ appliedIndex, stateHash }) => `${appliedIndex} ${stateHash}`);
     return new Set(states).size === 1;
   });

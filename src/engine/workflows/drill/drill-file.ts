@@ -17,22 +17,22 @@ const date = z
   .string()
   .regex(/^\d{4}-\d{2}-\d{2}$/, 'expected a date such as 2026-03-14')
   .refine(isDay, { error: 'this day does not exist' });
-/** YAML reads an unquoted date as one: it is taken as it was meant. */
+/** YAML parses an unquoted date into a `Date`, which is converted back. */
 const looseDate = z.preprocess((value) => (value instanceof Date ? value.toISOString().slice(0, 10) : value), date);
 
 const loadSchema = z.strictObject({
   clients: z.int().min(1).max(256).default(8),
-  /** Operations a second, all clients together. */
+  /** Operations per second of all clients together. */
   rate: z.int().min(1).max(10_000).default(300),
-  /** Fewer operations a second before the fault make a run void: it would prove little. */
+  /** A run with a lower rate before the fault is void, because it would prove little. */
   minRate: z.int().min(1).max(10_000).default(100),
   valueBytes: z.int().min(16).max(16_384).default(64),
   keys: z.int().min(1).max(100_000).default(256),
-  /** Share of linearizable reads. */
+  /** The percentage of operations that are linearizable reads. */
   readPercent: z.int().min(0).max(90).default(10),
   /** Milliseconds of load before the first fault. */
   warmupMs: z.int().min(200).max(600_000).default(2000),
-  /** Longest wait of a client for one answer. */
+  /** How long a client waits for one answer. */
   timeoutMs: z.int().min(50).max(60_000).default(1500),
 });
 
@@ -54,7 +54,7 @@ const followUpSchema = z.strictObject({
   state: z.enum(['open', 'closed']).default('open'),
 });
 
-/** What a drill is to do, and what it has to reach. */
+/** The scenario of a drill, its load, and its objectives. */
 export const drillSchema = z.strictObject({
   version: z.literal(1).default(1),
   scenario: z.string().regex(/^[a-z0-9][a-z0-9-]{0,62}$/),
@@ -63,7 +63,7 @@ export const drillSchema = z.strictObject({
   /** The state machine of the embedded engine; default: kv. */
   machine: z.enum(MACHINE_NAMES).optional(),
   nodes: z.literal([3, 5, 7]).optional(),
-  /** Decides which members are hit, where the file leaves it open. A number or a word; default: drawn. */
+  /** A number or word that selects the affected members, unless the file names them. Random by default. */
   seed: z
     .union([z.int().min(0), z.string().min(1).max(64)])
     .transform(String)
@@ -71,7 +71,7 @@ export const drillSchema = z.strictObject({
   /** `fast`: elections within 150 to 300 ms. `calm`: ten times that, for slow links and busy machines. */
   timing: z.enum(['fast', 'calm']).optional(),
   load: loadSchema.prefault({}),
-  /** For the scenario `faults`, and instead of a named fault's own. */
+  /** The faults of the scenario `faults`. In a scenario that is a named fault, they replace its own. */
   faults: z
     .array(
       z.union([
@@ -86,14 +86,14 @@ export const drillSchema = z.strictObject({
     )
     .max(64)
     .default([]),
-  /** Losing the majority: one member after the other, or all in one moment. */
+  /** Whether the majority is killed one member after the other, or all at once. */
   kill: z.enum(['one-by-one', 'at-once']).default('one-by-one'),
-  /** When clients are let back in: as soon as the rebuilt cluster is verified, or only at full strength. */
+  /** Whether clients return as soon as the rebuilt cluster is verified, or only when it has its full size. */
   reopen: z.enum(['after-check', 'after-grow']).default('after-check'),
-  /** Commands of your own; one that ends with another code than 0 fails the drill. */
+  /** The operator's own commands. The drill fails if one of them exits with a non-zero code. */
   checks: z.array(z.string().min(1).max(4096)).max(64).default([]),
   objectives: objectivesSchema.optional(),
-  /** A data directory or archive of your own to start from; it is copied and never touched. */
+  /** The operator's own data directory or archive to start from. It is copied and never modified. */
   backup: z.string().min(1).max(4096).optional(),
   service: text.nullable().default(null),
   environment: text.nullable().default(null),
@@ -101,20 +101,20 @@ export const drillSchema = z.strictObject({
   followUps: z.array(followUpSchema).max(256).default([]),
 });
 
-/** A drill file as checked, defaults filled in. */
+/** A validated drill file, with the defaults filled in. */
 export type DrillFile = z.output<typeof drillSchema>;
 export type DrillLoad = DrillFile['load'];
 export type DrillLimits = NonNullable<DrillFile['objectives']>;
 
 /**
- * Reads a drill file.
- * @param loadOf The load that a scenario brings: it stands where the file leaves a field of it out.
- * @throws {UsageError} When it is not YAML, or asks for something that does not exist; names the line and the value.
+ * Parses a drill file.
+ * @param scenarioLoad Returns a scenario's own defaults for the fields of `load`.
+ * @throws {UsageError} When the file is not valid. The message names the line and the value.
  */
 export function parseDrill(
   source: string,
   name: string,
-  loadOf: (scenario: string) => Partial<DrillLoad> | undefined = () => undefined,
+  scenarioLoad: (scenario: string) => Partial<DrillLoad> | undefined = () => undefined,
 ): DrillFile {
   const hint = `Write one to begin with: ${commandText('drill init')}; the fields are in docs/drills.md`;
   if (Buffer.byteLength(source) > MAX_DRILL_FILE_BYTES)
@@ -127,19 +127,19 @@ export function parseDrill(
     const place = mark === undefined ? name : `${name}, line ${mark.line + 1}`;
     throw new UsageError(`${place}: is not YAML (${reason ?? String(cause)})`, hint, { cause });
   }
-  const filled = withLoad(document, loadOf);
+  const filled = withLoad(document, scenarioLoad);
   const parsed = drillSchema.safeParse(filled);
   if (parsed.success) return parsed.data;
   throw fieldError(filled, parsed.error.issues, hint).in(name, source);
 }
 
-function withLoad(document: unknown, loadOf: (scenario: string) => Partial<DrillLoad> | undefined): unknown {
+function withLoad(document: unknown, scenarioLoad: (scenario: string) => Partial<DrillLoad> | undefined): unknown {
   if (!isRecord(document) || typeof document['scenario'] !== 'string') return document;
   const { load: own = {} } = document;
-  return isRecord(own) ? { ...document, load: { ...loadOf(document['scenario']), ...own } } : document;
+  return isRecord(own) ? { ...document, load: { ...scenarioLoad(document['scenario']), ...own } } : document;
 }
 
-/** 2026-02-30 is read as a day in March by some, and as none by others. */
+/** Some parsers read 2026-02-30 as a day in March, and others reject it. */
 function isDay(text: string): boolean {
   const at = Date.parse(`${text}T00:00:00Z`);
   return !Number.isNaN(at) && new Date(at).toISOString().startsWith(text);

@@ -1,16 +1,66 @@
-import { setTimeout as sleep } from 'node:timers/promises';
-import type { LinkFault } from '../lab/faults.ts';
+import { sleep } from '../../system/wait.ts';
+import { type LinkFault, NO_FAULT } from '../lab/faults.ts';
 import type { Link, Order } from '../lab/orders.ts';
 import { type Fault, showFault } from './fault.ts';
-import type { Begun } from './leadership.ts';
 import { pickOne } from './random.ts';
 import type { LabStage } from './stage/lab-stage.ts';
+import type { Recorder } from './recorder.ts';
 
-/** A fault that is in force, and whom it hits. */
+/** An injected fault and the members that it affected. */
+export interface Begun {
+  readonly fault: Fault;
+  readonly atMs: number;
+  readonly members: readonly string[];
+}
+
+/** A shorter cut may end before the leader notices that it has lost its majority. */
+const LEAST_CUT_MS = 5000;
+/** The leader must have stepped down during this last part of a cut. */
+const LOOKED_AT_MS = 600;
+
+/** The leader and its term at one moment. */
+export interface Leading {
+  readonly id: string;
+  readonly term: number | null;
+}
+
+/** Checks from the samples that an isolated leader stepped down, and that a follower's clock caused no election. */
+export function checkLeadership(
+  recorder: Pick<Recorder, 'samples' | 'check'>,
+  begun: readonly Begun[],
+  before: Leading,
+  after: Leading,
+): void {
+  for (const { fault, atMs, members } of begun) {
+    if (fault.kind !== 'disconnect' || fault.forMs < LEAST_CUT_MS || !members.includes(before.id)) continue;
+    const endMs = atMs + fault.forMs;
+    const seen = recorder.samples
+      .filter((sample) => sample.atMs > endMs - LOOKED_AT_MS && sample.atMs < endMs)
+      .map((sample) => sample.lanes.get(before.id) ?? 'down');
+    const led = seen.filter((state) => state === 'leader').length;
+    recorder.check(
+      'a leader that is cut off steps down',
+      seen.length === 0 ? null : led === 0,
+      seen.length === 0
+        ? `${before.id} was not observed in the last ${LOOKED_AT_MS} ms of the cut`
+        : `${before.id} led in ${led} of the last ${seen.length} samples before the cut ended`,
+    );
+  }
+  const isClockAlone =
+    begun.length > 0 && begun.every(({ fault, members }) => fault.kind === 'clock' && !members.includes(before.id));
+  if (isClockAlone)
+    recorder.check(
+      'the clock of a follower causes no election',
+      after.id === before.id && after.term === before.term,
+      `leader ${before.id} of term ${before.term ?? '-'}, then ${after.id} of term ${after.term ?? '-'}`,
+    );
+}
+
+/** An active fault and the members that it affects. */
 interface Active {
   readonly fault: Fault;
   readonly members: readonly string[];
-  /** Flapping only: whether it is cut just now. */
+  /** For `flapping`: whether the links are currently cut. */
   isCut: boolean;
 }
 
@@ -21,18 +71,15 @@ type Signal = Extract<Order, { kind: 'kill' }>['signal'];
 const SIGNALS: Partial<Record<Fault['kind'], Signal>> = { kill: 'SIGKILL', stop: 'SIGTERM', pause: 'SIGSTOP' };
 
 /**
- * Begins and ends faults. Several may be in force at once: what hits a link or a member is worked out anew at each
- * change.
+ * Starts and ends faults. Several can be active at once, so every change recalculates the faults of all links and
+ * members.
  */
 export class FaultBoard {
   private readonly active = new Set<Active>();
 
   constructor(private readonly stage: LabStage) {}
 
-  /**
-   * Carries out a list of faults, each at its time, and settles when the last one is over. Gives when each began, and
-   * whom it hit.
-   */
+  /** Injects each fault at its time, and resolves when the last one has ended. */
   async carryOut(faults: readonly Fault[]): Promise<Begun[]> {
     const startMs = this.stage.nowMs();
     return Promise.all(
@@ -43,9 +90,9 @@ export class FaultBoard {
     );
   }
 
-  /** One fault, from its beginning to its end. */
+  /** Runs one fault from start to end. */
   private async inject(fault: Fault): Promise<Begun> {
-    const members = await this.targetsOf(fault);
+    const members = await this.resolveTargets(fault);
     const what = `${showFault(fault)}${members.join(', ') === fault.target ? '' : ` (${members.join(', ')})`}`;
     const entry: Active = { fault, members, isCut: true };
     this.active.add(entry);
@@ -63,7 +110,7 @@ export class FaultBoard {
     return { fault, atMs, members };
   }
 
-  private async targetsOf(fault: Fault): Promise<string[]> {
+  private async resolveTargets(fault: Fault): Promise<string[]> {
     const { members, options } = this.stage;
     if (fault.target === 'all') return [...members];
     if (members.includes(fault.target)) return [fault.target];
@@ -109,13 +156,13 @@ export class FaultBoard {
     await this.revive(members);
   }
 
-  /** Starts what does not run: killed, or ended by itself because its disk failed. */
+  /** Restarts the members that were killed, or that exited because their disk failed. */
   private async revive(members: readonly string[]): Promise<void> {
     const { members: all } = await this.stage.status();
     for (const entry of all) if (members.includes(entry.id) && entry.pid === null) await this.stage.start(entry.id);
   }
 
-  /** Tells the lab what is in force now, of every link and every member. */
+  /** Sends the current faults of every link and member to the lab. */
   private async set(): Promise<void> {
     const byFault = new Map<string, { fault: LinkFault; links: Link[] }>();
     for (const from of this.stage.members) {
@@ -133,20 +180,14 @@ export class FaultBoard {
   }
 
   private linkFault(from: string, to: string): LinkFault {
-    const merged: { -readonly [K in keyof LinkFault]: LinkFault[K] } = {
-      mode: null,
-      stalls: 'both',
-      delayMs: 0,
-      jitterMs: 0,
-      bytesPerSecond: null,
-    };
+    const merged = { ...NO_FAULT };
     for (const { fault, members, isCut } of this.active) {
       const touches = members.includes(from) || members.includes(to);
       if (fault.kind === 'disconnect' && touches) merged.mode = merged.mode === 'cut' ? 'cut' : fault.how;
       if (fault.kind === 'one-way' && members.includes(from)) merged.mode = 'cut';
       if (fault.kind === 'flapping' && isCut && touches) merged.mode = 'cut';
       if (fault.kind === 'split') {
-        const [one, other] = [from, to].map((id) => partOf(fault.sizes, id, members, this.stage.members));
+        const [one, other] = [from, to].map((id) => findSplitPart(fault.sizes, id, members, this.stage.members));
         if (one !== other) merged.mode = merged.mode === 'cut' ? 'cut' : fault.how;
       }
       if (fault.kind === 'delay' && touches) {
@@ -176,8 +217,8 @@ export class FaultBoard {
   }
 }
 
-/** In which part of a split a member is: the targets fill the last part, the others the parts before it, in order. */
-export function partOf(
+/** The part of a split that a member is in. Members fill the parts in order, with the targets last. */
+export function findSplitPart(
   sizes: readonly number[],
   id: string,
   targets: readonly string[],

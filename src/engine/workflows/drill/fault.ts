@@ -5,7 +5,7 @@ export const MAX_DRILL_MS = 1_800_000;
 
 const moment = z.int().min(0).max(MAX_DRILL_MS);
 
-/** Which members are hit: a role when the fault begins, a member id, or all. */
+/** The affected members: a member id, `all`, or a role at the time when the fault begins. */
 const target = z
   .string()
   .regex(
@@ -16,20 +16,18 @@ const target = z
 const when = {
   /** Milliseconds after the load has settled. */
   atMs: moment.default(0),
-  /** How long it lasts; after that it is taken back: links healed, members started again. */
+  /** The duration. Afterwards, links are healed and members are restarted. */
   forMs: z.int().min(1).max(MAX_DRILL_MS).default(5000),
   target: target.default('leader'),
 };
 
 const messageAction = z.enum(['drop', 'duplicate', 'reorder']);
 
-/**
- * One thing that is done to the cluster. All of it happens to real processes: their links, signals, disks and clocks.
- */
+/** One fault. Every fault affects real processes, through their links, signals, disks or clocks. */
 export const faultSchema = z.discriminatedUnion('kind', [
-  /** kill -9; started again at the end. */
+  /** The target is killed with SIGKILL, and restarted at the end. */
   z.strictObject({ kind: z.literal('kill'), ...when }),
-  /** SIGTERM, as a service manager stops it; started again at the end. */
+  /** The target is stopped with SIGTERM, as by a service manager, and restarted at the end. */
   z.strictObject({ kind: z.literal('stop'), ...when }),
   /** SIGSTOP, then SIGCONT. */
   z.strictObject({ kind: z.literal('pause'), ...when }),
@@ -37,7 +35,7 @@ export const faultSchema = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('disconnect'), ...when, how: z.enum(['cut', 'stall']).default('cut') }),
   /** Messages of the target are lost; messages to it arrive. */
   z.strictObject({ kind: z.literal('one-way'), ...when }),
-  /** The cluster falls into parts of these sizes; the target is in the last part. */
+  /** The cluster is split into parts of these sizes. The target is in the last part. */
   z.strictObject({
     kind: z.literal('split'),
     ...when,
@@ -52,7 +50,7 @@ export const faultSchema = z.discriminatedUnion('kind', [
     jitterMs: z.number().min(0).max(60_000).default(0),
     bytesPerSecond: z.int().min(1).nullable().default(null),
   }),
-  /** Messages the target sends are lost, repeated, or overtaken, this share of them. */
+  /** This fraction of the target's messages is dropped, duplicated or reordered. */
   z.strictObject({
     kind: z.literal('messages'),
     ...when,
@@ -60,7 +58,7 @@ export const faultSchema = z.discriminatedUnion('kind', [
     chance: z.number().min(0).max(1),
     messageKinds: z.array(z.string()).min(1).nullable().default(null),
   }),
-  /** Commits and fsyncs of the target are slow, or fail. `lands`: what was reported as failed is on the disk anyway. */
+  /** The target's commits and fsyncs are slow or fail. With `lands`, a failed commit reaches the disk anyway. */
   z.strictObject({
     kind: z.literal('disk'),
     ...when,
@@ -72,7 +70,7 @@ export const faultSchema = z.discriminatedUnion('kind', [
     fails: z.enum(['ENOSPC', 'EIO']).nullable().default(null),
     lands: z.boolean().default(false),
   }),
-  /** Clocks of the target run at another rate, or are off by so much. */
+  /** The target's clocks run at another rate, or its wall clock is offset. */
   z.strictObject({
     kind: z.literal('clock'),
     ...when,
@@ -88,7 +86,7 @@ export const faultSchema = z.discriminatedUnion('kind', [
 export type Fault = z.output<typeof faultSchema>;
 export type FaultKind = Fault['kind'];
 
-/** `delay 200 ms + up to 50 ms on all, 10 s`: for people. */
+/** Describes a fault, such as `delay 200 ms + up to 50 ms on all`. */
 export function showFault(fault: Fault): string {
   return `${words(fault)} on ${fault.target}`;
 }

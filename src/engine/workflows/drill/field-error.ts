@@ -7,7 +7,7 @@ type Path = readonly PropertyKey[];
 const MOST_KEYS = 5;
 const MOST_CHARS = 80;
 
-/** A field of a drill file asks for something that cannot be. */
+/** A field of a drill file has an invalid value. */
 export class FieldError extends UsageError {
   constructor(
     readonly path: Path,
@@ -17,13 +17,13 @@ export class FieldError extends UsageError {
     super(message, hint);
   }
 
-  /** The same with the place in the file. */
+  /** Returns this error with the file name and line number added. */
   in(file: string, text: string): UsageError {
-    return new UsageError(`${file}, line ${lineOf(text, this.path)}: ${this.message}`, this.hint, { cause: this });
+    return new UsageError(`${file}, line ${findLine(text, this.path)}: ${this.message}`, this.hint, { cause: this });
   }
 }
 
-/** The first thing wrong with a document, with the value that was found. */
+/** Describes the first problem in a document, including the value that was found. */
 export function fieldError(document: unknown, issues: readonly z.core.$ZodIssue[], hint: string): FieldError {
   const issue = deepest(issues);
   const path = issue?.path ?? [];
@@ -45,10 +45,10 @@ export function fieldError(document: unknown, issues: readonly z.core.$ZodIssue[
   );
   if (found === undefined) return new FieldError(path, `${name} is missing`, hint);
   const value = JSON.stringify(found)?.slice(0, MOST_CHARS) ?? String(found);
-  return new FieldError(path, `${name} is ${value}; ${wantedBy(issue)}`, hint);
+  return new FieldError(path, `${name} is ${value}; ${describeExpected(issue)}`, hint);
 }
 
-function wantedBy(issue: z.core.$ZodIssue | undefined): string {
+function describeExpected(issue: z.core.$ZodIssue | undefined): string {
   switch (issue?.code) {
     case 'invalid_value':
       return `expected ${issue.values
@@ -66,7 +66,7 @@ function wantedBy(issue: z.core.$ZodIssue | undefined): string {
   }
 }
 
-/** A union reports all its branches: the one that went furthest says what was meant. */
+/** A union reports errors for all its branches. The branch that matched furthest is the one that was meant. */
 function deepest([issue]: readonly z.core.$ZodIssue[]): z.core.$ZodIssue | undefined {
   if (issue?.code !== 'invalid_union') return issue;
   const branches = [...issue.errors].sort(
@@ -76,21 +76,21 @@ function deepest([issue]: readonly z.core.$ZodIssue[]): z.core.$ZodIssue | undef
   return below === undefined ? issue : { ...below, path: [...issue.path, ...below.path] };
 }
 
-/** The line of a field, or of what holds it where it is not there. */
-function lineOf(text: string, path: Path): number {
+/** The line of a field. For a missing field, it is the line of its parent. */
+function findLine(text: string, path: Path): number {
   const events = parseEvents(text, {});
   let offset = 0;
   let at = 1; // after the document's own event
   for (const key of path) {
-    const found = childOf(text, events, at, key);
+    const found = findChild(text, events, at, key);
     if (found === null) break;
     ({ offset, at } = found);
   }
   return text.slice(0, offset).split('\n').length;
 }
 
-/** Where the value of a key or item begins in the list of events, and where its name begins in the text. */
-function childOf(
+/** Finds a key or item. Returns the position of its value among the events, and the text offset of its name. */
+function findChild(
   text: string,
   events: readonly Event[],
   holder: number,
@@ -102,13 +102,13 @@ function childOf(
     const event = events[at];
     const value = isMapping ? after(events, at) : at;
     const name = isMapping ? (event?.type === EVENT_ID.SCALAR ? getScalarValue(text, event) : null) : item;
-    if (event !== undefined && String(name) === String(key)) return { offset: startOf(event), at: value };
+    if (event !== undefined && String(name) === String(key)) return { offset: textOffset(event), at: value };
     at = after(events, value);
   }
   return null;
 }
 
-/** The event after the whole of a node. */
+/** The position of the first event after a complete node. */
 function after(events: readonly Event[], from: number): number {
   let depth = 0;
   for (let at = from; at < events.length; at += 1) {
@@ -120,7 +120,7 @@ function after(events: readonly Event[], from: number): number {
   return events.length;
 }
 
-function startOf(event: Event): number {
+function textOffset(event: Event): number {
   if (event.type === EVENT_ID.SCALAR) return event.valueStart;
   return 'start' in event ? event.start : 0;
 }

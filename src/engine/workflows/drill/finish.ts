@@ -2,7 +2,6 @@ import { operatorCheck } from '../rehearsal/operator-check.ts';
 import type { MemberState } from '../../live/servers/driver.ts';
 import { parseHistory } from '../histories/history.ts';
 import { checkBySearch } from '../histories/search-check.ts';
-import { audit, type Audit } from './audit.ts';
 import type { ClusterStage } from './stage/stage.ts';
 import type { Write } from './traffic.ts';
 import { IN_DOUBT_CHECK } from '../../model/drill-names.ts';
@@ -13,9 +12,9 @@ const OWN_CHECK_MS = 60_000;
 const EQUAL_MS = 60_000;
 const SHARED_EQUAL_MS = 10_000;
 
-/** What the end of a run shows. */
+/** The results of the final checks. */
 export interface Finish {
-  /** Null: the clients of this drill wrote nothing. */
+  /** Null if the drill's clients wrote nothing. */
   readonly audit: Audit | null;
   readonly replicaLag: number | null;
 }
@@ -23,9 +22,9 @@ export interface Finish {
 /** Ends the traffic, waits until the members agree, reads every write back, and runs the operator's own checks. */
 export async function finish(stage: ClusterStage, beyondReach: ReadonlySet<string>): Promise<Finish> {
   const { recorder, traffic } = stage;
-  // What clients write after the last change counts as well.
+  // Writes that follow the last change are checked as well.
   await stage.pause(AFTERWARDS_MS);
-  const replicaLag = traffic.isRunning ? await lagOf(stage) : null;
+  const replicaLag = traffic.isRunning ? await measureReplicaLag(stage) : null;
   await traffic.stop();
   await checkEqual(stage);
   const state = await stage.readAll(READ_MS);
@@ -49,9 +48,9 @@ export async function finish(stage: ClusterStage, beyondReach: ReadonlySet<strin
   return { audit: result, replicaLag };
 }
 
-/** Entries that the slowest member is behind while clients still write; null when a member does not say. */
-async function lagOf(stage: ClusterStage): Promise<number | null> {
-  const members = (await stage.standings()).filter(({ id }) => stage.members.includes(id));
+/** How many entries the slowest member is behind under load. Null if a member does not report it. */
+async function measureReplicaLag(stage: ClusterStage): Promise<number | null> {
+  const members = (await stage.statuses()).filter(({ id }) => stage.members.includes(id));
   const committed = Math.max(...members.map(({ commitIndex }) => commitIndex ?? 0));
   const lags = members.map(({ appliedIndex }) => (appliedIndex === null ? null : committed - appliedIndex));
   return lags.includes(null) ? null : Math.max(...(lags as number[]));
@@ -69,7 +68,7 @@ async function checkEqual(stage: ClusterStage): Promise<void> {
     wasComparable ||= isComparable;
     return isComparable && new Set(seen.map(({ hash }) => hash)).size === 1;
   };
-  const isEqual = await stage.comesAbout('equal members', looksEqual, stage.isShared ? SHARED_EQUAL_MS : EQUAL_MS);
+  const isEqual = await stage.becomesTrue('equal members', looksEqual, stage.isShared ? SHARED_EQUAL_MS : EQUAL_MS);
   if (seen === null) return stage.recorder.check(name, null, `not run: ${stage.software} reports no hash of its state`);
   const detail = `state hash ${[...new Set(seen.map(({ hash, at }) => `${hash} ${at}`))].join(', ') || '-'}`;
   if (!wasComparable) {
@@ -124,9 +123,9 @@ function checkAudit(
 }
 
 /**
- * The history through the black-box checker, which knows nothing of the log: is there an order that explains every
- * answer? Operations of unknown outcome may have taken effect at any later moment, or never. A history with writes that
- * the disaster took along has no such order, which is not the fault of the recovery.
+ * Runs the black-box checker, which does not see the log, and searches for an order that explains every answer. An
+ * operation with an unknown outcome may take effect at any later time, or never. If the disaster itself destroyed
+ * writes, no such order exists, but the recovery is not at fault.
  */
 function checkLinearizable({ recorder, options }: ClusterStage, { size: lost }: ReadonlySet<string>): void {
   const name = 'the history is linearizable';
@@ -137,4 +136,69 @@ function checkLinearizable({ recorder, options }: ClusterStage, { size: lost }: 
   const wrong = complaints.find(({ verdict }) => verdict === 'no');
   const ok = wrong !== undefined ? false : complaints.length > 0 ? null : true;
   recorder.check(name, ok, (wrong ?? complaints[0])?.message ?? `${history.lines.length} lines, searched key by key`);
+}
+
+/** What happened to the writes of a run, according to the final state. */
+export interface Audit {
+  readonly acknowledged: number;
+  /** Acknowledged, but not found. */
+  readonly lost: readonly Write[];
+  /** Found more than once. */
+  readonly duplicated: readonly Write[];
+  /** Reported as failed, but found. */
+  readonly revived: readonly Write[];
+  /** How many of the writes with an unknown outcome took effect, and how many did not. */
+  readonly doubtful: { readonly there: number; readonly absent: number };
+  /** The number of marks that no client wrote. */
+  readonly strangers: number;
+  /** Describes each write that began after another had ended, but has a lower index. */
+  readonly disordered: readonly string[];
+}
+
+/**
+ * Compares the answers that clients got with what the cluster holds.
+ * @param state Marks by key, in the order they were appended.
+ */
+export function audit(writes: readonly Write[], state: ReadonlyMap<string, readonly string[]>): Audit {
+  const counts = new Map<string, number>();
+  for (const [key, marks] of state)
+    for (const mark of marks) counts.set(`${key} ${mark}`, (counts.get(`${key} ${mark}`) ?? 0) + 1);
+  const countInState = (write: Write): number => counts.get(`${write.key} ${write.mark}`) ?? 0;
+  const withOutcome = (outcome: Write['outcome']): Write[] => writes.filter((write) => write.outcome === outcome);
+  const ok = withOutcome('ok');
+  const doubtful = [...withOutcome('info'), ...withOutcome('open')];
+  const known = new Set(writes.map((write) => `${write.key} ${write.mark}`));
+  const lost = ok.filter((write) => countInState(write) === 0);
+  return {
+    acknowledged: ok.length,
+    lost,
+    duplicated: writes.filter((write) => countInState(write) > 1),
+    revived: withOutcome('fail').filter((write) => countInState(write) > 0),
+    doubtful: {
+      there: doubtful.filter((write) => countInState(write) > 0).length,
+      absent: doubtful.filter((write) => countInState(write) === 0).length,
+    },
+    strangers: [...counts.keys()].filter((mark) => !known.has(mark)).length,
+    disordered: findOrderViolations(ok.filter((write) => countInState(write) > 0)),
+  };
+}
+
+/** A write that ended before another began must have the lower index. One pass over both orders checks this. */
+function findOrderViolations(ok: readonly Write[]): string[] {
+  const byEnd = [...ok].sort((a, b) => a.endedAt - b.endedAt);
+  const byStart = [...ok].sort((a, b) => a.invokedAt - b.invokedAt);
+  const wrong: string[] = [];
+  let at = 0;
+  let highest: Write | null = null;
+  for (const write of byStart) {
+    for (let earlier = byEnd[at]; earlier !== undefined && earlier.endedAt < write.invokedAt; earlier = byEnd[at]) {
+      if (highest === null || earlier.revision > highest.revision) highest = earlier;
+      at += 1;
+    }
+    if (highest !== null && highest.revision >= write.revision)
+      wrong.push(
+        `write ${write.mark} is entry ${write.revision}, though ${highest.mark} at ${highest.revision} ended before it`,
+      );
+  }
+  return wrong;
 }

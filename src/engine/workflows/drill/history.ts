@@ -1,30 +1,136 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { UsageError } from '../../errors.ts';
+import { UsageError, CorruptDataError, UnreadableError } from '../../errors.ts';
 import { writeNewFile } from '../recover/case/case-directory.ts';
 import { type Finding, finding } from '../../model/finding.ts';
-import type { DrillRecord } from '../../model/drill-record.ts';
+import { type DrillRecord, drillRecordSchema } from '../../model/drill-record.ts';
 import { isSameDrill } from '../../report/drill-page.ts';
-import { readRecord } from './record-file.ts';
+import { readTextFile } from '../../system/text-file.ts';
 
-export const HISTORY_DIRECTORY = 'drills/history';
+/** Largest record that is read, in bytes. */
+export const MAX_RECORD_BYTES = 32 * 1024 * 1024;
+
+/**
+ * Reads the record of a drill.
+ * @throws {UnreadableError} When the file cannot be read. @throws {CorruptDataError} When it is not a record, or of a
+ * newer version.
+ */
+export function readRecord(file: string): DrillRecord {
+  const text = readTextFile(file, MAX_RECORD_BYTES);
+  const hint = 'Records are written by drill run: record.json, or a file of the history';
+  let document: unknown;
+  try {
+    document = JSON.parse(text);
+  } catch (cause) {
+    throw new CorruptDataError(file, 0, `is not JSON (${(cause as Error).message})`, hint, { cause });
+  }
+  const version = (document as { version?: unknown } | null)?.version;
+  if (typeof version === 'number' && version > 1)
+    throw new UnreadableError(
+      file,
+      `is a record of version ${version}; this tool reads version 1`,
+      'Use a newer raft-inspector',
+    );
+  const parsed = drillRecordSchema.safeParse(document);
+  if (parsed.success) return parsed.data;
+  const issue = parsed.error.issues[0];
+  const problem = `is not the record of a drill (${issue?.path.map(String).join('.')} ${issue?.message ?? ''})`;
+  throw new CorruptDataError(file, 0, problem, hint);
+}
+
+/** One measure of two runs. */
+export interface ComparedMeasure {
+  readonly measure: string;
+  readonly a: number | null;
+  readonly b: number | null;
+  /** `b - a`, or null if either is unknown. */
+  readonly change: number | null;
+  /** Whether the value grew by more than 50%, for a measure where less is better. */
+  readonly isWorse: boolean;
+}
+
+type Head = Pick<DrillRecord, 'drillId' | 'scenario' | 'engine' | 'nodes' | 'verdict' | 'startedAt' | 'tool'>;
+
+export interface DrillComparison {
+  readonly a: Head;
+  readonly b: Head;
+  /** If false, the runs are of different drills. They are shown side by side, but not judged. */
+  readonly isComparable: boolean;
+  readonly measures: readonly ComparedMeasure[];
+  readonly phases: readonly ComparedMeasure[];
+  readonly checks: readonly {
+    readonly name: string;
+    readonly a: boolean | null | undefined;
+    readonly b: boolean | null | undefined;
+  }[];
+}
+
+/** Smaller differences are noise from the machine. */
+const NOISE_MS = 50;
+
+/** Compares two runs measure by measure. */
+export function compareDrills(a: DrillRecord, b: DrillRecord): DrillComparison {
+  const isComparable = isSameDrill(a, b);
+  const measure = (name: string, of: (record: DrillRecord) => number | null, noise: number): ComparedMeasure => {
+    const [left, right] = [of(a), of(b)];
+    const change = left === null || right === null ? null : Math.round((right - left) * 100) / 100;
+    return {
+      measure: name,
+      a: left,
+      b: right,
+      change,
+      isWorse: isComparable && left !== null && right !== null && right > left * WORSE_BY && right - left > noise,
+    };
+  };
+  const names = [...new Set([...a.phases, ...b.phases].map((phase) => phase.name))];
+  const checks = [...new Set([...a.checks, ...b.checks].map((check) => check.name))];
+  return {
+    a: identifyRun(a),
+    b: identifyRun(b),
+    isComparable,
+    measures: [
+      measure('rtoMs', (record) => record.rtoMs, NOISE_MS),
+      measure('rpoLost', (record) => record.rpo.lost, 0),
+      measure('rpoDuplicated', (record) => record.rpo.duplicated, 0),
+      measure('electionMs', (record) => record.electionMs, NOISE_MS),
+      measure('failureRatePercent', (record) => record.failureRatePercent, 1),
+      measure('replicaLag', (record) => record.replicaLag, 100),
+      measure('acknowledged', (record) => record.rpo.acknowledged, Number.POSITIVE_INFINITY),
+      measure('durationMs', (record) => record.durationMs, Number.POSITIVE_INFINITY),
+    ],
+    phases: names.map((name) => measure(name, (record) => totalPhaseMs(record, name), NOISE_MS * 4)),
+    checks: checks.map((name) => ({
+      name,
+      a: a.checks.find((check) => check.name === name)?.ok,
+      b: b.checks.find((check) => check.name === name)?.ok,
+    })),
+  };
+}
+
+function identifyRun({ drillId, scenario, engine, nodes, verdict, startedAt, tool }: DrillRecord): Head {
+  return { drillId, scenario, engine, nodes, verdict, startedAt, tool };
+}
+
+function totalPhaseMs(record: DrillRecord, name: string): number | null {
+  const found = record.phases.filter((phase) => phase.name === name);
+  return found.length === 0 ? null : found.reduce((sum, phase) => sum + phase.durationMs, 0);
+}
+
+export const RECORD_FILE = 'record.json';
 export const DUE_AFTER_DAYS = 90;
 const DAY_MS = 86_400_000;
 const RECORD_NAME = /^\d{4}-\d{2}-\d{2}-[0-9a-f]{4,16}\.json$/;
 const MOST_RECORDS = 10_000;
-/** Runs that a trend is made of. */
+/** The number of runs in a trend. */
 const TREND_RUNS = 8;
 /** A run this much worse than the median of those before it is a regression. */
 const WORSE_BY = 1.5;
-/** A median of fewer runs says nothing. */
+/** The median of fewer runs would mean nothing. */
 const LEAST_RUNS = 2;
-/** A clock may be off by so much before a run counts as one that has not happened yet. */
+/** A run counts as being in the future only if it is ahead by more than this, to allow for clock differences. */
 const AHEAD_MS = DAY_MS;
 
-/**
- * The past runs in a directory, oldest first; a missing directory holds none. Files that are not records become
- * findings.
- */
+/** Reads the past runs, oldest first. A missing directory has none. Files that cannot be read become findings. */
 export function readHistory(directory: string): { records: DrillRecord[]; findings: Finding[] } {
   const findings: Finding[] = [];
   const records: DrillRecord[] = [];
@@ -62,7 +168,13 @@ function listRecords(directory: string): string[] {
   }
 }
 
-/** Adds a run. No record is ever overwritten. @throws {UsageError} When the directory cannot be written. */
+/** The record file that a word refers to: the id of a run in `history`, a directory of results, or the file itself. */
+export function locateRecord(word: string, history?: string): string {
+  if (history !== undefined && /^\d{4}-\d{2}-\d{2}-[0-9a-f]+$/.test(word)) return path.join(history, `${word}.json`);
+  return fs.statSync(word, { throwIfNoEntry: false })?.isDirectory() === true ? path.join(word, RECORD_FILE) : word;
+}
+
+/** Adds a run. Records are never overwritten. @throws {UsageError} When the directory cannot be written. */
 export function keepRecord(directory: string, record: DrillRecord): string {
   const file = path.join(directory, `${record.drillId}.json`);
   makeDirectory(directory, '--history');
@@ -70,7 +182,7 @@ export function keepRecord(directory: string, record: DrillRecord): string {
   return file;
 }
 
-/** @throws {UsageError} Naming the flag, when it cannot be made. */
+/** @throws {UsageError} When the directory cannot be created or written. The hint names `flag`. */
 export function makeDirectory(directory: string, flag: string): void {
   try {
     fs.mkdirSync(directory, { recursive: true });
@@ -88,12 +200,12 @@ export function makeDirectory(directory: string, flag: string): void {
 export interface Regression {
   readonly measure: 'rtoMs' | 'electionMs';
   readonly measured: number;
-  /** Of the runs before it. */
+  /** The median of the earlier runs. */
   readonly median: number;
   readonly percent: number;
 }
 
-/** Runs of the same drill before this one: same scenario, engine and size; those that could not run say nothing. */
+/** The earlier runs with the same scenario, engine and size, except those that could not run. */
 export function runsBefore(
   record: Pick<DrillRecord, 'scenario' | 'engine' | 'nodes' | 'cluster' | 'startedAt' | 'drillId'>,
   history: readonly DrillRecord[],
@@ -107,44 +219,42 @@ export function runsBefore(
   );
 }
 
-/**
- * Measures of a run that are more than half worse than the median of the last runs: trends tell more than limits do.
- */
-export function regressionsOf(record: DrillRecord, history: readonly DrillRecord[]): Regression[] {
+/** Finds the measures that are more than 50% worse than the median of the last runs, even if they are within limits. */
+export function findRegressions(record: DrillRecord, history: readonly DrillRecord[]): Regression[] {
   const before = runsBefore(record, history).slice(-TREND_RUNS);
   return (['rtoMs', 'electionMs'] as const).flatMap((measure) => {
     const measured = record[measure];
     const past = before.flatMap((run) => (run[measure] === null ? [] : [run[measure]]));
     if (measured === null || past.length < LEAST_RUNS) return [];
-    const median = medianOf(past);
+    const median = calculateMedian(past);
     return measured > median * WORSE_BY
       ? [{ measure, measured, median, percent: median === 0 ? 100 : Math.round((measured / median - 1) * 100) }]
       : [];
   });
 }
 
-export function medianOf(values: readonly number[]): number {
+export function calculateMedian(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b);
   const middle = Math.floor(sorted.length / 2);
   const [low = 0, high = 0] = [sorted[sorted.length % 2 === 1 ? middle : middle - 1], sorted[middle]];
   return (low + high) / 2;
 }
 
-/** How one kind of drill stands. */
-export interface ScenarioStanding {
+/** The history of one combination of scenario, engine, size and cluster. */
+export interface DrillSummary {
   readonly scenario: string;
   readonly engine: string;
   readonly nodes: number;
-  /** The operator's own cluster that it ran on, and the command of its last run there; null: one made for the drill. */
+  /** The operator's own cluster and the command of the last run. Null if the drill created its cluster. */
   readonly cluster: DrillRecord['cluster'];
   readonly runs: number;
   readonly passed: number;
-  /** Of the last run. */
+  /** The id of the last run. */
   readonly lastId: string;
   readonly lastVerdict: DrillRecord['verdict'];
-  /** RFC 3339, UTC; null: it never passed. */
+  /** RFC 3339 in UTC, or null if it has never passed. */
   readonly lastGoodAt: string | null;
-  /** RFC 3339 full-date; null: it never passed. */
+  /** An RFC 3339 date, or null if it has never passed. */
   readonly dueOn: string | null;
   readonly isDue: boolean;
   readonly lastRtoMs: number | null;
@@ -152,12 +262,12 @@ export interface ScenarioStanding {
   readonly regressions: readonly Regression[];
 }
 
-/** Every kind of drill in the history, and whether it is time for another run. */
-export function standingsOf(
+/** Summarizes each kind of drill in the history, and decides whether it is due. */
+export function summarizeHistory(
   records: readonly DrillRecord[],
   now: Date,
   maxAgeMs: number = DUE_AFTER_DAYS * DAY_MS,
-): ScenarioStanding[] {
+): DrillSummary[] {
   const kinds = new Map<string, DrillRecord[]>();
   for (const record of records) {
     const key = `${record.scenario} ${record.engine} ${record.nodes} ${record.cluster?.id ?? ''}`;
@@ -166,7 +276,7 @@ export function standingsOf(
   return [...kinds.values()].flatMap((runs) => {
     const last = runs.at(-1);
     if (last === undefined) return [];
-    // A run from the future, by a clock that was wrong, would put the next one off for as long.
+    // A run that a wrong clock dated in the future would postpone the next one by as much.
     const good = runs.findLast((run) => run.verdict === 'pass' && !isAhead(run, now));
     const dueAt = good === undefined ? null : Date.parse(good.startedAt) + maxAgeMs;
     const rtos = runs.slice(-TREND_RUNS).flatMap((run) => (run.rtoMs === null ? [] : [run.rtoMs]));
@@ -181,31 +291,40 @@ export function standingsOf(
         lastId: last.drillId,
         lastVerdict: last.verdict,
         lastGoodAt: good?.startedAt ?? null,
-        dueOn: dueAt === null ? null : dateOf(dueAt),
+        dueOn: dueAt === null ? null : formatDate(dueAt),
         isDue: dueAt === null || now.getTime() > dueAt,
         lastRtoMs: last.rtoMs,
-        medianRtoMs: rtos.length === 0 ? null : medianOf(rtos),
-        regressions: regressionsOf(last, records),
+        medianRtoMs: rtos.length === 0 ? null : calculateMedian(rtos),
+        regressions: findRegressions(last, records),
       },
     ];
   });
 }
 
-/** Whether a run says that it began later than now, by more than clocks differ. */
+/** Whether a run is dated further in the future than clocks usually differ. */
 export function isAhead(record: Pick<DrillRecord, 'startedAt'>, now: Date): boolean {
   return Date.parse(record.startedAt) > now.getTime() + AHEAD_MS;
 }
 
 /** The day after which a run is due again. */
 export function nextDue(record: Pick<DrillRecord, 'startedAt'>): string {
-  return dateOf(Date.parse(record.startedAt) + DUE_AFTER_DAYS * DAY_MS);
+  return formatDate(Date.parse(record.startedAt) + DUE_AFTER_DAYS * DAY_MS);
 }
 
-export function dateOf(ms: number): string {
+export function formatDate(ms: number): string {
   return new Date(ms).toISOString().slice(0, 10);
 }
 
 /** Whole days from one day to another. */
 export function daysBetween(from: string, to: Date): number {
   return Math.max(0, Math.floor((to.getTime() - Date.parse(from)) / DAY_MS));
+}
+
+/** 11 if the drill could not run, 3 if a check failed, and 10 if an objective was missed. */
+export function drillExitCode(
+  record: Pick<DrillRecord, 'verdict' | 'checks' | 'objectives' | 'problem'>,
+): 0 | 3 | 10 | 11 {
+  if (record.verdict === 'could-not-run') return 11;
+  if (record.verdict === 'pass') return 0;
+  return record.checks.some((check) => check.ok === false) ? 3 : 10;
 }

@@ -1,30 +1,23 @@
-import type { DrillObjective, DrillRecord, FollowUp } from '../../model/drill-record.ts';
+import type { DrillObjective, FollowUp } from '../../model/drill-record.ts';
 import { missedWords } from '../../report/words.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import type { DrillFile, DrillLimits } from './drill-file.ts';
-import type { Ending } from './timeline.ts';
+import type { Completion } from './timeline.ts';
 
-/** What a run measured; null: not measured, and an objective about it is missed. */
-export interface Measured {
-  readonly rtoMs: number | null;
-  readonly rpoLost: number | null;
-  readonly rpoDuplicated: number | null;
-  readonly electionMs: number | null;
-  readonly failureRatePercent: number | null;
-  readonly replicaLag: number | null;
-}
+/** The measurements of a run. An objective counts as missed if its value is null, which means not measured. */
+export type Measured = Readonly<Record<DrillObjective['name'], number | null>>;
 
 const CLOCK = 'monotonic clock of the drill process';
 
-/** A time that a run took, and the two events it lies between; null: the second one never came. */
+/** The time between two events. `ms` is null if the second event never happened. */
 export interface Measure {
   readonly ms: number | null;
   readonly from: string;
   readonly to: string;
 }
 
-/** The objectives of a run in the order of reports, each with what was measured. */
-export function objectivesOf(
+/** Compares each limit with its measurement, in the order in which reports show them. */
+export function judgeObjectives(
   limits: DrillLimits,
   measured: Measured,
   points: Readonly<Record<'rto' | 'election', readonly [from: string, to: string]>>,
@@ -45,23 +38,15 @@ export function objectivesOf(
     const limit = limits[name];
     if (limit === undefined) return [];
     const value = measured[name];
-    return [
-      {
-        name,
-        limit,
-        measured: value,
-        ok: value !== null && value <= limit,
-        from: words[name][0],
-        to: words[name][1],
-        clock: name.startsWith('rpo') ? 'none: counted' : CLOCK,
-      },
-    ];
+    const [from, to] = words[name];
+    const clock = name.startsWith('rpo') ? 'none: counted' : CLOCK;
+    return [{ name, limit, measured: value, ok: value !== null && value <= limit, from, to, clock }];
   });
 }
 
-/** Share of client operations that failed outside the excused stretches, in percent; null when there were none. */
-export function failureRateOf(
-  endings: readonly Ending[],
+/** The percentage of operations that failed outside the excused periods, or null if there were no operations. */
+export function calculateFailureRate(
+  endings: readonly Completion[],
   excused: readonly { readonly fromMs: number; readonly toMs: number }[],
 ): number | null {
   const counted = endings.filter(
@@ -71,30 +56,18 @@ export function failureRateOf(
   return Math.round((counted.filter((ending) => !ending.ok).length / counted.length) * 10_000) / 100;
 }
 
-/** A failed check fails the run, then a missed objective. Checks that could not run fail nothing. */
-export function verdictOf(
+/** A failed check or a missed objective fails the run, and checks are reported first. A skipped check does not. */
+export function decideVerdict(
   checks: readonly CheckLine[],
   objectives: readonly DrillObjective[],
 ): { verdict: 'pass' | 'fail'; problem: string | null } {
-  const failed = checks.filter((check) => check.ok === false);
-  const missed = objectives.filter((objective) => !objective.ok);
-  const problem =
-    failed[0] === undefined
-      ? missed[0] === undefined
-        ? null
-        : missedWords(missed[0])
-      : `check failed: ${failed[0].name}: ${failed[0].detail}`;
-  return { verdict: problem === null ? 'pass' : 'fail', problem };
+  const failed = checks.find((check) => check.ok === false);
+  if (failed !== undefined) return { verdict: 'fail', problem: `check failed: ${failed.name}: ${failed.detail}` };
+  const missed = objectives.find((objective) => !objective.ok);
+  return missed === undefined ? { verdict: 'pass', problem: null } : { verdict: 'fail', problem: missedWords(missed) };
 }
 
-/** Exit codes of the contract: could not run 11, a check failed 3, an objective missed 10. */
-export function exitOf(record: Pick<DrillRecord, 'verdict' | 'checks' | 'objectives' | 'problem'>): 0 | 3 | 10 | 11 {
-  if (record.verdict === 'could-not-run') return 11;
-  if (record.verdict === 'pass') return 0;
-  return record.checks.some((check) => check.ok === false) ? 3 : 10;
-}
-
-/** Action items of this run: those of the file, then open ones of the last run. Where both name one, the file wins. */
+/** Combines the action items of the file with the open ones of the last run. For the same id, the file wins. */
 export function carryFollowUps(file: Pick<DrillFile, 'followUps'>, last: readonly FollowUp[]): FollowUp[] {
   const named = new Set(file.followUps.map((item) => item.id));
   return [...file.followUps, ...last.filter((item) => item.state === 'open' && !named.has(item.id))];

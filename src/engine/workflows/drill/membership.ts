@@ -11,23 +11,30 @@ import { commandText } from '../../model/command.ts';
 const ASK_MS = 5000;
 const ANSWER_MS = 60_000;
 
-/** No drill replaces a member: it adds and removes. */
+/** Drills add and remove members, but never replace one. */
 export type DrilledChange = Exclude<MembershipRequest, { kind: 'replace' }>;
 
 export function memberList(stage: DrillStage): Promise<MemberList> {
-  return stage.live((cluster) => answerOf(stage, cluster));
+  return stage.live((cluster) => waitForMemberList(stage, cluster));
 }
 
 /** Members that are busy with a drill may not answer the first time. */
-function answerOf(stage: DrillStage, cluster: LiveCluster): Promise<MemberList> {
+function waitForMemberList(stage: DrillStage, cluster: LiveCluster): Promise<MemberList> {
   return stage.until('an answer from the members', () => cluster.memberList({ timeoutMs: ASK_MS }), ANSWER_MS);
 }
 
-/** A step of its own: `member add|promote|remove ... --execute`. Rejects with the error that ends the command. */
+/**
+ * Runs `member add`, `promote` or `remove` as a recorded step. Rejects with the error that the command would report.
+ */
 export function changeMembers(stage: DrillStage, request: DrilledChange, timeoutMs: number): Promise<void> {
   const change = async (cluster: LiveCluster): Promise<void> => {
-    const plan = planMembership(request, await answerOf(stage, cluster), stage.kind);
-    const { failure } = await runMembership(cluster, plan, { timeoutMs, journal: NO_JOURNAL, ...paceOf(stage) });
+    const plan = planMembership(request, await waitForMemberList(stage, cluster), stage.kind);
+    const { failure } = await runMembership(cluster, plan, {
+      timeoutMs,
+      journal: NO_JOURNAL,
+      nowMs: stage.nowMs,
+      pause: stage.pause,
+    });
     if (failure !== null) throw failure;
   };
   const flags = { ...stage.flags, execute: true };
@@ -39,8 +46,8 @@ export function changeMembers(stage: DrillStage, request: DrilledChange, timeout
 }
 
 /**
- * Adds a member that is in no configuration yet, waits until it has caught up, and gives it a vote. Each step is timed.
- * @param settings What a recovery plan says to start it with.
+ * Adds a new member, waits until it has caught up, and promotes it. Each step is timed.
+ * @param settings The start settings from the recovery plan.
  */
 export async function growBy(
   stage: DrillStage,
@@ -66,14 +73,14 @@ export async function growBy(
       await changeMembers(stage, { kind: 'promote', id: name }, timeoutMs);
       break;
     } catch (error) {
-      // Under load it may have fallen behind again in the very moment: it is waited for once more, as an operator does.
+      // Under load, the member may have just fallen behind again. Wait once more, as an operator would.
       if (!(error instanceof RefusedError) || error.rule !== 'learner-lagging' || stage.nowMs() > endsAt) throw error;
     }
   }
   stage.voting.add(name);
 }
 
-/** Such clusters give a server its vote by themselves, once it has been well for some time. */
+/** These clusters promote a server by themselves once it has been healthy for some time. */
 async function isVoter(stage: DrillStage, name: string): Promise<boolean> {
   const member = memberNamed(await memberList(stage), name);
   return member?.role === 'voter';
@@ -82,14 +89,10 @@ async function isVoter(stage: DrillStage, name: string): Promise<boolean> {
 async function waitFor(stage: DrillStage, name: string, address: string, timeoutMs: number): Promise<void> {
   await stage.recorder.step(commandText('member wait', [name], stage.flags), () =>
     stage.live(async (cluster) => {
-      // Some clusters give ids of their own.
-      const { members } = await answerOf(stage, cluster);
+      // Some clusters assign their own ids.
+      const { members } = await waitForMemberList(stage, cluster);
       const id = members.find(({ addresses }) => addresses.includes(address))?.id ?? name;
-      await waitForMember(cluster, id, { timeoutMs, ...paceOf(stage) });
+      await waitForMember(cluster, id, { timeoutMs, nowMs: stage.nowMs, pause: stage.pause });
     }),
   );
-}
-
-function paceOf(stage: DrillStage): { readonly nowMs: () => number; readonly pause: (ms: number) => Promise<void> } {
-  return { nowMs: () => performance.now(), pause: (ms) => stage.pause(ms) };
 }

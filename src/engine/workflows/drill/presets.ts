@@ -1,18 +1,11 @@
-import type { DrillFile, DrillLimits, DrillLoad } from './drill-file.ts';
+import type { DrillFile, DrillLoad } from './drill-file.ts';
 import { type Fault, faultSchema } from './fault.ts';
 import { FieldError } from './field-error.ts';
-import { NOTHING_LOST } from './scenario.ts';
+import { NOTHING_LOST, type Scenario } from './scenario.ts';
 
-/** A fault, or a chain of them, that has a name. */
-export interface Preset {
-  readonly name: string;
-  readonly title: string;
-  /** What it stands for, for the catalogue. */
-  readonly topic: string;
-  readonly timing: 'fast' | 'calm';
-  readonly nodes: 3 | 5;
+/** A named fault, or a named sequence of faults. */
+export interface Preset extends Pick<Scenario, 'name' | 'title' | 'topic' | 'timing' | 'nodes' | 'limits'> {
   readonly faults: readonly Fault[];
-  readonly limits: DrillLimits;
   readonly load: Partial<DrillLoad>;
 }
 
@@ -39,7 +32,7 @@ function preset(
   };
 }
 
-/** Faults by name; each is a drill of its own, and a line in the `faults` of any other. */
+/** Each preset is a drill of its own, and can also be listed under `faults` in a drill file. */
 export const PRESETS: readonly Preset[] = [
   preset(
     'delay-200-50',
@@ -159,15 +152,15 @@ export const PRESETS: readonly Preset[] = [
   ]),
 ];
 
-export function presetOf(name: string): Preset | undefined {
+export function findPreset(name: string): Preset | undefined {
   return PRESETS.find((preset) => preset.name === name);
 }
 
-/** The faults of a file, names replaced by what they stand for. @throws {UsageError} For a name that is none. */
-export function faultsOf(file: Pick<DrillFile, 'faults'>): Fault[] {
+/** Replaces the presets in a file's faults with what they stand for. @throws {UsageError} For an unknown name. */
+export function expandFaults(file: Pick<DrillFile, 'faults'>): Fault[] {
   return file.faults.flatMap((listed, at): Fault[] => {
     if (!('preset' in listed)) return [listed];
-    const found = presetOf(listed.preset);
+    const found = findPreset(listed.preset);
     if (found === undefined)
       throw new FieldError(
         ['faults', at, 'preset'],

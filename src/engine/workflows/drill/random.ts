@@ -1,7 +1,7 @@
-import { createHash } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 
-/** Numbers in [0, 1) that a seed decides: the same seed hits the same members at the same steps. */
-export function randomOf(seed: string): () => number {
+/** Returns numbers in [0, 1) that depend only on the seed, so the same seed affects the same members. */
+export function seededRandom(seed: string): () => number {
   let round = 0;
   return () => {
     const digest = createHash('sha256').update(`${seed}/${round}`).digest();
@@ -10,9 +10,13 @@ export function randomOf(seed: string): () => number {
   };
 }
 
-/** One of a list. @throws {RangeError} When it is empty. */
+/** @throws {RangeError} When the list is empty. */
 export function pickOne<T>(list: readonly T[], random: () => number): T {
   const found = list[Math.floor(random() * list.length)];
   if (found === undefined) throw new RangeError('nothing to choose from');
   return found;
+}
+
+export function newSeed(): string {
+  return String(randomBytes(3).readUIntBE(0, 3));
 }

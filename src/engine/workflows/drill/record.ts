@@ -1,19 +1,86 @@
 import { createHash, randomBytes } from 'node:crypto';
 import fs from 'node:fs';
-import type { DrillRecord, FollowUp } from '../../model/drill-record.ts';
+import os from 'node:os';
+import path from 'node:path';
+import type { DrillRecord, FollowUp, DrillObjective } from '../../model/drill-record.ts';
 import { hideSecretsIn } from '../../model/secrets.ts';
 import type { DrillLimits } from './drill-file.ts';
-import type { Finish } from './finish.ts';
-import { HISTORY_FILE } from './history-file.ts';
-import { carryFollowUps, failureRateOf, type Measure, type Measured, objectivesOf, verdictOf } from './judge.ts';
+import type { Finish, Audit } from './finish.ts';
+import { HISTORY_FILE } from './traffic.ts';
+import {
+  carryFollowUps,
+  calculateFailureRate,
+  type Measure,
+  type Measured,
+  judgeObjectives,
+  decideVerdict,
+} from './judge.ts';
 import { limitsOn } from './engines.ts';
-import { provenanceOf } from './provenance.ts';
 import type { Scenario, ScenarioResult } from './scenario.ts';
-import type { ClusterStage } from './stage/stage.ts';
-import { statementOf } from './statement.ts';
-import { timelineOf } from './timeline.ts';
+import type { ClusterStage, ToolPlace } from './stage/stage.ts';
+import { buildTimeline } from './timeline.ts';
+import type { CheckLine } from '../../model/check-line.ts';
+import { counted, missedWords } from '../../report/words.ts';
+import { runSync } from '../../system/process.ts';
 
-/** A scenario that ran to its end. */
+const PIPELINES = ['GITHUB_RUN_ID', 'CI_PIPELINE_URL', 'CI_PIPELINE_ID', 'BUILD_URL', 'BUILDKITE_BUILD_URL'] as const;
+
+/** Collects the facts about who started a run and what it ran on. */
+function collectProvenance(
+  tool: ToolPlace,
+  seed: string,
+  software: string,
+  cluster: DrillRecord['cluster'],
+): { name: string; value: string }[] {
+  const pipeline = PIPELINES.find((name) => process.env[name] !== undefined);
+  const processor = os.cpus()[0]?.model ?? 'unknown processor';
+  const loadAverages = os.loadavg().map((average) => average.toFixed(2));
+  const rows: [name: string, value: string | null][] = [
+    ['tool', `raft-inspector ${tool.version}`],
+    ['build', buildDigest(tool)],
+    ['engine', `${software}, node ${process.version}`],
+    ['cluster', cluster?.id ?? null],
+    ['command', cluster?.command ?? null],
+    ['host', `${os.hostname()}, ${os.type()} ${os.release()} ${os.arch()}`],
+    ['machine', `${os.availableParallelism()} cores, ${processor}, ${Math.round(os.totalmem() / 2 ** 30)} GiB`],
+    ['load average', loadAverages.join(' ')],
+    ['seed', seed],
+    ['commit', commit()],
+    ['pipeline', pipeline === undefined ? null : `${pipeline}=${process.env[pipeline]}`],
+    ['initiator', userName()],
+    ['clock skew', `none: one clock for all ${cluster === null ? 'members and ' : ''}clients`],
+    ['redaction', 'values are marks of the drill itself'],
+    ['how to check', 'sha256sum -c over the artefacts below'],
+  ];
+  return rows.flatMap(([name, value]) => (value === null ? [] : [{ name, value }]));
+}
+
+/** The digest of the tool's main script, or null if it cannot be read. */
+function buildDigest(tool: ToolPlace): string | null {
+  try {
+    const main = path.join(path.dirname(tool.supervisor), 'main.js');
+    return createHash('sha256').update(fs.readFileSync(main)).digest('hex').slice(0, 16);
+  } catch {
+    return null;
+  }
+}
+
+function commit(): string | null {
+  const named = process.env['GITHUB_SHA'] ?? process.env['CI_COMMIT_SHA'];
+  if (named !== undefined) return named;
+  const { code, stdout } = runSync('git', ['rev-parse', '--short=12', 'HEAD'], { timeoutMs: 2000 });
+  return code === 0 ? stdout.trim() : null;
+}
+
+function userName(): string {
+  try {
+    return os.userInfo().username;
+  } catch {
+    return String(process.getuid?.() ?? 'unknown');
+  }
+}
+
+/** The results of a scenario that ran to its end. */
 export interface Acted {
   readonly result: ScenarioResult;
   readonly finish: Finish;
@@ -21,13 +88,13 @@ export interface Acted {
 
 /** How a run went, before it is judged. */
 export interface Outcome {
-  /** Null: it did not get that far. */
+  /** Null if the scenario did not finish. */
   readonly acted: Acted | null;
-  /** Null: it ran to its end. */
+  /** Null if nothing cut the run short. */
   readonly failure: { readonly kind: 'could-not-run' | 'fail'; readonly message: string } | null;
 }
 
-/** A run that has ended, and all that it left. */
+/** A finished run. */
 interface Ended {
   /** The drill file. */
   readonly text: string;
@@ -35,14 +102,14 @@ interface Ended {
   readonly stage: ClusterStage;
   readonly outcome: Outcome;
   readonly endMs: number;
-  /** Action items of the last run of this scenario. */
+  /** The action items from the last run of this scenario. */
   readonly lastFollowUps: readonly FollowUp[];
-  /** The operator's own cluster; null: one that was made for the drill. */
+  /** The operator's own cluster, or null if the drill created one. */
   readonly cluster: DrillRecord['cluster'];
 }
 
-/** What a run answers and keeps. */
-export function recordOf({ text, scenario, stage, outcome, endMs, lastFollowUps, cluster }: Ended): DrillRecord {
+/** Builds the record that `drill run` prints and stores. */
+export function buildRecord({ text, scenario, stage, outcome, endMs, lastFollowUps, cluster }: Ended): DrillRecord {
   const { file, recorder, traffic } = stage;
   const { result = null, finish: ended = null } = outcome.acted ?? {};
   const found = ended?.audit ?? null;
@@ -52,7 +119,7 @@ export function recordOf({ text, scenario, stage, outcome, endMs, lastFollowUps,
     rpoLost: found?.lost.length ?? null,
     rpoDuplicated: found?.duplicated.length ?? null,
     electionMs: election?.ms ?? null,
-    failureRatePercent: failureRateOf(traffic.endings, recorder.brackets),
+    failureRatePercent: calculateFailureRate(traffic.endings, recorder.brackets),
     replicaLag: ended?.replicaLag ?? null,
   };
   const { kind, message: problem = null } = outcome.failure ?? {};
@@ -61,10 +128,10 @@ export function recordOf({ text, scenario, stage, outcome, endMs, lastFollowUps,
   const { electionMs, ...others }: DrillLimits = { ...usual, ...file.objectives };
   if (!stage.hasKeys) for (const name of ['rpoLost', 'rpoDuplicated'] as const) delete others[name];
   const limits = electionMs === undefined || election === null ? others : { ...others, electionMs };
-  const points = { rto: pointsOf(rto), election: pointsOf(election) };
+  const points = { rto: measuredBetween(rto), election: measuredBetween(election) };
   const isVoid = kind === 'could-not-run';
-  const objectives = isVoid ? [] : objectivesOf(limits, measured, points, recorder.brackets.length > 0);
-  const judged = kind !== undefined ? { verdict: kind, problem } : verdictOf(recorder.checks, objectives);
+  const objectives = isVoid ? [] : judgeObjectives(limits, measured, points, recorder.brackets.length > 0);
+  const judged = kind !== undefined ? { verdict: kind, problem } : decideVerdict(recorder.checks, objectives);
   const acknowledged = traffic.writes.filter((write) => write.outcome === 'ok').length;
   const record: DrillRecord = {
     drillId: `${recorder.startedAt.toISOString().slice(0, 10)}-${randomBytes(2).toString('hex')}`,
@@ -97,8 +164,16 @@ export function recordOf({ text, scenario, stage, outcome, endMs, lastFollowUps,
     electionMs: measured.electionMs,
     failureRatePercent: measured.failureRatePercent,
     replicaLag: measured.replicaLag,
-    statement: statementOf({ result, judged, checks: recorder.checks, objectives, audit: found, stage, acknowledged }),
-    timeline: timelineOf(recorder, traffic.endings, endMs, stage.hasKeys ? 'writes' : 'requests'),
+    statement: writeStatement({
+      result,
+      judged,
+      checks: recorder.checks,
+      objectives,
+      audit: found,
+      stage,
+      acknowledged,
+    }),
+    timeline: buildTimeline(recorder, traffic.endings, endMs, stage.hasKeys ? 'writes' : 'requests'),
     steps: recorder.steps.map((step) => ({
       ...step,
       atMs: Math.round(step.atMs - (recorder.zero?.atMs ?? 0)),
@@ -106,7 +181,7 @@ export function recordOf({ text, scenario, stage, outcome, endMs, lastFollowUps,
     })),
     decision: [...(result?.decision ?? [])],
     drillFile: text,
-    provenance: provenanceOf(stage.options.tool, file.seed, stage.software, cluster),
+    provenance: collectProvenance(stage.options.tool, file.seed, stage.software, cluster),
     artefacts: [
       { name: HISTORY_FILE, sha256: sha256(fs.readFileSync(stage.options.history.file)) },
       { name: 'drill.yaml', sha256: sha256(text) },
@@ -117,10 +192,58 @@ export function recordOf({ text, scenario, stage, outcome, endMs, lastFollowUps,
   return { ...hideSecretsIn(record), drillFile: text };
 }
 
-function pointsOf(measure: Measure | null | undefined): [from: string, to: string] {
+function measuredBetween(measure: Measure | null | undefined): [from: string, to: string] {
   return [measure?.from ?? '-', measure?.to ?? '-'];
 }
 
 function sha256(content: string | Uint8Array): string {
   return createHash('sha256').update(content).digest('hex');
+}
+
+interface Facts {
+  readonly result: ScenarioResult | null;
+  readonly judged: Pick<DrillRecord, 'verdict' | 'problem'>;
+  readonly checks: readonly CheckLine[];
+  readonly objectives: readonly DrillObjective[];
+  readonly audit: Audit | null;
+  readonly stage: Pick<ClusterStage, 'file' | 'isShared' | 'hasKeys' | 'software'>;
+  readonly acknowledged: number;
+}
+
+/**
+ * The summary of a report in five sentences: what was broken, done, proven and not tested, and whether objectives held.
+ */
+function writeStatement({ result, judged, checks, objectives, audit, stage, acknowledged }: Facts): string[] {
+  const { file } = stage;
+  const writes = `with ${acknowledged} writes of ${file.load.valueBytes} bytes`;
+  const elsewhere = `Your other clusters were not tested: these were ${file.nodes} members of ${stage.software},`;
+  const onPractice =
+    `Your own network, disks, data size and version were not tested: ${file.nodes} processes of the ${file.engine} ` +
+    `engine ran on one machine, ${writes}${file.backup === undefined ? '' : ', on a copy of your own backup'}.`;
+  const load = stage.hasKeys ? writes : 'which were asked and not written to';
+  const notTested = stage.isShared ? `${elsewhere} ${load}.` : onPractice;
+  const unproven = [`The reason: ${judged.problem ?? 'unknown'}.`, 'Nothing was proven.', notTested];
+  if (judged.verdict === 'could-not-run')
+    return [
+      'The drill could not run, so it says nothing about the cluster.',
+      ...unproven,
+      'No objective was measured.',
+    ];
+  const missed = objectives.filter((objective) => !objective.ok);
+  const others = objectives.length - missed.length;
+  const held = [
+    ...missed.map((objective) => `${missedWords(objective)}.`),
+    ...(missed.length === 0 ? [`All ${others} objectives held.`] : others === 0 ? [] : [`The other ${others} held.`]),
+  ].join(' ');
+  if (result === null) return ['The drill ended early.', ...unproven, held];
+  const doubtful = audit === null ? 0 : audit.doubtful.there + audit.doubtful.absent;
+  const doubt =
+    doubtful === 0
+      ? ''
+      : ` ${counted(doubtful, 'write')} of unknown outcome ${doubtful === 1 ? 'is' : 'are all'} explained.`;
+  // A missed limit does not affect what the checks have proven.
+  const proven = checks.some((check) => check.ok === false)
+    ? `Not all of it held: ${judged.problem ?? 'a check failed'}.`
+    : `${result.proven}${doubt}`;
+  return [result.broken, result.done, proven, notTested, held];
 }

@@ -1,7 +1,7 @@
 import type { CheckLine } from '../../model/check-line.ts';
 import type { DrillStep, LaneState } from '../../model/drill-record.ts';
 
-/** A stretch of time with a name; `toMs` null while it goes on. */
+/** A named period. `toMs` is null until it has ended. */
 export interface Stretch {
   readonly name: string;
   readonly fromMs: number;
@@ -24,24 +24,24 @@ export interface Tick {
   readonly step: number | null;
 }
 
-/** How the members stood at a moment. */
+/** The state of the members at one moment. */
 export interface Sample {
   readonly atMs: number;
-  /** How long the members took to say how they stand. */
+  /** How long the members took to answer. */
   readonly tookMs: number;
   readonly lanes: ReadonlyMap<string, LaneState>;
   /** Whether one more member could be lost. */
   readonly hasMargin: boolean;
 }
 
-/** Writes down what a run does, on one monotonic clock in milliseconds. */
+/** Records what a run does, in milliseconds on one monotonic clock. */
 export class Recorder {
   readonly startedAt = new Date();
   readonly phases: Stretch[] = [];
   readonly steps: DrillStep[] = [];
   readonly ticks: Tick[] = [];
   readonly samples: Sample[] = [];
-  /** Stretches in which no service was to be expected: failures there count for the RTO, not for the failure rate. */
+  /** Periods in which no service was expected. Failures in them count towards the RTO, but not the failure rate. */
   readonly brackets: Bracket[] = [];
   readonly checks: CheckLine[] = [];
   zero: { atMs: number; what: string } | null = null;
@@ -70,8 +70,8 @@ export class Recorder {
     }
   }
 
-  /** Something that is done, and the command that does the same by hand. */
-  async step<T>(command: string, run: () => Promise<T>, exitOf: (result: T) => number = () => 0): Promise<T> {
+  /** Runs and times an action. `command` is what an operator would type to do the same. */
+  async step<T>(command: string, run: () => Promise<T>, toExitCode: (result: T) => number = () => 0): Promise<T> {
     const atMs = this.nowMs();
     const n = this.steps.length + 1;
     const step: DrillStep = { n, command, atMs, durationMs: 0, exit: 1, by: 'automatic', ok: false };
@@ -79,18 +79,18 @@ export class Recorder {
     this.ticks.push({ atMs, kind: 'command', label: command, step: n });
     try {
       const result = await run();
-      step.exit = exitOf(result);
+      step.exit = toExitCode(result);
       step.ok = step.exit === 0;
       return result;
     } catch (error) {
-      step.exit = exitCodeOf(error);
+      step.exit = errorExitCode(error);
       throw error;
     } finally {
       step.durationMs = this.nowMs() - atMs;
     }
   }
 
-  /** A fault begins or ends; gives when. */
+  /** Records that a fault begins or ends, and returns the time. */
   fault(label: string): number {
     const atMs = this.nowMs();
     this.ticks.push({ atMs, kind: 'fault', label, step: null });
@@ -101,15 +101,15 @@ export class Recorder {
     this.checks.push({ name, ok, detail });
   }
 
-  /** Gives the moment again. */
+  /** Sets the origin of the timeline, and returns `atMs`. */
   setZero(atMs: number, what: string): number {
     this.zero = { atMs, what };
     return atMs;
   }
 }
 
-/** The exit that a command ends with for this error. */
-function exitCodeOf(error: unknown): number {
+/** The exit code that a command would have for this error. */
+function errorExitCode(error: unknown): number {
   const code = (error as { exitCode?: unknown } | null)?.exitCode;
   return typeof code === 'number' ? code : 1;
 }

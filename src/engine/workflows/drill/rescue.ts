@@ -1,7 +1,7 @@
 import path from 'node:path';
 import type { PickReport } from '../../model/pick-report.ts';
 import type { RecoveryPlan } from '../../model/plan.ts';
-import { productNamed } from '../../products/index.ts';
+import { productNamed, storeNamed } from '../../products/index.ts';
 import { openPlaces } from '../../places/open.ts';
 import { applyPlan } from '../recover/apply/apply.ts';
 import type { OperatorFacts } from '../recover/pick/facts.ts';
@@ -9,17 +9,18 @@ import { type SurveyedDisk, surveyDisks } from '../recover/pick/open-survey.ts';
 import { examine } from '../recover/pick/pick.ts';
 import { makePlan } from '../recover/plan/make-plan.ts';
 import { verifyRecovery } from '../rehearsal/verify.ts';
-import { checkTruth, type Held } from './ground-truth.ts';
 import type { Measure } from './judge.ts';
 import { growBy } from './membership.ts';
 import type { ScenarioResult } from './scenario.ts';
 import type { DrillStage } from './stage/drill-stage.ts';
 import { growPhase, NO_SERVICE } from '../../model/drill-names.ts';
 import { commandText, flagWords } from '../../model/command.ts';
+import type { MemberReading } from '../../model/reading.ts';
+import type { Write } from './traffic.ts';
 
 const VERIFY_MS = 60_000;
 const GROW_MS = 60_000;
-const NOTHING_LACKED: Held = { lacks: new Set(), lackedAt: [] };
+const NOTHING_LACKED: MissingWrites = { lacks: new Set(), lackedAt: [] };
 
 /** Data directories or archives, by the label of the member. */
 type Disks = Readonly<Record<string, string>>;
@@ -28,30 +29,30 @@ type Disks = Readonly<Record<string, string>>;
 export interface Outage {
   readonly lostAt: number;
   readonly lostBy: string;
-  /** What the RTO is measured from, as objectives call it. */
+  /** The event from which the RTO is measured, as the objectives name it. */
   readonly event: string;
 }
 
-/** What is recovered from, and what the operator knows besides. */
+/** The data to recover from, and the facts that the operator supplies. */
 export interface Rescue {
   readonly disks: Disks;
   readonly facts?: OperatorFacts;
-  /** The same as flags. */
+  /** The same facts as command-line flags. */
   readonly factFlags?: { readonly restored?: string; readonly 'seen-commit'?: number };
   readonly overrides?: string[];
-  /** Where the rebuilt member is reached, when the configuration of its disk means another machine. */
+  /** The address of the rebuilt member, if its stored configuration refers to another machine. */
   readonly selfAddress?: string;
-  /** Looks at what was found before anything is built from it. */
-  readonly afterIdentify?: (found: Identified, held: Held) => Promise<void> | void;
+  /** Runs the scenario's checks on the pick, before anything is rebuilt. */
+  readonly afterIdentify?: (found: Identified, held: MissingWrites) => Promise<void> | void;
 }
 
-/** What is known after the disks were read. */
+/** The surveyed members, and the pick among them. */
 export interface Identified {
   readonly disks: SurveyedDisk[];
   readonly report: PickReport;
 }
 
-/** A cluster that was brought back. */
+/** The result of a recovery. */
 export interface Rescued {
   readonly found: Identified;
   readonly plan: RecoveryPlan;
@@ -59,13 +60,12 @@ export interface Rescued {
 }
 
 /**
- * The steps of the disaster recovery manual, each a phase of its own: identify, rebuild, check, grow, and reopen where
- * the drill says.
+ * Runs the phases of a disaster recovery: identify, rebuild, check, grow, and reopen at the point that the drill sets.
  */
 export async function rescue(stage: DrillStage, outage: Outage, wanted: Rescue): Promise<Rescued> {
   const { recorder } = stage;
   const found = await recorder.phase('identify', () => identify(stage, wanted));
-  // Before a backup is taken in nothing was written: there is nothing to compare with.
+  // A drill that starts from a backup has written nothing yet, so there is nothing to compare.
   const held = stage.traffic.writes.length === 0 ? NOTHING_LACKED : await checkTruth(stage, found);
   await wanted.afterIdentify?.(found, held);
   const plan = await recorder.phase('rebuild', () => rebuild(stage, found, wanted));
@@ -75,8 +75,8 @@ export async function rescue(stage: DrillStage, outage: Outage, wanted: Rescue):
 }
 
 /**
- * Brings a checked cluster of one back to its full strength, and lets clients in before or after, as the drill says.
- * Gives how long there was no service.
+ * Grows a verified cluster of one to its full size, and lets clients in before or after that, as the drill file says.
+ * Returns the duration of the outage.
  */
 export async function regrow(
   stage: DrillStage,
@@ -93,8 +93,8 @@ export async function regrow(
     return { ms: toMs - lostAt, from: event, to };
   };
   const early = stage.file.reopen === 'after-check' ? await recorder.phase('reopen', reopen) : null;
-  const joining = joins.map(({ member, settings }) => ({ name: stage.memberMeant(member), settings }));
-  // Servers that get their votes by themselves are started together, as an operator does: each waits for its own.
+  const joining = joins.map(({ member, settings }) => ({ name: stage.memberName(member), settings }));
+  // Servers that become voters by themselves are started together, as an operator would do it.
   for (const group of productNamed(stage.kind).membership.joinsByItself ? [joining] : joining.map((one) => [one]))
     await recorder.phase(growPhase(group.map(({ name }) => name)), () =>
       Promise.all(group.map(({ name, settings }) => growBy(stage, name, GROW_MS, settings))),
@@ -102,14 +102,14 @@ export async function regrow(
   return early ?? recorder.phase('reopen', reopen);
 }
 
-/** How many members a rebuilt cluster grows to: five at most, whatever it had. */
-export function targetOf({ file }: DrillStage): 3 | 5 {
+/** The size to which a rebuilt cluster grows. It is at most five, even if the old cluster was larger. */
+export function targetSize({ file }: DrillStage): 3 | 5 {
   return file.nodes > 3 ? 5 : 3;
 }
 
 /** Reads disks and picks the source: `recover collect` and `recover pick`. */
 async function identify(stage: DrillStage, { disks, facts, factFlags = {} }: Rescue): Promise<Identified> {
-  const places = placesOf(stage, disks);
+  const places = placeArguments(stage, disks);
   const surveyed = await stage.recorder.step(commandText('recover collect', places, { case: 'case' }), () =>
     survey(stage, disks),
   );
@@ -122,13 +122,13 @@ async function identify(stage: DrillStage, { disks, facts, factFlags = {} }: Res
   return { disks: surveyed, report };
 }
 
-/** The same reading without a step of its own: for looking at what really happened. */
+/** Reads the members without recording a step, to find out what really happened. */
 export async function survey(stage: DrillStage, disks: Disks): Promise<SurveyedDisk[]> {
   const words = Object.entries(disks).map(([label, directory]) => `${label}=${directory}`);
   return surveyDisks(await openPlaces(words, { need: 'records' }), { tool: stage.options.tool.version });
 }
 
-/** The pick, as lines of a report. */
+/** Formats the pick for the report. */
 function decisionLines({ report }: Identified): string[] {
   const { quorum } = report;
   return [
@@ -149,12 +149,12 @@ function decisionLines({ report }: Identified): string[] {
   ];
 }
 
-/** A cluster of one, made of the source beside its data: `recover plan` and `recover apply --into`. Gives the plan. */
+/** Rebuilds the source as a cluster of one, as `recover plan` and `recover apply` do. */
 async function rebuild(stage: DrillStage, found: Identified, wanted: Rescue): Promise<RecoveryPlan> {
   const { recorder } = stage;
   const { disks, facts = {}, factFlags = {}, overrides = [], selfAddress } = wanted;
-  const targetMembers = targetOf(stage);
-  const typed = commandText('recover plan', placesOf(stage, disks), {
+  const targetMembers = targetSize(stage);
+  const typed = commandText('recover plan', placeArguments(stage, disks), {
     ...factFlags,
     'self-address': selfAddress,
     'target-members': targetMembers,
@@ -202,7 +202,7 @@ async function check(stage: DrillStage, plan: RecoveryPlan): Promise<void> {
     () =>
       stage.live((cluster) => {
         const { endpoints } = stage.connection();
-        return verifyRecovery(plan, cluster, { timeoutMs: VERIFY_MS, endpoints, dataDir: stage.dataOf(id) });
+        return verifyRecovery(plan, cluster, { timeoutMs: VERIFY_MS, endpoints, dataDir: stage.dataDir(id) });
       }),
     ({ verdict }) => (verdict === 'verified' ? 0 : 3),
   );
@@ -217,6 +217,69 @@ async function check(stage: DrillStage, plan: RecoveryPlan): Promise<void> {
     throw new Error(`the rebuilt cluster is not as planned: ${wrong.map(({ name }) => name).join(', ')}`);
 }
 
-function placesOf({ options }: DrillStage, disks: Disks): string[] {
+function placeArguments({ options }: DrillStage, disks: Disks): string[] {
   return Object.entries(disks).map(([label, directory]) => `${label}=${path.relative(options.scratch, directory)}`);
+}
+
+/** The acknowledged writes that a member's log lacks. Writes that were trimmed from the log are in its snapshot. */
+export interface MissingWrites {
+  /** Each write as `key mark`. */
+  readonly lacks: ReadonlySet<string>;
+  /** Their log indexes in ascending order. Null if clients receive revisions instead of indexes. */
+  readonly lackedAt: readonly number[] | null;
+}
+
+/** Searches a member's log for every acknowledged write. */
+export async function findMissingWrites(stage: DrillStage, reading: MemberReading): Promise<MissingWrites> {
+  const there = await stage.writesIn(reading);
+  const hasEntries = !storeNamed(reading.report.store).traits.hasRevisions;
+  const first = hasEntries ? reading.report.log.firstIndex : 0;
+  const isLacked = ({ outcome, revision, key, mark }: Write): boolean =>
+    outcome === 'ok' && revision >= first && !there.has(`${key} ${mark}`);
+  const lacked = stage.traffic.writes.filter(isLacked);
+  return {
+    lacks: new Set(lacked.map(({ key, mark }) => `${key} ${mark}`)),
+    lackedAt: hasEntries ? lacked.map(({ revision }) => revision).sort((a, b) => a - b) : null,
+  };
+}
+
+/** Returns the log of the member with this label. */
+export function findReading(disks: readonly SurveyedDisk[], label: string | null): MemberReading {
+  const reading = disks.find(({ evidence }) => evidence.report.label === label)?.reading;
+  if (reading === null || reading === undefined) throw new Error(`${label ?? 'no source'} cannot be read`);
+  return reading;
+}
+
+/** Finds the writes that the source really lacks, and checks that the pick reported the loss correctly. */
+async function checkTruth(
+  stage: DrillStage,
+  { disks, report }: { readonly disks: readonly SurveyedDisk[]; readonly report: PickReport },
+): Promise<MissingWrites> {
+  const held = await findMissingWrites(stage, findReading(disks, report.source));
+  stage.traffic.disregard(held.lacks);
+  const { ok, detail } = judgeVerdict(report, held);
+  stage.recorder.check('the verdict on the loss agrees with the truth', ok, detail);
+  return held;
+}
+
+/** Compares the loss that the pick reported with the writes that are really missing. */
+export function judgeVerdict(
+  report: PickReport,
+  held: MissingWrites,
+): { readonly ok: boolean; readonly detail: string } {
+  const { verdict, proof, safeTo, missing } = report.loss;
+  const [lowest] = held.lackedAt ?? [];
+  const from = lowest === undefined ? '' : `, from entry ${lowest}`;
+  const truth =
+    held.lacks.size === 0
+      ? 'nothing acknowledged is missing from its log'
+      : `${held.lacks.size} acknowledged writes are missing from its log${from}`;
+  const said = `reported loss ${verdict} (${proof}), safe up to entry ${safeTo}; in fact ${truth}`;
+  if (held.lacks.size === 0) return { ok: verdict !== 'certain', detail: said };
+  if (held.lackedAt === null || lowest === undefined) return { ok: verdict !== 'none', detail: said };
+  // Only `bounded` gives an upper bound. `certain` gives the minimum loss, because more writes may have been
+  // acknowledged after the last observation by monitoring.
+  const beyond = proof === 'bounded' ? (missing?.to ?? null) : null;
+  const isBounded = beyond === null || held.lackedAt.every((index) => index <= beyond);
+  return { ok: verdict !== 'none' && lowest > safeTo && isBounded, detail: said };
 }

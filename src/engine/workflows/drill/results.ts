@@ -7,12 +7,10 @@ import { pageOfDrill } from '../../report/drill-page.ts';
 import { renderHtml } from '../../report/html.ts';
 import { renderJunit } from '../../report/junit.ts';
 import { renderMarkdown } from '../../report/markdown.ts';
-import { makeDirectory } from './history.ts';
-import { HISTORY_FILE } from './history-file.ts';
+import { makeDirectory, RECORD_FILE } from './history.ts';
+import { HISTORY_FILE } from './traffic.ts';
 
-const RECORD_FILE = 'record.json';
-
-/** Makes sure that results can be written, before an hour's work is done. @throws {UsageError} */
+/** Checks that the results can be written, before the drill spends its time. @throws {UsageError} */
 export function prepareResults(directory: string): void {
   makeDirectory(directory, '--output');
   const taken = fs.readdirSync(directory);
@@ -23,7 +21,7 @@ export function prepareResults(directory: string): void {
     );
 }
 
-/** Writes everything that a run leaves: its record, the history of its clients, and the report in every form. */
+/** Writes the record, the history of the clients, and the report in every format. */
 export function writeResults(
   directory: string,
   record: DrillRecord,
@@ -37,7 +35,7 @@ export function writeResults(
     'report.html': renderHtml(page),
     'report.md': renderMarkdown(page),
     'junit.xml': renderJunit(page),
-    // Last: where there is a record, the rest is there.
+    // The record is written last, so its presence shows that the other files are complete.
     [RECORD_FILE]: `${JSON.stringify(record, null, 1)}\n`,
   };
   for (const [name, text] of Object.entries(files)) writeNewFile(path.join(directory, name), text);

@@ -1,4 +1,3 @@
-import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -8,16 +7,15 @@ import type { DrillFile } from './drill-file.ts';
 import { startsRealServers } from './engines.ts';
 import { FieldError } from './field-error.ts';
 import { finish } from './finish.ts';
-import { HISTORY_FILE, HistoryFile } from './history-file.ts';
-import { checkTargets, faultsOf } from './presets.ts';
-import { randomOf } from './random.ts';
-import { type Acted, type Outcome, recordOf } from './record.ts';
+import { HISTORY_FILE, HistoryFile } from './traffic.ts';
+import { checkTargets, expandFaults } from './presets.ts';
+import { newSeed, seededRandom } from './random.ts';
+import { type Acted, type Outcome, buildRecord } from './record.ts';
 import { Recorder } from './recorder.ts';
 import type { Scenario, ScenarioResult } from './scenario.ts';
-import { clusterOf } from './scenarios/given-backup.ts';
-import { refuseEngine, scenarioOf, takesFaults } from './scenarios/index.ts';
-import type { DrillSource } from './source.ts';
-import { formatTemplate } from './template.ts';
+import { readBackupClusterId } from './scenarios/disks.ts';
+import { refuseEngine, scenarioNamed, takesFaults } from './scenarios/index.ts';
+import { type DrillSource, formatTemplate } from './source.ts';
 import { LabStage } from './stage/lab-stage.ts';
 import { ServerStage } from './stage/server-stage.ts';
 import { DrillStage } from './stage/drill-stage.ts';
@@ -37,32 +35,26 @@ export interface DrillOptions {
   readonly signal: AbortSignal;
   /** Called as each phase begins. */
   readonly onPhase?: ((name: string) => void) | undefined;
-  /** Action items of the last run of this scenario. */
+  /** The action items from the last run of this scenario. */
   readonly lastFollowUps?: readonly FollowUp[] | undefined;
-  /** The operator's own cluster to run on; left out: one is made for the drill. */
+  /** The operator's own cluster. Without it, the drill creates a cluster. */
   readonly staging?: (StagingCluster & { readonly command: string }) | undefined;
-  /** Called while the files of the run are still there. */
-  readonly keep?: ((record: DrillRecord, files: RunFiles) => void) | undefined;
-}
-
-/** What a run leaves besides its record; removed when `runDrill` settles. */
-export interface RunFiles {
-  readonly history: string;
+  /** Called before the history file of the clients is removed. */
+  readonly keep?: ((record: DrillRecord, historyFile: string) => void) | undefined;
 }
 
 type Filled = StageOptions['file'];
 
-/** How long what an interrupted run was at has to notice that its cluster is gone. */
+/** How long the steps of an interrupted run get to notice that their cluster is gone. */
 const ABANDON_MS = 2000;
 
 /**
- * Runs a drill from its first step to the last, and takes back what it did, whatever happens in between: members of its
- * own are ended, those of the operator's cluster started again.
- * @throws {UsageError} For a scenario or fault that does not exist. @throws {InterruptedError} When the operator ended
- * it.
+ * Runs a drill and cleans up, however it ends: the drill's own members are stopped, and the operator's are restarted.
+ * @throws {UsageError} When a scenario or fault does not exist.
+ * @throws {InterruptedError} When the operator ends the run.
  */
 export async function runDrill(source: DrillSource, options: DrillOptions): Promise<DrillRecord> {
-  const scenario = scenarioOf(source.file.scenario);
+  const scenario = scenarioNamed(source.file.scenario);
   const { staging, tool, signal, onPhase } = options;
   const file = staging === undefined ? checked(source, scenario) : onStaging(source.file, staging);
   const text =
@@ -76,23 +68,23 @@ export async function runDrill(source: DrillSource, options: DrillOptions): Prom
   const nodes = Array.from({ length: file.nodes }, (_, at) => `n${at + 1}`);
   const head = { seed, nodes, version: tool.version };
   const history = new HistoryFile(path.join(scratch, HISTORY_FILE), head, recorder.nowMs);
-  const shared = { file, scratch, tool, recorder, history, random: randomOf(seed), signal, snapshotEntries };
+  const shared = { file, scratch, tool, recorder, history, random: seededRandom(seed), signal, snapshotEntries };
   const OwnStage = startsRealServers(file.engine) ? ServerStage : LabStage;
   const stage = staging === undefined ? new OwnStage(shared) : new StagingStage(shared, staging);
-  signal.addEventListener('abort', () => onPhase?.(stage.lastAct()), { once: true });
+  signal.addEventListener('abort', () => onPhase?.(stage.describeShutdown()), { once: true });
   const acting = act(stage, scenario);
   try {
-    const outcome = await outcomeOf(stage, untilAborted(acting, signal));
+    const outcome = await awaitOutcome(stage, untilAborted(acting, signal));
     const endMs = recorder.nowMs();
     await stage.down();
     history.close();
     const cluster = staging === undefined ? null : { id: staging.list.clusterId, command: staging.command };
     const { lastFollowUps = [] } = options;
-    const record = recordOf({ text, scenario, stage, outcome, endMs, lastFollowUps, cluster });
-    options.keep?.(record, { history: history.file });
+    const record = buildRecord({ text, scenario, stage, outcome, endMs, lastFollowUps, cluster });
+    options.keep?.(record, history.file);
     return record;
   } finally {
-    await stage.down().catch(() => undefined); // it is down already, or its supervisor is gone: nothing is left to end
+    await stage.down().catch(() => undefined); // already down, or its supervisor has exited
     await Promise.race([
       acting.catch(() => undefined),
       new Promise((resolve) => setTimeout(resolve, ABANDON_MS).unref()),
@@ -101,7 +93,7 @@ export async function runDrill(source: DrillSource, options: DrillOptions): Prom
   }
 }
 
-/** @throws {UsageError} With the place in the drill file, where there is one. */
+/** Validates the drill. @throws {UsageError} With the line in the drill file, if there is one. */
 function checked({ file, text, name }: DrillSource, scenario: Scenario): Filled {
   try {
     return filledIn(file, scenario);
@@ -110,7 +102,7 @@ function checked({ file, text, name }: DrillSource, scenario: Scenario): Filled 
   }
 }
 
-/** The cluster says how many members there are, and nobody knows its timing. */
+/** The size of the operator's cluster is given. Its timing is unknown, so the slower one is assumed. */
 function onStaging(file: DrillFile, { cluster, list }: StagingCluster): Filled {
   return {
     ...file,
@@ -122,10 +114,6 @@ function onStaging(file: DrillFile, { cluster, list }: StagingCluster): Filled {
   };
 }
 
-function newSeed(): string {
-  return String(randomBytes(3).readUIntBE(0, 3));
-}
-
 function filledIn(file: DrillFile, scenario: Scenario): Filled {
   const { name } = scenario;
   const nodes = file.nodes ?? scenario.nodes;
@@ -135,7 +123,7 @@ function filledIn(file: DrillFile, scenario: Scenario): Filled {
   if (file.faults.length > 0 && !takesFaults(name))
     refuse('faults', `${name} follows a fixed script and does not take faults`, 'Use scenario: faults');
   if (name === 'faults' && file.faults.length === 0)
-    refuse('faults', 'the scenario faults needs a list of faults', `See: ${commandText('drill init')} faults`);
+    refuse('faults', 'the scenario faults needs a list of faults', `See: ${commandText('drill init', ['faults'])}`);
   if (file.backup !== undefined && scenario.takesBackup !== true)
     refuse('backup', `${name} does not start from a backup`, 'Use scenario: backup-only');
   refuseEngine(scenario, file.engine);
@@ -147,21 +135,17 @@ function filledIn(file: DrillFile, scenario: Scenario): Filled {
     refuse('nodes', `${name} needs at least ${scenario.nodes} members, but nodes is ${nodes}`, 'Leave nodes out');
   if (nodes !== scenario.nodes && scenario.scales !== true)
     refuse('nodes', `${name} always runs with ${scenario.nodes} members, but nodes is ${nodes}`, 'Leave nodes out');
-  checkTargets(faultsOf(file), nodes);
-  return {
-    ...file,
-    nodes,
-    timing: file.timing ?? scenario.timing,
-    seed: file.seed ?? newSeed(),
-  };
+  checkTargets(expandFaults(file), nodes);
+  return { ...file, nodes, timing: file.timing ?? scenario.timing, seed: file.seed ?? newSeed() };
 }
 
 async function act(stage: ClusterStage, scenario: Scenario): Promise<Acted> {
   const { recorder } = stage;
   const { backup } = stage.file;
-  const clusterId = backup !== undefined && stage instanceof DrillStage ? await clusterOf(stage, backup) : undefined;
+  const clusterId =
+    backup !== undefined && stage instanceof DrillStage ? await readBackupClusterId(stage, backup) : undefined;
   await recorder.phase('prepare', () => stage.up(clusterId));
-  // A backup has to be recovered from before clients can write.
+  // Clients cannot write until the backup has been restored.
   if (backup === undefined) await recorder.phase('load', () => stage.load());
   const result = await runOn(stage, scenario);
   if (result === undefined) throw new CouldNotRunError(`${scenario.name} does not run on ${stage.software}`);
@@ -176,7 +160,7 @@ async function runOn(
   return stage instanceof DrillStage ? runAnywhere?.(stage) : runOnCluster?.(stage);
 }
 
-/** An operator who ends a run waits for none of its steps. @throws {InterruptedError} */
+/** Rejects as soon as the operator ends the run, without waiting for the current step. @throws {InterruptedError} */
 function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
   const aborted = new Promise<never>((_, reject) => {
     const stop = (): void => reject(new InterruptedError('interrupted'));
@@ -186,8 +170,8 @@ function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
   return Promise.race([work, aborted]);
 }
 
-/** How a run ended, whatever ended it. @throws {InterruptedError} */
-async function outcomeOf({ traffic, options }: ClusterStage, acting: Promise<Acted>): Promise<Outcome> {
+/** Converts the result or the error of a run into its outcome. @throws {InterruptedError} */
+async function awaitOutcome({ traffic, options }: ClusterStage, acting: Promise<Acted>): Promise<Outcome> {
   const failed = (kind: 'could-not-run' | 'fail', message: string, acted: Acted | null = null): Outcome => ({
     acted,
     failure: { kind, message },

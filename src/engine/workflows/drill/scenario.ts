@@ -5,59 +5,59 @@ import type { ClusterStage } from './stage/stage.ts';
 import type { LabStage } from './stage/lab-stage.ts';
 import type { DrillStage } from './stage/drill-stage.ts';
 
-/** What a scenario tells the frame when it is through; the frame settles the cluster, audits every write and judges. */
+/** The result of a scenario. Afterwards, the runner waits for the cluster, audits every write and judges the run. */
 export interface ScenarioResult {
-  /** From the loss of service to the first acknowledged write; left out where the scenario loses none. */
+  /** The time from the loss of service to the first acknowledged write. Absent if service is never lost. */
   readonly rto?: Measure;
   /**
-   * From the leader's end to the first write acknowledged by another; left out where no leader is lost. Null: this run
-   * happened to lose none, so that a limit has no meaning.
+   * The time from the loss of the leader to the first write that another leader acknowledged. Absent if the scenario
+   * never loses a leader. Null if this run happened not to, in which case the limit does not apply.
    */
   readonly election?: Measure | null;
-  /** The pick of the run, as lines. */
+  /** The lines that explain which source was picked. */
   readonly decision?: readonly string[];
-  /** Sentences of the statement: what was broken, what was done about it, and what that proves. */
+  /** Three sentences for the report: what was broken, what was done about it, and what that proves. */
   readonly broken: string;
   readonly done: string;
   readonly proven: string;
   /**
-   * Acknowledged writes that were on none of the disks recovery had: lost by the disaster, not by the recovery. Marks
-   * with their keys.
+   * The acknowledged writes (`key mark`) that were on none of the surviving disks. The disaster lost them, not the
+   * recovery.
    */
   readonly beyondReach?: ReadonlySet<string>;
 }
 
-/** One drill: what it breaks, and what has to hold while it does. */
+/** One drill: what it breaks, and which conditions must hold. */
 export interface Scenario {
   readonly name: string;
-  /** The subject of the catalogue that it covers. */
+  /** Its topic in the catalogue. */
   readonly topic: string;
   readonly title: string;
-  /** Time it takes on an idle machine, in seconds, for the catalogue. */
+  /** Its duration on an idle machine, as shown in the catalogue. */
   readonly seconds: number;
   readonly nodes: 3 | 5;
-  /** Whether more members may take part than it needs. */
+  /** Whether it can run with more members than `nodes`. */
   readonly scales?: boolean;
   readonly timing: 'fast' | 'calm';
   readonly limits: DrillLimits;
   readonly load?: Partial<DrillLoad>;
   readonly snapshotEntries?: number;
-  /** The state machines that it runs with; left out: all. */
+  /** The state machines that it supports. By default, all of them. */
   readonly machines?: readonly MachineName[];
   /** Whether it can start from a copy of the operator's own backup. */
   readonly takesBackup?: boolean;
-  /** Who is stopped and started again, step by step, where that is all it does: then it runs on any cluster. */
+  /** The members that each step stops and restarts, if the scenario does nothing else. It then runs on any cluster. */
   readonly stops?: readonly ('follower' | 'leader' | 'majority')[];
-  /** Runs with traffic on; throws a CouldNotRunError where it says nothing, any other error fails the run. */
+  /** Runs on the practice cluster, under load. A `CouldNotRunError` voids the run, and any other error fails it. */
   readonly run: (stage: LabStage) => Promise<ScenarioResult>;
-  /** The same on real servers of any kind, where it needs none of the practice cluster's own faults. */
+  /** Runs on real servers. Only for scenarios that need none of the practice cluster's injected faults. */
   readonly runAnywhere?: (stage: DrillStage) => Promise<ScenarioResult>;
-  /** The same where it needs nothing but members that can be stopped and started: the operator's own cluster as well. */
+  /** Runs on the operator's own cluster. Only for scenarios that just stop and start members. */
   readonly runOnCluster?: (stage: ClusterStage) => Promise<ScenarioResult>;
 }
 
 /** Limits of a scenario in which nothing may be lost. */
 export const NOTHING_LOST: DrillLimits = { rpoLost: 0, rpoDuplicated: 0, replicaLag: 10_000 };
 
-/** What most scenarios have in common; they say only where they differ. */
+/** The defaults that most scenarios use. */
 export const USUAL = { nodes: 3, timing: 'fast', limits: NOTHING_LOST } as const;

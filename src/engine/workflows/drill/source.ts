@@ -1,31 +1,34 @@
 import path from 'node:path';
 import { InspectorError, UsageError } from '../../errors.ts';
 import { type DrillFile, drillSchema, parseDrill } from './drill-file.ts';
-import { MAX_RECORD_BYTES } from './record-file.ts';
-import { scenarioOf } from './scenarios/index.ts';
+import { MAX_RECORD_BYTES } from './history.ts';
+import { scenarioNamed, refuseEngine } from './scenarios/index.ts';
 import { readTextFile } from '../../system/text-file.ts';
-import { drillTemplate } from './template.ts';
-import { commandText } from '../../model/command.ts';
+import { commandText, placeholder } from '../../model/command.ts';
+import type { ClusterKind } from '../../live/cluster.ts';
+import { MACHINE_NAMES } from '../../raft/native/machine-names.ts';
+import { limitsOn, PRACTICE_ENGINE, SERVER_PRODUCTS, startsRealServers } from './engines.ts';
+import { PRESETS } from './presets.ts';
+import type { Scenario } from './scenario.ts';
 
 /** A drill to run, and the text it came from. */
 export interface DrillSource {
   readonly file: DrillFile;
-  /** As written, for the report. */
+  /** The text as it was written, for the report. */
   readonly text: string;
-  /** Where it was read from; null: from nowhere, a scenario was named. */
+  /** The file that it was read from, or null if a scenario was named. */
   readonly name: string | null;
 }
 
 /**
- * A scenario's name, a drill file, or the record of an earlier run, which is run again: a word with a dot or a slash is
- * a file.
- * @throws {UsageError} When it is none of them.
+ * Opens a scenario by name, a drill file, or the record of an earlier run. A word with a dot or a slash is a file.
+ * @throws {UsageError} When it is none of these.
  */
 export function openDrill(word: string, seed: string | undefined): DrillSource {
   if (/[./]/.test(word)) {
     const text = readDrill(word);
-    const file = parseDrill(text, word, (name) => scenarioOf(name).load);
-    // What a drill file names is meant from where the file lies.
+    const file = parseDrill(text, word, (name) => scenarioNamed(name).load);
+    // Paths in a drill file are relative to that file.
     const backup = file.backup === undefined ? undefined : path.resolve(path.dirname(word), file.backup);
     return {
       file: { ...file, ...(backup === undefined ? {} : { backup }), ...(seed === undefined ? {} : { seed }) },
@@ -33,12 +36,7 @@ export function openDrill(word: string, seed: string | undefined): DrillSource {
       name: word,
     };
   }
-  const scenario = scenarioOf(word);
-  const file = drillSchema.parse({
-    scenario: scenario.name,
-    ...(scenario.load === undefined ? {} : { load: scenario.load }),
-    ...(seed === undefined ? {} : { seed }),
-  });
+  const file = drillSchema.parse({ scenario: word, load: scenarioNamed(word).load, seed });
   return { file, text: drillTemplate(word), name: null };
 }
 
@@ -55,7 +53,7 @@ function readDrill(file: string): string {
   return file.endsWith('.json') ? (recordedDrill(text) ?? text) : text;
 }
 
-/** The drill file in the record of a run; null: this is not a record. */
+/** Extracts the drill file from the record of a run. Returns null if the text is not a record. */
 function recordedDrill(text: string): string | null {
   try {
     const { drillFile } = JSON.parse(text) as { drillFile?: unknown };
@@ -64,4 +62,115 @@ function recordedDrill(text: string): string | null {
     if (error instanceof SyntaxError || error instanceof TypeError) return null;
     throw error;
   }
+}
+
+/**
+ * Returns a drill file to start from, with every field explained and with the limits for this engine.
+ * @throws {UsageError} When the scenario does not exist, or does not run on this engine.
+ */
+export function drillTemplate(name: string, engine = PRACTICE_ENGINE): string {
+  const scenario = scenarioNamed(name);
+  refuseEngine(scenario, engine);
+  return formatTemplate(scenario, engine, null);
+}
+
+/** @param stagingCommand The command of a run on the operator's own cluster, whose size and timing cannot be chosen. */
+export function formatTemplate(scenario: Scenario, engine: ClusterKind, stagingCommand: string | null): string {
+  const isStaging = stagingCommand !== null;
+  const { load } = drillSchema.parse({ scenario: scenario.name, load: scenario.load });
+  const limits = Object.entries(limitsOn(engine, scenario, isStaging ? 'calm' : scenario.timing)).map(
+    ([key, value]) => `  ${key}: ${value}`,
+  );
+  const faults =
+    scenario.name === 'faults'
+      ? [
+          'faults:',
+          '  # A fault by name, at milliseconds after the load has settled; it ends by itself.',
+          '  - preset: delay-200-50',
+          '    atMs: 0',
+          '    forMs: 10000',
+          '  # Or in full: kind, target (leader, follower, followers, all, or a member), and what the kind needs.',
+          '  - kind: kill',
+          '    target: leader',
+          '    atMs: 12000',
+          '    forMs: 3000',
+          `  # Names: ${PRESETS.map((preset) => preset.name).join(', ')}`,
+        ]
+      : [];
+  const recovery = scenario.name.startsWith('quorum-loss')
+    ? [
+        '# The majority dies one by one (each loss is survived until the last), or at-once.',
+        'kill: one-by-one',
+        '# Clients are let back in after-check (the rebuilt cluster is verified), or after-grow (at full strength).',
+        'reopen: after-check',
+      ]
+    : [];
+  const backup =
+    scenario.takesBackup === true
+      ? [
+          '# A data directory or archive of your own to start from; it is copied and never touched.',
+          '# backup: /backup/raft/n1',
+        ]
+      : [];
+  return [
+    `# ${scenario.title}.`,
+    isStaging
+      ? `# Run on a cluster of your own, as: ${stagingCommand.replaceAll(/\s+/g, ' ')}`
+      : `# Run it with: ${commandText('drill run', [placeholder('this file')], { output: 'results' })}`,
+    'version: 1',
+    `scenario: ${scenario.name}`,
+    '# What the report calls it.',
+    `title: ${JSON.stringify(scenario.title)}`,
+    ...(isStaging ? [] : clusterLines(scenario, engine)),
+    '# The same seed hits the same members. Without one, a random seed is used.',
+    '# seed: 4711',
+    ...(isStaging
+      ? []
+      : ['# fast: elections within 150 to 300 ms; calm: ten times that.', `timing: ${scenario.timing}`]),
+    'load:',
+    `  clients: ${load.clients}`,
+    '  # Operations a second, all clients together; a run that reaches fewer than minRate before the fault is void.',
+    `  rate: ${load.rate}`,
+    `  minRate: ${load.minRate}`,
+    `  valueBytes: ${load.valueBytes}`,
+    `  keys: ${load.keys}`,
+    '  # Share of linearizable reads.',
+    `  readPercent: ${load.readPercent}`,
+    `  warmupMs: ${load.warmupMs}`,
+    `  timeoutMs: ${load.timeoutMs}`,
+    ...faults,
+    ...recovery,
+    ...backup,
+    '# Commands of your own; another exit than 0 fails the drill. RAFT_INSPECTOR_LAB is the practice cluster.',
+    'checks: []',
+    '# A missed objective ends the run with exit 10. Times are in milliseconds.',
+    'objectives:',
+    ...limits,
+    '# For the report; none of it is judged.',
+    'service: null',
+    'environment: null',
+    '# As your auditors call them; no compliance is claimed.',
+    'controls: []',
+    '# Action items. Those of the last run are carried over until they are closed here.',
+    'followUps: []',
+    '# - {id: DR-1, text: rehearse with the night shift, owner: null, openedAt: 2026-01-31, due: null, state: open}',
+    '',
+  ].join('\n');
+}
+
+function clusterLines(scenario: Scenario, engine: ClusterKind): string[] {
+  const products = SERVER_PRODUCTS.map(({ name }) => name).join(', ');
+  const variables = SERVER_PRODUCTS.map(({ server }) => server?.binaryVariable).join(' or ');
+  const machines = (scenario.machines ?? MACHINE_NAMES).join(', ');
+  return [
+    ...(scenario.runAnywhere === undefined
+      ? ['# Real processes of the embedded engine, started for the drill and ended with it.']
+      : [
+          `# native: the embedded engine. ${products}: real servers, from PATH, ${variables}.`,
+          '# Either way they are started for the drill and ended with it. Limits differ: drill init has --cluster-kind.',
+        ]),
+    `engine: ${engine}`,
+    ...(startsRealServers(engine) ? [] : [`# machine: kv    # one of: ${machines}`]),
+    `nodes: ${scenario.nodes}`,
+  ];
 }

@@ -2,78 +2,67 @@ import type { DrillTimeline, LaneState } from '../../model/drill-record.ts';
 import type { Bracket, Recorder, Sample } from './recorder.ts';
 import { NO_REDUNDANCY, NO_SERVICE } from '../../model/drill-names.ts';
 
-/** At most so many buckets of writes: enough for a chart of full width. */
+/** Enough buckets of writes for a chart of full width. */
 const MOST_BUCKETS = 160;
 const BUCKETS_MS = [100, 200, 250, 500, 1000, 2000, 5000, 10_000, 30_000, 60_000];
 
 /** A pause between two acknowledgements that clients notice. */
 const OUTAGE_MS = 250;
 
-/** An ended operation, as far as a rate is about it. */
-export interface Ending {
+/** The facts about a finished operation that rates are calculated from. */
+export interface Completion {
   readonly atMs: number;
   readonly ok: boolean;
   readonly isWrite: boolean;
 }
 
-/** When writes were acknowledged. */
-function acksOf(endings: readonly Ending[]): number[] {
+/** The times at which writes were acknowledged. */
+function ackTimes(endings: readonly Completion[]): number[] {
   return endings.flatMap(({ atMs, ok, isWrite }) => (isWrite && ok ? [atMs] : []));
 }
 
+type Span = { state: LaneState; fromMs: number; toMs: number };
 type Recorded = Pick<Recorder, 'phases' | 'ticks' | 'samples' | 'brackets' | 'zero'> & { readonly startedAt: Date };
 
-/** The run as it is drawn: everything in milliseconds from the fault. */
-export function timelineOf(
+/** Builds the timeline of the report. All times are milliseconds relative to the fault. */
+export function buildTimeline(
   recorded: Recorded,
-  endings: readonly Ending[],
+  endings: readonly Completion[],
   endMs: number,
   counts: 'writes' | 'requests' = 'writes',
 ): DrillTimeline {
   const zeroMs = recorded.zero?.atMs ?? 0;
   const from = (atMs: number): number => Math.round(atMs - zeroMs);
+  const shift = <T extends { fromMs: number; toMs: number }>(span: T): T => ({
+    ...span,
+    fromMs: from(span.fromMs),
+    toMs: from(span.toMs),
+  });
   return {
     zeroAt: new Date(recorded.startedAt.getTime() + zeroMs).toISOString(),
     zeroIs: recorded.zero?.what ?? 'the run begins',
     fromMs: from(0),
     toMs: from(endMs),
-    phases: recorded.phases.map(({ name, fromMs, toMs, ok }) => ({
-      name,
-      fromMs: from(fromMs),
-      toMs: from(toMs ?? endMs),
-      ok,
-    })),
-    lanes: lanesOf(recorded.samples, endMs).map(({ member, spans }) => ({
-      member,
-      spans: spans.map((span) => ({ state: span.state, fromMs: from(span.fromMs), toMs: from(span.toMs) })),
-    })),
-    ...writesOf(endings, endMs, from),
+    phases: recorded.phases.map((phase) => shift({ ...phase, toMs: phase.toMs ?? endMs })),
+    lanes: buildLanes(recorded.samples, endMs).map(({ member, spans }) => ({ member, spans: spans.map(shift) })),
+    ...bucketWrites(endings, endMs, from),
     ...(counts === 'requests' && { counts }),
-    ticks: recorded.ticks.map(({ atMs, kind, label, step }, at) => ({
-      n: at + 1,
-      atMs: from(atMs),
-      kind,
-      label,
-      step,
-    })),
+    ticks: recorded.ticks.map((tick, at) => ({ n: at + 1, ...tick, atMs: from(tick.atMs) })),
     brackets: [
       ...(recorded.brackets.some((bracket) => bracket.name === NO_SERVICE)
         ? []
-        : outagesOf(recorded, endings, counts === 'writes' ? 'acknowledged write' : 'answered request')),
+        : findOutages(recorded, endings, counts === 'writes' ? 'acknowledged write' : 'answered request')),
       ...recorded.brackets,
       ...withoutMargin(recorded, endMs),
-    ].map((bracket) => ({ ...bracket, fromMs: from(bracket.fromMs), toMs: from(bracket.toMs) })),
+    ].map(shift),
   };
 }
 
-/** What each member was, from sample to sample. */
-export function lanesOf(
-  samples: readonly Sample[],
-  endMs: number,
-): { member: string; spans: { state: LaneState; fromMs: number; toMs: number }[] }[] {
+/** Merges the samples into spans during which a member's state stayed the same. */
+export function buildLanes(samples: readonly Sample[], endMs: number): { member: string; spans: Span[] }[] {
   const members = [...new Set(samples.flatMap((sample) => [...sample.lanes.keys()]))];
   return members.map((member) => {
-    const spans: { state: LaneState; fromMs: number; toMs: number }[] = [];
+    const spans: Span[] = [];
     for (const { atMs, lanes } of samples) {
       const state = lanes.get(member);
       const last = spans.at(-1);
@@ -87,8 +76,8 @@ export function lanesOf(
   });
 }
 
-function writesOf(
-  endings: readonly Ending[],
+function bucketWrites(
+  endings: readonly Completion[],
   endMs: number,
   from: (atMs: number) => number,
 ): Pick<DrillTimeline, 'bucketMs' | 'writes'> {
@@ -107,9 +96,9 @@ function writesOf(
   return { bucketMs, writes };
 }
 
-/** Stretches without any acknowledged write while clients were writing, named after the fault before them. */
-function outagesOf({ ticks }: Pick<Recorded, 'ticks'>, endings: readonly Ending[], answer: string): Bracket[] {
-  const acks = acksOf(endings);
+/** Finds the periods without an acknowledged write, and names each after the fault before it. */
+function findOutages({ ticks }: Pick<Recorded, 'ticks'>, endings: readonly Completion[], answer: string): Bracket[] {
+  const acks = ackTimes(endings);
   return acks.flatMap((toMs, at): Bracket[] => {
     const fromMs = acks[at - 1];
     if (fromMs === undefined || toMs - fromMs < OUTAGE_MS) return [];
@@ -121,7 +110,7 @@ function outagesOf({ ticks }: Pick<Recorded, 'ticks'>, endings: readonly Ending[
   });
 }
 
-/** Stretches in which no further member could have been lost; moments between two samples are none. */
+/** Finds the periods in which the cluster could not have lost another member. It sees only what was sampled. */
 function withoutMargin({ samples, brackets }: Pick<Recorded, 'samples' | 'brackets'>, endMs: number): Bracket[] {
   const found: Bracket[] = [];
   let sinceMs: number | null = null;
@@ -130,7 +119,7 @@ function withoutMargin({ samples, brackets }: Pick<Recorded, 'samples' | 'bracke
     if (sinceMs !== null) found.push({ name: NO_REDUNDANCY, fromMs: sinceMs, toMs, fromEvent, toEvent });
     sinceMs = null;
   };
-  // A cluster that has never been whole yet is one that starts, unless it is one that is being brought back.
+  // The start-up of a new cluster does not count, but the recovery of a lost one does.
   const whole = samples.find((sample) => sample.hasMargin)?.atMs ?? Number.POSITIVE_INFINITY;
   const lost = brackets.find((bracket) => bracket.name === NO_SERVICE)?.fromMs ?? Number.POSITIVE_INFINITY;
   for (const { atMs, hasMargin } of samples.filter((sample) => sample.atMs >= Math.min(whole, lost))) {
@@ -141,23 +130,23 @@ function withoutMargin({ samples, brackets }: Pick<Recorded, 'samples' | 'bracke
   return found;
 }
 
-/** The longest time between two acknowledged writes since a moment, in milliseconds; null: fewer than two. */
-export function longestPause(endings: readonly Ending[], sinceMs: number): number | null {
-  const acks = acksOf(endings).sort((a, b) => a - b);
+/** The longest time between two acknowledged writes since `sinceMs`, or null if there were fewer than two. */
+export function longestPause(endings: readonly Completion[], sinceMs: number): number | null {
+  const acks = ackTimes(endings).sort((a, b) => a - b);
   const pauses = acks.flatMap((toMs, at) => (at === 0 || toMs < sinceMs ? [] : [toMs - (acks[at - 1] ?? toMs)]));
   return pauses.length === 0 ? null : Math.max(...pauses);
 }
 
 /**
- * From a fault to the first write that was acknowledged after the gap it tore: writes on their way when the fault began
- * do not count. Null: nothing was acknowledged any more. Without a gap, the time to the next acknowledgement.
+ * The time from a fault to the first acknowledgement after the gap that it caused. Writes that were in flight when the
+ * fault began do not count. Without a gap, it is the time to the next acknowledgement. Null if there was none.
  */
 export function gapAfter(
-  endings: readonly Ending[],
+  endings: readonly Completion[],
   faultMs: number,
   limits: { readonly gapMs: number; readonly withinMs: number },
 ): number | null {
-  const acks = acksOf(endings).filter((atMs) => atMs >= faultMs);
+  const acks = ackTimes(endings).filter((atMs) => atMs >= faultMs);
   let last = faultMs;
   for (const atMs of acks) {
     if (last - faultMs > limits.withinMs) break;

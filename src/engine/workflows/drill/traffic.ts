@@ -1,44 +1,126 @@
+import fs from 'node:fs';
 import { InspectorError } from '../../errors.ts';
 import { CallError } from '../../raft/ports/node-api.ts';
+import { sleep } from '../../system/wait.ts';
 import type { DrillLoad } from './drill-file.ts';
-import type { Ending, HistoryFile, InvokeLine } from './history-file.ts';
 import { pickOne } from './random.ts';
+import type { Completion } from './timeline.ts';
 
-/** Every key of a drill begins so; nothing else in the cluster is touched. */
+/** The name of the file among the results of a run. */
+export const HISTORY_FILE = 'history.ndjson';
+
+/** The line that starts an operation. */
+export interface InvokeLine {
+  readonly p: number;
+  /** `probe`: a request without a key, which a leader has to answer. */
+  readonly op: 'append' | 'get' | 'probe';
+  readonly k?: string;
+  readonly x?: string;
+  readonly id: string;
+}
+
+/** The outcome of an operation: it took effect (`ok`), it did not (`fail`), or that is unknown (`info`). */
+export type Ending =
+  | { readonly t: 'ok'; readonly r: string | number | null; readonly index: number }
+  | { readonly t: 'fail'; readonly err: string }
+  | { readonly t: 'info'; readonly err: string };
+
+/**
+ * The history of a run, with one JSON document per line: the requests of clients, their answers, and the faults, in
+ * order. Times are nanoseconds on one monotonic clock. An external checker needs nothing else.
+ */
+export class HistoryFile {
+  private readonly fd: number;
+  private count = 0;
+  private pending: string[] = [];
+
+  constructor(
+    readonly file: string,
+    { seed, nodes, version }: { readonly seed: string; readonly nodes: readonly string[]; readonly version: string },
+    private readonly nowMs: () => number,
+  ) {
+    this.fd = fs.openSync(file, 'wx', 0o600);
+    this.add({ v: 1, t: 'header', model: 'kv', seed, nodes, unit: 'ns', version });
+  }
+
+  invoke(line: InvokeLine): void {
+    this.number({ t: 'invoke', ...line, ...(line.op === 'get' ? { level: 'linearizable' } : {}) });
+  }
+
+  end({ p, op, k, x, id }: InvokeLine, ending: Ending): void {
+    this.number({ ...ending, p, op, k, ...(x !== undefined && ending.t !== 'ok' && { x }), id });
+  }
+
+  fault(kind: string, detail: string, phase: 'start' | 'end'): void {
+    this.number({ t: 'fault', kind, detail, phase });
+  }
+
+  /** Returns everything that has been written so far. */
+  text(): string {
+    this.flush();
+    return fs.readFileSync(this.file, 'utf8');
+  }
+
+  close(): void {
+    this.flush();
+    fs.closeSync(this.fd);
+  }
+
+  private number(line: Record<string, unknown>): void {
+    this.count += 1;
+    const { t, ...rest } = line;
+    this.add({ i: this.count, t, ts: Math.round(this.nowMs() * 1e6), ...rest });
+  }
+
+  private add(line: Record<string, unknown>): void {
+    this.pending.push(JSON.stringify(line));
+    if (this.pending.length >= 256) this.flush();
+  }
+
+  private flush(): void {
+    if (this.pending.length === 0) return;
+    fs.writeSync(this.fd, `${this.pending.join('\n')}\n`);
+    this.pending = [];
+  }
+}
+
+/** The prefix of all keys that a drill writes. Nothing else in the cluster is modified. */
 export const DRILL_PREFIX = 'drill/';
-/** A key takes this many marks, then another set of keys is used: values stay small. */
+/** After this many marks per key, a new set of keys is used, so that values stay small. */
 const MARKS_PER_KEY = 50;
-/** Operations of one run: more cannot be judged in memory. */
+/** The history of a longer run could not be checked in memory. */
 const MAX_OPERATIONS = 1_000_000;
 
-/** How clients speak to a cluster. Errors say whether a write may have taken effect, as in the live commands. */
+/**
+ * The operations of a drill's clients. As in the live commands, an error says whether a write may have taken effect.
+ */
 export interface KvPort {
-  /** Adds a mark, which `value` holds, at the end of a key's list; gives the entry or revision that did it. */
+  /** Appends a mark, which `value` contains, to a key's list. Returns the log index or revision of the write. */
   append(key: string, mark: string, value: Uint8Array, timeoutMs: number): Promise<number>;
-  /** The marks of a key in their order, read linearizably; null: the key does not exist. */
+  /** Reads the marks of a key linearizably, in order. `marks` is null if the key does not exist. */
   read(key: string, timeoutMs: number): Promise<{ readonly marks: readonly string[] | null; readonly index: number }>;
-  /** Marks by key, of everything that a drill wrote. */
+  /** Reads all marks that the drill wrote, by key. */
   readAll(timeoutMs: number): Promise<Map<string, string[]>>;
   close(): void;
 }
 
-/** Clients of a cluster that a drill must not write to: they only ask whether it serves. */
+/** For a cluster that a drill must not write to. Its clients only check that it answers. */
 export interface ProbePort {
-  /** Settles when an elected leader has answered. */
+  /** Resolves when an elected leader has answered. */
   probe(timeoutMs: number): Promise<void>;
   close(): void;
 }
 
-/** One write, from the client's side. Times in milliseconds of the drill's clock. */
+/** One write as the client saw it. Times are milliseconds on the drill's clock. */
 export interface Write {
   readonly key: string;
-  /** Unique in the run: found once is done once. */
+  /** Unique within the run, so the number of its occurrences shows how often the write took effect. */
   readonly mark: string;
   readonly invokedAt: number;
   endedAt: number;
   /** `open`: still in flight. */
   outcome: 'open' | 'ok' | 'fail' | 'info';
-  /** Index of the entry that did it; 0 when unknown. */
+  /** The log index or revision of the write, or 0 if it is unknown. */
   revision: number;
 }
 
@@ -49,8 +131,8 @@ export interface Write {
  */
 export class Traffic {
   readonly writes: Write[] = [];
-  /** When operations of any kind ended, and how: for rates. Probes count as writes. */
-  readonly endings: { readonly atMs: number; readonly ok: boolean; readonly isWrite: boolean }[] = [];
+  /** The end time and result of every operation, for rates. Probes count as writes. */
+  readonly endings: Completion[] = [];
   /** Reads that lacked a write acknowledged before they began. */
   readonly staleReads: string[] = [];
   reads = 0;
@@ -58,7 +140,7 @@ export class Traffic {
   isRunning = false;
   /** Set when the run grew too large to be judged. */
   overflow = false;
-  /** What ended the clients for a reason of their own, as a full disk under their history; null: nothing. */
+  /** An error that stopped the clients themselves, such as a full disk under the history file. */
   failure: Error | null = null;
   private port: KvPort | ProbePort | null = null;
   private workers: Promise<void>[] = [];
@@ -74,7 +156,7 @@ export class Traffic {
     private readonly random: () => number,
   ) {}
 
-  /** Lets clients in. */
+  /** Starts the clients. */
   open(port: KvPort | ProbePort): void {
     this.port?.close();
     this.port = port;
@@ -87,7 +169,7 @@ export class Traffic {
     );
   }
 
-  /** Keeps clients out: no operation begins any more, and those in flight end. */
+  /** Starts no further operations, and waits for those in flight. */
   async stop(): Promise<void> {
     this.isRunning = false;
     await Promise.all(this.workers);
@@ -98,7 +180,7 @@ export class Traffic {
     this.port?.close();
   }
 
-  /** Writes (`key mark`) that were lost with their disks: no read is stale for lacking them. */
+  /** Excludes writes (`key mark`) that were lost with their disks, so that a read that lacks them is not stale. */
   disregard(lost: ReadonlySet<string>): void {
     for (const [key, writes] of this.acknowledged)
       this.acknowledged.set(
@@ -107,7 +189,7 @@ export class Traffic {
       );
   }
 
-  /** Operations that ended well, a second, over the last `windowMs`. */
+  /** The successful operations per second during the last `windowMs`. */
   rate(windowMs: number): number {
     const since = this.nowMs() - windowMs;
     let count = 0;
@@ -119,12 +201,12 @@ export class Traffic {
     return (count * 1000) / windowMs;
   }
 
-  /** When the first write was acknowledged that ended after `atMs`; null: none so far. */
+  /** The time of the first acknowledgement after `atMs`, or null if there has been none. */
   firstAckAfter(atMs: number): number | null {
     return this.endings.find((ending) => ending.isWrite && ending.ok && ending.atMs > atMs)?.atMs ?? null;
   }
 
-  /** Acknowledged writes that ended after `atMs`. */
+  /** The number of writes that were acknowledged after `atMs`. */
   acksAfter(atMs: number): number {
     return this.endings.filter((ending) => ending.isWrite && ending.ok && ending.atMs > atMs).length;
   }
@@ -135,9 +217,9 @@ export class Traffic {
     let process = (this.lastProcess += 1);
     while (this.isRunning) {
       const waitMs = next - this.nowMs();
-      if (waitMs > 0.5) await new Promise((resolve) => setTimeout(resolve, waitMs));
+      if (waitMs > 0.5) await sleep(waitMs);
       if (!this.isRunning) return;
-      // A client that was held up does not catch up: a burst after an outage would measure itself.
+      // A delayed client does not catch up, because a burst after an outage would distort the measurement.
       next = Math.max(next + everyMs, this.nowMs());
       const isKnown = 'probe' in port ? await this.probe(process, port) : await this.readOrWrite(process, port);
       if (!isKnown) process = this.lastProcess += 1; // an unknown outcome ends the process, as the checker expects
@@ -194,7 +276,7 @@ export class Traffic {
     return outcome !== 'info';
   }
 
-  /** One operation, written down from its beginning to its end; gives how it ended. */
+  /** Runs one operation, records its start and end in the history, and returns its outcome. */
   private async carryOut(line: InvokeLine, call: () => Promise<Ending>): Promise<Ending['t']> {
     this.history.invoke(line);
     const ending = await this.ask(call);
@@ -214,7 +296,7 @@ export class Traffic {
     }
   }
 
-  /** Keys written lately: reads of them are the ones that could be stale. */
+  /** The recently written keys, which are the ones whose reads could be stale. */
   private recentKeys(): string[] {
     const recent = this.writes
       .slice(-64)
@@ -224,13 +306,13 @@ export class Traffic {
   }
 }
 
-/** `12......;`: a mark of exactly that many bytes, so that values can be split again. */
+/** Pads a mark to a fixed length, as in `12......;`. */
 export function padded(mark: string, bytes: number): string {
   return `${mark.padEnd(bytes - 1, '.')};`;
 }
 
 /** The marks in a value, in the order they were appended. */
-export function marksOf(value: Uint8Array): string[] {
+export function parseMarks(value: Uint8Array): string[] {
   return Buffer.from(value)
     .toString('latin1')
     .split(';')

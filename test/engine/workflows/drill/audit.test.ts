@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
-import { audit } from '../../../../src/engine/workflows/drill/audit.ts';
-import { marksOf, padded, type Write } from '../../../../src/engine/workflows/drill/traffic.ts';
-import { judgeVerdict } from '../../../../src/engine/workflows/drill/ground-truth.ts';
+import { audit } from '../../../../src/engine/workflows/drill/finish.ts';
+import { parseMarks, padded, type Write } from '../../../../src/engine/workflows/drill/traffic.ts';
+import { judgeVerdict } from '../../../../src/engine/workflows/drill/rescue.ts';
 import type { PickReport } from '../../../../src/engine/model/pick-report.ts';
 
 const write = (
@@ -16,8 +16,8 @@ describe('drill: what became of the writes', () => {
   it('reads the marks of a value back, whatever their size', () => {
     const value = Buffer.from(['1', '22', '333'].map((mark) => padded(mark, 16)).join(''));
     assert.equal(value.length, 48);
-    assert.deepEqual(marksOf(value), ['1', '22', '333']);
-    assert.deepEqual(marksOf(new Uint8Array()), []);
+    assert.deepEqual(parseMarks(value), ['1', '22', '333']);
+    assert.deepEqual(parseMarks(new Uint8Array()), []);
   });
 
   it('finds nothing where all is well', () => {

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { UsageError } from '../../../../src/engine/errors.ts';
 import { MAX_DRILL_FILE_BYTES, parseDrill } from '../../../../src/engine/workflows/drill/drill-file.ts';
-import { checkTargets, faultsOf, PRESETS } from '../../../../src/engine/workflows/drill/presets.ts';
-import { catalogue, scenarioOf } from '../../../../src/engine/workflows/drill/scenarios/index.ts';
-import { drillTemplate } from '../../../../src/engine/workflows/drill/template.ts';
+import { checkTargets, expandFaults, PRESETS } from '../../../../src/engine/workflows/drill/presets.ts';
+import { catalogue, scenarioNamed } from '../../../../src/engine/workflows/drill/scenarios/index.ts';
+import { drillTemplate } from '../../../../src/engine/workflows/drill/source.ts';
 
 const refused = (text: string): UsageError => {
   try {
@@ -30,7 +30,7 @@ describe('drill file', () => {
     const slow = parseDrill(
       'scenario: delay-100-500\nload: {rate: 200}\n',
       'drill.yaml',
-      (name) => scenarioOf(name).load,
+      (name) => scenarioNamed(name).load,
     );
     assert.deepEqual(
       [slow.load.clients, slow.load.timeoutMs, slow.load.rate, slow.load.keys],
@@ -92,21 +92,21 @@ describe('drill file', () => {
       'drill.yaml',
     );
     assert.deepEqual(
-      faultsOf(file).map(({ kind, atMs, target }) => [kind, atMs, target]),
+      expandFaults(file).map(({ kind, atMs, target }) => [kind, atMs, target]),
       [
         ['delay', 100, 'n2'],
         ['stop', 10_100, 'n2'],
       ],
     );
     assert.throws(
-      () => faultsOf(parseDrill('scenario: faults\nfaults: [{preset: meteor}]\n', 'drill.yaml')),
+      () => expandFaults(parseDrill('scenario: faults\nfaults: [{preset: meteor}]\n', 'drill.yaml')),
       UsageError,
     );
   });
 
   it('knows whom a fault can hit: nobody else is hit in his place', () => {
     const check = (text: string, nodes: number): void =>
-      checkTargets(faultsOf(parseDrill(`scenario: faults\nfaults: ${text}\n`, 'drill.yaml')), nodes);
+      checkTargets(expandFaults(parseDrill(`scenario: faults\nfaults: ${text}\n`, 'drill.yaml')), nodes);
     assert.throws(() => check('[{kind: kill, target: n9}]', 3), /unknown member n9/);
     assert.throws(
       () => check('[{preset: cluster-split}]', 3),
@@ -143,7 +143,7 @@ describe('drill file', () => {
       'rolling-restart',
       'faults',
     ];
-    for (const name of wanted) assert.equal(scenarioOf(name).name, name);
-    assert.throws(() => scenarioOf('meteor'), /unknown drill meteor/);
+    for (const name of wanted) assert.equal(scenarioNamed(name).name, name);
+    assert.throws(() => scenarioNamed('meteor'), /unknown drill meteor/);
   });
 });

@@ -3,27 +3,27 @@ import { parseDrill } from '../../../../src/engine/workflows/drill/drill-file.ts
 import { limitsOn } from '../../../../src/engine/workflows/drill/engines.ts';
 import {
   catalogue,
-  enginesOf,
+  supportedEngines,
   refuseEngine,
-  scenarioOf,
+  scenarioNamed,
 } from '../../../../src/engine/workflows/drill/scenarios/index.ts';
-import { drillTemplate } from '../../../../src/engine/workflows/drill/template.ts';
+import { drillTemplate } from '../../../../src/engine/workflows/drill/source.ts';
 
 describe('drill: engines', () => {
   it('have limits that fit them, for elections alone', () => {
-    const loss = scenarioOf('quorum-loss-3');
+    const loss = scenarioNamed('quorum-loss-3');
     assert.deepEqual(limitsOn('native', loss, 'fast'), loss.limits);
     assert.deepEqual(limitsOn('etcd', loss, 'fast'), { ...loss.limits, electionMs: 5000 });
     assert.deepEqual(limitsOn('vault', loss, 'calm'), { ...loss.limits, electionMs: 20_000 });
     assert.deepEqual(limitsOn('consul', loss, 'fast'), { ...loss.limits, electionMs: 5000 });
     assert.deepEqual(limitsOn('consul', loss, 'calm'), { ...loss.limits, electionMs: 20_000 });
-    const without = scenarioOf('follower-stop');
+    const without = scenarioNamed('follower-stop');
     assert.deepEqual(limitsOn('consul', without, 'calm'), without.limits, 'no leader is lost');
   });
 
   it('have drill files of their own, which run as they are', () => {
     for (const scenario of catalogue())
-      for (const engine of enginesOf(scenario)) {
+      for (const engine of supportedEngines(scenario)) {
         const file = parseDrill(drillTemplate(scenario.name, engine), `${scenario.name}.yaml`);
         assert.equal(file.engine, engine);
         assert.deepEqual(file.objectives, limitsOn(engine, scenario, scenario.timing), `${scenario.name} on ${engine}`);
@@ -32,9 +32,9 @@ describe('drill: engines', () => {
 
   it('refuse what they cannot do, with the list of what they can', () => {
     assert.throws(
-      () => refuseEngine(scenarioOf('partition-3-2'), 'consul'),
+      () => refuseEngine(scenarioNamed('partition-3-2'), 'consul'),
       /partition-3-2 does not run on consul; these drills do: quorum-loss-3, quorum-loss-5, failover, .*majority-stop/,
     );
-    refuseEngine(scenarioOf('partition-3-2'), 'native');
+    refuseEngine(scenarioNamed('partition-3-2'), 'native');
   });
 });

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { judgeOldMember } from '../../../../src/engine/workflows/drill/scenarios/quorum-loss.ts';
-import { Traffic } from '../../../../src/engine/workflows/drill/traffic.ts';
-import type { HistoryFile } from '../../../../src/engine/workflows/drill/history-file.ts';
+import { Traffic, type HistoryFile } from '../../../../src/engine/workflows/drill/traffic.ts';
 import { drillSchema } from '../../../../src/engine/workflows/drill/drill-file.ts';
 
 type Seen = Parameters<typeof judgeOldMember>[0];

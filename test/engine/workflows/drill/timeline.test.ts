@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { Recorder, type Sample } from '../../../../src/engine/workflows/drill/recorder.ts';
-import { gapAfter, lanesOf, longestPause, timelineOf } from '../../../../src/engine/workflows/drill/timeline.ts';
+import { gapAfter, buildLanes, longestPause, buildTimeline } from '../../../../src/engine/workflows/drill/timeline.ts';
 
 const ack = (atMs: number) => ({ atMs, ok: true, isWrite: true });
 const sample = (atMs: number, hasMargin: boolean, lanes: Record<string, 'leader' | 'voter' | 'down'>): Sample => ({
@@ -48,7 +48,7 @@ describe('drill: timeline', () => {
   });
 
   it('joins equal states of a member, and lets a newcomer begin where it is first seen', () => {
-    const lanes = lanesOf(
+    const lanes = buildLanes(
       [
         sample(0, true, { n1: 'leader' }),
         sample(10, true, { n1: 'leader', n2: 'voter' }),
@@ -85,7 +85,7 @@ describe('drill: timeline', () => {
       sample(1100, false, { n1: 'down' }),
       sample(1700, true, { n1: 'voter' }),
     );
-    const timeline = timelineOf(
+    const timeline = buildTimeline(
       recorder,
       [ack(400), ack(990), ack(1600), { atMs: 1200, ok: false, isWrite: true }, ack(1750)],
       2000,

@@ -6,8 +6,8 @@ import { type LabStage, NO_APPENDS } from '../stage/lab-stage.ts';
 
 const CHANGE_MS = 15_000;
 
-/** Asks for a change; gives the error that ended it, or null. */
-function failureOf(stage: LabStage, request: DrilledChange): Promise<Error | null> {
+/** Requests a change, and returns its error, or null if it succeeded. */
+function tryChange(stage: LabStage, request: DrilledChange): Promise<Error | null> {
   return changeMembers(stage, request, CHANGE_MS).then(
     () => null,
     (error: Error) => error,
@@ -15,39 +15,39 @@ function failureOf(stage: LabStage, request: DrilledChange): Promise<Error | nul
 }
 
 /**
- * Asks for a change while no member replicates anything: it stays on the leader's disk alone until the faults are taken
- * back. `changing` settles with the error that ended the change, or null; `index` is the entry that holds it.
+ * Requests a change while replication is held, so that only the leader has the entry until the faults end. `changing`
+ * resolves to the error of the change or to null, and `index` is the index of its entry.
  */
 function holdChange(stage: LabStage, request: DrilledChange) {
-  return stage.arranged('a membership change under way', async () => {
+  return stage.waitForPrecondition('a membership change under way', async () => {
     await stage.leader();
-    await stage.afflict(stage.members, NO_APPENDS);
+    await stage.setFaults(stage.members, NO_APPENDS);
     let isOver = false;
-    const changing = failureOf(stage, request).finally(() => (isOver = true));
+    const changing = tryChange(stage, request).finally(() => (isOver = true));
     const look = async () => {
       const list = await memberList(stage);
       return (isOver || (list.pendingChange !== null && list.leader !== null)) && list;
     };
     const { leader, pendingChange } = await stage.until('the change on its way', look, 2 * CHANGE_MS);
     if (pendingChange !== null && leader !== null) return { changing, leader, index: pendingChange.index };
-    // The leader had just changed, and a new one takes no change before it has committed an entry of its own.
-    await stage.afflict(stage.members, {});
+    // The leader had just changed, and a new leader accepts no change until it has committed an entry of its own.
+    await stage.setFaults(stage.members, {});
     return null;
   });
 }
 
-/** A change that has to take effect. */
+/** Requests a change, and checks that it succeeds. */
 async function checkChange(stage: LabStage, request: DrilledChange, name: string, effect: string): Promise<void> {
-  const failure = await failureOf(stage, request);
+  const failure = await tryChange(stage, request);
   stage.recorder.check(name, failure === null, failure?.message ?? effect);
 }
 
-/** One configuration, the same index, on every member that runs. */
+/** Checks that all running members agree on one configuration. */
 async function checkOneConfiguration(stage: LabStage): Promise<void> {
   const expected = [...stage.members].sort().join(' ');
   let list = await memberList(stage);
-  // A member that was just started is one its leader has not heard of yet.
-  const isOne = await stage.comesAbout('no change pending, all members heard of', async () => {
+  // The leader may not have heard from a member that was just started.
+  const isOne = await stage.becomesTrue('no change pending, all members heard of', async () => {
     list = await memberList(stage);
     const healthy = list.members.filter((member) => member.healthy).map((member) => member.id);
     const isWhole = healthy.length === list.members.length && healthy.sort().join(' ') === expected;
@@ -84,7 +84,7 @@ export const confChangeKill: Scenario = {
     const killedAt = await recorder.phase('kill', async () => {
       const who = `${victim}${victim === leader ? ', the leader,' : ''}`;
       const atMs = recorder.setZero(await stage.kill([victim]), `${who} killed while n4 was added`);
-      await stage.afflict(stage.members, {});
+      await stage.setFaults(stage.members, {});
       return atMs;
     });
     await recorder.phase('change', async () => {
@@ -96,7 +96,7 @@ export const confChangeKill: Scenario = {
     });
     await recorder.phase('return', async () => {
       await stage.start(victim);
-      // Asked again under the same id it is done once: whatever happened before.
+      // A repeated request with the same id takes effect once, whatever happened to the first.
       stage.members.push('n4');
       await checkChange(stage, request, 'asked again it is done, and done once', 'same change id, one outcome');
     });

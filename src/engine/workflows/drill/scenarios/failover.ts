@@ -1,8 +1,102 @@
 import { NOTHING_LOST, type Scenario, USUAL } from '../scenario.ts';
-import { RetriedJobs } from '../retried-jobs.ts';
 import { NO_APPENDS } from '../stage/lab-stage.ts';
+import { JsonClient, type JsonObject, RefusedCommandError } from '../../../raft/client/json-client.ts';
+import { KvClient } from '../../../raft/client/kv-client.ts';
+import { RaftClient, type RaftClientOptions } from '../../../raft/client/raft-client.ts';
+import type { LabConnection } from '../../lab/lab-file.ts';
 
-/** Kill -9 of the leader while writes are on their way. */
+const CALL = { timeoutMs: 30_000 };
+const READ = { ...CALL, level: { kind: 'linearizable' } } as const;
+const HOUR_MS = 3_600_000;
+
+/** A client that takes one job. */
+interface Runner {
+  /** Opens the client's session in advance, so that the failure affects the job itself. */
+  signOn(): Promise<unknown>;
+  take(): Promise<unknown>;
+  /** Describes what went wrong with the job. Returns null if it was assigned exactly once. */
+  problem(): Promise<string | null>;
+}
+
+/**
+ * Clients that request a job during a failure, and retry until they get an answer. The other clients of a drill never
+ * retry, so that their history can be checked.
+ */
+export class RetriedJobs {
+  private readonly clients: readonly RaftClient[];
+  private readonly runners: readonly Runner[];
+  private taken: Promise<unknown> = Promise.resolve();
+
+  constructor(
+    { endpoints, clusterId, tls, machine, dial }: LabConnection & Pick<RaftClientOptions, 'dial'>,
+    readonly count = 20,
+    prefix = 'retried-jobs/',
+  ) {
+    this.clients = Array.from(
+      { length: count },
+      () => new RaftClient({ endpoints, clusterId, tls, dial, name: 'drill', exactlyOnce: true }),
+    );
+    this.runners = this.clients.map((client, at) =>
+      (machine === 'jobs' ? jobRunner : kvRunner)(client, `${prefix}${at}`),
+    );
+  }
+
+  async signOn(): Promise<void> {
+    await Promise.all(this.runners.map((runner) => runner.signOn()));
+  }
+
+  /** Sends the requests. Call it once. */
+  send(): void {
+    this.taken = Promise.all(this.runners.map((runner) => runner.take()));
+    this.taken.catch(() => undefined); // `audit` throws it
+  }
+
+  /** Waits until every request is answered, and describes the jobs that were not assigned exactly once. */
+  async audit(): Promise<string[]> {
+    await this.taken;
+    return (await Promise.all(this.runners.map((runner) => runner.problem()))).filter((problem) => problem !== null);
+  }
+
+  [Symbol.dispose](): void {
+    for (const client of this.clients) client.close();
+  }
+}
+
+/** If a retry took effect a second time, it would find the job already taken and be refused. */
+function jobRunner(client: RaftClient, job: string): Runner {
+  const jobs = new JsonClient(client);
+  const runner = `runner of ${job}`;
+  let refusal: string | null = null;
+  return {
+    signOn: () => jobs.do({ op: 'add', job }, CALL),
+    take: () =>
+      jobs.do({ op: 'assign', job, runner, ttlMs: HOUR_MS }, CALL).catch((error: unknown) => {
+        if (!(error instanceof RefusedCommandError)) throw error;
+        refusal = error.message;
+      }),
+    async problem() {
+      const found = (await jobs.ask({ op: 'job', job }, READ))['job'] as JsonObject | null;
+      return (
+        refusal ?? (found?.['attempts'] === 1 && found['runner'] === runner ? null : `${job}: ${JSON.stringify(found)}`)
+      );
+    },
+  };
+}
+
+/** Each assignment adds a byte to the job's key. */
+function kvRunner(client: RaftClient, job: string): Runner {
+  const [kv, key] = [new KvClient(client), Buffer.from(job)];
+  return {
+    signOn: () => kv.put(key, Buffer.alloc(0), CALL),
+    take: () => kv.append(key, Buffer.from('x'), CALL),
+    async problem() {
+      const times = (await kv.get(key, READ)).found?.value.length ?? 0;
+      return times === 1 ? null : `${job}: ${times} times`;
+    },
+  };
+}
+
+/** Kills the leader while writes are in flight. */
 export const leaderKillInflight: Scenario = {
   ...USUAL,
   name: 'leader-kill-inflight',
@@ -16,14 +110,14 @@ export const leaderKillInflight: Scenario = {
     const { recorder } = stage;
     using jobs = new RetriedJobs(stage.connection());
     await jobs.signOn();
-    // The appends of the leader are held at its own port: writes from now on are on its disk alone.
+    // The leader's appends are held back, so that new writes reach only its own disk.
     const held = new Map<string, { readonly atMs: number; readonly lastIndex: number }>();
     const { old, report, inFlight, heldAt } = await recorder.phase('hold', () =>
-      stage.arranged('writes on the disk of the leader alone', async () => {
+      stage.waitForPrecondition('writes on the disk of the leader alone', async () => {
         const id = await stage.leader();
         if (!held.has(id)) {
           const atMs = recorder.fault(`appends of ${id} held`);
-          await stage.afflict([id], NO_APPENDS);
+          await stage.setFaults([id], NO_APPENDS);
           held.set(id, { atMs, lastIndex: (await stage.member(id)).lastIndex ?? 0 });
           if (held.size === 1) jobs.send();
         }
@@ -42,7 +136,7 @@ export const leaderKillInflight: Scenario = {
     const killedAt = await recorder.phase('kill', async () => {
       const atMs = recorder.setZero(await stage.kill([old]), `${old}, the leader, killed`);
       const others = stage.members.filter((id) => id !== old);
-      await stage.afflict(others, {});
+      await stage.setFaults(others, {});
       return atMs;
     });
     const next = await recorder.phase('elect', async () => {
@@ -53,7 +147,7 @@ export const leaderKillInflight: Scenario = {
     const backMs = await recorder.phase('return', async () => {
       const atMs = stage.nowMs();
       await stage.start(old);
-      const isBack = stage.seen([old], ({ role }) => role === 'follower');
+      const isBack = stage.allMatch([old], ({ role }) => role === 'follower');
       await stage.until(`${old} back as a follower`, isBack);
       return stage.nowMs() - atMs;
     });
@@ -82,7 +176,7 @@ export const leaderKillInflight: Scenario = {
   },
 };
 
-/** Members killed and started over and over. */
+/** Kills and restarts members repeatedly. */
 export const restartStorm: Scenario = {
   ...USUAL,
   name: 'restart-storm',
@@ -124,7 +218,7 @@ export const restartStorm: Scenario = {
   },
 };
 
-/** The upgrade's skeleton: every member stopped in good order and started again, the leader last. */
+/** The core of an upgrade: each member is stopped gracefully and restarted, the leader last. */
 export const rollingRestart: Scenario = {
   ...USUAL,
   name: 'rolling-restart',

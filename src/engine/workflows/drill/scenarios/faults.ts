@@ -1,8 +1,7 @@
-import { faultsOf, type Preset } from '../presets.ts';
-import { FaultBoard } from '../fault-board.ts';
+import { expandFaults, type Preset } from '../presets.ts';
+import { FaultBoard, checkLeadership } from '../fault-board.ts';
 import { NOTHING_LOST, type Scenario, type ScenarioResult, USUAL } from '../scenario.ts';
 import { showFault, type Fault } from '../fault.ts';
-import { checkLeadership } from '../leadership.ts';
 import { longestPause } from '../timeline.ts';
 import type { LabStage } from '../stage/lab-stage.ts';
 
@@ -42,7 +41,7 @@ async function runFaults(stage: LabStage, faults: readonly Fault[]): Promise<Sce
   };
 }
 
-/** Whether the others have to elect when it hits the leader. */
+/** Whether this fault forces an election when it affects the leader. */
 function takesLeader(fault: Fault): boolean {
   return (
     ['kill', 'stop', 'pause', 'disconnect', 'one-way', 'split', 'flapping', 'restart-storm'].includes(fault.kind) ||
@@ -50,7 +49,7 @@ function takesLeader(fault: Fault): boolean {
   );
 }
 
-/** Whatever the drill file lists under `faults`. */
+/** Injects the faults that the drill file lists. */
 export const listedFaults: Scenario = {
   ...USUAL,
   name: 'faults',
@@ -59,7 +58,7 @@ export const listedFaults: Scenario = {
   seconds: 20,
   scales: true,
   limits: { rtoMs: 60_000, ...NOTHING_LOST },
-  run: (stage) => runFaults(stage, faultsOf(stage.file)),
+  run: (stage) => runFaults(stage, expandFaults(stage.file)),
 };
 
 /** A named fault as a drill of its own. */
@@ -69,6 +68,6 @@ export function presetScenario({ faults, ...preset }: Preset): Scenario {
     ...preset,
     seconds: Math.ceil(lastsMs / 1000) + 8,
     scales: true,
-    run: (stage) => runFaults(stage, stage.file.faults.length > 0 ? faultsOf(stage.file) : faults),
+    run: (stage) => runFaults(stage, stage.file.faults.length > 0 ? expandFaults(stage.file) : faults),
   };
 }

@@ -2,7 +2,7 @@ import { UsageError } from '../../../errors.ts';
 import type { ClusterKind } from '../../../live/cluster.ts';
 import { ENGINES, PRACTICE_ENGINE } from '../engines.ts';
 import { FieldError } from '../field-error.ts';
-import { PRESETS, presetOf } from '../presets.ts';
+import { PRESETS, findPreset } from '../presets.ts';
 import type { Scenario } from '../scenario.ts';
 import { confChangeKill, confChangePartition } from './conf-change.ts';
 import { backupOnly, staleSnapshot, tornWal } from './disks.ts';
@@ -13,7 +13,7 @@ import { STOPS } from './stops.ts';
 import { logDivergence, partition32, termTrap } from './partition.ts';
 import { commandText } from '../../../model/command.ts';
 
-/** All drills there are: those that have a script of their own, and one for each named fault. */
+/** All drills: those with their own script, and one for each named fault. */
 export function catalogue(): Scenario[] {
   return [
     quorumLoss3,
@@ -35,15 +35,15 @@ export function catalogue(): Scenario[] {
   ];
 }
 
-/** What `engine` may say in the drill file of a scenario. */
-export function enginesOf(scenario: Scenario): ClusterKind[] {
+/** The values of `engine` that a scenario supports. */
+export function supportedEngines(scenario: Scenario): ClusterKind[] {
   return scenario.runAnywhere === undefined ? [PRACTICE_ENGINE] : [...ENGINES];
 }
 
-/** @throws {FieldError} Where a scenario does not run on an engine: with those that do. */
+/** @throws {FieldError} When the scenario does not run on this engine. The message lists those that do. */
 export function refuseEngine(scenario: Scenario, engine: ClusterKind): void {
-  if (enginesOf(scenario).includes(engine)) return;
-  const others = catalogue().flatMap((other) => (enginesOf(other).includes(engine) ? [other.name] : []));
+  if (supportedEngines(scenario).includes(engine)) return;
+  const others = catalogue().flatMap((other) => (supportedEngines(other).includes(engine) ? [other.name] : []));
   throw new FieldError(
     ['engine'],
     `${scenario.name} does not run on ${engine}; these drills do: ${others.join(', ')}`,
@@ -51,8 +51,8 @@ export function refuseEngine(scenario: Scenario, engine: ClusterKind): void {
   );
 }
 
-/** @throws {UsageError} For a name that no drill has. */
-export function scenarioOf(name: string): Scenario {
+/** @throws {UsageError} When there is no such drill. */
+export function scenarioNamed(name: string): Scenario {
   const found = catalogue().find((scenario) => scenario.name === name);
   if (found !== undefined) return found;
   throw new UsageError(
@@ -61,7 +61,7 @@ export function scenarioOf(name: string): Scenario {
   );
 }
 
-/** Whether the faults of a drill file have a meaning in this scenario. */
+/** Whether this scenario accepts `faults` in its drill file. */
 export function takesFaults(name: string): boolean {
-  return name === listedFaults.name || presetOf(name) !== undefined;
+  return name === listedFaults.name || findPreset(name) !== undefined;
 }

@@ -2,19 +2,19 @@ import { KvClient } from '../../../raft/client/kv-client.ts';
 import { RaftClient } from '../../../raft/client/raft-client.ts';
 import type { LogReport } from '../../../model/member-report.ts';
 import { CallError } from '../../../raft/ports/node-api.ts';
-import { nativeReader } from '../../../products/embedded/disk/reader.ts';
+import { storeNamed } from '../../../products/index.ts';
 import { padded } from '../traffic.ts';
 import { NOTHING_LOST, type Scenario, USUAL } from '../scenario.ts';
 import type { LabStage } from '../stage/lab-stage.ts';
 
 const CALL_MS = 700;
 const PARTED_MS = 5000;
-/** What was acknowledged earlier may have been on its way before the cut. */
+/** A write that is acknowledged sooner after the cut may have been in flight before it. */
 const SETTLED_MS = 1000;
 const PARTED_WRITES = 50;
 
-/** A client on one side of a partition: it reaches the members named and no others. */
-async function knock(stage: LabStage, ids: readonly string[], isOver: () => boolean) {
+/** Sends requests from one side of a partition, reaching only these members. */
+async function callMinority(stage: LabStage, ids: readonly string[], isOver: () => boolean) {
   const { members, tls, clusterId } = stage.connection();
   const near = members.filter((member) => ids.includes(member.id)).map((member) => member.address);
   const dial = (_id: unknown, address: string): string => (near.includes(address) ? address : '127.0.0.1:1');
@@ -46,7 +46,7 @@ async function knock(stage: LabStage, ids: readonly string[], isOver: () => bool
   }
 }
 
-/** Five members fall into three and two, the leader among the two. */
+/** Five members are split into three and two, with the leader among the two. */
 export const partition32: Scenario = {
   ...USUAL,
   name: 'partition-3-2',
@@ -66,22 +66,22 @@ export const partition32: Scenario = {
     let isOver = false;
     const seen = await recorder.phase('parted', async () => {
       await stage.pause(300);
-      const knocking = knock(stage, minority, () => isOver);
+      const calling = callMinority(stage, minority, () => isOver);
       try {
-        const isHeadless = stage.seen(minority, ({ role }) => role !== 'leader');
+        const isHeadless = stage.allMatch(minority, ({ role }) => role !== 'leader');
         await stage.until('no leader on the smaller side', isHeadless, 10_000);
         const steppedDown = `${Math.round(stage.nowMs() - cutAt)} ms after the cut`;
-        const before = await stage.termsOf(minority);
+        const before = await stage.describeTerms(minority);
         const goesOn = (): boolean => traffic.acksAfter(cutAt + SETTLED_MS) > PARTED_WRITES;
         await stage.until(`${PARTED_WRITES} writes on the larger side`, goesOn, 60_000);
         await stage.pause(Math.max(0, PARTED_MS - (stage.nowMs() - cutAt)));
-        const after = await stage.termsOf(minority);
+        const after = await stage.describeTerms(minority);
         recorder.check('the leader on the smaller side steps down', true, steppedDown);
         recorder.check('terms do not grow on the smaller side', before === after, `${before} -> ${after}`);
       } finally {
         isOver = true;
       }
-      return knocking;
+      return calling;
     });
     recorder.check('the smaller side acknowledges no write', seen.acked === 0, `${seen.acked} of ${seen.calls} calls`);
     recorder.check(
@@ -92,12 +92,12 @@ export const partition32: Scenario = {
     const whileParted = traffic.acksAfter(cutAt + SETTLED_MS);
     recorder.check('the larger side goes on writing', true, `${whileParted} writes acknowledged`);
     await recorder.phase('heal', async () => {
-      const ruling = await stage.termsOf([await stage.leader()]);
+      const ruling = await stage.describeTerms([await stage.leader()]);
       const healedMs = stage.nowMs();
       await stage.heal();
-      const follow = stage.seen(stage.members, (member) => member.leader !== null);
+      const follow = stage.allMatch(stage.members, (member) => member.leader !== null);
       await stage.until('one leader for all five', follow);
-      const now = await stage.termsOf([await stage.leader()]);
+      const now = await stage.describeTerms([await stage.leader()]);
       const detail = `term ${ruling} before, ${now} after`;
       stage.checkNoElection('healing causes no election', now === ruling, detail, healedMs);
     });
@@ -113,12 +113,13 @@ export const partition32: Scenario = {
   },
 };
 
-/** What is on the disk of a member, running or not. */
-function logOf(stage: LabStage, id: string): LogReport {
-  return nativeReader.read(stage.dataOf(id), { depth: 'log' }).report.log;
+/** Reads a member's log from its disk, whether or not it is running. */
+async function readLog(stage: LabStage, id: string): Promise<LogReport> {
+  const reader = await storeNamed(stage.kind).reading.loadReader();
+  return reader.read(stage.dataDir(id), { depth: 'log' }).report.log;
 }
 
-/** The old leader keeps writing alone, the others go on, and the logs part. */
+/** The old leader keeps appending alone while the others continue, so their logs diverge. */
 export const logDivergence: Scenario = {
   ...USUAL,
   name: 'log-divergence',
@@ -134,8 +135,8 @@ export const logDivergence: Scenario = {
     );
     await recorder.phase('diverge', async () => {
       await stage.acknowledgedAfter(cutAt + 100);
-      const isAhead = stage.seen([old], ({ lastIndex, commitIndex }) => (lastIndex ?? 0) > (commitIndex ?? 0));
-      await stage.arranged('entries that the old leader has alone', isAhead);
+      const isAhead = stage.allMatch([old], ({ lastIndex, commitIndex }) => (lastIndex ?? 0) > (commitIndex ?? 0));
+      await stage.waitForPrecondition('entries that the old leader has alone', isAhead);
       await stage.pause(1500);
     });
     const { members } = await stage.status();
@@ -146,14 +147,18 @@ export const logDivergence: Scenario = {
       beyond > 0,
       `${beyond} entries after ${own?.commitIndex}`,
     );
-    const { lastIndex: alone, lastTerm } = logOf(stage, old);
+    const { lastIndex: alone, lastTerm } = await readLog(stage, old);
     const kept = Math.max(...members.map(({ id, commitIndex }) => (id === old ? 0 : (commitIndex ?? 0))));
     await recorder.phase('heal', async () => {
       await stage.heal();
-      const follows = stage.seen([old], ({ role, appliedIndex }) => role === 'follower' && (appliedIndex ?? 0) >= kept);
+      const follows = stage.allMatch(
+        [old],
+        ({ role, appliedIndex }) => role === 'follower' && (appliedIndex ?? 0) >= kept,
+      );
       await stage.until(`${old} follows`, follows);
     });
-    const now = logOf(stage, old).termRuns.find((run) => run.first <= alone && alone <= run.last)?.term ?? null;
+    const { termRuns } = await readLog(stage, old);
+    const now = termRuns.find((run) => run.first <= alone && alone <= run.last)?.term ?? null;
     recorder.check(
       'its own entries were overwritten',
       now !== lastTerm,
@@ -170,7 +175,7 @@ export const logDivergence: Scenario = {
   },
 };
 
-/** A member alone for a while must not come back with a term that unseats the leader. */
+/** A member that was isolated must not return with a term that unseats the leader. */
 export const termTrap: Scenario = {
   ...USUAL,
   name: 'term-trap',
@@ -182,22 +187,22 @@ export const termTrap: Scenario = {
     const { recorder } = stage;
     const leader = await stage.leader();
     const alone = await stage.follower();
-    const before = await stage.termsOf([leader]);
+    const before = await stage.describeTerms([leader]);
     await recorder.phase('isolate', () => stage.cut([alone], `${alone} cut off`));
     const cutMs = stage.nowMs();
-    const isCandidate = stage.seen([alone], ({ role }) => role === 'pre-candidate');
+    const isCandidate = stage.allMatch([alone], ({ role }) => role === 'pre-candidate');
     const campaigns = async (): Promise<void> => {
-      await stage.arranged(`${alone} campaigning`, isCandidate);
+      await stage.waitForPrecondition(`${alone} campaigning`, isCandidate);
       await stage.pause(2000);
     };
     await recorder.phase('alone', async () => {
       await campaigns();
-      // A process that starts alone has even less to hold it back.
+      // A process that starts in isolation has never heard from a leader, so it is even more likely to raise its term.
       await stage.kill([alone]);
       await stage.start(alone);
       await campaigns();
     });
-    const own = await stage.termsOf([alone]);
+    const own = await stage.describeTerms([alone]);
     recorder.check(
       'a member without a majority raises no term',
       own === before,
@@ -205,11 +210,11 @@ export const termTrap: Scenario = {
     );
     await recorder.phase('heal', async () => {
       await stage.heal();
-      const follows = stage.seen([alone], (member) => member.leader !== null);
+      const follows = stage.allMatch([alone], (member) => member.leader !== null);
       await stage.until(`${alone} follows`, follows);
       await stage.pause(1000);
     });
-    const after = await stage.termsOf([leader]);
+    const after = await stage.describeTerms([leader]);
     const hasStayed = (await stage.leader()) === leader && after === before;
     stage.checkNoElection('the leader stays', hasStayed, `${leader}, term ${before} -> ${after}`, cutMs);
     return {

@@ -1,20 +1,19 @@
 import type { LabMemberStatus } from '../../lab/orders.ts';
 import { examine } from '../../recover/pick/pick.ts';
-import { type Outage, rescue, survey } from '../rescue.ts';
-import { heldBy, readingOf } from '../ground-truth.ts';
+import { type Outage, rescue, survey, findMissingWrites, findReading } from '../rescue.ts';
 import { pickOne } from '../random.ts';
 import { NOTHING_LOST, type Scenario, type ScenarioResult, USUAL } from '../scenario.ts';
 import { LabStage } from '../stage/lab-stage.ts';
 import type { DrillStage } from '../stage/drill-stage.ts';
 import { CouldNotRunError } from '../stage/stage.ts';
 
-/** Between the loss of the majority and the end of the survivors: clients notice, and what is on its way arrives. */
+/** The time between killing the majority and killing the survivors. It lets messages in flight arrive. */
 const BEFORE_SURVIVORS_MS = 250;
 
-/** Roles of a member that asks for votes, or was refused them. */
+/** The roles of a member that is asking for votes, or whose request was refused. */
 const CAMPAIGNS: ReadonlySet<string> = new Set(['pre-candidate', 'candidate', 'removed']);
 
-/** How the majority died, and who is left. */
+/** Which members were killed, and when. */
 export interface Loss extends Outage {
   readonly dead: string[];
   readonly survivors: string[];
@@ -22,23 +21,23 @@ export interface Loss extends Outage {
 }
 
 /**
- * Kills the majority with SIGKILL: one member after the other, each loss survived until the last one, or all in one
- * moment. Then it ends the rest and the traffic.
- * @param chosen Members that must be among the dead.
+ * Kills the majority with SIGKILL, either all at once or one by one, with the cluster surviving each loss but the last.
+ * Then it kills the survivors and stops the traffic.
+ * @param chosen Members that must be among those killed.
  */
 export async function loseMajority(stage: DrillStage, chosen: readonly string[] = []): Promise<Loss> {
   const { recorder, file, members, traffic } = stage;
   const dead = [...new Set([await stage.leader(), ...chosen])];
-  while (dead.length < Math.ceil(members.length / 2)) dead.push(stage.memberBut(dead));
+  while (dead.length < Math.ceil(members.length / 2)) dead.push(stage.pickMemberExcept(dead));
   const survivors = members.filter((id) => !dead.includes(id));
   const killedAt: number[] = [];
   let goneAt = 0;
   const lostBy = `${dead.at(-1)} killed`;
   await recorder.phase('lose the majority', async () => {
     for (const ids of file.kill === 'at-once' ? [dead] : dead.map((id) => [id])) {
-      // Until the last one the others go on: writes acknowledged meanwhile are on every disk that is left.
+      // The others continue until the last kill. Writes that are acknowledged meanwhile are on every surviving disk.
       if (killedAt.length > 0) {
-        await stage.acknowledgedAfter(goneAt + 30); // by another leader: what the old one answered last may arrive late
+        await stage.acknowledgedAfter(goneAt + 30); // a last answer from the old leader may arrive late
         await stage.pause(400);
       }
       killedAt.push(await stage.kill(ids));
@@ -60,7 +59,7 @@ async function run(stage: DrillStage): Promise<ScenarioResult> {
   const loss = await loseMajority(stage);
   const { dead, survivors } = loss;
   const { found, plan, outcome } = await rescue(stage, loss, {
-    disks: stage.disksOf(survivors),
+    disks: stage.dataDirs(survivors),
     afterIdentify: () => checkWholeTruth(stage, original),
   });
   if (stage instanceof LabStage) await checkOldMember(stage, dead);
@@ -75,17 +74,17 @@ async function run(stage: DrillStage): Promise<ScenarioResult> {
     done: [
       `Traffic was stopped, and a cluster of one was built from the disk of ${found.report.source} and checked.`,
       `Clients were let back in ${stage.file.reopen === 'after-check' ? 'before' : 'after'}`,
-      `${plan.joins.map(({ member }) => stage.memberMeant(member)).join(', ')} joined one at a time.`,
+      `${plan.joins.map(({ member }) => stage.memberName(member)).join(', ')} joined one at a time.`,
     ].join(' '),
     proven: 'Every acknowledged write on a surviving disk is still there, exactly once, and all members agree.',
   };
 }
 
-/** The disks of the dead can still be read here: with all of them nothing is lost, and the pick has to prove it. */
+/** In a drill, the killed members' data can still be read. With all of it, the pick must prove that nothing is lost. */
 async function checkWholeTruth(stage: DrillStage, original: readonly string[]): Promise<void> {
-  const all = await survey(stage, stage.disksOf(original));
+  const all = await survey(stage, stage.dataDirs(original));
   const { source, loss } = examine(all.map(({ evidence }) => evidence)).report;
-  const missing = source === null ? null : (await heldBy(stage, readingOf(all, source))).lacks.size;
+  const missing = source === null ? null : (await findMissingWrites(stage, findReading(all, source))).lacks.size;
   stage.recorder.check(
     'with every disk the pick proves that nothing is lost, and it is so',
     loss.verdict === 'none' && missing === 0,
@@ -93,7 +92,7 @@ async function checkWholeTruth(stage: DrillStage, original: readonly string[]): 
   );
 }
 
-/** An old member that comes back is not let in, and changes nothing. */
+/** Checks that an old member that returns is refused, and changes nothing. */
 async function checkOldMember(stage: LabStage, dead: readonly string[]): Promise<void> {
   const { recorder } = stage;
   const id = pickOne(dead, stage.options.random);
@@ -101,9 +100,9 @@ async function checkOldMember(stage: LabStage, dead: readonly string[]): Promise
     const leader = await stage.leader();
     const before = await stage.member(leader);
     await stage.start(id);
-    // Until it has tried: one that asks for no votes proves nothing.
-    const hasTried = stage.seen([id], ({ role }) => CAMPAIGNS.has(role ?? ''));
-    await stage.arranged(`${id} campaigning`, hasTried);
+    // Wait until it asks for votes. Before that, it proves nothing.
+    const hasTried = stage.allMatch([id], ({ role }) => CAMPAIGNS.has(role ?? ''));
+    await stage.waitForPrecondition(`${id} campaigning`, hasTried);
     await stage.pause(1000);
     const old = await stage.member(id);
     const after = await stage.member(leader);
@@ -116,12 +115,13 @@ async function checkOldMember(stage: LabStage, dead: readonly string[]): Promise
 type Seen = Pick<LabMemberStatus, 'id' | 'state' | 'role' | 'leader' | 'term' | 'appliedIndex'>;
 
 /**
- * Whether an old member that was started again stays out. One that does not run has tried nothing: that proves nothing.
- * @param before The new leader when it was started. @param after The same a moment later.
+ * Checks that a restarted old member stays out of the cluster. It must be running, or it has not even tried.
+ * @param before The new leader at the time of the restart.
+ * @param after The same leader a moment later.
  */
 export function judgeOldMember(old: Seen, before: Seen, after: Seen) {
   const isOut = old.role !== 'leader' && old.leader === null && (old.appliedIndex ?? 0) <= (before.appliedIndex ?? 0);
-  // Whatever it asks for comes with a term of the old lineage, far below the new one: it cannot even raise a term.
+  // Its requests carry a term of the old lineage, far below the new term, so it cannot even raise the term.
   const isBelow = (old.term ?? 0) < (after.term ?? 0);
   return {
     ok: old.state === 'running' && old.role !== null && isOut && isBelow,

@@ -3,30 +3,32 @@ import type { ClusterStage } from '../stage/stage.ts';
 import { longestPause } from '../timeline.ts';
 import { NO_SERVICE } from '../../../model/drill-names.ts';
 
-/** Who is stopped at a time. */
+/** The members that one step stops. */
 type Stopped = NonNullable<Scenario['stops']>[number];
 
-/** How long a member stays away once the others serve, in milliseconds. */
+/** How long a member stays down after the others have resumed service. */
 export const AWAY_MS = 3000;
 const SERVED_MS = 60_000;
 
-/** The members that a step stops, by how they stand now. */
+/** Selects the members for a step by their current roles. */
 async function membersFor(stage: ClusterStage, stopped: Stopped): Promise<string[]> {
   if (stopped === 'follower') return [await stage.follower()];
   const ids = [await stage.leader()];
-  while (stopped === 'majority' && ids.length < Math.ceil(stage.voting.size / 2)) ids.push(stage.voterBut(ids));
+  while (stopped === 'majority' && ids.length < Math.ceil(stage.voting.size / 2)) ids.push(stage.pickVoterExcept(ids));
   return ids;
 }
 
 interface Absence {
   readonly ids: readonly string[];
-  /** The longest time without an acknowledged write until all are well; of a majority, from its start on. */
+  /**
+   * The longest time without an acknowledged write until all are healthy. For a majority, it counts from the restart.
+   */
   readonly pauseMs: number | null;
-  /** The same while the members were away. */
+  /** The longest such time while the members were down. */
   readonly awayMs: number | null;
 }
 
-/** One absence: stopped in good order, away for a while, started again, and waited for until all are well. */
+/** Stops members gracefully, restarts them after a while, and waits until all members are healthy. */
 async function absence(stage: ClusterStage, stopped: Stopped): Promise<Absence> {
   const { recorder, traffic } = stage;
   const ids = await membersFor(stage, stopped);
@@ -35,7 +37,7 @@ async function absence(stage: ClusterStage, stopped: Stopped): Promise<Absence> 
   await recorder.phase(`stop ${names}`, async () => {
     const atMs = await stage.kill(ids, 'SIGTERM');
     if (recorder.zero === null) recorder.setZero(atMs, `${names} stopped`);
-    await stage.gone(ids);
+    await stage.waitUntilDown(ids);
   });
   const goneMs = stage.nowMs();
   await recorder.phase(`without ${names}`, async () => {
@@ -48,10 +50,10 @@ async function absence(stage: ClusterStage, stopped: Stopped): Promise<Absence> 
     beganMs,
   );
   return recorder.phase(`start ${names}`, async () => {
-    // At once: a server that waits for a majority would not come up before the next one is started.
+    // They are started together, because a server that waits for a majority would not come up alone.
     await Promise.all(ids.map((id) => stage.start(id)));
     const servedMs = await stage.acknowledgedAfter(startedMs, SERVED_MS);
-    await stage.whole();
+    await stage.waitUntilHealthy();
     if (stopped !== 'majority') return { ids, awayMs, pauseMs: longestPause(traffic.endings, beganMs) };
     const toEvent = `first ${stage.answer}`;
     recorder.brackets.push({ name: NO_SERVICE, fromMs: goneMs, toMs: servedMs, fromEvent: `${names} down`, toEvent });

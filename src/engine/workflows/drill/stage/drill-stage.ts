@@ -9,41 +9,41 @@ import type { MemberReading } from '../../../model/reading.ts';
 import type { ApplyWorld } from '../../recover/apply/world.ts';
 import type { Measure } from '../judge.ts';
 import { gapAfter } from '../timeline.ts';
-import { DRILL_PREFIX, marksOf } from '../traffic.ts';
+import { DRILL_PREFIX, parseMarks } from '../traffic.ts';
 import { ClusterStage } from './stage.ts';
 import type { ConnectionFlags } from '../../../model/command.ts';
 
-/** A member that hears of no leader for this long may campaign. */
+/** A member may start an election after this long without contact with a leader. */
 const SHORTEST_ELECTION_MS = { fast: 150, calm: 1500 } as const;
 
-/** Members that the drill started itself: their disks can be read, and recovered from. */
+/** A cluster that the drill started itself, so its data directories can be read and recovered from. */
 export abstract class DrillStage extends ClusterStage {
-  /** Flags by which commands find this cluster, for the steps of the report. */
+  /** The flags that select this cluster, for the commands in the report. */
   abstract readonly flags: ConnectionFlags;
-  /** A pause between acknowledgements that only the loss of a leader makes, and how soon it has to begin. */
+  /** A pause between acknowledgements that only the loss of a leader causes, and how soon after a fault it begins. */
   abstract readonly gap: { readonly gapMs: number; readonly withinMs: number };
   abstract connection(): Connection;
-  abstract dataOf(id: string): string;
-  /** How a plan is carried out here: the member that runs afterwards, and where it is made; null: in place. */
+  abstract dataDir(id: string): string;
+  /** How to apply a plan here: the member that runs afterwards, and its new directory, or null to recover in place. */
   abstract recovery(plan: RecoveryPlan): { id: string; into: string | null; world: ApplyWorld };
-  /** The member that a plan means: on some disks members are known by ids that the servers gave themselves. */
-  memberMeant(word: string): string {
+  /** Translates a member from a plan into its name in the drill. Some plans use the ids that the servers chose. */
+  memberName(word: string): string {
     return word;
   }
-  /** Why a recovered cluster could not take in members again; null: it can. */
+  /** The reason why a recovered cluster cannot add members, or null if it can. */
   whyNoGrowth(): string | null {
     return null;
   }
-  /** Readies a member that is to join, and gives its address. */
+  /** Prepares a member for joining, and returns its address. */
   abstract prepare(id: string): Promise<string>;
-  /** Has it join, once the cluster knows of it. @param settings What the plan says to start it with. */
+  /** Lets a prepared member join. @param settings The start settings from the recovery plan. */
   abstract join(id: string, settings: readonly string[]): Promise<void>;
 
   endpoints(): readonly string[] {
     return this.connection().endpoints;
   }
 
-  /** The writes of this drill (`key mark`) that the log of a disk holds. */
+  /** The writes of this drill (`key mark`) that a member's log contains. */
   async writesIn(reading: MemberReading): Promise<ReadonlySet<string>> {
     const decode = await decoderFor(reading.report);
     const found = new Set<string>();
@@ -53,32 +53,32 @@ export abstract class DrillStage extends ClusterStage {
       for (const { key, value } of entry === null ? [] : [entry, ...(entry.nested ?? [])]) {
         if (!key?.startsWith(DRILL_PREFIX)) continue;
         const parts = key.split('/');
-        const mark = (this.file.machine ?? 'kv') === 'kv' ? value && marksOf(value)[0] : parts[3];
+        const mark = (this.file.machine ?? 'kv') === 'kv' ? value && parseMarks(value)[0] : parts[3];
         if (mark !== undefined) found.add(`${parts.slice(0, 3).join('/')} ${mark}`);
       }
     }
     return found;
   }
 
-  /** Their disks by label, to recover from. */
-  disksOf(ids: readonly string[]): Record<string, string> {
-    return Object.fromEntries(ids.map((id) => [id, this.dataOf(id)]));
+  /** The data directories of these members, by name. */
+  dataDirs(ids: readonly string[]): Record<string, string> {
+    return Object.fromEntries(ids.map((id) => [id, this.dataDir(id)]));
   }
 
-  /** A copy of a disk that is not in use. */
-  copyOf(id: string, name = id): string {
+  /** Copies the data directory of a stopped member, and returns the path of the copy. */
+  copyDataDir(id: string, name = id): string {
     const copy = path.join(this.options.scratch, 'copies', name);
-    fs.cpSync(this.dataOf(id), copy, { recursive: true });
+    fs.cpSync(this.dataDir(id), copy, { recursive: true });
     return copy;
   }
 
-  /** Opens the cluster the way the live commands do, and closes it however the work ends. */
+  /** Connects to the members that are currently running. */
   async live<T>(work: (cluster: LiveCluster) => Promise<T>): Promise<T> {
     const cluster = await openLiveCluster(this.kind, this.connection());
     return work(cluster).finally(() => cluster.close());
   }
 
-  /** Starts a recovered member: from now on it is the whole cluster. */
+  /** Starts a recovered member, which is then the only member of the cluster. */
   async startAlone(id: string): Promise<void> {
     this.rebuilding.add(id);
     this.members = [id];
@@ -87,14 +87,14 @@ export abstract class DrillStage extends ClusterStage {
     this.rebuilding.delete(id);
   }
 
-  /** From a fault that takes the leader to the first write acknowledged by another. @param untilMs The next fault. */
+  /** Measures from the loss of the leader to the first write that another acknowledged. `untilMs` is the next fault. */
   election(faultMs: number, from = 'leader killed', untilMs = Number.POSITIVE_INFINITY): Measure {
     const endings = this.traffic.endings.filter(({ atMs }) => atMs < untilMs);
     const took = gapAfter(endings, faultMs, this.gap);
     return { ms: took === null ? null : Math.round(took), from, to: 'first write acknowledged by another leader' };
   }
 
-  /** Checks that nothing caused an election. One that the machine caused, by holding a member up, proves nothing. */
+  /** Checks that there was no election. The check is skipped if a busy machine delayed a member enough to cause one. */
   checkNoElection(name: string, hadNone: boolean, detail: string, sinceMs: number): void {
     const samples = this.recorder.samples.filter(({ atMs }) => atMs > sinceMs);
     const heldUpMs = Math.max(0, ...samples.map(({ tookMs }) => tookMs));

@@ -8,20 +8,132 @@ import { labDown } from '../../lab/down.ts';
 import { isLabRunning, labConnection, type LabConnection, labPaths, readLabFile } from '../../lab/lab-file.ts';
 import type { LabMemberStatus, LabStatus, Order } from '../../lab/orders.ts';
 import { labUp } from '../../lab/up.ts';
-import type { KvPort } from '../traffic.ts';
+import { type KvPort, DRILL_PREFIX, parseMarks } from '../traffic.ts';
 import { DrillStage } from './drill-stage.ts';
-import { machineClients } from './machine-clients.ts';
-import { CouldNotRunError, type Signal, type Standing } from './stage.ts';
+import { CouldNotRunError, type Signal, type MemberStatus } from './stage.ts';
 import { commandText } from '../../../model/command.ts';
+import { decodeAnswer, encodeJson, type JsonObject } from '../../../raft/client/json-client.ts';
+import { KvClient } from '../../../raft/client/kv-client.ts';
+import type { MachineName } from '../../../raft/native/machine-names.ts';
+
+const PAGE_ITEMS = 512;
+const NAMESPACE = 'raft-inspector-drill';
+const level = { kind: 'linearizable' } as const;
+
+/** The item that one write created. Its name is `<key>/<mark>`, and `index` is the log index of the write. */
+interface Item {
+  readonly name: string;
+  readonly index: number;
+}
+
+type Ask = (question: JsonObject) => Promise<JsonObject>;
+
+/** Translates the operations of a drill for a state machine with JSON commands. */
+interface Dialect {
+  add(key: string, name: string, value: string): JsonObject;
+  /** Lists the items of one key, or of all keys for null. */
+  list(ask: Ask, key: string | null): Promise<Item[]>;
+}
+
+const DIALECTS: Readonly<Record<Exclude<MachineName, 'kv'>, Dialect>> = {
+  jobs: {
+    add: (_key, job, payload) => ({ op: 'add', job, payload }),
+    list: (ask, key) => allPages(ask, key, 'jobs', 'id'),
+  },
+  config: {
+    add: (_key, key, value) => ({ op: 'set', key, value }),
+    list: (ask, key) => allPages(ask, key, 'items', 'key'),
+  },
+  registry: {
+    add: (service, id) => ({ op: 'register', ns: NAMESPACE, service, id, address: '' }),
+    async list(ask, key) {
+      const names =
+        key === null ? Object.keys((await ask({ op: 'services', ns: NAMESPACE }))['services'] ?? {}) : [key];
+      const items: Item[] = [];
+      for (const service of names) {
+        const { instances } = await ask({ op: 'health', ns: NAMESPACE, service });
+        for (const { id, created } of instances as { id: string; created: number }[])
+          items.push({ name: id, index: created });
+      }
+      return items;
+    },
+  },
+};
+
+/** The clients of a drill. With `kv` they append to values; with the others they add jobs, values or instances. */
+function machineClients(machine: MachineName, client: RaftClient): KvPort {
+  if (machine === 'kv') return kvClients(client);
+  const dialect = DIALECTS[machine];
+  const read = async (key: string | null, timeoutMs: number) => {
+    let index = 0;
+    const items = await dialect.list(async (question) => {
+      const answer = await client.query(encodeJson(question), { level, timeoutMs });
+      index = answer.index;
+      return decodeAnswer(answer.result, 'question');
+    }, key);
+    return { index, state: marksByKey(items) };
+  };
+  return {
+    async append(key, mark, value, timeoutMs) {
+      const command = dialect.add(key, `${key}/${mark}`, Buffer.from(value).toString());
+      const { index, result } = await client.propose(encodeJson(command), { timeoutMs });
+      decodeAnswer(result, 'command'); // a refusal ends the drill
+      return index;
+    },
+    async read(key, timeoutMs) {
+      const { index, state } = await read(key, timeoutMs);
+      return { marks: state.get(key) ?? null, index };
+    },
+    readAll: async (timeoutMs) => (await read(null, timeoutMs)).state,
+    close: () => client.close(),
+  };
+}
+
+function kvClients(client: RaftClient): KvPort {
+  const kv = new KvClient(client);
+  return {
+    append: async (key, _mark, value, timeoutMs) => (await kv.append(Buffer.from(key), value, { timeoutMs })).revision,
+    async read(key, timeoutMs) {
+      const { found, index } = await kv.get(Buffer.from(key), { level, timeoutMs });
+      return { marks: found === null ? null : parseMarks(found.value), index };
+    },
+    async readAll(timeoutMs) {
+      const state = new Map<string, string[]>();
+      const pairs = kv.range(Buffer.from(DRILL_PREFIX), { level, timeoutMs, pageItems: PAGE_ITEMS });
+      for await (const { key, value } of pairs) state.set(Buffer.from(key).toString('utf8'), parseMarks(value));
+      return state;
+    },
+    close: () => client.close(),
+  };
+}
+
+async function allPages(ask: Ask, key: string | null, list: string, name: string): Promise<Item[]> {
+  const items: Item[] = [];
+  for (;;) {
+    const page = await ask({ op: 'list', prefix: key === null ? DRILL_PREFIX : `${key}/`, after: items.at(-1)?.name });
+    for (const item of page[list] as JsonObject[])
+      items.push({ name: String(item[name]), index: Number(item['index']) });
+    if (page['more'] !== true) return items;
+  }
+}
+
+function marksByKey(items: readonly Item[]): Map<string, string[]> {
+  const state = new Map<string, string[]>();
+  for (const { name } of items.toSorted((a, b) => a.index - b.index)) {
+    const key = name.slice(0, name.lastIndexOf('/'));
+    state.set(key, [...(state.get(key) ?? []), name.slice(key.length + 1)]);
+  }
+  return state;
+}
 
 const LIFETIME_MS = 3_600_000;
 const UP_MS = 60_000;
 const ORDER_MS = 60_000;
 const STATUS_MS = 2000;
-/** The share of its time that a client waits for one member while others could answer. */
+/** The fraction of its timeout that a client spends on one member before it tries another. */
 const ATTEMPT_SHARE = 0.15;
 const LEAST_ATTEMPT_MS = 200;
-/** What leaders send to replicate entries is held back; their heartbeats are not, so that they go on leading. */
+/** Holds back the messages that replicate entries. Heartbeats get through, so a leader stays the leader. */
 export const NO_APPENDS = { messages: [{ action: 'hold' as const, kinds: ['append'] }] };
 
 /** A practice cluster of the embedded engine. Its links, disks, clocks and messages can be made to fail. */
@@ -37,7 +149,7 @@ export class LabStage extends DrillStage {
     return `native ${this.options.tool.version}${this.machine === 'kv' ? '' : `, state machine ${this.machine}`}`;
   }
 
-  /** Of the members that take part, and of those alone. */
+  /** Includes only the members that take part. */
   connection(): LabConnection {
     const all = labConnection(this.dir, readLabFile(this.dir));
     const members = all.members.filter(({ id }) => this.members.includes(id));
@@ -58,33 +170,33 @@ export class LabStage extends DrillStage {
     return found;
   }
 
-  /** Whether members stand as they are wanted, for `until` and `arranged`. */
-  seen(ids: readonly string[], isWanted: (member: LabMemberStatus) => boolean): () => Promise<boolean> {
+  /** Returns a check for `until` or `waitForPrecondition`: do all of these members satisfy `isWanted`? */
+  allMatch(ids: readonly string[], isWanted: (member: LabMemberStatus) => boolean): () => Promise<boolean> {
     return async () => {
       const { members } = await this.status();
       return ids.every((id) => members.some((member) => member.id === id && isWanted(member)));
     };
   }
 
-  /** The terms of members, for people. */
-  async termsOf(ids: readonly string[]): Promise<string> {
+  /** The terms of these members, separated by spaces. */
+  async describeTerms(ids: readonly string[]): Promise<string> {
     const { members } = await this.status();
     return members.flatMap(({ id, term }) => (ids.includes(id) ? [term] : [])).join(' ');
   }
 
-  async standings(): Promise<readonly Standing[]> {
+  async statuses(): Promise<readonly MemberStatus[]> {
     return (await this.order({ kind: 'status' }, STATUS_MS)).members;
   }
 
-  /** Sets the faults of members and settles when each of them is under its own. */
-  async afflict(ids: readonly string[], faults: Extract<Order, { kind: 'faults' }>['faults']): Promise<void> {
+  /** Sets the faults of these members, and waits until they have taken effect. */
+  async setFaults(ids: readonly string[], faults: Extract<Order, { kind: 'faults' }>['faults']): Promise<void> {
     for (const id of ids) await this.order({ kind: 'faults', id, faults });
-    // A member hears its orders in turn: one that answers now has heard of the faults.
-    const haveHeard = this.seen(ids, ({ pid, state }) => pid === null || state === 'running');
-    await this.arranged(`${ids.join(', ')} under faults`, haveHeard);
+    // A member handles messages in order, so one that answers now has received its faults.
+    const haveHeard = this.allMatch(ids, ({ pid, state }) => pid === null || state === 'running');
+    await this.waitForPrecondition(`${ids.join(', ')} under faults`, haveHeard);
   }
 
-  /** Cuts every link between these members and the others: the beginning of a drill. Gives when. */
+  /** Cuts all links between these members and the others. Returns the time, which becomes the timeline's origin. */
   async cut(apart: readonly string[], label: string, what = label): Promise<number> {
     const links = this.members.flatMap((from) =>
       this.members.flatMap((to) => (apart.includes(from) === apart.includes(to) ? [] : [{ from, to }])),
@@ -101,7 +213,7 @@ export class LabStage extends DrillStage {
     await this.recorder.step(commandText('lab heal', [], { dir: 'lab' }), () => this.order({ kind: 'heal' }));
   }
 
-  dataOf(id: string): string {
+  dataDir(id: string): string {
     return labPaths.data(this.dir, id);
   }
 
@@ -113,7 +225,7 @@ export class LabStage extends DrillStage {
 
   recovery(plan: RecoveryPlan): ReturnType<DrillStage['recovery']> {
     const id = plan.outcome.memberId ?? '';
-    return { id, into: this.dataOf(id), world: OFFLINE_WORLD };
+    return { id, into: this.dataDir(id), world: OFFLINE_WORLD };
   }
 
   async prepare(id: string): Promise<string> {
@@ -121,10 +233,10 @@ export class LabStage extends DrillStage {
     return (await this.member(id)).address;
   }
 
-  /** It runs already, and waits to be let in. */
+  /** The member is already running, and waits to be added. */
   async join(): Promise<void> {}
 
-  /** Of a cluster that takes in a backup one member makes the beginning, and is ended again. */
+  /** For a drill that starts from a backup, the lab is created with a single member, which is then stopped. */
   protected async create(clusterId?: string): Promise<void> {
     const { dir, options, machine } = this;
     const { timing } = this.file;
@@ -139,7 +251,7 @@ export class LabStage extends DrillStage {
 
   protected async destroy(): Promise<void> {
     if (!fs.existsSync(labPaths.file(this.dir))) return;
-    // Their data is thrown away: an orderly shutdown would only take time.
+    // The data is discarded, so a graceful shutdown would only waste time.
     if (isLabRunning(this.dir)) {
       const ids = (await this.status()).members.map(({ id }) => id);
       await this.end(ids, 'SIGKILL');

@@ -11,7 +11,7 @@ import { askOthersWith } from '../../connect/ask-others.ts';
 import { REAL_WORLD } from '../../recover/apply/world.ts';
 import { DRILL_PREFIX, type KvPort } from '../traffic.ts';
 import { DrillStage } from './drill-stage.ts';
-import { CouldNotRunError, type Signal, type Standing } from './stage.ts';
+import { CouldNotRunError, type Signal, type MemberStatus } from './stage.ts';
 
 const NO_CREDENTIALS = { tls: null, endpoints: [], user: null, token: null };
 
@@ -44,7 +44,7 @@ export class ServerStage extends DrillStage {
     return { endpoints: this.running().map(({ endpoint }) => endpoint), clusterId: null, tls: null };
   }
 
-  async standings(): Promise<Standing[]> {
+  async statuses(): Promise<MemberStatus[]> {
     const answers = await Promise.all(
       this.servers.map(async (server) => ({
         id: server.name,
@@ -58,7 +58,7 @@ export class ServerStage extends DrillStage {
     });
   }
 
-  dataOf(id: string): string {
+  dataDir(id: string): string {
     return path.join(this.options.scratch, id);
   }
 
@@ -80,7 +80,7 @@ export class ServerStage extends DrillStage {
     return { id: plan.source, into: null, world: { ...REAL_WORLD, askOthers } };
   }
 
-  override memberMeant(planName: string): string {
+  override memberName(planName: string): string {
     return this.namesByPlanName.get(planName) ?? planName;
   }
 
@@ -90,7 +90,7 @@ export class ServerStage extends DrillStage {
 
   /** A lost member rejoins with an empty data directory. */
   async prepare(id: string): Promise<string> {
-    fs.rmSync(this.dataOf(id), { recursive: true, force: true });
+    fs.rmSync(this.dataDir(id), { recursive: true, force: true });
     return this.driver.peerAddress(this.server(id));
   }
 
@@ -115,7 +115,7 @@ export class ServerStage extends DrillStage {
     const servers = this.members.map((name, at): Server => {
       const [client = 0, peer = 0, gossip = 0] = free.slice(at * 3);
       const endpoint = `http://127.0.0.1:${client}`;
-      return { name, dataDir: this.dataOf(name), ports: { client, peer, gossip }, endpoint, process: null };
+      return { name, dataDir: this.dataDir(name), ports: { client, peer, gossip }, endpoint, process: null };
     });
     this.servers = servers;
     await Promise.all(servers.map((one) => this.start(one.name, this.driver.bootstrapFlags(one, servers), false)));

@@ -1,34 +1,32 @@
 import os from 'node:os';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { InspectorError } from '../../../errors.ts';
 import type { ClusterKind, LiveCluster } from '../../../live/cluster.ts';
 import type { Tool } from '../../../live/servers/child-server.ts';
 import type { MemberState } from '../../../live/servers/driver.ts';
 import type { LaneState } from '../../../model/drill-record.ts';
+import { sleep, waitUntil } from '../../../system/wait.ts';
 import type { LabMemberStatus } from '../../lab/orders.ts';
 import type { DrillFile } from '../drill-file.ts';
-import type { HistoryFile } from '../history-file.ts';
+import { type HistoryFile, type KvPort, type ProbePort, Traffic } from '../traffic.ts';
 import { pickOne } from '../random.ts';
 import type { Recorder } from '../recorder.ts';
-import { type KvPort, type ProbePort, Traffic } from '../traffic.ts';
 
 const SAMPLE_MS = 150;
-const POLL_MS = 25;
-const ARRANGED_MS = 60_000;
+const PRECONDITION_MS = 60_000;
 const STATE_MS = 5000;
 /** Under load a member is a few entries behind at any moment. */
 const CAUGHT_UP_ENTRIES = 100;
 
-/** The run says nothing about the cluster: something it needs is missing. */
+/** Something that the drill needs is missing, so the run proves nothing about the cluster. */
 export class CouldNotRunError extends Error {}
 
-/** Something did not come about in time. */
+/** A condition was not met in time. */
 export class TooLateError extends Error {}
 
 /** The operator ended the run. */
 export class InterruptedError extends Error {}
 
-/** How the tool is started, for the processes of the practice cluster. */
+/** This tool, and the script of a practice cluster's supervisor. */
 export interface ToolPlace extends Tool {
   readonly supervisor: string;
 }
@@ -39,39 +37,39 @@ export interface StageOptions {
     readonly timing: 'fast' | 'calm';
     readonly seed: string;
   };
-  /** A directory of the run's own. */
+  /** The temporary directory of this run. */
   readonly scratch: string;
   readonly tool: ToolPlace;
   readonly recorder: Recorder;
   readonly history: HistoryFile;
   readonly random: () => number;
   readonly signal: AbortSignal;
-  /** Entries after which members take snapshots; undefined: the usual. */
+  /** The number of entries between two snapshots, if it differs from the default. */
   readonly snapshotEntries?: number | undefined;
 }
 
-/** What a member says of itself; its role is null where it does not run or does not answer. */
-export type Standing = Pick<LabMemberStatus, 'id' | 'role' | 'leader' | 'term' | 'commitIndex' | 'appliedIndex'>;
+/** The status that a member reports. `role` is null if it is not running or does not answer. */
+export type MemberStatus = Pick<LabMemberStatus, 'id' | 'role' | 'leader' | 'term' | 'commitIndex' | 'appliedIndex'>;
 
 export type Signal = 'SIGKILL' | 'SIGTERM';
 
 /**
- * The cluster of a drill, its clients, and everything that is done to it, timed and recorded. What differs between
- * clusters is the part of a driver: a subclass that starts, ends and asks the members.
+ * The cluster of a drill and its clients. Every action on them is timed and recorded. A subclass starts, stops and
+ * queries the members of one type of cluster.
  */
 export abstract class ClusterStage {
   readonly file: StageOptions['file'];
   readonly recorder: Recorder;
   readonly nowMs: () => number;
   readonly traffic: Traffic;
-  /** Members that take part; those that are lost are not in it. */
+  /** The members that take part. Lost members are removed from this list. */
   members: string[];
   voting: Set<string>;
-  /** Shown as rebuilding, whatever its process does. */
+  /** Members that the timeline shows as rebuilding, regardless of their process. */
   protected readonly rebuilding = new Set<string>();
-  /** Whether others than the drill write to it. */
+  /** Whether other clients may also write to the cluster. */
   readonly isShared: boolean = false;
-  /** Whether its clients write keys; without any they only ask whether it serves. */
+  /** Whether the drill's clients write keys. If not, they only check that the cluster answers. */
   readonly hasKeys: boolean = true;
   private isUp = false;
   private sampleFailure: unknown = null;
@@ -86,25 +84,25 @@ export abstract class ClusterStage {
   }
 
   abstract readonly kind: ClusterKind;
-  /** The servers and their version, for people. */
+  /** The name and version of the servers. */
   abstract get software(): string;
-  /** For commands of the operator's own. */
+  /** Environment variables for the operator's own checks. */
   abstract readonly environment: Readonly<Record<string, string>>;
 
-  /** What shows its clients that it serves. */
+  /** The report's term for a successful operation. */
   get answer(): string {
     return this.hasKeys ? 'acknowledged write' : 'answered request';
   }
 
-  /** Makes and starts the members. @param clusterId Of a backup that is to be taken in. */
+  /** Creates and starts the members. @param clusterId The cluster id of the backup that the drill starts from. */
   protected abstract create(clusterId?: string): Promise<unknown>;
-  /** Ends whatever runs, at once. */
+  /** Stops all processes immediately. */
   protected abstract destroy(): Promise<void>;
-  /** How every member stands, those that are down included. */
-  abstract standings(): Promise<readonly Standing[]>;
-  /** Where clients reach it. */
+  /** The status of every member, including those that are down. */
+  abstract statuses(): Promise<readonly MemberStatus[]>;
+  /** The addresses for clients. */
   abstract endpoints(): readonly string[];
-  /** Opens the cluster the way the live commands do, and closes what it opened however the work ends. */
+  /** Connects to the cluster as the live commands do, and closes the connection when `work` has finished or failed. */
   abstract live<T>(work: (cluster: LiveCluster) => Promise<T>): Promise<T>;
   protected abstract clients(): KvPort | ProbePort | Promise<KvPort>;
   abstract start(id: string): Promise<unknown>;
@@ -120,13 +118,13 @@ export abstract class ClusterStage {
       throw new CouldNotRunError(`the practice cluster did not start: ${reason}`, { cause: error });
     }
     this.isUp = true;
-    // Looked at between steps: an exception that is not awaited would end the run without its members.
+    // The error is thrown between steps. An unhandled rejection would end the process without stopping the members.
     void this.sample().catch((error: unknown) => (this.sampleFailure = error));
   }
 
   /**
-   * Lets clients in and waits until they are at work.
-   * @throws {CouldNotRunError} Below the rate that a valid run needs.
+   * Starts the clients, and waits until they reach their rate.
+   * @throws {CouldNotRunError} When they stay below the rate that a valid run needs.
    */
   async load(): Promise<void> {
     const { warmupMs, minRate } = this.file.load;
@@ -141,14 +139,14 @@ export abstract class ClusterStage {
     this.traffic.open(await this.clients());
   }
 
-  /** Every write of this drill that the cluster holds: marks by key. Null: its clients wrote nothing. */
+  /** Reads all marks of this drill, by key. Returns null if its clients wrote nothing. */
   async readAll(timeoutMs: number): Promise<Map<string, string[]> | null> {
     const port = await this.clients();
     if ('probe' in port) return null;
     return port.readAll(timeoutMs).finally(() => port.close());
   }
 
-  /** The state of each member that answers; null where the servers do not tell. */
+  /** The state of each member that answers. Null if the servers do not report a hash. */
   async states(): Promise<MemberState[] | null> {
     const hashes = await this.live(async (cluster) => cluster.stateHashes?.(null, { timeoutMs: STATE_MS }));
     if (hashes === undefined) return null;
@@ -158,7 +156,7 @@ export abstract class ClusterStage {
     }));
   }
 
-  /** Ends members, noted with the command that does the same; gives when it began. */
+  /** Stops members, records this as a fault, and returns the time at which it began. */
   async kill(ids: readonly string[], signal: Signal = 'SIGKILL', label?: string): Promise<number> {
     const words = signal === 'SIGKILL' ? 'kill -9' : 'stop';
     const atMs = this.recorder.fault(label ?? `${words} ${ids.join(', ')}`);
@@ -169,105 +167,109 @@ export abstract class ClusterStage {
 
   /** The leader that a majority of the voters follows. */
   leader(timeoutMs = 20_000): Promise<string> {
-    const look = async (): Promise<string | null> => {
-      const { leader, followers } = this.leadership(await this.standings());
+    const check = async (): Promise<string | null> => {
+      const { leader, followers } = this.leadership(await this.statuses());
       return followers > this.voting.size / 2 ? leader : null;
     };
-    return this.until('a leader that a majority follows', look, timeoutMs);
+    return this.until('a leader that a majority follows', check, timeoutMs);
   }
 
   async follower(): Promise<string> {
-    return this.voterBut([await this.leader()]);
+    return this.pickVoterExcept([await this.leader()]);
   }
 
-  /** Any voter but these. */
-  voterBut(others: readonly string[]): string {
+  /** Picks a random voter that is not in `others`. */
+  pickVoterExcept(others: readonly string[]): string {
     const left = this.members.filter((id) => this.voting.has(id) && !others.includes(id));
     return pickOne(left, this.options.random);
   }
 
-  /** Any member that takes part, but none of these. */
-  memberBut(others: readonly string[]): string {
+  /** Picks a random member that is not in `others`. */
+  pickMemberExcept(others: readonly string[]): string {
     const left = this.members.filter((id) => !others.includes(id));
     return pickOne(left, this.options.random);
   }
 
   /** Waits until these members are seen to be down. */
-  async gone(ids: readonly string[], timeoutMs = 60_000): Promise<void> {
-    const areGone = async (): Promise<boolean> =>
-      (await this.standings()).every(({ id, role }) => !ids.includes(id) || role === null);
-    await this.until(`${ids.join(', ')} to be down`, areGone, timeoutMs);
+  async waitUntilDown(ids: readonly string[], timeoutMs = 60_000): Promise<void> {
+    const areDown = async (): Promise<boolean> =>
+      (await this.statuses()).every(({ id, role }) => !ids.includes(id) || role === null);
+    await this.until(`${ids.join(', ')} to be down`, areDown, timeoutMs);
   }
 
   /** Waits until every member follows one leader and has caught up. */
-  async whole(timeoutMs = 180_000): Promise<void> {
-    const isWhole = async (): Promise<boolean> => {
-      const standings = (await this.standings()).filter(({ id }) => this.members.includes(id));
-      const committed = Math.max(...standings.map(({ commitIndex }) => commitIndex ?? 0));
-      const { followers } = this.leadership(standings);
+  async waitUntilHealthy(timeoutMs = 180_000): Promise<void> {
+    const isHealthy = async (): Promise<boolean> => {
+      const statuses = (await this.statuses()).filter(({ id }) => this.members.includes(id));
+      const committed = Math.max(...statuses.map(({ commitIndex }) => commitIndex ?? 0));
+      const { followers } = this.leadership(statuses);
       return (
         followers === this.voting.size &&
-        standings.every(({ appliedIndex }) => appliedIndex === null || committed - appliedIndex < CAUGHT_UP_ENTRIES)
+        statuses.every(({ appliedIndex }) => appliedIndex === null || committed - appliedIndex < CAUGHT_UP_ENTRIES)
       );
     };
-    await this.until('all members to be well', isWhole, timeoutMs);
+    await this.until('all members to be well', isHealthy, timeoutMs);
   }
 
-  /** The first write acknowledged after this moment. */
+  /** Waits for the first acknowledgement after `atMs`, and returns its time. */
   acknowledgedAfter(atMs: number, timeoutMs = 30_000): Promise<number> {
     return this.until(`an ${this.answer}`, () => this.traffic.firstAckAfter(atMs), timeoutMs);
   }
 
   /**
-   * Polls until `look` gives something.
+   * Polls until `check` returns something other than null or false.
    * @throws {TooLateError}
-   * @throws {InterruptedError} When the operator ends it.
+   * @throws {InterruptedError} When the operator ends the run.
    */
-  async until<T>(what: string, look: () => Look<T> | Promise<Look<T>>, timeoutMs = 20_000): Promise<T> {
-    const endsAt = this.nowMs() + timeoutMs;
+  async until<T>(what: string, check: () => Polled<T> | Promise<Polled<T>>, timeoutMs = 20_000): Promise<T> {
     let problem = '';
-    for (;;) {
+    const attempt = async (): Promise<Polled<T>> => {
       this.checkSignal();
       try {
-        const found = await look();
-        if (found !== null && found !== false) return found;
+        return await check();
       } catch (error) {
         if (!(error instanceof InspectorError)) throw error;
         problem = ` (${error.message})`;
+        return null;
       }
-      if (this.nowMs() > endsAt)
-        throw new TooLateError(`gave up after ${(timeoutMs / 1000).toFixed(1)} s waiting for ${what}${problem}`);
-      await this.pause(POLL_MS);
-    }
+    };
+    const found = await waitUntil(attempt, { timeoutMs, intervalMs: 25, clock: this });
+    if (found !== null) return found;
+    throw new TooLateError(`gave up after ${(timeoutMs / 1000).toFixed(1)} s waiting for ${what}${problem}`);
   }
 
-  /** Waits for what the fault of a scenario needs. @throws {CouldNotRunError} Without it the run says nothing. */
-  async arranged<T>(what: string, look: () => Look<T> | Promise<Look<T>>): Promise<T> {
-    return this.until(what, look, ARRANGED_MS).catch((error: unknown) => {
+  /** Waits for a condition that the scenario's fault depends on. @throws {CouldNotRunError} When it is not met. */
+  async waitForPrecondition<T>(what: string, check: () => Polled<T> | Promise<Polled<T>>): Promise<T> {
+    return this.until(what, check, PRECONDITION_MS).catch((error: unknown) => {
       throw error instanceof TooLateError ? new CouldNotRunError(error.message, { cause: error }) : error;
     });
   }
 
-  /** Whether it comes about in time. */
-  async comesAbout(what: string, look: () => Look<true> | Promise<Look<true>>, timeoutMs?: number): Promise<boolean> {
-    return this.until(what, look, timeoutMs).catch((error: unknown) => {
+  /** Returns whether the condition is met within the timeout. */
+  async becomesTrue(
+    what: string,
+    check: () => Polled<true> | Promise<Polled<true>>,
+    timeoutMs?: number,
+  ): Promise<boolean> {
+    return this.until(what, check, timeoutMs).catch((error: unknown) => {
       if (error instanceof TooLateError) return false;
       throw error;
     });
   }
 
-  async pause(ms: number): Promise<void> {
-    await sleep(ms, null, { signal: this.options.signal }).catch(() => null); // an interrupted one is found out next
+  /** @throws {InterruptedError} As soon as the operator ends the run. */
+  readonly pause = async (ms: number): Promise<void> => {
+    await sleep(ms, this.options.signal);
     this.checkSignal();
-  }
+  };
 
-  /** What is done first when the operator ends the run. */
-  lastAct(): string {
+  /** The progress message that is shown when the operator ends the run. */
+  describeShutdown(): string {
     const { length } = this.members;
     return `stopping ${length} ${length === 1 ? 'member' : 'members'} ...`;
   }
 
-  /** Ends whatever runs; the directory stays. */
+  /** Stops the clients and the members. The directory is kept. */
   async down(): Promise<void> {
     this.isUp = false;
     this.traffic.close();
@@ -279,47 +281,50 @@ export abstract class ClusterStage {
     if (this.sampleFailure !== null) throw this.sampleFailure;
   }
 
-  /** Who leads by the highest term, and how many voters follow. */
-  private leadership(standings: readonly Standing[]): { readonly leader: string | null; readonly followers: number } {
-    const leading = standings.filter(({ id, role }) => role === 'leader' && this.members.includes(id));
+  /** Finds the leader with the highest term, and counts the voters that follow it. */
+  private leadership(statuses: readonly MemberStatus[]): {
+    readonly leader: string | null;
+    readonly followers: number;
+  } {
+    const leading = statuses.filter(({ id, role }) => role === 'leader' && this.members.includes(id));
     const leader = leading.sort((a, b) => (b.term ?? 0) - (a.term ?? 0))[0]?.id ?? null;
-    const followers = standings.filter((member) => member.leader === leader && this.voting.has(member.id));
+    const followers = statuses.filter((member) => member.leader === leader && this.voting.has(member.id));
     return { leader, followers: leader === null ? 0 : followers.length };
   }
 
-  /** Notes how the members stand, over and over, for as long as the cluster is up. */
+  /** Records the status of the members at intervals, for as long as the cluster is up. */
   private async sample(): Promise<void> {
     for (; this.isUp; await sleep(SAMPLE_MS)) {
       const askedMs = this.nowMs();
-      const standings = await this.standings().catch((error: unknown) => {
-        // A cluster that is busy is asked again.
+      const statuses = await this.statuses().catch((error: unknown) => {
+        // A busy cluster is asked again in the next round.
         if (error instanceof InspectorError) return null;
         throw error;
       });
-      if (standings === null || !this.isUp) continue;
+      if (statuses === null || !this.isUp) continue;
       const atMs = this.nowMs();
       this.recorder.samples.push({
         atMs,
         tookMs: atMs - askedMs,
-        lanes: new Map(standings.map((member) => [member.id, this.laneOf(member)] as const)),
-        hasMargin: this.leadership(standings).followers > Math.floor(this.voting.size / 2) + 1,
+        lanes: new Map(statuses.map((member) => [member.id, this.laneState(member)] as const)),
+        hasMargin: this.leadership(statuses).followers > Math.floor(this.voting.size / 2) + 1,
       });
     }
   }
 
-  private laneOf({ id, role }: Standing): LaneState {
+  private laneState({ id, role }: MemberStatus): LaneState {
     if (this.rebuilding.has(id)) return 'rebuilding';
-    // A member that runs outside the cluster is of no use to it.
+    // A process that is not part of the cluster counts as down.
     if (role === null || role === 'removed' || !this.members.includes(id)) return 'down';
     if (!this.voting.has(id)) return 'learner';
     return role === 'leader' ? 'leader' : 'voter';
   }
 }
 
-/** What a look finds; null or false: nothing yet. */
-type Look<T> = T | null | false;
+/** The result of a poll. Null or false means that the condition is not met yet. */
+type Polled<T> = T | null | false;
 
-/** Why a run with so little traffic is void, and what to do about it. */
+/** Explains why a run with so little traffic is void, and what to do about it. */
 function tooFew(rate: number, needed: number): string {
   const [[load = 0], cores] = [os.loadavg(), os.availableParallelism()];
   const advice =

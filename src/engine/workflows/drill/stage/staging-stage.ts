@@ -7,46 +7,45 @@ import { type Presence, watchPresence } from '../../upgrade/watch-presence.ts';
 import { type HookedMember, hookLine, type Hooks, type StagingJournal } from '../staging/staging-journal.ts';
 import type { StagingPlan } from '../staging/staging-plan.ts';
 import { writesKeys } from '../engines.ts';
-import { probePort, StagingKeys } from '../staging/staging-keys.ts';
-import { takeKeysBack, untilWell } from '../staging/take-back.ts';
+import { probePort, StagingKeys, removeDrillKeys, waitUntilAllHealthy } from '../staging/staging-keys.ts';
 import type { KvPort, ProbePort } from '../traffic.ts';
 import {
   ClusterStage,
   CouldNotRunError,
   type Signal,
   type StageOptions,
-  type Standing,
+  type MemberStatus,
   TooLateError,
 } from './stage.ts';
 
-/** The operator's own cluster, opened, and how its members are stopped and started. */
+/** The connection to the operator's own cluster, and the commands that stop and start its members. */
 export interface StagingCluster {
   readonly cluster: LiveCluster;
-  /** The same, each by another member first: clients go on while one of them is down. */
+  /** Further connections, each of which tries another member first, so that clients continue while one is down. */
   readonly routes: readonly LiveCluster[];
   readonly endpoints: readonly string[];
-  /** As it stood when the drill was planned. */
+  /** The members at the time when the drill was planned. */
   readonly list: MemberList;
   readonly hooks: Hooks;
   readonly journal: StagingJournal;
-  /** Names this run in the cluster. */
+  /** Identifies this run in the cluster. */
   readonly runId: string;
   readonly plan: Pick<StagingPlan, 'prefix' | 'order'>;
-  /** Told how a member is started by hand, before it is stopped. */
+  /** Called before a member is stopped, with the command that starts it by hand. */
   readonly onStop: (name: string, line: string) => void;
 }
 
 const ASK_MS = 5000;
 const GONE_MS = 30_000;
 
-/** A running cluster of the operator's own. Its members are stopped and started by commands of the operator's. */
+/** The operator's own cluster, whose members are stopped and started with the operator's commands. */
 export class StagingStage extends ClusterStage {
   readonly kind: ClusterKind;
   readonly environment = {};
   override readonly isShared = true;
   override readonly hasKeys: boolean;
   private readonly keys: StagingKeys;
-  /** Commands that are at work: what is taken back waits for them. */
+  /** The commands that are still running. The clean-up waits for them. */
   private readonly underWay = new Set<Promise<void>>();
   private ended: Promise<void> | null = null;
   /** Members that were seen to be down. */
@@ -85,13 +84,13 @@ export class StagingStage extends ClusterStage {
     return work(this.staging.cluster);
   }
 
-  /** @throws {CouldNotRunError} When the operator's command did not stop them, or nobody is left to be asked. */
-  override async gone(ids: readonly string[]): Promise<void> {
-    const seen = super.gone(ids, GONE_MS).then(() => ids.forEach((id) => this.wereGone.add(id)));
+  /** @throws {CouldNotRunError} When the operator's command did not stop them, or no endpoint answers any more. */
+  override async waitUntilDown(ids: readonly string[]): Promise<void> {
+    const seen = super.waitUntilDown(ids, GONE_MS).then(() => ids.forEach((id) => this.wereGone.add(id)));
     await seen.catch(async (error: unknown) => {
       if (!(error instanceof TooLateError)) throw error;
       const names = ids.join(', ');
-      const isSilent = await this.standings().then(
+      const isSilent = await this.statuses().then(
         () => false,
         () => true,
       );
@@ -108,8 +107,8 @@ export class StagingStage extends ClusterStage {
    * A member also counts as down while it is paused or cut off, so its process has to show that it is a new one.
    * @throws {CouldNotRunError} When it is the same process as before.
    */
-  override async whole(timeoutMs?: number): Promise<void> {
-    await super.whole(timeoutMs);
+  override async waitUntilHealthy(timeoutMs?: number): Promise<void> {
+    await super.waitUntilHealthy(timeoutMs);
     for (const [name, presence] of this.watched) {
       const sign = await presence.sign();
       presence.close();
@@ -121,19 +120,19 @@ export class StagingStage extends ClusterStage {
     }
   }
 
-  /** As the operator was told. */
-  override voterBut(others: readonly string[]): string {
+  /** Follows the order that was shown to the operator. */
+  override pickVoterExcept(others: readonly string[]): string {
     const found = this.staging.plan.order.find((name) => !others.includes(name));
     if (found === undefined) throw new Error('no other voter');
     return found;
   }
 
-  async standings(): Promise<Standing[]> {
+  async statuses(): Promise<MemberStatus[]> {
     const list = await this.staging.cluster.memberList({ timeoutMs: ASK_MS });
-    // As they were called at the beginning: a server that is down may be known by its id alone.
+    // Use the names from the start of the drill, because a server that is down may be listed by its id only.
     const called = (id: string): string => nameOf(this.staging.list, id);
     const leader = list.leader === null ? null : called(list.leader);
-    // Consul takes the vote of a server that is away for long, and gives it back some time after its return.
+    // Consul demotes a server that is away for long, and promotes it again some time after it returns.
     const isBack = ({ id, healthy, role }: LiveMember): boolean =>
       healthy && (role === 'voter' || !this.voting.has(called(id)));
     return list.members.map((member) => ({
@@ -153,22 +152,22 @@ export class StagingStage extends ClusterStage {
     await this.recorder.step(hookLine(member, hooks.start), () => this.track(journal.start(member)));
   }
 
-  override lastAct(): string {
+  override describeShutdown(): string {
     const down = this.staging.journal.stopped().map(({ member }) => member.name);
     if (down.length > 0) return `starting ${down.join(', ')} again ...`;
     return this.hasKeys ? 'removing the keys of the drill ...' : 'ending the drill ...';
   }
 
-  /** It runs already. */
+  /** The cluster is already running. */
   protected async create(): Promise<void> {}
 
-  /** Takes back all that was done, however the run ended. What cannot be is left in the journal. */
+  /** Undoes all changes, however the run ended. Whatever cannot be undone stays in the journal. */
   protected destroy(): Promise<void> {
     this.ended ??= this.takeBack();
     return this.ended;
   }
 
-  /** In good order, one after the other: how is the operator's business. */
+  /** Stops the members one after the other. The operator's command decides how. */
   protected async end(ids: readonly string[], _signal: Signal): Promise<void> {
     const { cluster, list, endpoints, journal, hooks, onStop } = this.staging;
     for (const id of ids) {
@@ -181,7 +180,7 @@ export class StagingStage extends ClusterStage {
         await this.recorder.step(hookLine(member, hooks.stop), () => this.track(journal.stop(member, hooks)));
       } catch (error) {
         if (!(error instanceof CheckFailedError)) throw error;
-        throw new CouldNotRunError(error.message, { cause: error }); // which says nothing about the cluster
+        throw new CouldNotRunError(error.message, { cause: error }); // not the cluster's fault
       }
     }
   }
@@ -211,7 +210,7 @@ export class StagingStage extends ClusterStage {
       left.length === 0,
       left.length === 0 ? 'none is left down' : failures.join('; '),
     );
-    const removal = await takeKeysBack(cluster, journal, this.keys.count);
+    const removal = await removeDrillKeys(cluster, journal, this.keys.count);
     if (this.hasKeys)
       this.recorder.check(
         'the keys of the drill are removed',
@@ -220,10 +219,13 @@ export class StagingStage extends ClusterStage {
       );
   }
 
-  /** A start command that ends with 0 does not prove that the member runs. Not `whole`: the run may have been ended. */
+  /**
+   * A start command that exits with 0 does not prove that the member runs. `waitUntilHealthy` cannot be used here,
+   * because the run may have been interrupted.
+   */
   private async findStillDown(timeoutMs: number | undefined): Promise<string[]> {
     const { cluster, journal } = this.staging;
-    const list = await untilWell(cluster, timeoutMs).catch(() => null);
+    const list = await waitUntilAllHealthy(cluster, timeoutMs).catch(() => null);
     const down = [...this.watched.keys()]
       .map((name) => this.member(name))
       .filter(({ id }) => list === null || memberOf(list, id)?.healthy !== true);
@@ -231,7 +233,7 @@ export class StagingStage extends ClusterStage {
     return down.map(({ name }) => `the start command for ${name} ended with 0, but ${name} is not back`);
   }
 
-  /** Where both commands fail, the member may have run all the time. */
+  /** If both commands failed, the member may have been running all along. */
   private async noteUnharmed(): Promise<void> {
     const { cluster, journal } = this.staging;
     const doubtful = journal.stopped().filter(({ member }) => !this.wereGone.has(member.name));

@@ -4,28 +4,29 @@ import { CheckFailedError, RefusedError } from '../../../errors.ts';
 import type { ClusterKind } from '../../../live/cluster.ts';
 import { cutHexNameFor, hexNameFor } from '../../../model/file-names.ts';
 import { shellQuote } from '../../../model/shell-quote.ts';
+import { sleep } from '../../../system/wait.ts';
 import { forgetCommand, lastWordsOf, runOnce, standingOf } from '../../steps/command-once.ts';
 import { type RunEvent, RunJournal } from '../../steps/run-journal.ts';
 
-/** A member as the operator's commands know it, from their environment. */
+/** A member as it is passed to the operator's commands in their environment. */
 export interface HookedMember {
   /** As `member list` shows it. */
   readonly name: string;
   readonly id: string;
 }
 
-/** A member that was stopped, and what starts it. */
+/** A stopped member, and the command that starts it. */
 interface StoppedMember {
   readonly member: HookedMember;
   readonly start: string;
   readonly cwd: string;
 }
 
-/** Where keys of a drill are: `<prefix>1` to `<prefix><upTo>`. */
+/** The keys of a drill, which range from `<prefix>1` to `<prefix><upTo>`. */
 export interface DrillKeys {
   readonly kind: ClusterKind;
   readonly clusterId: string;
-  /** Of the drill, as the cluster knows it while it runs. */
+  /** The id under which the drill has claimed the cluster. */
   readonly runId: string;
   readonly prefix: string;
   readonly upTo: number;
@@ -34,29 +35,29 @@ export interface DrillKeys {
 interface StagingEvent extends RunEvent {
   readonly event: 'stop' | 'started' | 'keys' | 'removed';
   readonly member?: HookedMember;
-  /** The command that starts the member, and where it was given: the next run may be about another cluster. */
+  /** The start command and its working directory. They are stored because the next run may be for another cluster. */
   readonly start?: string;
   readonly cwd?: string;
   readonly keys?: DrillKeys;
-  /** `stop`: how the files of its commands are named. Left out by earlier versions, which shortened the id. */
+  /** For `stop`: the name of the commands' files. Earlier versions omit it, and used a shortened id. */
   readonly fileName?: string;
 }
 
-/** Commands through `sh -c`; they are told of the member in their environment. */
+/** Commands that are run with `sh -c`. Their environment names the member. */
 export interface Hooks {
   readonly stop: string;
   readonly start: string;
 }
 
-/** All staging drills of one history directory share a journal: at most one of them runs. */
+/** All staging drills of one history directory share a journal, so only one of them can run at a time. */
 const PLAN_ID = 'staging';
 const HOOK_MS = 5 * 60_000;
 const ATTEMPTS = 3;
-const AGAIN_MS = 2000;
+const RESTART_PAUSE_MS = 2000;
 
 /**
- * Which members a drill on a running cluster has stopped, and which keys it wrote: noted before either is done, so that
- * the next run can take back what one that was killed left behind.
+ * Records which members a drill stops and which keys it writes, before it does either. If the drill is killed, the next
+ * run can undo its changes.
  */
 export class StagingJournal extends RunJournal<StagingEvent> {
   /** @throws {RefusedError} `drill-running`. @throws {UsageError} When the directory cannot be written. */
@@ -83,7 +84,12 @@ export class StagingJournal extends RunJournal<StagingEvent> {
     return [...down.values()];
   }
 
-  /** Keys that are still there; null: none. */
+  /** The members that are still down, each with a command line that the operator can paste to start it. */
+  restartCommands(): { readonly name: string; readonly line: string }[] {
+    return this.stopped().map(({ member, start }) => ({ name: member.name, line: hookLine(member, start) }));
+  }
+
+  /** The keys that have not been removed yet, or null. */
   keys(): DrillKeys | null {
     const last = this.events.findLast(({ event }) => event === 'keys' || event === 'removed');
     return last?.keys ?? null;
@@ -97,7 +103,7 @@ export class StagingJournal extends RunJournal<StagingEvent> {
     this.add({ event: 'removed' });
   }
 
-  /** @throws {CheckFailedError} When the command fails. The member counts as stopped from before it begins. */
+  /** The member is recorded as stopped before the command starts. @throws {CheckFailedError} When the command fails. */
   async stop(member: HookedMember, hooks: Hooks): Promise<void> {
     const [cwd, fileName] = [process.cwd(), hexNameFor(member.id)];
     for (const what of ['stop', 'start']) forgetCommand(path.join(this.directory, `${what}-${fileName}`));
@@ -106,15 +112,15 @@ export class StagingJournal extends RunJournal<StagingEvent> {
   }
 
   /**
-   * Starts a member with the command that was noted when it was stopped, and a few times if need be. A stop command
-   * that is still at work is waited for.
-   * @param other Tried where that one fails: it may have been mended since.
-   * @throws {CheckFailedError} When it fails each time.
+   * Starts a member with the command that was recorded when it was stopped, and retries a few times. It first waits for
+   * a stop command that is still running.
+   * @param other A command to try if the recorded one fails, since the operator may have corrected it.
+   * @throws {CheckFailedError} When every attempt fails.
    */
   async start(member: HookedMember, other?: string): Promise<void> {
     let down = this.stopped().find((stopped) => stopped.member.id === member.id);
     if (down === undefined) return;
-    await this.endOfStop(member);
+    await this.finishStop(member);
     if (other !== undefined && other !== down.start) {
       const hasStarted = await this.run('start', member, down.start, down.cwd).then(
         () => true,
@@ -128,20 +134,20 @@ export class StagingJournal extends RunJournal<StagingEvent> {
         await this.run('start', member, down.start, down.cwd);
         break;
       } catch (error) {
-        const isHanging = standingOf(this.fileOf('start', member)).state === 'running';
+        const isHanging = standingOf(this.commandFile('start', member)).state === 'running';
         if (!(error instanceof CheckFailedError) || isHanging || attempt === ATTEMPTS) throw error;
-        await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
+        await sleep(RESTART_PAUSE_MS);
       }
     }
     this.noteStarted(member);
   }
 
-  /** The start command ended with 0 and the member is still down: the next run starts it again. */
+  /** Records that the member is still down although its start command succeeded, so that the next run starts it. */
   noteStillDown(member: HookedMember): void {
     const last = this.events.findLast(({ event, member: other }) => event === 'stop' && other?.id === member.id);
     if (last === undefined) return;
     const { at: _at, planId: _planId, ...stop } = last;
-    forgetCommand(this.fileOf('start', member));
+    forgetCommand(this.commandFile('start', member));
     this.add(stop);
   }
 
@@ -149,23 +155,23 @@ export class StagingJournal extends RunJournal<StagingEvent> {
     this.add({ event: 'started', member });
   }
 
-  /** Nothing is left to take back: the journal goes as well. */
+  /** Removes the journal if nothing is left to undo. */
   override close(): void {
     const isDone = this.stopped().length === 0 && this.keys() === null;
     super.close();
     if (isDone) fs.rmSync(this.directory, { recursive: true, force: true });
   }
 
-  /** A stop that came after the start would undo it: one that hangs is ended, with all that it began. */
-  private async endOfStop(member: HookedMember): Promise<void> {
-    const file = this.fileOf('stop', member);
+  /** A stop that finished after the start would undo it, so a hanging stop command is killed with its children. */
+  private async finishStop(member: HookedMember): Promise<void> {
+    const file = this.commandFile('stop', member);
     if (standingOf(file).state !== 'running') return;
     const standing = await runOnce({ command: '', env: {}, file, timeoutMs: HOOK_MS });
     if (standing.state === 'running') process.kill(-Number(standing.pid), 'SIGTERM');
   }
 
   private async run(what: 'stop' | 'start', member: HookedMember, command: string, cwd: string): Promise<void> {
-    const file = this.fileOf(what, member);
+    const file = this.commandFile(what, member);
     const before = standingOf(file);
     if (before.state === 'ended' && before.code !== 0) forgetCommand(file);
     const standing = await runOnce({ command, env: hookEnvironment(member), cwd, file, timeoutMs: HOOK_MS });
@@ -183,7 +189,7 @@ export class StagingJournal extends RunJournal<StagingEvent> {
     );
   }
 
-  private fileOf(what: 'stop' | 'start', { id }: HookedMember): string {
+  private commandFile(what: 'stop' | 'start', { id }: HookedMember): string {
     const stops = this.events.filter(({ event }) => event === 'stop');
     const own = stops.findLast(({ member }) => member?.id === id);
     // Of the members that shared a shortened name, the one that was stopped last has the files.
@@ -199,7 +205,7 @@ function hookEnvironment({ name, id }: HookedMember): Record<string, string> {
   return { RAFT_INSPECTOR_MEMBER: name, RAFT_INSPECTOR_MEMBER_ID: id };
 }
 
-/** The same by hand: `RAFT_INSPECTOR_MEMBER=n2 ... sh -c '...'`. */
+/** The command line that runs a hook by hand: `RAFT_INSPECTOR_MEMBER=n2 ... sh -c '...'`. */
 export function hookLine(member: HookedMember, command: string): string {
   const variables = Object.entries(hookEnvironment(member)).map(([name, value]) => `${name}=${shellQuote(value)}`);
   return [...variables, 'sh', '-c', shellQuote(command)].join(' ');

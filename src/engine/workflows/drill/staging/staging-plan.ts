@@ -2,7 +2,7 @@ import { InspectorError, RefusedError, UsageError } from '../../../errors.ts';
 import type { ClusterKind, LiveCluster } from '../../../live/cluster.ts';
 import { type MemberList, nameOf } from '../../../live/member-list.ts';
 import type { DrillLoad } from '../drill-file.ts';
-import { randomOf } from '../random.ts';
+import { seededRandom } from '../random.ts';
 import type { Scenario } from '../scenario.ts';
 import { catalogue } from '../scenarios/index.ts';
 import { AWAY_MS } from '../scenarios/stops.ts';
@@ -11,25 +11,25 @@ import { STAGING_PREFIX } from './staging-keys.ts';
 import { commandText } from '../../../model/command.ts';
 import { productNamed } from '../../../products/index.ts';
 
-/** Fewer could not lose one and go on. */
+/** A smaller cluster cannot survive the loss of one member. */
 const LEAST_VOTERS = 3;
-const ASK_MS = 5000;
+const PERMISSION_CHECK_MS = 5000;
 
 /** One step of a drill on a running cluster. */
 export interface StagingStep {
   readonly stops: NonNullable<Scenario['stops']>[number];
-  /** Who that is now. */
+  /** The members that currently have that role. */
   readonly members: readonly string[];
 }
 
-/** What a drill will do to a running cluster: shown before the operator agrees. */
+/** What a drill will do to a running cluster. It is shown before the operator confirms. */
 export interface StagingPlan {
   readonly kind: ClusterKind;
   readonly clusterId: string;
   readonly scenario: Scenario;
   readonly steps: readonly StagingStep[];
   readonly members: readonly { readonly name: string; readonly address: string; readonly role: string }[];
-  /** Voters in the order in which they are taken, the leader apart. */
+  /** The order in which voters other than the leader are stopped. */
   readonly order: readonly string[];
   readonly prefix: string;
   readonly rate: number;
@@ -41,7 +41,7 @@ export function stagingDrills(): string[] {
   return catalogue().flatMap(({ name, stops }) => (stops === undefined ? [] : [name]));
 }
 
-/** @throws {UsageError} For a drill that needs more than to stop and start members. */
+/** @throws {UsageError} When the drill does more than stop and start members. */
 export function refuseScenario({ name, stops }: Scenario): void {
   if (stops !== undefined) return;
   throw new UsageError(
@@ -51,9 +51,9 @@ export function refuseScenario({ name, stops }: Scenario): void {
 }
 
 /**
- * Looks whether a drill can do no lasting harm here, and says what it will do.
- * @throws {RefusedError} `no-leader`, `not-settled` or `margin-lost` where a member
- * that is stopped could be one too many; `alarm`.
+ * Checks that a drill can do no lasting harm to this cluster, and plans its steps.
+ * @throws {RefusedError} `no-leader`, `not-settled` or `margin-lost` when stopping a member could lose the quorum, or
+ * `alarm`.
  */
 export function planStaging(
   { kind }: Pick<LiveCluster, 'kind'>,
@@ -63,10 +63,10 @@ export function planStaging(
 ): StagingPlan {
   refuseScenario(scenario);
   const prefix = `${STAGING_PREFIX}${runId}/`;
-  refuseUnwell(list);
+  refuseUnhealthy(list);
   const order = shuffled(
     list.members.flatMap(({ id, role }) => (role === 'voter' ? [nameOf(list, id)] : [])),
-    randomOf(seed),
+    seededRandom(seed),
   );
   const leader = list.leader === null ? '' : nameOf(list, list.leader);
   const followers = order.filter((name) => name !== leader);
@@ -95,8 +95,8 @@ export function planStaging(
   };
 }
 
-/** A drill begins only where all are well: one that is stopped would otherwise be one too many. */
-function refuseUnwell(list: MemberList): void {
+/** A drill starts only if all members are healthy, because stopping another one could otherwise lose the quorum. */
+function refuseUnhealthy(list: MemberList): void {
   const look = `Look at it first: ${commandText('doctor')}`;
   if (list.leader === null) throw new RefusedError('no-leader', 'the cluster has no leader', look);
   const unwell = list.members.find(({ healthy }) => !healthy);
@@ -117,7 +117,7 @@ function refuseUnwell(list: MemberList): void {
   if (alarm !== undefined) throw new RefusedError('alarm', `the cluster raises an alarm: ${alarm}`, look);
 }
 
-/** The same seed takes the same members. */
+/** The same seed gives the same order. */
 function shuffled(names: readonly string[], random: () => number): string[] {
   return names
     .map((name) => ({ name, at: random() }))
@@ -125,12 +125,12 @@ function shuffled(names: readonly string[], random: () => number): string[] {
     .map(({ name }) => name);
 }
 
-/** Whoever may not write finds out before anything is stopped. */
+/** Checks for permission to write and delete keys, before any member is stopped. */
 export async function tryKey(cluster: LiveCluster, prefix: string): Promise<void> {
   if (!writesKeys(cluster.kind)) return;
   const [kv, key] = [cluster.kv(), `${prefix}0`];
-  await kv.put(Buffer.from(key), Buffer.from('drill'), { timeoutMs: ASK_MS });
-  await kv.delete(Buffer.from(key), { timeoutMs: ASK_MS }).catch((error: unknown) => {
+  await kv.put(Buffer.from(key), Buffer.from('drill'), { timeoutMs: PERMISSION_CHECK_MS });
+  await kv.delete(Buffer.from(key), { timeoutMs: PERMISSION_CHECK_MS }).catch((error: unknown) => {
     if (!(error instanceof InspectorError)) throw error;
     throw new RefusedError('not-authorized', `${key} was written and cannot be deleted: ${error.message}`, '');
   });
