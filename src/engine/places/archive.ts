@@ -12,7 +12,8 @@ import { loadReaders } from '../products/index.ts';
 
 const MAX_DEPTH = 8;
 const MAX_DIRECTORIES = 5000;
-const SHORT_COPY = 'The copy is short, not the database: make the archive again and compare sizes';
+const SHORT_COPY =
+  'The archive is incomplete, but the original data may be intact. Create it again and compare the sizes';
 
 /** Returns whether the content of a file is a tar or zip archive, other than a snapshot that a server saved. */
 export function isArchive(file: string): boolean {
@@ -44,7 +45,7 @@ export async function unpackArchive(file: string, shown = file): Promise<UnpackR
 /** A bad archive says nothing about the member's data, so it is not reported as corrupt data. */
 function asUnreadable({ name, size }: FileSource, cause: CorruptDataError): UnreadableError {
   if (cause instanceof TruncatedArchiveError)
-    return new UnreadableError(name, `the archive is cut short, ${size} bytes are here`, SHORT_COPY, { cause });
+    return new UnreadableError(name, `the archive is cut short after ${size} bytes`, SHORT_COPY, { cause });
   const hint =
     cause instanceof RefusedEntryError
       ? 'Nothing was unpacked. If you trust it, unpack it yourself and name the directory'

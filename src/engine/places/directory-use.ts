@@ -2,58 +2,64 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { isNotData } from '../system/not-data.ts';
 import { inodeOf } from '../system/file-source.ts';
-import { heldLock } from '../system/proc.ts';
+import { heldLock, listProcesses, readProcessName, readProcFile, tryListing } from '../system/proc.ts';
 
 /** A process that has something open below a data directory. */
 export interface DirectoryUser {
-  /** Null where the kernel names none: a lock of an open file description. */
+  /** Null for a lock of an open file description, for which the kernel reports no process. */
   readonly pid: number | null;
   readonly command: string | null;
   /** One file it has open. */
   readonly file: string;
-  /** How to stop it permanently, one or more lines, the last a command; empty if unknown. */
+  /** Explains how to stop it permanently. The last line is a command. Empty if this is unknown. */
   readonly stop: readonly string[];
 }
 
 /** Which processes have a data directory open, as far as this user can see. */
-export type DirectoryUse = Readonly<ReturnType<typeof useOf>>;
+export interface DirectoryUse {
+  readonly users: DirectoryUser[];
+  /** The number of other users' processes whose open files could not be read. */
+  readonly hidden: number;
+}
 
 /** Where kubelet looks for static pods by default. */
 const MANIFESTS = '/etc/kubernetes/manifests';
 
 /**
- * Looks for processes with a file below `dataDir` open, in /proc (Linux), and for locks on its files, which the kernel
- * lists for all users. Takes nothing and opens no file of the directory.
+ * Searches /proc (Linux) for processes that have a file below `dataDir` open, and for locks on those files, which the
+ * kernel lists for all users. It takes no lock and opens no file in the directory.
  */
-export function useOf(dataDir: string, proc = '/proc', manifests = MANIFESTS) {
+export function useOf(dataDir: string, proc = '/proc', manifests = MANIFESTS): DirectoryUse {
   const root = orElse(() => fs.realpathSync(dataDir), null);
   if (root === null) return { users: [], hidden: 0 };
   const files = filesBelow(root);
-  const userOf = (pid: number | null, file: string): DirectoryUser => {
+  const describeUser = (pid: number | null, file: string): DirectoryUser => {
     if (pid === null) return { pid, command: null, file, stop: [] };
-    const known = path.join(proc, String(pid));
-    const command = textOf(path.join(known, 'comm')).trim() || null;
-    return { pid, command, file, stop: howToStop(known, root, manifests) };
+    return {
+      pid,
+      command: readProcessName(pid, proc),
+      file,
+      stop: howToStop(path.join(proc, String(pid)), root, manifests),
+    };
   };
-  const seen = namesIn(proc)
-    .filter((name) => /^\d+$/.test(name) && Number(name) !== process.pid)
-    .map((name) => ({ pid: Number(name), file: openBelow(path.join(proc, name, 'fd'), root, files) }));
-  const users = seen.flatMap(({ pid, file }) => (file == null ? [] : [userOf(pid, file)]));
+  const seen = listProcesses(proc)
+    .filter((name) => Number(name) !== process.pid)
+    .map((name) => ({ pid: Number(name), file: findOpenFile(path.join(proc, name, 'fd'), root, files) }));
+  const users = seen.flatMap(({ pid, file }) => (file == null ? [] : [describeUser(pid, file)]));
   const inodes = [...files.values()].flat().map(({ stats }) => ({ inode: inodeOf(stats) }));
   const lock = users.length === 0 ? heldLock(inodes, path.join(proc, 'locks')) : null;
-  if (lock !== null && lock.pid !== process.pid) users.push(userOf(lock.pid, root));
-  /** `hidden`: processes of other users, whose open files could not be read. */
+  if (lock !== null && lock.pid !== process.pid) users.push(describeUser(lock.pid, root));
   return { users, hidden: seen.filter(({ file }) => file === undefined).length };
 }
 
-/** Files by their last name, which they have in a container too. */
+/** Files by their base name, which is the same inside a container. */
 type KnownFiles = ReadonlyMap<string, readonly { file: string; stats: fs.Stats }[]>;
 
 /**
- * An open file below `root`, found by path or, as a container sees other paths, by inode; null for none, undefined if
- * this user may not know.
+ * Finds an open file below `root` by its path, or by its inode, because a container sees other paths. Returns null if
+ * there is none, and undefined if this user may not list the process's files.
  */
-function openBelow(directory: string, root: string, files: KnownFiles): string | null | undefined {
+function findOpenFile(directory: string, root: string, files: KnownFiles): string | null | undefined {
   let names: string[];
   try {
     names = fs.readdirSync(directory);
@@ -65,14 +71,14 @@ function openBelow(directory: string, root: string, files: KnownFiles): string |
       const target = fs.readlinkSync(path.join(directory, name)).replace(/ \(deleted\)$/, '');
       const isBelow = target === root || target.startsWith(`${root}/`);
       if (isBelow && !target.slice(root.length).split('/').some(isNotData)) return target;
-      // Only files with a known name are examined: one on a network that is down would never answer.
+      // Only files with a known name are examined, because `stat` hangs on a network file system that is down.
       const known = files.get(path.basename(target));
       if (known === undefined) continue;
       const { dev, ino } = fs.statSync(path.join(directory, name));
       const same = known.find(({ stats }) => stats.dev === dev && stats.ino === ino);
       if (same !== undefined) return same.file;
     } catch {
-      // Closed meanwhile.
+      // The file was closed in the meantime.
     }
   }
   return null;
@@ -80,9 +86,9 @@ function openBelow(directory: string, root: string, files: KnownFiles): string |
 
 /** A static pod, a container or a unit is restarted by its supervisor: killing the process does not stop it. */
 function howToStop(process: string, root: string, manifests: string): string[] {
-  const group = textOf(path.join(process, 'cgroup'));
-  const manifest = namesIn(manifests).find(
-    (name) => /\.ya?ml$|\.json$/.test(name) && textOf(path.join(manifests, name)).includes(root),
+  const group = readStart(process, 'cgroup');
+  const manifest = tryListing(manifests)?.find(
+    (name) => /\.ya?ml$|\.json$/.test(name) && readStart(manifests, name).includes(root),
   );
   const file = path.join(manifests, manifest ?? 'etcd.yaml');
   if (/kubepods/.test(group) || manifest !== undefined)
@@ -97,15 +103,15 @@ function howToStop(process: string, root: string, manifests: string): string[] {
   const unit = [...group.matchAll(/\/([^/\n]+)\.service(?=\/|\n|$)/g)].at(-1)?.[1];
   if (unit !== undefined && !/^(?:user@|session)/.test(unit))
     return ['It is a systemd unit, which may be restarted on failure. Stop that:', `systemctl stop ${unit}`];
-  return ['Stop it, and whatever would start it again:', `kill ${path.basename(process)}`];
+  return ['Stop it, and anything that would restart it:', `kill ${path.basename(process)}`];
 }
 
 function filesBelow(root: string): KnownFiles {
   const found = new Map<string, { file: string; stats: fs.Stats }[]>();
   const directories = [root];
-  // A directory that is gone meanwhile, or that this user may not read, does not hide the others.
+  // A directory that has disappeared, or that this user may not read, does not hide the others.
   for (const directory of directories)
-    for (const name of namesIn(directory).filter((name) => !isNotData(name))) {
+    for (const name of (tryListing(directory) ?? []).filter((name) => !isNotData(name))) {
       const file = path.join(directory, name);
       const stats = orElse(() => fs.lstatSync(file), null);
       if (stats?.isDirectory()) directories.push(file);
@@ -115,33 +121,30 @@ function filesBelow(root: string): KnownFiles {
 }
 
 /**
- * Mount points at `directory` or below it, from the kernel's own list (Linux; elsewhere none are known). A bind mount
- * has the device number of what it shows, and still nothing can be linked or renamed across it.
+ * Lists the mount points at or below `directory` from the kernel's table (Linux only). Comparing devices is not enough:
+ * a bind mount has the device number of its source, yet nothing can be linked or renamed across it.
  */
 export function mountsIn(directory: string, list = '/proc/self/mountinfo'): string[] {
   const root = orElse(() => fs.realpathSync(directory), null);
-  // Blanks and the like are written as three octal digits there.
+  // The kernel escapes spaces and similar characters as three octal digits.
   const unescaped = (text: string): string =>
     text.replaceAll(/\\([0-7]{3})/g, (_, digits: string) => String.fromCodePoint(Number.parseInt(digits, 8)));
-  return orElse(() => fs.readFileSync(list, 'utf8'), '')
+  return (readProcFile(list) ?? '')
     .split('\n')
     .map((line) => unescaped(line.split(' ')[4] ?? ''))
     .filter((place) => root !== null && (place === root || place.startsWith(`${root}${path.sep}`)));
 }
 
 /** Processes end and files disappear while they are examined. */
-function orElse<T, Other>(look: () => T, otherwise: Other): T | Other {
+function orElse<T, Other>(read: () => T, otherwise: Other): T | Other {
   try {
-    return look();
+    return read();
   } catch {
     return otherwise;
   }
 }
 
-function namesIn(directory: string): string[] {
-  return orElse(() => fs.readdirSync(directory), []);
-}
-
-function textOf(file: string): string {
-  return orElse(() => fs.readFileSync(file, 'utf8').slice(0, 1 << 16), '');
+/** Reads only the start of the file, which is enough to recognise it. */
+function readStart(...parts: string[]): string {
+  return readProcFile(...parts)?.slice(0, 1 << 16) ?? '';
 }

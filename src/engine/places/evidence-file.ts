@@ -19,21 +19,17 @@ const BEGINS_VALUE = new Set([...',[{'].map((char) => char.charCodeAt(0)));
 /** Whether a regular file begins like evidence. Never throws. */
 export function looksLikeEvidence(file: string): boolean {
   try {
-    const source = FileSource.open(file);
-    try {
-      return textLooksLikeEvidence(headText(source.read(0, HEAD_BYTES)));
-    } finally {
-      source.close();
-    }
+    using source = FileSource.open(file);
+    return textLooksLikeEvidence(headText(source.read(0, HEAD_BYTES)));
   } catch {
     return false;
   }
 }
 
 /**
- * Reads an evidence file as a place.
- * @throws {UnreadableError} When it is too large, or not UTF-8. @throws {CorruptDataError} When it is cut short, or was
- * changed.
+ * Reads an evidence file that was given instead of a data directory.
+ * @throws {UnreadableError} If it is too large, or not UTF-8.
+ * @throws {CorruptDataError} If it is truncated, or was changed.
  */
 export async function openEvidence(
   file: string,

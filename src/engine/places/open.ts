@@ -16,47 +16,9 @@ import { REAL_FILES } from '../system/file-ops.ts';
 import { isStartBlocker } from '../system/start-blocker.ts';
 import { commandText } from '../model/command.ts';
 
-/** A server's own files come long before this many names, because the shallowest are checked first. */
-const MAX_NAMES = 2000;
-
-/**
- * A data directory in the middle of a swap looks damaged, and the advice for damage would be wrong for it.
- * @throws {UnreadableError} When the start blocker of a recovery is in it.
- */
-function refuseHalfSwapped(directory: string, shown: string): void {
-  const names = [''];
-  for (const below of names) {
-    const file = path.join(directory, below);
-    if (isDirectory(file)) {
-      if (names.length < MAX_NAMES) for (const name of namesIn(file)) names.push(path.join(below, name));
-    } else if (isBlocker(file))
-      throw new UnreadableError(
-        shown,
-        `recover apply, undo or fence was interrupted here, and ${below || 'this file'} keeps the server from starting`,
-        `No data is lost. Run that command again to finish it; ${commandText('recover status')} shows where it stopped`,
-      );
-  }
-}
-
-function namesIn(directory: string): string[] {
-  try {
-    return listDirectory(directory, MAX_NAMES);
-  } catch {
-    return []; // too many for a directory that holds a database
-  }
-}
-
-function isBlocker(file: string): boolean {
-  try {
-    return isStartBlocker(file, REAL_FILES);
-  } catch {
-    return false; // the reader reports what cannot be read
-  }
-}
-
-/** Where the files of a reading lie. */
+/** Where the files of a member were read from. */
 export interface PlaceFiles {
-  /** The place itself, or where a copy of it was unpacked for the time of this run. */
+  /** The path that was given, or its unpacked copy, which exists until this process ends. */
   directory: string;
   /** False for the unpacked copy of an archive or of another host's directory. */
   isOriginal: boolean;
@@ -70,12 +32,13 @@ export type OpenedMember =
 export interface OpenOptions extends ReadOptions {
   /** A manifest, unit or server configuration that names one more directory. */
   from?: string;
-  /** `report`: evidence is as good as the files (a host may send that). Default `records`. */
+  /** With `report`, a remote host may send evidence instead of its files. The default is `records`. */
   need?: 'report' | 'records';
   /** Gives up on a silent host after this long. */
   idleMs?: number;
 }
 
+/** `own` is the name that the member has in its own data. */
 type Content = { own: string | null } & (
   | ({ kind: 'reading'; reading: MemberReading } & PlaceFiles)
   | { kind: 'evidence'; evidence: Evidence }
@@ -83,8 +46,9 @@ type Content = { own: string | null } & (
 );
 
 /**
- * Opens every place. One that cannot be read comes back as `unreadable` and does not hide the others.
- * @throws {UsageError} On a word that is no place, and on equal labels.
+ * Opens the members that the arguments name. One that cannot be read is returned as `unreadable`, so that it does not
+ * hide the others.
+ * @throws {UsageError} If an argument is not a path, or two members have the same label.
  */
 export async function openPlaces(args: readonly string[], options: OpenOptions = {}): Promise<OpenedMember[]> {
   const wanted: { place: Place; walDir: string | undefined }[] = args.map((word) => ({
@@ -100,7 +64,7 @@ export async function openPlaces(args: readonly string[], options: OpenOptions =
     });
   }
   const opened: { place: Place; content: Content }[] = [];
-  for (const { place, walDir } of wanted) opened.push({ place, content: await contentOf(place, walDir, options) });
+  for (const { place, walDir } of wanted) opened.push({ place, content: await tryOpen(place, walDir, options) });
   const labels = labelsOf(
     opened.map(({ place, content }) => ({ given: place.label, own: content.own, path: place.path })),
   );
@@ -123,12 +87,12 @@ function toMember(content: Content, label: string, shown: string): OpenedMember 
   return { label, path: shown, kind: 'reading', reading, directory, isOriginal };
 }
 
-async function contentOf(place: Place, walDir: string | undefined, options: OpenOptions): Promise<Content> {
+async function tryOpen(place: Place, walDir: string | undefined, options: OpenOptions): Promise<Content> {
   try {
     return await open(place, walDir, options);
   } catch (error) {
     if (!(error instanceof InspectorError) || error.exitCode === 2) throw error;
-    // A deadline is the run's, not the place's.
+    // A timeout applies to the whole command, and not to one local member.
     if (error.code === 'UNREACHABLE' && place.kind !== 'remote') throw error;
     return { kind: 'unreadable', error, own: null };
   }
@@ -170,7 +134,10 @@ async function readMember(directory: string, shown: string, read: ReadOptions): 
   return { kind: 'reading', reading, own: reading.report.name, directory, isOriginal: directory === shown };
 }
 
-/** @throws {UnreadableError} For what is neither file nor directory; nothing is opened, so a FIFO cannot block. */
+/**
+ * Checks the path without opening it, so that a FIFO cannot block.
+ * @throws {UnreadableError} If it is not a readable file or directory.
+ */
 function checkExists(file: string, asTyped: string | null): void {
   let stat: fs.Stats;
   try {
@@ -184,7 +151,7 @@ function checkExists(file: string, asTyped: string | null): void {
       ENOTDIR: 'part of its path is not a directory',
       ENAMETOOLONG: 'the name is too long',
     };
-    // `a=b` is b with the label a, also where a directory of that very name lies here.
+    // `a=b` means the path b with the label a, even if a directory named `a=b` exists.
     const hint =
       asTyped !== null && fs.existsSync(asTyped)
         ? `${asTyped.split('=')[0]} was read as a label. If you mean the path ${asTyped}, ` +
@@ -201,5 +168,43 @@ function checkExists(file: string, asTyped: string | null): void {
     fs.accessSync(file, stat.isDirectory() ? fs.constants.R_OK | fs.constants.X_OK : fs.constants.R_OK);
   } catch (cause) {
     throw permissionError(file, cause);
+  }
+}
+
+/** Names are checked breadth first, so a server's own files come long before this limit. */
+const MAX_NAMES = 2000;
+
+/**
+ * A data directory in the middle of a swap looks damaged, but the advice for damage would be wrong for it.
+ * @throws {UnreadableError} If it contains the start blocker of a recovery.
+ */
+function refuseHalfSwapped(directory: string, shown: string): void {
+  const names = [''];
+  for (const below of names) {
+    const file = path.join(directory, below);
+    if (isDirectory(file)) {
+      if (names.length < MAX_NAMES) for (const name of listOrSkip(file)) names.push(path.join(below, name));
+    } else if (isBlocker(file))
+      throw new UnreadableError(
+        shown,
+        `recover apply, undo or fence was interrupted here, and ${below || 'this file'} keeps the server from starting`,
+        `No data is lost. Run that command again to finish it; ${commandText('recover status')} shows where it stopped`,
+      );
+  }
+}
+
+function listOrSkip(directory: string): string[] {
+  try {
+    return listDirectory(directory, MAX_NAMES);
+  } catch {
+    return []; // It has too many files to be the directory of a database.
+  }
+}
+
+function isBlocker(file: string): boolean {
+  try {
+    return isStartBlocker(file, REAL_FILES);
+  } catch {
+    return false; // The reader reports files that cannot be read.
   }
 }

@@ -2,7 +2,7 @@ import path from 'node:path';
 import { UsageError } from '../errors.ts';
 import { shellQuote } from '../model/shell-quote.ts';
 
-/** A word of the command line, understood: what to open and what to call it. Nothing was looked at yet. */
+/** A parsed argument that names a member's data, with an optional label. */
 export type Place =
   | { kind: 'local'; label: string | null; path: string }
   | { kind: 'archive'; label: string | null; path: string }
@@ -13,9 +13,9 @@ const REMOTE = /^(?:([A-Za-z0-9_][A-Za-z0-9_.-]*)@)?([A-Za-z0-9][A-Za-z0-9_.-]*|
 const ARCHIVE = /\.(?:tar|tgz|tar\.gz|zip)$/i;
 
 /**
- * Parses `[label=]path`, where path may be `[user@]host:dir`. As in scp, a colon before the first slash makes it a
- * host; a local name with a colon or an equals sign is written `./name`. Pure: the file system is not asked.
- * @throws {UsageError} On an empty word or path.
+ * Parses `[label=]path`, where the path may be `[user@]host:dir`, without accessing the file system. As in scp, a colon
+ * before the first slash marks a host. A local name that contains a colon or an equals sign is written as `./name`.
+ * @throws {UsageError} If the path is empty.
  */
 export function parsePlace(word: string): Place {
   const labelled = LABEL.exec(word);
@@ -44,17 +44,17 @@ export function parsePlace(word: string): Place {
   return localPlace(label, path);
 }
 
-/** A path on this machine, whatever its name looks like. */
+/** Treats `path` as local, even if it looks like `host:dir`. */
 export function localPlace(label: string | null, path: string): Place {
   return { kind: ARCHIVE.test(path) ? 'archive' : 'local', label, path };
 }
 
-/** The name of an archive without its ending. */
+/** Removes the file extension of an archive. */
 function withoutArchiveEnding(name: string): string {
   return name.replace(ARCHIVE, '');
 }
 
-/** What a label is made of. */
+/** The sources from which a label is chosen. */
 export interface Nameable {
   /** Given as `label=path`. */
   given: string | null;
@@ -64,8 +64,9 @@ export interface Nameable {
 }
 
 /**
- * Labels in the order of `members`: as given, else the member's own name, else the shortest distinct part of its path.
- * @throws {UsageError} When two labels are equal.
+ * Chooses a label for each member: the given one, else the member's own name, else the shortest distinct part of its
+ * path.
+ * @throws {UsageError} If two labels are equal.
  */
 export function labelsOf(members: readonly Nameable[]): string[] {
   const unnamed = members.filter((member) => member.given === null && member.own === null);
@@ -82,7 +83,7 @@ export function labelsOf(members: readonly Nameable[]): string[] {
   return labels;
 }
 
-/** For each path the shortest run of its components that no other path has at the same place, counted from the end. */
+/** Returns the shortest suffix of each path that distinguishes it from the others, ignoring a suffix that all share. */
 export function distinctParts(paths: readonly string[]): string[] {
   const split = paths.map((path) =>
     withoutArchiveEnding(componentsText(path))

@@ -13,7 +13,7 @@ type Remote = Extract<Place, { kind: 'remote' }>;
 
 export interface Fetched {
   kind: 'evidence' | 'archive';
-  /** In the scratch directory. */
+  /** A file in the scratch directory. */
   file: string;
 }
 
@@ -23,11 +23,11 @@ const NO_TOOL = 127;
 const MAX_EVIDENCE_BYTES = 64 * 1024 ** 2;
 
 /**
- * Brings a remote member near: as evidence made by the same tool over there when that will do and it is installed, else
- * its files as a tar stream. Nothing is written on the far side. `RAFT_INSPECTOR_SSH` names another program than ssh;
- * it is called the same way.
- * @throws {UnreachableError} When the host cannot be reached, refuses us, or falls silent.
- * @throws {UnreadableError} When the host answers but the directory cannot be read.
+ * Copies a remote member to this machine. If a report is enough and the tool is installed on the host, it fetches
+ * evidence; otherwise it fetches the files as a tar stream. Nothing is written on the host. `RAFT_INSPECTOR_SSH` names
+ * a program to call instead of ssh, with the same arguments.
+ * @throws {UnreachableError} If the host cannot be reached, refuses the login, or stops sending.
+ * @throws {UnreadableError} If the host answers but the directory cannot be read.
  */
 export async function fetchRemote(
   place: Remote,
@@ -46,16 +46,16 @@ export async function fetchRemote(
   }
   const file = path.join(scratch, 'remote.tgz');
   const end = await ssh(place, tarCommand(place.directory), file, idleMs, MAX_UNPACKED_BYTES);
-  // Some tars go on without the files, and what arrived would look like a damaged member.
+  // Some versions of tar skip files that they may not read, and the result would look like a damaged member.
   const denied = end.stderr.split('\n').find((line) => /permission denied/i.test(line));
   if (denied !== undefined)
     throw new PermissionError(
       place.path,
       'another user',
       `${place.user ?? 'this user'} may not read it on ${place.host} (${denied.trim().slice(0, 200)})`,
-      `Name a user there who may: ${quoteLocal(`root@${bracketed(place.host)}:${place.directory}`)}`,
+      `Connect as a user who may read it: ${quoteLocal(`root@${bracketed(place.host)}:${place.directory}`)}`,
     );
-  // GNU tar ends with 1 when a file changed while it was read: a live server, and the reader will see.
+  // GNU tar exits with 1 if a file changed while it was read. That means a running server, which the reader detects.
   if (end.code === 0 || (end.code === 1 && fs.statSync(file).size > 0)) return { kind: 'archive', file };
   // GNU tar's last line only says that there were errors before it.
   const words =
@@ -67,11 +67,11 @@ export async function fetchRemote(
   throw new UnreadableError(
     place.path,
     `${place.host} cannot read the directory: ${words || `exit ${end.code}`}`,
-    'Check the path, and that the user there may read it',
+    'Check the path, and that the remote user may read it',
   );
 }
 
-/** Only what a reader looks at: no preallocated or half-made files, no gossip state, no space held in reserve. */
+/** Leaves out what no reader needs: preallocated and unfinished files, gossip state, and reserved space. */
 function tarCommand(directory: string): string {
   const left = ['*.tmp', 'db.tmp*', '*.part', '*.snap.broken', 'serf', 'ballast', LOST_AND_FOUND, `${WORK_DIRECTORY}*`]
     .map((name) => `--exclude=${shellQuote(name)}`)
@@ -108,7 +108,7 @@ async function ssh(place: Remote, command: string, file: string, idleMs: number,
           new UnreadableError(
             place.path,
             `sends more than ${maxBytes} bytes`,
-            'Pack the directory over there and copy it',
+            'Pack the directory on that host, and copy the archive here',
           ),
         );
       else done(null, chunk);
@@ -143,7 +143,7 @@ function bracketed(host: string): string {
   return host.includes(':') ? `[${host}]` : host;
 }
 
-/** A word for the remote shell, whatever it holds. */
+/** Quotes any text for the remote shell. */
 function shellQuote(word: string): string {
   return `'${word.replaceAll("'", "'\\''")}'`;
 }

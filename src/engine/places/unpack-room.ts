@@ -7,41 +7,6 @@ import { refuseBomb } from '../formats/archives/gzip.ts';
 import type { MakeRoom, UnpackRoom } from '../formats/archives/unpack.ts';
 import type { FileSource } from '../system/file-source.ts';
 
-const SIGNALS = ['SIGTERM', 'SIGHUP'] as const;
-const scratch = new Set<string>();
-let isWatching = false;
-
-/** A private directory (mode 0700) for unpacked archives, removed when the process ends, by a signal too. */
-export function scratchDirectory(): string {
-  const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-'));
-  fs.chmodSync(directory, 0o700);
-  scratch.add(directory);
-  watch();
-  return directory;
-}
-
-function removeScratch(directory: string): void {
-  scratch.delete(directory);
-  fs.rmSync(directory, { recursive: true, force: true, maxRetries: 2 });
-}
-
-function removeAll(): void {
-  for (const directory of scratch) removeScratch(directory);
-}
-
-function watch(): void {
-  if (isWatching) return;
-  isWatching = true;
-  process.on('exit', removeAll);
-  for (const signal of SIGNALS) {
-    // Clean up, then die of the signal as if it had never been caught.
-    process.once(signal, () => {
-      removeAll();
-      process.kill(process.pid, signal);
-    });
-  }
-}
-
 const MAX_ENTRIES = 20_000;
 /** The limit on the bytes that an archive stores, which does not count the holes of sparse files. */
 export const MAX_UNPACKED_BYTES = 64 * 1024 ** 3;
@@ -98,7 +63,7 @@ class ScratchRoom implements UnpackRoom {
     } catch (cause) {
       const { code = '' } = cause as NodeJS.ErrnoException;
       if (['EEXIST', 'ENOTDIR', 'ENAMETOOLONG', 'ERR_FS_EISDIR', 'ELOOP'].includes(code))
-        this.refuse(`holds ${shown} twice, or under a name no file can have`);
+        this.refuse(`holds ${shown} twice, or under a name that is not valid`);
       if (['ENOENT', 'EPERM'].includes(code)) this.refuse(`holds ${shown}, which depends on a broken link`);
       throw this.writeError(cause);
     }
@@ -193,4 +158,39 @@ class ScratchRoom implements UnpackRoom {
  */
 function leadsOutside(name: string): boolean {
   return name === '' || /^\/|^[A-Za-z]:[\\/]|\0/.test(name) || name.split('/').includes('..');
+}
+
+const SIGNALS = ['SIGTERM', 'SIGHUP'] as const;
+const scratch = new Set<string>();
+let isWatching = false;
+
+/** Creates a private directory (mode 0700) that is removed when the process ends, even by a signal. */
+export function scratchDirectory(): string {
+  const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-'));
+  fs.chmodSync(directory, 0o700);
+  scratch.add(directory);
+  watch();
+  return directory;
+}
+
+function removeScratch(directory: string): void {
+  scratch.delete(directory);
+  fs.rmSync(directory, { recursive: true, force: true, maxRetries: 2 });
+}
+
+function removeAll(): void {
+  for (const directory of scratch) removeScratch(directory);
+}
+
+function watch(): void {
+  if (isWatching) return;
+  isWatching = true;
+  process.on('exit', removeAll);
+  for (const signal of SIGNALS) {
+    // Clean up, then raise the signal again, so that the process ends as if it had not been caught.
+    process.once(signal, () => {
+      removeAll();
+      process.kill(process.pid, signal);
+    });
+  }
 }

@@ -6,9 +6,9 @@ const HOLE_BYTES = 4096;
 const ZEROS = Buffer.alloc(HOLE_BYTES);
 
 /**
- * A true copy: writing to one never changes the other. Blocks are shared where the file system can; elsewhere runs of
- * zeros become holes, so that a preallocated segment of 64 MiB takes only what is written in it. Owner, mode and time
- * of change are kept, the owner as far as this user may. The copy is synced, its name is not.
+ * Makes an independent copy of a file. Blocks are shared if the file system can do that. Otherwise runs of zeros become
+ * holes, so that a preallocated segment of 64 MiB takes only the space of its content. The mode and mtime are kept, and
+ * so is the owner if this user may set it. The copy is synced, but its directory is not.
  */
 export async function copyFile(from: string, to: string, ops: FileOps = REAL_FILES): Promise<void> {
   const facts = ops.facts(from);
@@ -41,7 +41,7 @@ export async function copyFile(from: string, to: string, ops: FileOps = REAL_FIL
   syncPath(ops, to);
 }
 
-/** Gives a file or directory the mode, owner and time of change of another. */
+/** Sets the mode, owner and mtime of a file or directory. */
 export function keepFacts(
   file: string,
   facts: Pick<FileFacts, 'mode' | 'uid' | 'gid' | 'mtimeNs'> | null,
@@ -53,7 +53,7 @@ export function keepFacts(
   if (now !== null && now.mtimeNs !== facts.mtimeNs) ops.setModified(file, facts.mtimeNs);
 }
 
-/** The same without the time. The owner comes first: changing it clears bits of the mode. */
+/** Sets the owner and then the mode, because changing the owner clears bits of the mode. */
 export function keepOwner(
   file: string,
   facts: Pick<FileFacts, 'mode' | 'uid' | 'gid'>,
@@ -65,7 +65,7 @@ export function keepOwner(
     try {
       ops.setOwner(file, facts.uid, facts.gid);
     } catch (error) {
-      // Only root can give files away; any other user owns the files it makes, as with cp.
+      // Only root can change the owner. As with cp, any other user owns the files that they create.
       if ((error as NodeJS.ErrnoException).code !== 'EPERM') throw error;
     }
   }

@@ -11,7 +11,7 @@ export function syncPath(ops: FileOps, file: string): void {
   }
 }
 
-/** Makes a directory and those above it that are missing, each durable. */
+/** Creates a directory and any missing parents, and makes each one durable. */
 export function makeDirectories(ops: FileOps, directory: string, mode: number): void {
   if (ops.facts(directory) !== null) return;
   const parent = path.dirname(directory);
@@ -20,10 +20,7 @@ export function makeDirectories(ops: FileOps, directory: string, mode: number): 
   syncPath(ops, parent);
 }
 
-/**
- * Writes a file whole under a name beside it, and gives it its name, over an older one, in one step. `<file>.part` is
- * the name beside.
- */
+/** Writes and syncs `<file>.part`, then renames it to `file`, which replaces an older file atomically. */
 export function replaceDurably(ops: FileOps, file: string, text: string, mode: number): void {
   const aside = `${file}.part`;
   removeTree(ops, aside);
@@ -45,7 +42,7 @@ export function renameDurably(ops: FileOps, from: string, to: string): void {
   if (path.dirname(from) !== path.dirname(to)) syncPath(ops, path.dirname(from));
 }
 
-/** Removes a file, or a directory with all that is in it; links are removed, not followed. Nothing there is fine. */
+/** Removes a file or a directory tree, if it exists. Links are removed, and not followed. */
 export function removeTree(ops: FileOps, file: string): void {
   const facts = ops.facts(file);
   if (facts === null) return;
@@ -53,15 +50,15 @@ export function removeTree(ops: FileOps, file: string): void {
     ops.unlink(file);
     return;
   }
-  // A directory that its owner may not list is opened first: what cannot be listed cannot be removed.
+  // A directory must be listed and changed in order to empty it, so its owner needs all permissions.
   if ((facts.mode & 0o700) !== 0o700) ops.setMode(file, 0o700);
   for (const name of ops.list(file)) removeTree(ops, path.join(file, name));
   ops.removeDirectory(file);
 }
 
 /**
- * The whole content of a small file; null when there is none.
- * @throws {RangeError} When it is longer than `maxBytes`.
+ * Reads a small file. Returns null if it does not exist.
+ * @throws {RangeError} If it is longer than `maxBytes`, or is not a regular file.
  */
 export function readSmallFile(ops: FileOps, file: string, maxBytes: number): Buffer | null {
   const facts = ops.facts(file);

@@ -1,100 +1,43 @@
 import fs from 'node:fs';
 import { runSync } from './process.ts';
 
-/**
- * A write after this long has another time than the one before it: the clock of the kernel ticks at least every 10 ms.
- */
-const TICK_MS = 50;
-/** Some file systems keep whole seconds, or two. */
-const COARSE_TICK_MS = 3000;
-/** Reading this much takes longer than a tick. */
-const WORTH_BYTES = 16 * 1024 ** 2;
-
-interface Known {
-  readonly key: string;
-  readonly sha256: string;
+/** The metadata of a file, as from `lstat`: links are not followed. */
+export interface FileFacts {
+  readonly kind: 'file' | 'directory' | 'link' | 'other';
+  readonly bytes: number;
+  /** The space that it takes on disk, which excludes holes. */
+  readonly allocatedBytes: number;
+  /** Permission bits, without the kind. */
+  readonly mode: number;
+  readonly uid: number;
+  readonly gid: number;
+  readonly mtimeNs: bigint;
+  /** When its content, names, owner or mode last changed, if that is known. */
+  readonly ctimeNs?: bigint;
+  readonly device: number;
+  readonly inode: number;
 }
 
 /**
- * Digests of files that were read whole in this process, each good until its file shows a change: another length, time
- * of change or time of status. A recovery looks at the same files in its preview, before it begins and after each step,
- * and they may be large.
- */
-class KnownDigests {
-  private readonly byInode = new Map<string, Known>();
-
-  /** The digest, if the file is as it was when it was read. */
-  find(facts: FileFacts): string | null {
-    const known = this.byInode.get(inodeOf(facts));
-    return known !== undefined && known.key === stateOf(facts) ? known.sha256 : null;
-  }
-
-  /** `before` and `after`: the file around the reading, which began at `startedAtMs` of the wall clock. */
-  learn(before: FileFacts, after: FileFacts | null, startedAtMs: number, sha256: string): void {
-    const key = stateOf(before);
-    if (key === null || after === null || stateOf(after) !== key || inodeOf(after) !== inodeOf(before)) return;
-    // A write in the very tick of the last one would leave the same times: such a file is read again.
-    if (youngMs(before, startedAtMs) > 0) return;
-    this.byInode.set(inodeOf(before), { key, sha256 });
-  }
-
-  /** Runs a call of our own that changes names, owner, mode or times and no content: what was known stays known. */
-  keeping(ops: { facts(file: string): FileFacts | null }, file: string, call: () => void, after = file): void {
-    const facts = this.byInode.size === 0 ? null : ops.facts(file);
-    const sha256 = facts === null ? null : this.find(facts);
-    call();
-    const now = sha256 === null ? null : ops.facts(after);
-    const key = now === null ? null : stateOf(now);
-    if (now === null || key === null || sha256 === null || facts === null) return;
-    if (inodeOf(now) === inodeOf(facts) && now.bytes === facts.bytes) this.byInode.set(inodeOf(now), { key, sha256 });
-  }
-}
-
-/** How long to wait before a large file is read, so that its digest can be kept; 0 where that is not worth it. */
-export function waitBeforeMs(facts: FileFacts, nowMs: number): number {
-  const leftMs = youngMs(facts, nowMs);
-  return facts.bytes >= WORTH_BYTES && leftMs <= TICK_MS ? Math.max(0, leftMs) : 0;
-}
-
-/** How long the file's last change still lies within one tick of its clock; negative when it is past. */
-function youngMs({ mtimeNs, ctimeNs = 0n }: FileFacts, nowMs: number): number {
-  const newest = mtimeNs > ctimeNs ? mtimeNs : ctimeNs;
-  const tickMs = newest % 1_000_000_000n === 0n ? COARSE_TICK_MS : TICK_MS;
-  return tickMs - (nowMs - Number(newest / 1_000_000n));
-}
-
-function inodeOf({ device, inode }: FileFacts): string {
-  return `${device}:${inode}`;
-}
-
-/** Null where the system does not tell when a file was changed last. */
-function stateOf({ kind, bytes, mtimeNs, ctimeNs }: FileFacts): string | null {
-  return kind !== 'file' || ctimeNs === undefined ? null : `${bytes} ${mtimeNs} ${ctimeNs}`;
-}
-
-/**
- * The calls that recovery makes on files, one each: a test runs the same code over a file system that it can stop, or
- * pull the plug of, between any two. Errors are those of the system, with their `code`. A name is durable after `fsync`
- * of its directory, content after `fsync` of the file.
+ * The file operations of a recovery, one system call each. Tests run the same code on a simulated file system that can
+ * crash or lose power between any two calls. Errors are the system's, with their `code`. A name is durable after
+ * `fsync` of its directory, and content after `fsync` of its file.
  */
 export interface FileOps {
-  /** What is known of files that were read whole; left out: they are always read again. */
+  /** Without this cache, a file is read again every time it is hashed. */
   readonly digests?: KnownDigests;
-  /**
-   * `create` fails when the name is taken; `append` makes the file when there is none. A directory is opened with
-   * `read`.
-   */
+  /** `create` fails if the file exists, and `append` creates it if it does not. Directories are opened with `read`. */
   open(file: string, how: 'read' | 'create' | 'append', mode?: number): number;
   close(fd: number): void;
-  /** Bytes read, fewer only at the end. */
+  /** Returns the number of bytes read, which is less than requested only at the end of the file. */
   read(fd: number, into: Uint8Array, position: number): number;
-  /** Writes all of `bytes`; `position` null: at the end. */
+  /** Writes all of `bytes`, at the end of the file if `position` is null. */
   write(fd: number, bytes: Uint8Array, position: number | null): void;
   truncate(fd: number, bytes: number): void;
   fsync(fd: number): void;
-  /** Null when there is nothing of that name. */
+  /** Returns null if the file does not exist. */
   facts(file: string): FileFacts | null;
-  /** Names, sorted. */
+  /** Returns the names in sorted order. */
   list(directory: string): string[];
   makeDirectory(directory: string, mode: number): void;
   removeDirectory(directory: string): void;
@@ -105,11 +48,11 @@ export interface FileOps {
   setOwner(file: string, uid: number, gid: number): void;
   setModified(file: string, mtimeNs: bigint): void;
   /**
-   * Copies by sharing blocks, where the file system can; false where it cannot, and then there is no `to`. Never over
-   * another file.
+   * Copies a file by sharing its blocks, and never overwrites. If the file system cannot do that, it returns false and
+   * `to` does not exist.
    */
   clone(from: string, to: string): boolean;
-  /** Bytes that an ordinary user may still write; null where the system does not tell. */
+  /** Returns the space that is available to an ordinary user, or null if it is unknown. */
   freeBytes(directory: string): number | null;
 }
 
@@ -132,7 +75,7 @@ const SYSTEM: FileOps = {
     return done;
   },
   write(fd, bytes, position) {
-    // A short write is how a full disk begins: the next call says so.
+    // A write is short when the disk becomes full, and the next call then throws.
     for (let done = 0; done < bytes.length;)
       done += fs.writeSync(fd, bytes, done, bytes.length - done, position === null ? null : position + done);
   },
@@ -167,7 +110,7 @@ const SYSTEM: FileOps = {
   setModified(file, mtimeNs) {
     const seconds = Number(mtimeNs / 1_000_000_000n) + Number(mtimeNs % 1_000_000_000n) / 1e9;
     fs.utimesSync(file, seconds, seconds);
-    // Node hands times over as doubles, which hold a quarter of a microsecond at best; touch takes every digit.
+    // Node passes times as doubles, which are accurate to a quarter of a microsecond at best. `touch` is exact.
     if (fs.statSync(file, { bigint: true }).mtimeNs === mtimeNs) return;
     const sign = mtimeNs < 0n ? '-' : '';
     const digits = String(mtimeNs < 0n ? -mtimeNs : mtimeNs).padStart(10, '0');
@@ -194,9 +137,84 @@ const SYSTEM: FileOps = {
   },
 };
 
+/** The kernel's clock ticks at least every 10 ms, so two writes this far apart get different times. */
+const TICK_MS = 50;
+/** Some file systems store times in units of one or two seconds. */
+const COARSE_TICK_MS = 3000;
+/** Reading this much takes longer than a tick. */
+const WORTH_BYTES = 16 * 1024 ** 2;
+
+interface Known {
+  readonly key: string;
+  readonly sha256: string;
+}
+
+/**
+ * Caches the digests of files, each until its length, mtime or ctime changes. A recovery hashes the same files in its
+ * preview, before it begins and after each step, and they may be large.
+ */
+class KnownDigests {
+  private readonly byInode = new Map<string, Known>();
+
+  /** Returns the digest if the file has not changed since it was read. */
+  find(facts: FileFacts): string | null {
+    const known = this.byInode.get(inodeKey(facts));
+    return known !== undefined && known.key === changeKey(facts) ? known.sha256 : null;
+  }
+
+  /**
+   * Stores a digest, unless the file changed while it was read. `startedAtMs` is the wall clock time when reading
+   * began.
+   */
+  learn(before: FileFacts, after: FileFacts | null, startedAtMs: number, sha256: string): void {
+    const key = changeKey(before);
+    if (key === null || after === null || changeKey(after) !== key || inodeKey(after) !== inodeKey(before)) return;
+    // Another write within the same tick would leave the times unchanged, so such a file is not cached.
+    if (restOfTickMs(before, startedAtMs) > 0) return;
+    this.byInode.set(inodeKey(before), { key, sha256 });
+  }
+
+  /** Runs a call that changes a file's name, owner, mode or times but not its content, and keeps its digest valid. */
+  keeping(ops: { facts(file: string): FileFacts | null }, file: string, call: () => void, after = file): void {
+    const facts = this.byInode.size === 0 ? null : ops.facts(file);
+    const sha256 = facts === null ? null : this.find(facts);
+    call();
+    const now = sha256 === null ? null : ops.facts(after);
+    const key = now === null ? null : changeKey(now);
+    if (now === null || key === null || sha256 === null || facts === null) return;
+    if (inodeKey(now) === inodeKey(facts) && now.bytes === facts.bytes)
+      this.byInode.set(inodeKey(now), { key, sha256 });
+  }
+}
+
+/**
+ * Returns how long to wait before reading a large file so that its digest can be cached, or 0 if that is not
+ * worthwhile.
+ */
+export function waitBeforeMs(facts: FileFacts, nowMs: number): number {
+  const leftMs = restOfTickMs(facts, nowMs);
+  return facts.bytes >= WORTH_BYTES && leftMs <= TICK_MS ? Math.max(0, leftMs) : 0;
+}
+
+/** Returns the time until one tick has passed since the file's last change. It is negative after that. */
+function restOfTickMs({ mtimeNs, ctimeNs = 0n }: FileFacts, nowMs: number): number {
+  const newest = mtimeNs > ctimeNs ? mtimeNs : ctimeNs;
+  const tickMs = newest % 1_000_000_000n === 0n ? COARSE_TICK_MS : TICK_MS;
+  return tickMs - (nowMs - Number(newest / 1_000_000n));
+}
+
+function inodeKey({ device, inode }: FileFacts): string {
+  return `${device}:${inode}`;
+}
+
+/** Returns null if the system does not report a ctime. */
+function changeKey({ kind, bytes, mtimeNs, ctimeNs }: FileFacts): string | null {
+  return kind !== 'file' || ctimeNs === undefined ? null : `${bytes} ${mtimeNs} ${ctimeNs}`;
+}
+
 const digests = new KnownDigests();
 
-/** The real ones. */
+/** The operations of the real file system. */
 export const REAL_FILES: FileOps = {
   ...SYSTEM,
   digests,
@@ -206,20 +224,3 @@ export const REAL_FILES: FileOps = {
   setOwner: (file, uid, gid) => digests.keeping(SYSTEM, file, () => SYSTEM.setOwner(file, uid, gid)),
   setModified: (file, mtimeNs) => digests.keeping(SYSTEM, file, () => SYSTEM.setModified(file, mtimeNs)),
 };
-
-/** What a name stands for; links are not followed. */
-export interface FileFacts {
-  readonly kind: 'file' | 'directory' | 'link' | 'other';
-  readonly bytes: number;
-  /** What lies on the disk, holes left out. */
-  readonly allocatedBytes: number;
-  /** Permission bits, without the kind. */
-  readonly mode: number;
-  readonly uid: number;
-  readonly gid: number;
-  readonly mtimeNs: bigint;
-  /** When content, names, owner or mode changed last; left out where that is not known. */
-  readonly ctimeNs?: bigint;
-  readonly device: number;
-  readonly inode: number;
-}

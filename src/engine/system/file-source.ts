@@ -6,14 +6,13 @@ import { openProblem } from './text-file.ts';
 import { noteDenied } from './permission.ts';
 
 /**
- * A regular file opened read-only, read at offsets. Opening never blocks (a FIFO is refused, not waited for), takes no
- * lock and creates nothing. Sizes come from the open descriptor, so a file that grows under us is read as of its
- * opening.
+ * A regular file that is open for reading at any offset. Opening it takes no lock, creates nothing, and never blocks: a
+ * FIFO is refused. The size is read when the file is opened, so anything that is appended later is ignored.
  */
 export class FileSource {
   private constructor(
     readonly path: string,
-    /** How the file is named to people: a path below the member's directory. */
+    /** The name in messages, which is a path relative to the member's directory. */
     readonly name: string,
     readonly size: number,
     readonly mtimeMs: number,
@@ -42,7 +41,7 @@ export class FileSource {
   }
 
   /**
-   * Fills `into` from `offset`; returns the bytes read, fewer only at the end of the file.
+   * Fills `into` from `offset`. Returns the number of bytes read, which is less only at the end of the file.
    * @throws {UnreadableError} On an I/O error.
    */
   readInto(into: Uint8Array, offset: number): number {
@@ -66,7 +65,7 @@ export class FileSource {
   }
 
   /**
-   * A new buffer of `length` bytes from `offset`, shorter only at the end of the file. Bound `length` before calling.
+   * Returns a new buffer, which is shorter than `length` only at the end of the file. The caller must bound `length`.
    */
   read(offset: number, length: number): Buffer {
     const wanted = Math.max(0, Math.min(length, this.size - offset));
@@ -74,7 +73,7 @@ export class FileSource {
     return buffer.subarray(0, this.readInto(buffer, offset));
   }
 
-  /** Consecutive chunks of at most `chunkBytes`; the buffer is reused, so copy what must outlive the step. */
+  /** Yields consecutive chunks in one reused buffer. Copy a chunk to keep it. */
   *chunks(from = 0, to = this.size, chunkBytes = 1 << 20): Generator<Buffer> {
     const buffer = Buffer.allocUnsafe(Math.max(1, Math.min(chunkBytes, to - from)));
     for (let offset = from; offset < to;) {
@@ -94,18 +93,18 @@ export class FileSource {
   }
 }
 
-/** A file as /proc/locks names it. */
+/** Identifies a file in the way that /proc/locks does. */
 export function inodeOf({ dev, ino }: Pick<fs.Stats, 'dev' | 'ino'>): FileSource['inode'] {
   return { major: (dev >> 8) & 0xfff, minor: (dev & 0xff) | ((dev >> 12) & 0xfff00), number: ino };
 }
 
-/** Far more than any member has: a file system of its own may go on forever. */
+/** Far more than any member has. A virtual file system may list names without end. */
 const MAX_NAMES = 1_000_000;
 
 /**
- * Names in a directory, sorted, without `lost+found` and the work directory of a recovery; an empty list when it is
- * missing or not a directory.
- * @throws {UnreadableError} When there are more than a million.
+ * Lists a directory in sorted order, without `lost+found` and the work directory of a recovery. The list is empty if
+ * the path is missing or not a directory.
+ * @throws {UnreadableError} If there are more than `maxNames`.
  */
 export function listDirectory(directory: string, maxNames = MAX_NAMES): string[] {
   const names: string[] = [];

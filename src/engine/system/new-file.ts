@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import { UsageError } from '../errors.ts';
 
-/** Makes the names in a directory durable: a created, renamed or removed file is, only after this. */
+/** Syncs a directory. Creating, renaming or removing a file in it is durable only after this. */
 export function syncDirectory(directory: string): void {
   const fd = fs.openSync(directory, 'r');
   try {
@@ -12,8 +12,8 @@ export function syncDirectory(directory: string): void {
 }
 
 /**
- * Gives a finished file its name, never over another one. The caller syncs the directory.
- * @throws {UsageError} When the name is taken, or the place cannot be written.
+ * Gives a finished file its final name, and never overwrites. The caller syncs the directory.
+ * @throws {UsageError} If the name is taken, or the directory is not writable.
  */
 export function linkNew(aside: string, file: string): void {
   try {
@@ -23,7 +23,7 @@ export function linkNew(aside: string, file: string): void {
   }
 }
 
-/** Why a new file cannot be written, in the operator's words. */
+/** Turns the system's error into a message for the operator. */
 export function cannotWrite(file: string, cause: unknown): UsageError {
   const { code, message } = cause as NodeJS.ErrnoException;
   if (code === 'EEXIST')
@@ -32,7 +32,7 @@ export function cannotWrite(file: string, cause: unknown): UsageError {
       'Choose another file with -o, or move this one away: nothing is overwritten',
       { cause },
     );
-  return new UsageError(`${file} cannot be written: ${code ?? message}`, 'Choose a writable place with -o', {
+  return new UsageError(`${file} cannot be written: ${code ?? message}`, 'Choose a writable path with -o', {
     cause,
   });
 }

@@ -1,7 +1,7 @@
-/** What mkfs leaves at the root of a filesystem. It belongs to root, and often only root may list it. */
+/** mkfs creates this at the root of a file system. It belongs to root, and often only root may list it. */
 export const LOST_AND_FOUND = 'lost+found';
 
-/** The name of a recovery's work directory where it is inside the data directory, or the start of that name. */
+/** The name, or the start of the name, of a recovery's work directory when it is inside the data directory. */
 export const WORK_DIRECTORY = '.raft-inspector';
 
 /** Whether a name is that of a recovery's work directory inside a data directory. */

@@ -2,70 +2,62 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { PermissionError } from '../errors.ts';
 import { commandText, formatCommand, placeholder, PROGRAM, shellCommand } from '../model/command.ts';
+import { LOST_AND_FOUND } from './not-data.ts';
 
-/** Files that could not be looked at for want of permission, while a caller watches. */
-let watched: Set<string> | null = null;
-
-export interface Watched<T> {
-  /** What may not be read, in the order it was met. */
-  readonly denied: readonly string[];
-  /** What the work gave. Throws what it threw. */
-  readonly result: () => T;
-}
+/** The files to which access was denied, in order, while `readPermitted` runs. */
+let denied: Set<string> | null = null;
 
 /**
- * Runs `work` and tells which files it wanted and was not allowed to. Readers take a file that cannot be opened for a
- * lost one and go on, which is right for damage: only here is it known that the data may be whole and merely belongs to
- * another user.
+ * Returns the result of `read`, unless access to one of its files was denied. Readers treat a file that they cannot
+ * open as lost and continue, which is right for damage. But such a result says nothing about data that may be intact
+ * and merely belongs to another user.
+ * @throws {PermissionError} Names the first file or directory that was denied, and its owner.
  */
-function watchDenied<T>(work: () => T): Watched<T> {
-  const before = watched;
-  const own = new Set<string>();
-  watched = own;
+export function readPermitted<T>(read: () => T): T {
+  const outer = denied;
+  const files = (denied = new Set<string>());
+  const refuseDenied = (): void => {
+    const first = [...files].find((file) => !file.split('/').includes(LOST_AND_FOUND));
+    if (first !== undefined) throw permissionError(first);
+  };
   try {
-    const value = work();
-    return { denied: [...own], result: () => value };
-  } catch (error) {
-    return {
-      denied: [...own],
-      result: () => {
-        throw error;
-      },
-    };
+    return read();
   } finally {
-    watched = before;
+    denied = outer;
+    // This replaces an error of `read` too, which is then only a consequence.
+    refuseDenied();
   }
 }
 
-/** Called wherever a file, a directory or a name in one is looked at and the system refuses. */
+/** Call this whenever opening, listing or examining a file fails. */
 export function noteDenied(file: string, cause: unknown): void {
   const { code } = cause as NodeJS.ErrnoException;
-  if (code === 'EACCES' || code === 'EPERM') watched?.add(file);
+  if (code === 'EACCES' || code === 'EPERM') denied?.add(file);
 }
 
-/** Where the way to `file` ends for this user: a directory that may not be entered, or the file itself. */
+/** Builds the error for the first directory above `file` that this user may not enter, or else for the file itself. */
 export function permissionError(file: string, cause?: unknown): PermissionError {
-  const blocker = blockerOf(file);
-  const { uid, mode } = factsOf(blocker);
+  const blocker = findBlocker(file);
+  const { uid, mode } = readOwnership(blocker);
   const owner = uid === null ? 'another user' : ownerName(uid);
   const rights = mode === null ? '' : ` (mode ${(mode & 0o7777).toString(8).padStart(4, '0')})`;
-  const [hint, ...next] = wayIn(uid);
+  const [hint, ...next] = adviseAccess(uid);
   return new PermissionError(blocker, owner, `permission denied, it belongs to ${owner}${rights}`, hint, {
     cause,
     next: next.map((line) => ({ line })),
   });
 }
 
-function blockerOf(file: string): string {
+function findBlocker(file: string): string {
   const above: string[] = [];
   for (let at = path.dirname(path.normalize(file)); ; at = path.dirname(at)) {
     above.unshift(at);
     if (at === path.dirname(at)) break;
   }
-  return above.find((directory) => !mayPass(directory)) ?? path.normalize(file);
+  return above.find((directory) => !mayEnter(directory)) ?? path.normalize(file);
 }
 
-function mayPass(directory: string): boolean {
+function mayEnter(directory: string): boolean {
   try {
     fs.accessSync(directory, fs.constants.X_OK);
     return true;
@@ -74,7 +66,7 @@ function mayPass(directory: string): boolean {
   }
 }
 
-function factsOf(file: string): { uid: number | null; mode: number | null } {
+function readOwnership(file: string): { uid: number | null; mode: number | null } {
   try {
     const { uid, mode } = fs.statSync(file);
     return { uid, mode };
@@ -83,7 +75,7 @@ function factsOf(file: string): { uid: number | null; mode: number | null } {
   }
 }
 
-/** By /etc/passwd; a user of another machine, or of a directory service, is known by number only. */
+/** Looks the user up in /etc/passwd. A user of another machine or of a directory service is shown by number. */
 export function ownerName(uid: number): string {
   try {
     const line = fs
@@ -97,10 +89,10 @@ export function ownerName(uid: number): string {
 }
 
 /**
- * The hint, and the command to type. Root itself is kept out by a network file system that maps it to nobody, or by a
- * container that lacks the capability.
+ * Returns a hint and the command to type. Even root can be denied access, by a network file system that maps it to
+ * `nobody` or in a container that lacks the capability.
  */
-function wayIn(uid: number | null): [hint: string, ...next: string[]] {
+function adviseAccess(uid: number | null): [hint: string, ...next: string[]] {
   const command = typedCommand();
   if (process.geteuid?.() === 0 && uid !== null && uid !== 0)
     return ['Even root may not read it here: run it as its owner', `sudo -u '#${uid}' ${command}`];
@@ -108,23 +100,11 @@ function wayIn(uid: number | null): [hint: string, ...next: string[]] {
   return ['Run it with sudo', `sudo ${command}`];
 }
 
-/** The command that runs, to type it again. Where this is a library in another program, only its name is known. */
+/** Returns the current command line. When the tool runs as a library in another program, it returns an example. */
 function typedCommand(): string {
   const [, program = '', ...words] = process.argv;
   const isTool = /^(?:run|thread|raft-inspector)(?:\.[cm]?js)?$/.test(path.basename(program));
   return isTool
     ? formatCommand(shellCommand(PROGRAM, ...words))
     : commandText('inspect member', [placeholder('place')]);
-}
-
-/**
- * What `read` gives, unless this user was not allowed to read something of it: then what was read says nothing about
- * the data.
- * @throws {PermissionError} Names the first file or directory in the way and who may read it.
- */
-export function readPermitted<T>(read: () => T): T {
-  const { denied, result } = watchDenied(read);
-  const [first] = denied.filter((file) => !file.split('/').includes('lost+found'));
-  if (first !== undefined) throw permissionError(first);
-  return result();
 }

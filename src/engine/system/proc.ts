@@ -18,6 +18,10 @@ export function numberAfter(text: string | null, name: string): number | null {
   return found === undefined ? null : Number(found);
 }
 
+export function readProcessName(pid: number, proc = '/proc'): string | null {
+  return readProcFile(proc, String(pid), 'comm')?.trim() || null;
+}
+
 /** Returns null if the directory is missing or not readable. */
 export function tryListing(directory: string): string[] | null {
   try {
@@ -31,26 +35,19 @@ export function listProcesses(proc: string): string[] {
   return (tryListing(proc) ?? []).filter((name) => /^\d+$/.test(name));
 }
 
-/**
- * A lock that some process holds on a file; `pid` null where the kernel names none (locks of an open file description).
- */
+/** A lock on a file. `pid` is null for a lock of an open file description, for which the kernel reports no process. */
 export interface HeldLock {
   pid: number | null;
 }
 
 /**
- * Who holds a lock on one of `sources`, as /proc/locks tells (Linux; null elsewhere and when there is none). Taking a
- * lock to find out would itself disturb a server, so the kernel's list is read instead. A line with a pid wins over one
- * without: etcd's db has an flock with a pid, its WAL files have locks of the open file description, which have none.
+ * Finds a lock on one of `sources` in /proc/locks. Returns null if there is none, or the system is not Linux. Taking a
+ * lock to find out would disturb a running server. A lock with a pid is preferred: etcd's db has an flock with a pid,
+ * while its WAL files have locks of the open file description, which have none.
  * @see man 5 proc, /proc/locks
  */
 export function heldLock(sources: readonly Pick<FileSource, 'inode'>[], locksFile = '/proc/locks'): HeldLock | null {
-  let text: string;
-  try {
-    text = fs.readFileSync(locksFile, 'utf8');
-  } catch {
-    return null;
-  }
+  const text = readProcFile(locksFile) ?? '';
   const wanted = new Set(sources.map(({ inode }) => `${inode.major}:${inode.minor}:${inode.number}`));
   let found: HeldLock | null = null;
   for (const line of text.split('\n')) {
@@ -63,8 +60,8 @@ export function heldLock(sources: readonly Pick<FileSource, 'inode'>[], locksFil
 }
 
 /**
- * `1: FLOCK  ADVISORY  WRITE 2214 08:01:131090 0 EOF`; the device is hexadecimal, the inode decimal. Waiters (`->`)
- * hold nothing.
+ * Parses `1: FLOCK  ADVISORY  WRITE 2214 08:01:131090 0 EOF`, where the device is hexadecimal and the inode decimal.
+ * Lines of waiting processes (`->`) are ignored.
  */
 function parseLock(line: string): { pid: number | null; inode: string } | null {
   const match = /^\d+: (?:\w+)\s+\w+\s+\w+\s+(-?\d+) ([0-9a-f]+):([0-9a-f]+):(\d+) /.exec(line);

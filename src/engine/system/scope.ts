@@ -3,9 +3,8 @@ import type { FileOps } from './file-ops.ts';
 import { isWorkDirectory } from './not-data.ts';
 
 /**
- * File operations for which nothing lies below `root` but what `scope` names: files and directories, as paths below it.
- * So what has nothing to do with a task is neither read, copied nor compared, and can neither stop it. Everywhere else
- * all is seen, also in a work directory below `root`.
+ * Returns file operations that list below `root` only the relative paths in `scope`. Unrelated files are then not read,
+ * copied or compared, and cannot make a task fail. Nothing is hidden outside `root`, or in a work directory below it.
  */
 export function withinScope(ops: FileOps, root: string, scope: readonly string[]): FileOps {
   const home = path.resolve(root);
@@ -18,6 +17,6 @@ export function withinScope(ops: FileOps, root: string, scope: readonly string[]
     if (at.split(path.sep).some(isWorkDirectory)) return names;
     return names.filter((name) => isSeen(path.join(at, name).replaceAll(path.sep, '/')));
   };
-  // All else is asked of the operations themselves, whatever they are made of.
+  // Every other operation is inherited, which also works if `ops` is an instance of a class.
   return Object.assign(Object.create(ops) as FileOps, { list });
 }

@@ -4,86 +4,86 @@ import { removeTree, renameDurably, syncPath } from './durable.ts';
 import type { FileOps } from './file-ops.ts';
 import { isNotData } from './not-data.ts';
 
-/** Whole and checked, and on its way into the place. */
+/** The name of a directory that is complete and checked, while its content is moved into the target. */
 const READY = 'ready';
 /**
- * A server takes a directory for its own by these names: they come last, in this order. Until then it finds what it
- * finds in an empty one. etcd with a log beside its data begins anew on data without a log, so the log comes first.
+ * A server recognises its data by these names, so they are moved last, in this order. Until then the directory looks
+ * empty to it. The log comes first, because etcd with a separate log directory starts afresh on data that has no log.
  */
 const DECISIVE = ['wal', 'snap', 'data', 'member', 'raft'];
-/** So do programs whose log is not in a directory of its own: they would begin it without its snapshots. */
+/**
+ * Log files that have no directory of their own are moved after those, or a server would start without its snapshots.
+ */
 const LOG_FILE = /^(?!vault\.db$|wal-meta\.db$).*\.(?:db|wal)$/;
 
-/**
- * What stands where a directory is to be made: nothing, an empty directory (a mount point perhaps), or something that
- * is in the way.
- */
-type Standing = 'absent' | 'empty' | 'taken';
+/** The state of the path at which a directory is to be created. An empty directory may be a mount point. */
+type TargetState = 'absent' | 'empty' | 'taken';
 
-/** @param suffix Of the place where it is built: what a run that was killed left there does not count. */
-export function standingOf(ops: FileOps, target: string, suffix: string): Standing {
+/** @param suffix The suffix of the build directory. What a killed run left in there is ignored. */
+export function standingOf(ops: FileOps, target: string, suffix: string): TargetState {
   const facts = ops.facts(target);
   if (facts === null) return 'absent';
   return facts.kind === 'directory' && namesIn(ops, target, suffix).length === 0 ? 'empty' : 'taken';
 }
 
-/** Names in a directory, without those that do not make it used. */
+/** Lists a directory, without the names that do not count as content. */
 export function namesIn(ops: FileOps, target: string, suffix: string): string[] {
-  const own = path.basename(homeInside(target, suffix));
+  const own = path.basename(buildDirectoryInside(target, suffix));
   return ops.list(target).filter((name) => !isNotData(name) && name !== own);
 }
 
 /**
- * Where a directory is built before it gets its place, always on the filesystem of the place: beside it, or inside of
- * it where it is there already, since a mount point cannot be renamed over.
+ * Returns the directory to build in, which is always on the target's file system. It is beside the target or, if the
+ * target exists, inside it, because a mount point cannot be replaced by a rename.
  */
 export function homeFor(ops: FileOps, target: string, suffix: string): string {
-  return ops.facts(target) === null ? homeBeside(target, suffix) : homeInside(target, suffix);
+  return ops.facts(target) === null ? buildDirectoryBeside(target, suffix) : buildDirectoryInside(target, suffix);
 }
 
-/** Both places where a run that was killed may have left something. */
+/** Returns both build directories in which a killed run may have left something. */
 export function homesOf(target: string, suffix: string): [beside: string, inside: string] {
-  return [homeBeside(target, suffix), homeInside(target, suffix)];
+  return [buildDirectoryBeside(target, suffix), buildDirectoryInside(target, suffix)];
 }
 
-function homeBeside(target: string, suffix: string): string {
+function buildDirectoryBeside(target: string, suffix: string): string {
   return path.join(path.dirname(target), `.${path.basename(target)}${suffix}`);
 }
 
-function homeInside(target: string, suffix: string): string {
+function buildDirectoryInside(target: string, suffix: string): string {
   return path.join(target, `.new${suffix}`);
 }
 
-/** What a killed `settle` has not moved yet, to be settled again; null for nothing. */
-export function waitingIn(ops: FileOps, home: string): string | null {
-  const ready = path.join(home, READY);
+/** Returns the directory with the files that a killed run has not moved yet, or null if there are none. */
+export function waitingIn(ops: FileOps, buildDirectory: string): string | null {
+  const ready = path.join(buildDirectory, READY);
   return ops.facts(ready) !== null && ops.list(ready).length > 0 ? ready : null;
 }
 
 /**
- * Gives a directory that is whole, durable and checked its place: in one step where nothing is there; else name by
- * name, so that a server never finds a part that it would start from, and `resume` can finish it.
- * @param home Where it was built, as `homeFor` says.
- * @throws {RefusedError} `not-empty` when something else has taken the place of a part: nothing is moved then.
+ * Moves a complete, durable and checked directory to its target. If the target does not exist, that is one rename.
+ * Otherwise the names are moved one by one, in an order in which a server never starts from partial data, and
+ * `resumeMove` can finish the job.
+ * @param buildDirectory The result of `chooseBuildDirectory`.
+ * @throws {RefusedError} `not-empty` if one of the names exists in the target. Nothing is moved in that case.
  */
-export function settle(ops: FileOps, home: string, built: string, target: string): void {
-  if (path.dirname(home) !== target) return renameDurably(ops, built, target);
-  const ready = path.join(home, READY);
+export function settle(ops: FileOps, buildDirectory: string, built: string, target: string): void {
+  if (path.dirname(buildDirectory) !== target) return renameDurably(ops, built, target);
+  const ready = path.join(buildDirectory, READY);
   if (built !== ready) renameDurably(ops, built, ready);
   moveAll(ops, ready, target);
 }
 
 /**
- * Finishes what a killed `settle` had begun to move, or removes what is not needed any more.
- * @returns Whether the directory got its last parts just now.
- * @throws {RefusedError} `not-empty` when something else has taken the place of a part: nothing is overwritten.
+ * Finishes a move that a killed run had begun, and removes the build directory.
+ * @returns Whether there was a move to finish.
+ * @throws {RefusedError} `not-empty` if one of the names exists in the target. Nothing is overwritten.
  */
-export function resume(ops: FileOps, home: string, target: string, suffix: string): boolean {
-  const waiting = path.dirname(home) === target ? waitingIn(ops, home) : null;
+export function resume(ops: FileOps, buildDirectory: string, target: string, suffix: string): boolean {
+  const waiting = path.dirname(buildDirectory) === target ? waitingIn(ops, buildDirectory) : null;
   const isBegun = waiting !== null && namesIn(ops, target, suffix).length > 0;
   if (isBegun) moveAll(ops, waiting, target);
-  removeTree(ops, home);
-  syncPath(ops, path.dirname(home));
+  removeTree(ops, buildDirectory);
+  syncPath(ops, path.dirname(buildDirectory));
   return isBegun;
 }
 
@@ -95,7 +95,7 @@ function moveAll(ops: FileOps, from: string, target: string): void {
     throw new RefusedError(
       'not-empty',
       `${taken} has appeared before ${target} was whole: nothing is ever overwritten`,
-      'Stop what made it, a server perhaps, and move that away; then run this again: it finishes what was begun',
+      'Stop the program that created it, probably a server, and move it away. Then run this command again to finish',
     );
   for (const name of names) renameDurably(ops, path.join(from, name), path.join(target, name));
 }

@@ -3,9 +3,9 @@ import { readSmallFile } from './durable.ts';
 import type { FileOps } from './file-ops.ts';
 
 /**
- * Takes the place of the server's main database file while several files are swapped that only work together. A server
- * that is started meanwhile cannot open it and exits, instead of founding a cluster on what it finds. A later version
- * must recognise this text, so it never changes.
+ * This text replaces the server's main database file while several files that only work together are swapped. A server
+ * that is started in the meantime cannot open it and exits, instead of creating a new cluster from what it finds. Later
+ * versions must recognise the text, so never change it.
  */
 export const START_BLOCKER =
   'raft-inspector is replacing the files of this data directory, and this file keeps the server from starting.\n' +

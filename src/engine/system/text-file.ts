@@ -5,24 +5,24 @@ import { permissionError } from './permission.ts';
 import { isTimeUp } from './time-limit.ts';
 import { waitUntilSync } from './wait.ts';
 
-/** How long a pipe may be silent before it is given up, in milliseconds. */
+/** How long to wait for data from a pipe. */
 const SILENCE_MS = 10_000;
 const CHUNK_BYTES = 64 * 1024;
 
-/** Quotes a byte of the file: not to be shown where that is a secret. */
+/** Its message quotes a byte of the file, so do not show it if the file is a secret. */
 export class NotTextError extends UnreadableError {}
 
 /**
- * The text of a file that a person wrote or saved: configuration, certificate, plan, evidence, record. At most
- * `maxBytes` are held, whatever the file claims to be; a byte-order mark is taken off; text in another encoding than
- * UTF-8 is refused by name instead of being misread. A pipe (`<(...)`, `/dev/stdin`) is read like a file.
- * @throws {UnreadableError} When it is missing, not permitted, a device, larger than that, or not UTF-8.
+ * Reads a text file that a person wrote or saved, such as a configuration, a certificate or a plan. It holds at most
+ * `maxBytes` in memory, whatever size the file reports, and removes a byte order mark. Any encoding other than UTF-8 is
+ * refused instead of being misread. A pipe (`<(...)`, `/dev/stdin`) is read like a file.
+ * @throws {UnreadableError} If the file is missing, not permitted, a device, too large, or not UTF-8.
  */
 export function readTextFile(file: string, maxBytes: number, shown = file): string {
   return decodeText(readBounded(file, maxBytes, shown), shown);
 }
 
-/** Bytes as text. @throws {UnreadableError} When they are not UTF-8; says what they look like, and where. */
+/** @throws {UnreadableError} If the bytes are not UTF-8. The message names the likely encoding. */
 function decodeText(bytes: Buffer, shown: string): string {
   const [first, second] = bytes;
   if ((first === 0xff && second === 0xfe) || (first === 0xfe && second === 0xff) || hasUtf16Zeros(bytes))
@@ -37,15 +37,15 @@ function decodeText(bytes: Buffer, shown: string): string {
 }
 
 /**
- * The first bytes of a file as text, to see what it begins like: never refused. UTF-16 is read too, so that its kind is
- * known and can be named.
+ * Decodes the first bytes of a file to detect its type, and never throws. It also decodes UTF-16, so that such a file
+ * is recognised and then refused for its encoding.
  */
 export function headText(bytes: Buffer): string {
   const isUtf16 = bytes[0] === 0xff && bytes[1] === 0xfe;
   return bytes.toString(isUtf16 ? 'utf16le' : 'utf8').replace(/^\ufeff/, '');
 }
 
-/** UTF-16 without its mark: every other byte of plain text is zero. */
+/** Detects UTF-16 without a byte order mark, where every other byte of ASCII text is zero. */
 function hasUtf16Zeros(bytes: Buffer): boolean {
   return bytes.length >= 4 && ((bytes[0] === 0 && bytes[2] === 0) || (bytes[1] === 0 && bytes[3] === 0));
 }
@@ -62,7 +62,7 @@ function notUtf8(bytes: Buffer, shown: string): UnreadableError {
   );
 }
 
-/** Offset of the first byte that belongs to no UTF-8 character. */
+/** Returns the offset of the first byte that is not part of a UTF-8 character. */
 function firstInvalid(bytes: Buffer): number {
   for (let at = 0; at < bytes.length;) {
     const byte = bytes[at] ?? 0;
@@ -76,7 +76,7 @@ function firstInvalid(bytes: Buffer): number {
 function readBounded(file: string, maxBytes: number, shown: string): Buffer {
   let fd: number;
   try {
-    // Non-blocking: a FIFO without a writer must not hold the tool up.
+    // Without O_NONBLOCK, opening a FIFO that has no writer would hang.
     fd = fs.openSync(file, fs.constants.O_RDONLY | fs.constants.O_NONBLOCK);
   } catch (cause) {
     if (['EACCES', 'EPERM'].includes((cause as NodeJS.ErrnoException).code ?? '')) throw permissionError(file, cause);
@@ -94,7 +94,7 @@ function readBounded(file: string, maxBytes: number, shown: string): Buffer {
   }
 }
 
-/** Until the end, not until the size that was told: that of a pipe and of files in /proc is 0. */
+/** Reads to the end instead of to the reported size, which is 0 for pipes and for files in /proc. */
 function readAll(fd: number, maxBytes: number, shown: string): Buffer {
   const held: Buffer[] = [];
   let bytes = 0;
@@ -139,7 +139,7 @@ const PROBLEMS: Readonly<Record<string, string>> = {
   EIO: 'input/output error',
 };
 
-/** Why a file cannot be opened, in words. */
+/** Describes why a file cannot be opened. */
 export function openProblem(cause: unknown): string {
   const code = (cause as NodeJS.ErrnoException).code ?? 'unknown error';
   return PROBLEMS[code] ?? code;

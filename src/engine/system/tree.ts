@@ -3,32 +3,32 @@ import path from 'node:path';
 import { RefusedError } from '../errors.ts';
 import { type FileOps, REAL_FILES, type FileFacts, waitBeforeMs } from './file-ops.ts';
 import { isNotData } from './not-data.ts';
+import { sleep } from './wait.ts';
 
 const CHUNK_BYTES = 1 << 20;
-/** A data directory has dozens of files; one with more than this is not one. */
-const MOST_FILES = 100_000;
+/** A data directory has dozens of files, so a directory with more than this is something else. */
+const MAX_FILES = 100_000;
 
-/** A file and what it holds. `path` lies below the root, with `/`. */
+/** A file and its digest. `path` is relative to the root, and separated by `/`. */
 export interface TreeFile {
   readonly path: string;
   readonly bytes: number;
   readonly sha256: string;
 }
 
-/** A name below a root. */
+/** A file or directory. `path` is relative to the root. */
 export interface TreeName {
   readonly path: string;
   readonly facts: FileFacts;
 }
 
-/** Called now and then: bytes done of bytes in all. */
+/** Reports how many bytes of the total are done. */
 export type FileProgress = (done: number, total: number, what: string) => void;
 
 /**
- * Every file and directory below `root`, directories before what is in them, names in order; the root itself is left
- * out. Sockets, pipes and devices are left out: a server makes them anew. So are `lost+found` and the work
- * directory of a recovery.
- * @throws {RefusedError} `symlink`: what lies behind a link cannot be exchanged.
+ * Lists every file and directory below `root`, sorted, with each directory before its content. Sockets, pipes and
+ * devices are left out, because a server creates them again. So are `lost+found` and the work directory of a recovery.
+ * @throws {RefusedError} `symlink`, because the target of a link cannot be swapped safely.
  */
 export function listTree(root: string, ops: FileOps = REAL_FILES): TreeName[] {
   const found: TreeName[] = [];
@@ -37,7 +37,7 @@ export function listTree(root: string, ops: FileOps = REAL_FILES): TreeName[] {
       if (isNotData(name)) continue;
       const at = below === '' ? name : `${below}/${name}`;
       const facts = ops.facts(path.join(root, at));
-      if (facts === null) continue; // gone meanwhile
+      if (facts === null) continue; // It was removed in the meantime.
       if (facts.kind === 'link')
         throw new RefusedError(
           'symlink',
@@ -46,10 +46,10 @@ export function listTree(root: string, ops: FileOps = REAL_FILES): TreeName[] {
         );
       if (facts.kind === 'other') continue;
       found.push({ path: at, facts });
-      if (found.length > MOST_FILES)
+      if (found.length > MAX_FILES)
         throw new RefusedError(
           'too-many-files',
-          `${root} holds more than ${MOST_FILES} files`,
+          `${root} holds more than ${MAX_FILES} files`,
           'Give the data directory of one member',
         );
       if (facts.kind === 'directory') walk(at);
@@ -59,14 +59,15 @@ export function listTree(root: string, ops: FileOps = REAL_FILES): TreeName[] {
   return found;
 }
 
-/** The same, plain files only. */
+/** Like `listTree`, but lists only regular files. */
 export function listFiles(root: string, ops: FileOps = REAL_FILES): TreeName[] {
   return listTree(root, ops).filter((entry) => entry.facts.kind === 'file');
 }
 
 /**
- * SHA-256 of a file, lower-case hex, and its length as read. Memory is one chunk; long files give way to timers and
- * signals. A file that was read before and shows no change since is not read again.
+ * Returns the SHA-256 of a file in lower-case hex, and the number of bytes read. It holds one chunk in memory, and lets
+ * timers and signal handlers run between chunks. A file that has not changed since it was last hashed is not read
+ * again.
  */
 export async function hashFile(
   file: string,
@@ -80,7 +81,7 @@ export async function hashFile(
     return { sha256: known, bytes: before.bytes };
   }
   const waitMs = before === null ? 0 : waitBeforeMs(before, Date.now());
-  if (waitMs > 0) await new Promise((resolve) => setTimeout(resolve, waitMs));
+  if (waitMs > 0) await sleep(waitMs);
   const startedAtMs = Date.now();
   const hash = crypto.createHash('sha256');
   const buffer = Buffer.allocUnsafe(CHUNK_BYTES);
@@ -126,7 +127,7 @@ export async function fingerprintTree(
   return found.sort((a, b) => (a.path < b.path ? -1 : 1));
 }
 
-/** What differs between two lists of files, in words; empty when they are equal. */
+/** Describes the differences between two lists of files. */
 export function differences(
   expected: readonly TreeFile[],
   found: readonly TreeFile[],

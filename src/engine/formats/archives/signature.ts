@@ -2,41 +2,6 @@ import zlib from 'node:zlib';
 import type { FileSource } from '../../system/file-source.ts';
 import type { Packing } from './unpack.ts';
 
-const PEEK_BYTES = 4096;
-/** Of a broken header no more is needed than tells a name. */
-const MAX_PEEKED_BYTES = 16 << 20;
-const RAFT_FILES = new Set(['meta.json', 'state.bin', 'SHA256SUMS', 'SHA256SUMS.sealed']);
-
-/**
- * A packed file and what its first plain bytes are; `raft-archive` for what Consul, Nomad and Vault themselves save.
- */
-export interface Packed {
-  packing: Packing | 'raft-archive';
-  head: Buffer;
-}
-
-/** How a file is packed, null when it is not. Reads its first bytes only. */
-export function packingOf(source: FileSource, format: Signature): Packed | null {
-  if (format === 'zip') return { packing: 'zip', head: Buffer.alloc(0) };
-  if (format !== 'gzip' && format !== 'tar') return null;
-  const head = format === 'tar' ? source.read(0, 512) : peek(source.read(0, PEEK_BYTES));
-  const name = head.toString('latin1', 0, Math.max(0, head.subarray(0, 100).indexOf(0)));
-  // Zeros are the end of a tar; and a stream that says nothing was most likely meant to be an archive.
-  if (RAFT_FILES.has(name) || head.subarray(0, 512).every((byte) => byte === 0))
-    return { packing: 'raft-archive', head };
-  if (format === 'tar') return { packing: 'tar', head };
-  return { packing: isTar(head) ? 'tar.gz' : 'gzip', head };
-}
-
-/** What the first packed bytes unpack to; empty when they are broken. */
-function peek(packed: Buffer): Buffer {
-  try {
-    return zlib.gunzipSync(packed, { finishFlush: zlib.constants.Z_SYNC_FLUSH, maxOutputLength: MAX_PEEKED_BYTES });
-  } catch {
-    return Buffer.alloc(0); // reading it in earnest tells what is wrong, and where
-  }
-}
-
 export type Signature = 'bolt' | 'gzip' | 'zip' | 'tar' | 'empty' | 'unknown';
 
 /** Little-endian magic of a bolt meta page, 16 bytes into the page (bbolt internal/common/meta.go). */
@@ -45,7 +10,9 @@ const MAGIC_AT = 16;
 const HEAD_BYTES = 16;
 const TAR_BYTES = 512;
 
-/** What the first bytes say a file is. A bolt file whose first page is destroyed is known by its second meta page. */
+/**
+ * Detects the format from the content. A bolt file with a destroyed first page is recognised by its second meta page.
+ */
 export function detectFormat(source: FileSource): Signature {
   if (source.size === 0) return 'empty';
   const head = source.read(0, HEAD_BYTES);
@@ -56,7 +23,7 @@ export function detectFormat(source: FileSource): Signature {
   return isBolt(source) ? 'bolt' : 'unknown';
 }
 
-/** A first file, or the directory of an archive that has none. */
+/** A zip starts with its first entry or, if it is empty, with the end of its directory. */
 function isZip(head: Buffer): boolean {
   return ['PK\x03\x04', 'PK\x05\x06'].includes(head.toString('latin1', 0, 4));
 }
@@ -72,4 +39,39 @@ function isBolt(source: FileSource): boolean {
     const magic = source.read(at + MAGIC_AT, 4);
     return magic.length === 4 && magic.readUInt32LE(0) === BOLT_MAGIC;
   });
+}
+
+const PEEK_BYTES = 4096;
+/** Bounds what the first bytes of a decompression bomb may expand to. */
+const MAX_PEEKED_BYTES = 16 << 20;
+const RAFT_FILES = new Set(['meta.json', 'state.bin', 'SHA256SUMS', 'SHA256SUMS.sealed']);
+
+/**
+ * The packing of a file, and its first unpacked bytes. `raft-archive` is a snapshot as Consul, Nomad and Vault save it.
+ */
+export interface Packed {
+  packing: Packing | 'raft-archive';
+  head: Buffer;
+}
+
+/** Returns null if the file is not packed. Only its first bytes are read. */
+export function packingOf(source: FileSource, format: Signature): Packed | null {
+  if (format === 'zip') return { packing: 'zip', head: Buffer.alloc(0) };
+  if (format !== 'gzip' && format !== 'tar') return null;
+  const head = format === 'tar' ? source.read(0, 512) : peek(source.read(0, PEEK_BYTES));
+  const name = head.toString('latin1', 0, Math.max(0, head.subarray(0, 100).indexOf(0)));
+  // Zeros are the end of a tar, and a stream that yields nothing was most likely meant to be a snapshot archive.
+  if (RAFT_FILES.has(name) || head.subarray(0, 512).every((byte) => byte === 0))
+    return { packing: 'raft-archive', head };
+  if (format === 'tar') return { packing: 'tar', head };
+  return { packing: isTar(head) ? 'tar.gz' : 'gzip', head };
+}
+
+/** Decompresses the start of a gzip stream. The result is empty if it is damaged. */
+function peek(packed: Buffer): Buffer {
+  try {
+    return zlib.gunzipSync(packed, { finishFlush: zlib.constants.Z_SYNC_FLUSH, maxOutputLength: MAX_PEEKED_BYTES });
+  } catch {
+    return Buffer.alloc(0); // Reading the whole file reports what is wrong, and where.
+  }
 }

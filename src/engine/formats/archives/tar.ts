@@ -83,7 +83,7 @@ class TarParser {
   end(): { trailingBytes: number } {
     const truncated = (where: string): Error =>
       new TruncatedArchiveError(this.file, this.position(), `the archive ends ${where}`);
-    if (this.remaining > 0) throw truncated(`${this.remaining} bytes before its present file does`);
+    if (this.remaining > 0) throw truncated(`${this.remaining} bytes before the end of a file`);
     if (this.headerBytes > 0 || this.continued !== null) throw truncated('inside a header');
     return { trailingBytes: this.trailingBytes };
   }

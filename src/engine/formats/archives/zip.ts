@@ -65,7 +65,8 @@ async function* readContent(
       `${shown} is packed with ${UNSUPPORTED_METHODS[method] ?? `method ${method}`}, which this tool does not unpack`,
       'Unpack it yourself, then name the file',
     );
-  if (end > source.size) throw new CorruptDataError(source.name, offset, `${shown} reaches past its end`);
+  if (end > source.size)
+    throw new CorruptDataError(source.name, offset, `${shown} extends past the end of the archive`);
   const chunks =
     method === METHOD.stored ? readAsItIs(source, offset, end).chunks : readDeflated(source, offset, end, checkSize);
   let actual = 0;
