@@ -183,7 +183,7 @@ describe('picking among the disks of hashicorp/raft', () => {
         assert.deepEqual([report.loss.proof, report.quorum.surveyed], ['best-effort', 1]);
         assert.match(
           findings.find((finding) => finding.rule === 'copies-of-one-disk')?.message ?? '',
-          /node-1 and node-2 hold one store/,
+          /node-1 and node-2 hold identical stores/,
         );
       }
     });
@@ -378,6 +378,6 @@ describe('picking among the disks of hashicorp/raft', () => {
       /^is a learner: the configuration at 21 made it one, which may not have been committed/,
     );
     const joining = evidenceOf('node-1', { ...disk, servers: { 1: [server('node-1', 1), ...THREE.slice(1)] } });
-    assert.match(pick([joining]).ranking[0]?.disqualified ?? '', /its cluster never counted on it/);
+    assert.match(pick([joining]).ranking[0]?.disqualified ?? '', /it was never a voter/);
   });
 });

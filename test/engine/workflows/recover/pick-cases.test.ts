@@ -141,7 +141,7 @@ describe('disks that are hard to choose from', () => {
       const { report } = outcome;
       assert.match(
         report.ranking.find((member) => member.label === 'cp-2')?.disqualified ?? '',
-        /other data than cp-1 and/,
+        /different data from cp-1 and/,
       );
       assert.deepEqual([report.source, report.nothingToRecover?.start], ['cp-1', ['cp-1', 'cp-3']]);
       assert.deepEqual([report.loss.verdict, report.loss.proof], ['possible', 'conditional'], 'never none');

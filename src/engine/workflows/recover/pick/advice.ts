@@ -47,7 +47,9 @@ export function adviceFor(
     (facts.acked ?? []).length === 0
   ) {
     const revision = storeNamed(source.evidence.report.store).traits.hasRevisions ? '--seen-revision <n>, ' : '';
-    advice.push(`Say what clients or monitoring saw last: ${revision}--seen-commit <n> or --acked <term:index>`);
+    advice.push(
+      `Give the last position that clients or monitoring saw: ${revision}--seen-commit <n> or --acked <term:index>`,
+    );
   }
   if (outcome.proof.attestable && facts.noMembershipChange !== true) {
     advice.push('If you know that no membership change was started, say so: --attest no-membership-change');
@@ -69,10 +71,12 @@ export function isAlarmed({ surveys }: Pick<PickOutcome, 'surveys'>): boolean {
 function adviceAgainstCorruption({ surveys, unread, states }: Omit<PickOutcome, 'report'>): string[] {
   const wrong = labels(surveys.filter((survey) => survey.isApart === true));
   const disarm = 'then disarm the alarm CORRUPT: etcdctl alarm disarm';
-  if (wrong.length > 0) return [`Nothing but ${showList(wrong)} has to be replaced (member replace); ${disarm}`];
+  if (wrong.length > 0) return [`Only ${showList(wrong)} has to be replaced (member replace); ${disarm}`];
   const others = unread.map((member) => member.name);
   if (states.unclear === null && others.length > 0)
-    return [`What was read is equal, so the corrupt data is that of ${showList(others, 'or')}: replace it; ${disarm}`];
+    return [
+      `The members that were read agree, so the corrupt data is on ${showList(others, 'or')}: replace it; ${disarm}`,
+    ];
   return ['The alarm CORRUPT is raised: read the other disks too, to find the member whose data is wrong'];
 }
 
@@ -81,7 +85,7 @@ function adviceAgainstFaults({ member, assessment, evidence }: Survey): string[]
   // Identify the server first, because its id may be all that is missing.
   if (whyNotWhole === null || member.serverId === null) return [];
   // The reader that found the fault knows the fix, such as moving a stray file away or rewriting one.
-  const planned = evidence.report.startable.ok ? 'recover plan makes a directory of it that starts' : '';
+  const planned = evidence.report.startable.ok ? 'recover plan turns it into a data directory that starts' : '';
   const helps = isStateLost ? planned : whatHelps || planned;
   return [`${member.label} cannot be started as it is: ${whyNotWhole}`, ...(helps === '' ? [] : [helps])];
 }
@@ -92,7 +96,7 @@ export function faultInShort({ assessment, evidence }: Survey): string | null {
   if (whyNotWhole === null) return null;
   const { serverStarts, serverSays, heldTo } = evidence.report;
   if (heldTo !== undefined) return 'its log is damaged inside; with its db it still holds every entry';
-  if (serverStarts === false && serverSays != null) return `its server ends with "${serverSays}"`;
+  if (serverStarts === false && serverSays != null) return `its server exits with "${serverSays}"`;
   return whyNotWhole;
 }
 
@@ -116,7 +120,7 @@ function askForIds(nameless: readonly string[], source: Survey): string[] {
 export function ifMoved(store: StoreName | undefined): string {
   return store !== undefined && storeNamed(store).traits.canChangeAddresses
     ? 'If only their addresses changed: recover plan with --new-address <member>=<host:port> for each'
-    : 'If only their addresses changed: let the old names lead to the new machines (DNS, /etc/hosts)';
+    : 'If only their addresses changed: point the old names at the new machines (DNS, /etc/hosts)';
 }
 
 /** Returns the steps, in order, for a cluster whose members only have to be started. */
@@ -141,7 +145,7 @@ function adviceToStart({ start, running, replace }: NothingToRecover, outcome: O
   const alarms = new Set([...start, ...running].flatMap((label) => surveyed(label)?.evidence.report.alarms ?? []));
   if (alarms.size > 0)
     advice.push(
-      `The alarm ${[...alarms].join(' and ')} is raised: the cluster takes no writes ` +
+      `The alarm ${[...alarms].join(' and ')} is raised: the cluster refuses writes ` +
         'until its cause is gone and it is disarmed (etcdctl alarm disarm)',
     );
   if (replace.length > 0)
@@ -160,7 +164,7 @@ function adviceWithoutSource(outcome: Omit<PickOutcome, 'report'>): string[] {
     const sides = outcome.histories.map((history) => history.members.join(' '));
     return [
       `Choose one history, and name only its disks: ${sides.join('; or ')}`,
-      'Keep the disks of the other one: copy over by hand what only they hold',
+      'Keep the disks of the other one, and manually copy over the data that only they hold',
     ];
   }
   const able = labels(outcome.ranking.order.filter((candidate) => candidate.disqualified === null));
@@ -168,7 +172,7 @@ function adviceWithoutSource(outcome: Omit<PickOutcome, 'report'>): string[] {
     return [
       `Each could be the source by itself. Find out which data is right, and name only the ` +
         `disks that hold it: ${able.join('; or ')}`,
-      'Keep the other disks: copy over by hand what only they hold',
+      'Keep the other disks, and manually copy over the data that only they hold',
     ];
   const advice = waysOut(outcome);
   const { floor, floorConflict, order } = outcome.ranking;

@@ -74,7 +74,7 @@ function logMatching(pairs: readonly PairComparison[]): Invariant {
       pair.onlyInA === null &&
       pair.onlyInB === null,
   );
-  broken.push(...rejoined.map(({ a, b, divergesAt }) => `${a} and ${b} part at ${divergesAt} and agree later`));
+  broken.push(...rejoined.map(({ a, b, divergesAt }) => `${a} and ${b} diverge at ${divergesAt} and agree later`));
   const reordered = pairs.filter((pair) => pair.reordered.length > 0);
   const note =
     reordered.length > 0
@@ -180,7 +180,7 @@ function statesEqual(evidences: readonly Evidence[]): Invariant {
       `at ${[...new Set(compared.map(({ a }) => a.state?.revision ?? a.appliedIndex))].join(', ')}`,
     );
   const where = reports.some((report) => report.state?.hash != null)
-    ? 'no two state machines stand at the same revision'
+    ? 'no two state machines are at the same revision'
     : 'no state was read';
   return { name: 'states-equal', holds: null, where };
 }

@@ -95,7 +95,7 @@ function committedIn({ member }: Survey, { last, salvage }: LastResort, floor: F
 
 /** Returns the ranking with the last resort as the only candidate. */
 export function rankResort(ranking: Ranking, { label, salvage }: LastResort): Ranking {
-  const lacks = `lacks entry ${salvage?.committed}, which is committed and can be kept of ${label}`;
+  const lacks = `lacks entry ${salvage?.committed}, which is committed and can be recovered from ${label}`;
   const isResort = ({ member }: Ranking['order'][number]): boolean => member.label === label;
   const order = [
     ...ranking.order.filter(isResort).map((candidate) => ({ ...candidate, disqualified: null })),
@@ -130,7 +130,7 @@ function lossOfSalvage({ label, last, why }: LastResort, salvage: SalvageReport,
     proof: { ...question.proof, proof: 'best-effort' },
     safeTo: salvage.committed,
   });
-  return { ...loss, why: `${label} holds most, and is damaged: ${why}` };
+  return { ...loss, why: `${label} holds the most data, but is damaged: ${why}` };
 }
 
 /** Everything after the snapshot is given up, whether or not it is readable, so the loss is always certain. */

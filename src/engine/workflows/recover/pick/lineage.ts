@@ -112,7 +112,7 @@ function excludeOlderGenerations(
   for (const { report } of members) {
     const own = report.generation ?? null;
     if (own === null || own === newest) continue;
-    const reason = `is of generation ${own} of its cluster, which a recovery replaced by generation ${newest}`;
+    const reason = `belongs to generation ${own} of its cluster, which a recovery replaced by generation ${newest}`;
     foreign.set(report.label, reason);
     findings.push(
       finding('older-generation', 'error', `${report.label} ${reason}`, {

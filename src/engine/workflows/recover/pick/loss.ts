@@ -212,7 +212,7 @@ function explainProof(proof: ProofReport['proof'], question: LossQuestion): stri
       if (outvoted !== undefined)
         return `${read}, so no committed entry can be missing; this holds for the data if ${outvoted}`;
       return (
-        `${read}, half of them, and you vouch that no membership ` +
+        `${read}, half of them, and you attest that no membership ` +
         'change was started: every quorum includes a disk that was read'
       );
     case 'bounded':
@@ -259,7 +259,7 @@ function lossStatement(
     case 'conditional':
       if (unopened !== undefined)
         return (
-          `${noLoss}, provided that ${showList(unopened)} did not go on ` +
+          `${noLoss}, provided that ${showList(unopened)} did not continue ` +
           'as a cluster of its own. It could not be read: fix that, or leave it out if its data is gone.'
         );
       return `${noLoss}, provided that ${outvoted ?? 'no membership change was started after the newest one it shows'}.`;

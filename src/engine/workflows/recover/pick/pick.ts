@@ -193,7 +193,7 @@ function discountUnrelated(inCluster: readonly Survey[], source: Survey, pairs: 
     if (related || reordered || listEachOther(survey, source)) continue;
     survey.member.standing = 'missing';
     survey.whyNot =
-      `nothing shows that it is of ${source.member.label}'s cluster: the ` +
+      `nothing shows that it belongs to ${source.member.label}'s cluster: the ` +
       'store has no cluster id, and their logs share no entry';
   }
 }
@@ -215,7 +215,7 @@ function refuseTwoHistories(histories: readonly CommittedHistory[], findings: Fi
     'this cluster has two histories that were both committed, and writes in either may ' +
     `have been acknowledged: ${describeHistory(first)} and ${describeHistory(second)}`;
   const fix =
-    'Choose one of them, and name only its disks. Keep the disks of the other: copy over by hand what only they hold';
+    'Choose one of them, and name only its disks. Keep the disks of the other, and manually copy over the data that only they hold';
   findings.push(finding('two-histories', 'error', message, { fix }));
   return message;
 }
@@ -315,7 +315,7 @@ function memberFindings(inCluster: readonly Survey[], pairs: readonly PairCompar
     note('duplicate-member', 'warn', `${message}: one is an old copy, so none of them counts for the proof`, { fix });
   }
   for (const { member } of inCluster.filter(isStateUnread)) {
-    const message = `only the log of ${member.label} was read, not its state: damage there does not show`;
+    const message = `only the log of ${member.label} was read, not its state, so damage to the state would go unnoticed`;
     const fix = 'Name its data directory instead of the evidence, or collect the evidence again';
     note('state-not-read', 'warn', message, { member: member.label, fix });
   }
@@ -324,7 +324,7 @@ function memberFindings(inCluster: readonly Survey[], pairs: readonly PairCompar
     if (currentTerm <= member.last.term) continue;
     const message =
       `${member.label} has seen term ${currentTerm}, its last entry is of term ${member.last.term}: ` +
-      'it campaigned or heard of a later leader; this never ranks';
+      'it campaigned or heard of a later leader, which does not affect its rank';
     note('later-term-seen', 'info', message, { member: member.label });
   }
   return findings;

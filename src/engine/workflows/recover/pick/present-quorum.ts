@@ -41,9 +41,9 @@ export function presentQuorum(inCluster: readonly Survey[], source: Survey): Not
     replace: voters.filter((id) => !present.has(id)).map((id) => nameOf(id, confState?.members)),
   };
   const unread = labels(start.filter(isStateUnread)).sort();
-  const doubt = unread.length === 0 ? '' : `. Of ${showList(unread)} only the log was read, not the state`;
+  const doubt = unread.length === 0 ? '' : `. Only the log of ${showList(unread)} was read, not the state`;
   const protocol = start.some(usesProtocol2)
-    ? '. The data was written with raft protocol 2: set raft_protocol = 2. With 3, the default, no leader lasts'
+    ? '. The data was written with raft protocol 2: set raft_protocol = 2. With the default of 3, the cluster cannot keep a leader'
     : '';
   return { ...parts, statement: `${describeQuorum(parts, voters.length)}${doubt}${protocol}` };
 }

@@ -77,16 +77,17 @@ function reasonToWin(source: Survey, inCluster: readonly Survey[], ranking: Rank
 
 function tieBreak(source: Survey, inCluster: readonly Survey[], equal: readonly string[]): string {
   const rival = inCluster.find((survey) => survey.member.label === equal[0]);
-  if (!rival) return 'equally right';
+  if (!rival) return 'equally good';
   if (rival.member.findings !== source.member.findings) return 'fewer findings';
-  if ((rival.member.appliedIndex ?? 0) !== (source.member.appliedIndex ?? 0)) return 'its state machine is further';
+  if ((rival.member.appliedIndex ?? 0) !== (source.member.appliedIndex ?? 0))
+    return 'its state machine has applied more';
   if (rival.member.role !== source.member.role) return 'a voter';
-  return 'equally right';
+  return 'equally good';
 }
 
 function reasonToLose(survey: Survey, source: Survey, pairs: readonly PairComparison[]): string {
   const order = comparePositions(survey.member.last, source.member.last);
-  if (order === 0) return `same last entry as ${source.member.label}: equally right`;
+  if (order === 0) return `same last entry as ${source.member.label}: equally good`;
   const longer = survey.member.last.index > source.member.last.index;
   const terms = survey.evidence.report.hardState.currentTerm;
   const higherTerm = terms > source.evidence.report.hardState.currentTerm;

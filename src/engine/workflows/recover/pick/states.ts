@@ -30,10 +30,11 @@ export function compareStates(inCluster: readonly Survey[]): StateComparison {
   if (differences.length === 0) {
     const isAlarmed = inCluster.some(hasCorruptAlarm);
     const hasWitness = comparable.some((a, at) => comparable.slice(at + 1).some((b) => isComparable(a, b)));
-    const unclear = 'the alarm CORRUPT is raised: a member holds other data, and what was read does not show which';
+    const unclear =
+      'the alarm CORRUPT is raised: one member holds different data, and the members that were read do not show which';
     return { findings: [], unclear: isAlarmed && !hasWitness ? unclear : null, outvoted: null };
   }
-  const fix = `Read the third disk too, or compare keys that you know: ${commandText('recover compare')} says where they stand`;
+  const fix = `Read the third disk too, or compare keys that you know: ${commandText('recover compare')} shows their revisions`;
   const findings = differences.map(({ a, b, how }) =>
     finding('states-differ', 'error', `${a.member.label} and ${b.member.label} ${how}`, { fix }),
   );
@@ -54,7 +55,7 @@ export function compareStates(inCluster: readonly Survey[]): StateComparison {
   const witnesses = names(right);
   const wrong = involved.filter((survey) => !right.includes(survey));
   for (const survey of wrong) {
-    survey.member.barred ??= `holds other data than ${witnesses}: it is corrupt or from another history`;
+    survey.member.barred ??= `holds different data from ${witnesses}: it is corrupt or from another history`;
     survey.isApart = true;
   }
   return { findings, unclear: null, outvoted: `the data of ${witnesses} is right, not that of ${names(wrong)}` };
@@ -88,13 +89,13 @@ export function stateDifference(a: MemberReport, b: MemberReport): string | null
   const [low, high] = [first.state?.revision ?? null, second.state?.revision ?? null];
   if (first.appliedIndex === second.appliedIndex && low !== high && low !== null && high !== null)
     return (
-      `both applied entry ${first.appliedIndex}, and stand at the revisions ` +
+      `both applied entry ${first.appliedIndex}, but are at revisions ` +
       `${a.state?.revision} and ${b.state?.revision}: one of them is corrupt`
     );
   const areCounters = low !== null && high !== null && comparisonRules(a).countsRevisions;
   if (areCounters && high < low)
     return (
-      `do not share one history: ${first.label} stands at revision ${low} after entry ` +
+      `do not share one history: ${first.label} is at revision ${low} after entry ` +
       `${first.appliedIndex}, ${second.label} at ${high} after ${second.appliedIndex}`
     );
   // Each entry adds at most one revision, so a database that grew by more did not come from that log.

@@ -133,7 +133,7 @@ function identifyServer(
   const guess = [report.label, report.name ?? '', path.basename(report.path)].find((name) => known.has(name));
   if (guess === undefined) return onlyServerEver(evidence);
   const message =
-    `${report.label} is taken for server ${guess}: the store keeps no id of its ` +
+    `${report.label} is assumed to be server ${guess}: the store keeps no id of its ` +
     'own, and the name is that of a server in its configuration';
   findings.push(
     finding('server-id-by-name', 'info', message, {
@@ -158,7 +158,7 @@ function idsAreAddresses({ confState }: MemberReport): boolean {
 }
 
 function unusedId({ label }: MemberReport, id: MemberId): Finding {
-  const message = `${label} has the id ${id} in a file, but the ids of its cluster are addresses: nothing says which of them is its own`;
+  const message = `${label} has the id ${id} in a file, but the ids of its cluster are addresses: it is unknown which of them is its own`;
   return finding('server-id-unused', 'info', message, {
     member: label,
     fix: `Say which server it is with --id ${label}=<address>`,
@@ -203,7 +203,7 @@ function discountCopies(group: readonly Survey[], facts: OperatorFacts): Finding
     other.whyNot = `its store is a copy of ${kept.member.label}'s, byte for byte: one disk counts once`;
   }
   const names = labels(group);
-  const message = `${names.join(' and ')} hold one store, byte for byte: they are copies of one disk, which counts once`;
+  const message = `${names.join(' and ')} hold identical stores: they are copies of one disk, which counts once`;
   const fix = `Leave the copy out. If each is a server's own disk, say so: ${names.map((label) => `--id ${label}=<server id>`).join(' ')}`;
   return [finding('copies-of-one-disk', 'warn', message, { fix })];
 }
@@ -245,11 +245,11 @@ function barredBy(
 
 function learnerSince({ report, configurations }: Evidence, serverId: MemberId | null): string {
   const wasVoter = configurations.some(({ effective, voters }) => effective && voters.some((id) => id === serverId));
-  if (!wasVoter || report.confState === null) return ': its cluster never counted on it';
+  if (!wasVoter || report.confState === null) return ': it was never a voter';
   const { index, pending } = report.confState;
   return (
     `: the configuration at ${index} made it ` +
-    `one${pending ? ', which may not have been committed' : ', so its cluster counts on it no longer'}`
+    `one${pending ? ', which may not have been committed' : ', so it is no longer a voter'}`
   );
 }
 
