@@ -108,7 +108,7 @@ describe('what to type after an apply', () => {
     assert.deepEqual(startWords(native, '/srv/out'), [
       'start it with a configuration that says member: {id: n1-g1}; this time with dataDir: /srv/out',
     ]);
-    assert.deepEqual(startWords(samplePlan({ product: 'consul', ...starting() }), '/srv/$&'), [
+    assert.deepEqual(startWords(samplePlan({ store: 'raft-boltdb', product: 'consul', ...starting() }), '/srv/$&'), [
       "start it with -data-dir '/srv/$&'",
     ]);
   });

@@ -1,35 +1,37 @@
+import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
-import { createHash } from 'node:crypto';
+import type { BuildRequest } from '../../../disk/recovery-target.ts';
+import { RefusedError } from '../../../errors.ts';
+import type { SalvageReport } from '../../../model/member-report.ts';
 import { LmdbKvStore } from '../../../raft/adapters/lmdb-kv-store.ts';
 import { NodeDisk } from '../../../raft/adapters/node-disk.ts';
-import { copyFile } from '../../../system/copy.ts';
-import { syncDirectory } from '../../../system/new-file.ts';
-import { RAFT_DIRECTORY, WAL_FILE, SNAPSHOT_DIRECTORY } from '../../../raft/native/layout.ts';
-import { checkBeforeOpen, DATA_FILE } from '../../../raft/native/pages/check-before-open.ts';
-import { StorageDamagedError } from '../../../raft/ports/damage.ts';
-import type { KvStore } from '../../../raft/ports/kv-store.ts';
-import { planNativeBootstrap } from '../../../raft/storage/bootstrap.ts';
-import { WriteAheadStore } from '../../../raft/storage/write-ahead-store.ts';
-import type { BuildRequest } from '../../../disk/recovery-target.ts';
-import { readParameters, type NativeParameters } from './parameters.ts';
-import { RefusedError } from '../../../errors.ts';
-import { type LogReading, storedEntries } from '../disk/log-reading.ts';
-import { type MemberParts, readNativeParts } from '../disk/parts.ts';
-import { type Salvage, salvagesOf } from '../disk/salvage.ts';
-import { stateContent } from '../disk/state.ts';
-import type { SalvageReport } from '../../../model/member-report.ts';
 import { NO_CONFIGURATION } from '../../../raft/core/configuration.ts';
 import { chainHex } from '../../../raft/native/chain-hash.ts';
 import type { StoredEntry } from '../../../raft/native/entry-record.ts';
+import { RAFT_DIRECTORY, SNAPSHOT_DIRECTORY, WAL_FILE } from '../../../raft/native/layout.ts';
+import { checkBeforeOpen, DATA_FILE } from '../../../raft/native/pages/check-before-open.ts';
 import type { ChainPosition } from '../../../raft/native/position-records.ts';
 import { encodeRecoveries } from '../../../raft/native/recovery-record.ts';
 import { SNAPSHOT_SUFFIX } from '../../../raft/native/snapshot-layout.ts';
 import { snapshotId } from '../../../raft/native/snapshot-manifest.ts';
+import { StorageDamagedError } from '../../../raft/ports/damage.ts';
+import type { KvStore } from '../../../raft/ports/kv-store.ts';
 import type { SnapshotManifest } from '../../../raft/ports/snapshot-files.ts';
+import { planNativeBootstrap } from '../../../raft/storage/bootstrap.ts';
 import { LogEdit } from '../../../raft/storage/log-edit.ts';
 import { putMeta, putStore } from '../../../raft/storage/meta.ts';
 import { SnapshotFileStore } from '../../../raft/storage/snapshot-files.ts';
+import { WriteAheadStore } from '../../../raft/storage/write-ahead-store.ts';
+import { copyFile } from '../../../system/copy.ts';
+import { syncPath } from '../../../system/durable.ts';
+import { REAL_FILES } from '../../../system/file-ops.ts';
+import { syncDirectory } from '../../../system/new-file.ts';
+import { type LogReading, storedEntries } from '../disk/log-reading.ts';
+import { type MemberParts, readNativeParts } from '../disk/parts.ts';
+import { type Salvage, salvagesOf } from '../disk/salvage.ts';
+import { stateContent } from '../disk/state.ts';
+import { type NativeParameters, readParameters } from './parameters.ts';
 
 /** Path of the log's store, below the data directory. */
 export const LOG_STORE_FILE = `${RAFT_DIRECTORY}/${DATA_FILE}`;
@@ -85,12 +87,7 @@ async function editStore(directory: string, edit: (store: KvStore) => Promise<vo
   } finally {
     await store.close();
   }
-  const fd = fs.openSync(path.join(directory, DATA_FILE), 'r');
-  try {
-    fs.fsyncSync(fd);
-  } finally {
-    fs.closeSync(fd);
-  }
+  syncPath(REAL_FILES, path.join(directory, DATA_FILE));
 }
 
 /** Gives the finished file its place, never over another one, durably. */

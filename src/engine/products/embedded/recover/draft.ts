@@ -1,19 +1,20 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { memberFieldsProblem } from '../../../raft/core/member-fields.ts';
-import type { LogIndex, MemberId } from '../../../raft/core/types.ts';
+import type { Decision, SourceDirectory, TargetDraft } from '../../../disk/recovery-target.ts';
+import { plannedRemoval, plannedWrite } from '../../../disk/target-kit.ts';
 import { RefusedError } from '../../../errors.ts';
-import { type MemberReport, salvageWords, type SalvageReport } from '../../../model/member-report.ts';
+import { type MemberReport, type SalvageReport, salvageWords } from '../../../model/member-report.ts';
 import type { Fence, FileChange, Join, PlannedMember } from '../../../model/plan.ts';
 import type { MemberReading } from '../../../model/reading.ts';
 import { yamlText } from '../../../model/yaml-text.ts';
+import { memberFieldsProblem } from '../../../raft/core/member-fields.ts';
+import type { LogIndex, MemberId } from '../../../raft/core/types.ts';
 import { FENCE_FILE, STATE_DIRECTORY } from '../../../raft/native/layout.ts';
 import { isBuiltIn } from '../../../raft/native/machine-names.ts';
-import { recoveredId } from '../../../raft/storage/bootstrap.ts';
-import type { Decision, SourceDirectory, TargetDraft } from '../../../disk/recovery-target.ts';
-import { LOG_STORE_FILE, WRITE_AHEAD_FILE, stateSnapshotFile } from './build.ts';
-import type { NativeParameters } from './parameters.ts';
 import { DATA_FILE } from '../../../raft/native/pages/check-before-open.ts';
+import { recoveredId } from '../../../raft/storage/bootstrap.ts';
+import { LOG_STORE_FILE, stateSnapshotFile, WRITE_AHEAD_FILE } from './build.ts';
+import type { NativeParameters } from './parameters.ts';
 
 /**
  * How far the term of a new lineage lies above every term seen: whatever a lost disk may hold in secret stays below.
@@ -95,13 +96,7 @@ export function draftNative({ dataDir, reading }: SourceDirectory, decision: Dec
     kind: 'native',
     changes: [
       ...beside.before,
-      {
-        path: LOG_STORE_FILE,
-        kind: 'replace',
-        bytesBefore: fs.statSync(path.join(dataDir, LOG_STORE_FILE)).size,
-        bytesAfter: null,
-        lines: describeLogChange(report, parameters, commitIndex),
-      },
+      plannedWrite(dataDir, LOG_STORE_FILE, describeLogChange(report, parameters, commitIndex)),
       ...removalOfWal(dataDir, salvage ? 'what can be kept of it is' : 'its commits are'),
       ...beside.after,
     ],
@@ -130,10 +125,8 @@ export function draftNative({ dataDir, reading }: SourceDirectory, decision: Dec
 
 /** It follows the log: the new store names no write-ahead file, the old one needs it. */
 function removalOfWal(dataDir: string, content: string): FileChange[] {
-  const bytesBefore = fs.statSync(path.join(dataDir, WRITE_AHEAD_FILE), { throwIfNoEntry: false })?.size;
-  if (bytesBefore === undefined) return [];
-  const lines = [`  ${content} in the new ${LOG_STORE_FILE}`];
-  return [{ path: WRITE_AHEAD_FILE, kind: 'remove', bytesBefore, bytesAfter: null, lines }];
+  if (!fs.existsSync(path.join(dataDir, WRITE_AHEAD_FILE))) return [];
+  return [plannedRemoval(dataDir, WRITE_AHEAD_FILE, [`  ${content} in the new ${LOG_STORE_FILE}`])];
 }
 
 function checkSource(

@@ -1,27 +1,29 @@
 import { randomUUID } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
+import type { Recipe, RestoreRequest } from '../../../disk/restore-recipe.ts';
+import { RefusedError, UsageError } from '../../../errors.ts';
+import { commandText } from '../../../model/command.ts';
+import { yamlText } from '../../../model/yaml-text.ts';
 import { LmdbKvStore } from '../../../raft/adapters/lmdb-kv-store.ts';
 import { memberFieldsProblem } from '../../../raft/core/member-fields.ts';
 import type { LogPosition, MemberId, Term } from '../../../raft/core/types.ts';
-import { RefusedError, UsageError } from '../../../errors.ts';
-import { copyFile } from '../../../system/copy.ts';
-import { syncDirectory } from '../../../system/new-file.ts';
 import { RAFT_DIRECTORY, SNAPSHOT_DIRECTORY, STATE_DIRECTORY } from '../../../raft/native/layout.ts';
+import { isBuiltIn } from '../../../raft/native/machine-names.ts';
 import { DATA_FILE } from '../../../raft/native/pages/check-before-open.ts';
 import { SNAPSHOT_SUFFIX } from '../../../raft/native/snapshot-layout.ts';
 import type { SnapshotManifest } from '../../../raft/ports/snapshot-files.ts';
 import type { Identity } from '../../../raft/ports/storage.ts';
-import { FileSource } from '../../../system/file-source.ts';
-import { baseFilesOf, checkSnapshotFile } from '../disk/snapshot-check.ts';
 import { recoveredId } from '../../../raft/storage/bootstrap.ts';
 import { type NativeRestore, planNativeRestore } from '../../../raft/storage/restore-plan.ts';
-import { TERM_STEP } from './draft.ts';
-import { commandText } from '../../../model/command.ts';
-import type { Recipe, RestoreRequest } from '../../../disk/restore-recipe.ts';
-import { yamlText } from '../../../model/yaml-text.ts';
-import { isBuiltIn } from '../../../raft/native/machine-names.ts';
+import { copyFile } from '../../../system/copy.ts';
+import { syncPath } from '../../../system/durable.ts';
+import { REAL_FILES } from '../../../system/file-ops.ts';
+import { FileSource } from '../../../system/file-source.ts';
+import { syncDirectory } from '../../../system/new-file.ts';
 import { nativeReader } from '../disk/reader.ts';
+import { baseFilesOf, checkSnapshotFile } from '../disk/snapshot-check.ts';
+import { TERM_STEP } from './draft.ts';
 import { HOST_ADVICE } from './host-advice.ts';
 
 export function nativeRecipe({ file, id, addresses, now }: RestoreRequest, from: string): Recipe {
@@ -125,7 +127,7 @@ export async function restoreNativeSnapshot(
       await store.close();
     }
     fs.rmSync(path.join(aside, RAFT_DIRECTORY, 'lock.mdb'), { force: true });
-    syncFile(path.join(aside, RAFT_DIRECTORY, DATA_FILE));
+    syncPath(REAL_FILES, path.join(aside, RAFT_DIRECTORY, DATA_FILE));
     for (const name of [RAFT_DIRECTORY, SNAPSHOT_DIRECTORY, STATE_DIRECTORY, '']) syncDirectory(path.join(aside, name));
     refuseTaken(target);
     fs.renameSync(aside, target);
@@ -206,13 +208,4 @@ function refuseTaken(target: string): void {
     `${target} exists already${taken.length === 0 ? '' : ` and holds ${taken.slice(0, 3).join(', ')}`}`,
     'Name a directory that does not exist: it is put in its place by a rename',
   );
-}
-
-function syncFile(file: string): void {
-  const fd = fs.openSync(file, 'r');
-  try {
-    fs.fsyncSync(fd);
-  } finally {
-    fs.closeSync(fd);
-  }
 }

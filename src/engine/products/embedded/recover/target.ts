@@ -1,10 +1,11 @@
 import type { RecoveryTarget } from '../../../disk/recovery-target.ts';
-import { buildNative } from './build.ts';
-import { draftNative } from './draft.ts';
+import { checkLine, compareLine } from '../../../disk/target-kit.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import type { PlannedOutcome } from '../../../model/plan.ts';
 import { recoveryOf } from '../../../raft/native/recovery-record.ts';
 import { nativeReader } from '../disk/reader.ts';
+import { buildNative } from './build.ts';
+import { draftNative } from './draft.ts';
 import { readParameters } from './parameters.ts';
 
 export const nativeTarget: RecoveryTarget = {
@@ -19,33 +20,27 @@ function checkNative(directory: string, outcome: PlannedOutcome, raw: Readonly<R
   const parameters = readParameters(raw);
   const reading = nativeReader.read(directory, { depth: 'full' });
   const { report } = reading;
-  const lines: CheckLine[] = [];
-  const same = (name: string, is: string, wanted: string): void =>
-    void lines.push({ name, ok: is === wanted, detail: is === wanted ? is : `${is}, planned ${wanted}` });
-  const { startable } = report;
-  lines.push({
-    name: 'can be started',
-    ok: startable?.ok === true,
-    detail: startable?.ok === false ? startable.reason : 'every record, the chain of hashes and the snapshots hold',
-  });
-  same(
-    'lineage',
-    `${report.clusterId ?? '?'}, generation ${report.generation ?? '?'}`,
-    `${outcome.clusterId ?? '?'}, generation ${outcome.generation ?? '?'}`,
-  );
-  same('member', report.memberId ?? '?', outcome.memberId ?? '?');
-  same('voters', report.confState?.voters.join(' ') ?? '?', outcome.voters.join(' '));
-  same(
-    'last entry',
-    `${report.lastEntry.term}/${report.lastEntry.index}`,
-    `${outcome.lastEntry.term}/${outcome.lastEntry.index}`,
-  );
-  same('commit index', String(report.hardState.commitIndex), String(outcome.commitIndex));
-  same(
-    'term',
-    `${report.hardState.currentTerm}, vote ${report.hardState.votedFor ?? 'none'}`,
-    `${parameters.term}, vote none`,
-  );
+  const { startable, lastEntry, hardState } = report;
+  const lineage = ({ clusterId, generation }: typeof report | PlannedOutcome): string =>
+    `${clusterId ?? '?'}, generation ${generation ?? '?'}`;
+  const intact = 'every record, the chain of hashes and the snapshots hold';
+  const lines = [
+    checkLine('can be started', startable.ok, startable.ok ? intact : startable.reason),
+    compareLine('lineage', lineage(report), lineage(outcome)),
+    compareLine('member', report.memberId ?? '?', outcome.memberId ?? '?'),
+    compareLine('voters', report.confState?.voters.join(' ') ?? '?', outcome.voters.join(' ')),
+    compareLine(
+      'last entry',
+      `${lastEntry.term}/${lastEntry.index}`,
+      `${outcome.lastEntry.term}/${outcome.lastEntry.index}`,
+    ),
+    compareLine('commit index', String(hardState.commitIndex), String(outcome.commitIndex)),
+    compareLine(
+      'term',
+      `${hardState.currentTerm}, vote ${hardState.votedFor ?? 'none'}`,
+      `${parameters.term}, vote none`,
+    ),
+  ];
   let [chain, mark]: [string | null, string | null] = [null, null];
   for (const record of reading.records({ from: parameters.keepTo, to: parameters.keepTo + 1 })) {
     if (record.type !== 'entry') continue;
@@ -53,15 +48,11 @@ function checkNative(directory: string, outcome: PlannedOutcome, raw: Readonly<R
       chain = record.extensions === undefined ? null : Buffer.from(record.extensions).toString('hex');
     else mark = recoveryOf(record.data)?.planId ?? null;
   }
-  if (parameters.keptChain !== null)
-    lines.push({
-      name: 'kept entries',
-      ok: chain === parameters.keptChain,
-      detail:
-        chain === parameters.keptChain
-          ? `entries up to ${parameters.keepTo} are those of the source, by their chain of hashes`
-          : `the chain of hashes at ${parameters.keepTo} is ${chain ?? 'gone'}, planned ${parameters.keptChain}`,
-    });
-  same('recovery entry', mark ?? 'none', parameters.why.planId);
-  return lines;
+  const { keepTo, keptChain } = parameters;
+  if (keptChain !== null) {
+    const detail = `entries up to ${keepTo} are those of the source, by their chain of hashes`;
+    const problem = `the chain of hashes at ${keepTo} is ${chain ?? 'gone'}, planned ${keptChain}`;
+    lines.push(checkLine('kept entries', chain === keptChain, detail, problem));
+  }
+  return [...lines, compareLine('recovery entry', mark ?? 'none', parameters.why.planId)];
 }

@@ -1,12 +1,5 @@
-import path from 'node:path';
 import fs from 'node:fs';
-import { CorruptDataError, RefusedError } from '../../../errors.ts';
-import type { KubernetesFacts } from '../../../model/kubernetes.ts';
-import type { PlannedOutcome, FileChange } from '../../../model/plan.ts';
-import { readParts } from '../disk/reader.ts';
-import type { MemberParts } from '../disk/member-parts.ts';
-import { FileSource } from '../../../system/file-source.ts';
-import { appendToSegment, type WalEnd, WalEncoder } from '../write/wal.ts';
+import path from 'node:path';
 import type {
   BuildRequest,
   Decision,
@@ -14,29 +7,35 @@ import type {
   SourceDirectory,
   TargetDraft,
 } from '../../../disk/recovery-target.ts';
+import { RefusedError } from '../../../errors.ts';
+import type { KubernetesFacts } from '../../../model/kubernetes.ts';
+import type { FileChange, PlannedOutcome } from '../../../model/plan.ts';
+import type { LogIndex, MemberId } from '../../../raft/core/types.ts';
+import { FileSource } from '../../../system/file-source.ts';
+import type { MemberParts } from '../disk/member-parts.ts';
+import { followMembership } from '../disk/membership.ts';
+import { readParts } from '../disk/reader.ts';
+import { usableSnaps } from '../disk/snap-file.ts';
+import { RECORD } from '../disk/wal-frame.ts';
+import { walkWal } from '../disk/wal-scan.ts';
+import { encodeConfChangeEntry, encodeHardState, memberJson, promoteJson } from '../write/raft-messages.ts';
+import { appendToSegment, WalEncoder, type WalEnd } from '../write/wal.ts';
 import { buildDb, bumpEdits, kubernetesFacts } from './bump.ts';
 import { checkEtcd } from './check.ts';
-import { dbFault, lastOversized } from './source-faults.ts';
+import { requireLayout } from './data-directory.ts';
+import { type EtcdMembership, membershipAt, memberWords, minorAt } from './membership.ts';
 import {
-  fencesFor,
-  isHousekeeping,
-  joinsFor,
-  refuseBadAddress,
-  START_HINTS,
+  clusterOfOne,
   dbNotes,
+  isHousekeeping,
   keptAlarms,
   predictTailEffect,
+  refuseBadAddress,
+  sourceChangedError,
 } from './outcome.ts';
-import { requireLayout } from './data-directory.ts';
-import { minorAt, memberWords, membershipAt, type EtcdMembership } from './membership.ts';
+import { type AppendParameters, appendSchema } from './parameters.ts';
 import { draftRebuild, refuseCutBelowFloor } from './rebuild.ts';
-import type { LogIndex, MemberId } from '../../../raft/core/types.ts';
-import { usableSnaps } from '../disk/snap-file.ts';
-import { walkWal } from '../disk/wal-scan.ts';
-import { memberJson, promoteJson, encodeConfChangeEntry, encodeHardState } from '../write/raft-messages.ts';
-import type { AppendParameters } from './parameters.ts';
-import { RECORD } from '../disk/wal-frame.ts';
-import { followMembership } from '../disk/membership.ts';
+import { dbFault, lastOversized } from './source-faults.ts';
 
 /**
  * The default way for etcd 3.3 to 3.6: changes of the configuration and a hard state are appended to the member's log,
@@ -49,7 +48,7 @@ export const etcdAppendTarget: RecoveryTarget = {
   draft: draftAppend,
   build: buildAppend,
   check: async (directory, outcome, parameters) => {
-    const { bump } = (await import('./parameters.ts')).appendSchema.parse(parameters);
+    const { bump } = appendSchema.parse(parameters);
     return checkEtcd(directory, outcome, bump, bump?.db ?? null);
   },
 };
@@ -62,20 +61,19 @@ const REVISION_IS_RAISED = 'the revision is raised, and members that join must g
 
 async function draftAppend(source: SourceDirectory, decision: Decision): Promise<TargetDraft> {
   const parts = readParts(source.dataDir, { depth: 'log' });
-  const layout = requireLayout(parts.directory, source.reading.report.log.entries > 0);
+  requireLayout(parts.directory, source.reading.report.log.entries > 0);
   refuseBadAddress(decision.selfAddress);
   refuseCutBelowFloor(parts, decision);
-  if (decision.newClusterId === 'new')
-    return draftRebuild(source, parts, layout, decision, 'a new cluster id was requested');
+  if (decision.newClusterId === 'new') return draftRebuild(source, parts, decision, 'a new cluster id was requested');
   const plan = planAppend(parts, decision);
-  const why = isObstacle(plan) && plan.rule !== 'already-alone' ? plan.why : whyNotContinued(source, parts, plan);
-  if (why !== null) return draftRebuild(source, parts, layout, decision, why);
-  if (decision.bumpRevision !== null) return draftRebuild(source, parts, layout, decision, REVISION_IS_RAISED);
+  const why = isObstacle(plan) && plan.isAlone !== true ? plan.why : whyNotContinued(source, parts, plan);
+  if (why !== null) return draftRebuild(source, parts, decision, why);
+  if (decision.bumpRevision !== null) return draftRebuild(source, parts, decision, REVISION_IS_RAISED);
   if (!isObstacle(plan)) {
     const kept = { db: parts.backend.name, applied: parts.backend.db?.consistentIndex ?? 0, keepTo: plan.keepTo };
     const kubernetes = kubernetesFacts(source, kept, decision);
     return kubernetes?.revision === 'bumped'
-      ? draftRebuild(source, parts, layout, decision, REVISION_IS_RAISED)
+      ? draftRebuild(source, parts, decision, REVISION_IS_RAISED)
       : draftFromAppendPlan(source, parts, plan, decision, kubernetes);
   }
   // Every other obstacle has led to a rebuild above.
@@ -115,10 +113,9 @@ function draftFromAppendPlan(
   decision: Decision,
   kubernetes: KubernetesFacts | undefined,
 ): TargetDraft {
-  const { membership, keepTo } = plan;
+  const { membership, keepTo, parameters } = plan;
   const { report } = source.reading;
   const effect = predictTailEffect(source.reading, parts.backend.db, (report.appliedIndex ?? 0) + 1, keepTo);
-  const { parameters } = plan;
   const { term, commit } = parameters;
   const outcome: PlannedOutcome = {
     clusterId: report.clusterId,
@@ -140,31 +137,23 @@ function draftFromAppendPlan(
     swap: { kind: 'files' },
     parameters,
     outcome,
-    newClusterId: null,
-    fences: fencesFor(membership.others, false),
-    joins: joinsFor(
-      self,
-      decision.members.filter(({ id }) => id !== membership.self.id),
-      decision.targetMembers,
-    ),
+    ...clusterOfOne(self, membership.others, decision, null),
     notes: [...plan.notes, ...dbNotes(parts.backend.db, membership)],
-    startHints: [...START_HINTS],
     kubernetes,
     alarms: keptAlarms(parts.backend.db),
   };
 }
 
 async function buildAppend({ dataDir, into, parameters: given, progress }: BuildRequest): Promise<void> {
-  const parameters = (await import('./parameters.ts')).appendSchema.parse(given);
+  const parameters = appendSchema.parse(given);
   const { tail, endOffset, crc, bump } = parameters;
   const parts = readParts(dataDir, { depth: 'log', ...(progress ? { progress } : {}) });
   const end = findLogEnd(parts);
   if (parts.directory.segments.at(-1)?.name !== tail || end?.byteOffset !== endOffset || end.crc !== crc) {
-    throw new CorruptDataError(
+    throw sourceChangedError(
       tail,
       end?.byteOffset ?? 0,
       `the log does not end at byte ${endOffset} as it did when the plan was made`,
-      'Make a new plan: the directory has changed since',
     );
   }
   using source = FileSource.open(path.join(dataDir, tail), tail);
@@ -172,13 +161,12 @@ async function buildAppend({ dataDir, into, parameters: given, progress }: Build
   if (bump) await buildDb(path.join(dataDir, bump.db), path.join(into, bump.db), bumpEdits(bump.revision));
 }
 
-/**
- * Why nothing can be appended to this log: a rule and a clause that completes "the log cannot simply be continued:
- * ...".
- */
-export interface AppendObstacle {
-  rule: string;
+/** Why nothing can be appended to the log. */
+interface AppendObstacle {
+  /** Completes "Log and snapshot are rebuilt: ...". */
   why: string;
+  /** There is nothing to append, because the member is the only one. */
+  isAlone?: true;
 }
 
 export interface AppendPlan {
@@ -190,11 +178,7 @@ export interface AppendPlan {
   notes: string[];
 }
 
-export interface AppendRequest {
-  keepTo: LogIndex;
-  floor: LogIndex;
-  selfAddress: string | null;
-}
+type AppendRequest = Pick<Decision, 'keepTo' | 'floor' | 'selfAddress'>;
 
 /**
  * Works out the records that make this member a cluster of one (promote itself where it is a learner, remove all
@@ -206,21 +190,21 @@ function planAppend(parts: MemberParts, request: AppendRequest): AppendPlan | Ap
   const notes: string[] = [];
   const keepTo = stopBeforeOwnRemoval(parts, request, notes);
   const obstacle = logObstacle(parts, keepTo);
-  if (obstacle) return obstacle;
-  if (survey.memberId === null) return { rule: 'wal-no-metadata', why: 'its log does not say which member it is' };
+  if (obstacle !== null) return { why: obstacle };
+  if (survey.memberId === null) return { why: 'its log does not say which member it is' };
   const membership = membershipAt(parts, keepTo, survey.memberId);
   const refused = memberObstacle(membership);
   if (refused) return refused;
   const end = findLogEnd(parts);
-  if (!end) return { rule: 'wal-empty-segment', why: 'its newest segment holds no record' };
+  if (!end) return { why: 'its newest segment holds no record' };
   const { run } = survey;
   const term = Math.max(survey.hardState?.term ?? 0, run.lastTerm);
   const changes = changesFor(membership, keepTo, request.selfAddress);
-  if (changes.length === 0) return { rule: 'already-alone', why: 'the member is a cluster of one already' };
+  if (changes.length === 0) return { isAlone: true, why: 'the member is a cluster of one already' };
   const vote = survey.hardState?.term === term ? survey.hardState.vote : null;
   const commit = keepTo + changes.length;
-  if (!snapshotServes(parts, commit)) return { rule: 'snapshot-ahead', why: 'its newest snapshot is ahead of its db' };
-  const tail = parts.directory.segments.at(-1) as NonNullable<MemberParts['directory']['segments'][number]>;
+  if (!snapshotServes(parts, commit)) return { why: 'its newest snapshot is ahead of its db' };
+  const tail = parts.directory.segments.at(-1) as MemberParts['directory']['segments'][number];
   const parameters = {
     tail: tail.name,
     endOffset: end.byteOffset,
@@ -235,7 +219,7 @@ function planAppend(parts: MemberParts, request: AppendRequest): AppendPlan | Ap
 }
 
 function isObstacle(result: AppendPlan | AppendObstacle): result is AppendObstacle {
-  return 'rule' in result;
+  return 'why' in result;
 }
 
 /**
@@ -255,49 +239,41 @@ function stopBeforeOwnRemoval(
   return removal.index - 1;
 }
 
-function logObstacle({ directory, log, usable, backend }: MemberParts, keepTo: LogIndex): AppendObstacle | null {
+function logObstacle({ directory, log, usable, backend }: MemberParts, keepTo: LogIndex): string | null {
   const { survey } = log;
   const { run } = survey;
-  const no = (rule: string, why: string): AppendObstacle => ({ rule, why });
   const damage = survey.damages.find(({ kind }) => kind !== 'torn');
-  if (directory.segments.length === 0) return no('wal-missing', 'there is no write-ahead log');
-  if (damage) return no('wal-damaged', `${damage.segment.name} is damaged at byte ${damage.byteOffset}`);
-  if (survey.metadataConflict) return no('wal-metadata-conflict', 'its segments name different members or clusters');
-  if (backend.name !== null && !backend.db) return no('db-unusable', backend.problem ?? 'its db cannot be read');
+  if (directory.segments.length === 0) return 'there is no write-ahead log';
+  if (damage) return `${damage.segment.name} is damaged at byte ${damage.byteOffset}`;
+  if (survey.metadataConflict) return 'its segments name different members or clusters';
+  if (backend.name !== null && !backend.db) return backend.problem ?? 'its db cannot be read';
   const start = usable[0]?.position.index ?? 0;
   const last = Math.max(run.last, start);
   const applied = backend.db?.consistentIndex ?? 0;
-  if (start > applied) return no('snapshot-ahead', `its snapshot covers entry ${start}, its db only ${applied}`);
-  if ((directory.segments[0]?.firstIndex ?? 0) > start)
-    return no('snapshot-missing', 'there is no snapshot from which the log could be read');
+  if (start > applied) return `its snapshot covers entry ${start}, its db only ${applied}`;
+  if ((directory.segments[0]?.firstIndex ?? 0) > start) return 'there is no snapshot from which the log could be read';
   if (!run.isEmpty && run.first > start + 1)
-    return no('log-gap', `entries ${start + 1}-${run.first - 1} are missing between snapshot and log`);
-  if (survey.termFall) return no('term-fall', `the term falls at entry ${survey.termFall.index}`);
-  if (applied > last) return no('db-ahead-of-log', `its db has applied entry ${applied}, the log ends at ${last}`);
+    return `entries ${start + 1}-${run.first - 1} are missing between snapshot and log`;
+  if (survey.termFall) return `the term falls at entry ${survey.termFall.index}`;
+  if (applied > last) return `its db has applied entry ${applied}, the log ends at ${last}`;
   if ((survey.hardState?.commit ?? 0) > last)
-    return no('commit-beyond-log', `entry ${survey.hardState?.commit} was committed, the log ends at ${last}`);
+    return `entry ${survey.hardState?.commit} was committed, the log ends at ${last}`;
   if (keepTo < Math.max(applied, survey.hardState?.commit ?? 0) || keepTo > last)
-    return no('cut-below-floor', `the log cannot end at ${keepTo}`);
+    return `the log cannot end at ${keepTo}`;
   const unknown = survey.confChanges.find(({ index, change }) => index > start && index <= keepTo && change === null);
-  if (unknown)
-    return no('unknown-change', `entry ${unknown.index} is a membership change of a kind that etcd cannot apply`);
+  if (unknown) return `entry ${unknown.index} is a membership change of a kind that etcd cannot apply`;
   return null;
 }
 
 function memberObstacle(membership: EtcdMembership): AppendObstacle | null {
   const { self, isRemoved, isVoter, isLearner, rejected } = membership;
-  if (isRemoved) return { rule: 'member-removed', why: 'this member was removed from the cluster' };
-  if (!isVoter && !isLearner) return { rule: 'not-a-member', why: "this member is not in raft's configuration" };
+  if (isRemoved) return { why: 'this member was removed from the cluster' };
+  if (!isVoter && !isLearner) return { why: "this member is not in raft's configuration" };
   // An update of a learner does that in many releases: the removal of all others would then leave nobody.
   if (isLearner && !self.isLearner)
-    return {
-      rule: 'member-views-disagree',
-      why: 'etcd takes this learner for a voter, and would refuse to promote it',
-    };
+    return { why: 'etcd takes this learner for a voter, and would refuse to promote it' };
   const first = rejected[0];
-  return first
-    ? { rule: 'member-views-disagree', why: `etcd would refuse to remove or promote ${first.id}: ${first.why}` }
-    : null;
+  return first ? { why: `etcd would refuse to remove or promote ${first.id}: ${first.why}` } : null;
 }
 
 /** The new commit index may make a snapshot valid that was not: it must not be ahead of the db. */
@@ -344,11 +320,9 @@ function describeAppend(
   const names = new Map([self, ...others].map((member) => [member.id, member]));
   const lines = [`from byte ${endOffset}`];
   if (log.survey.isTorn) lines.push('- the unfinished record at its end');
-  if (keepTo < log.survey.run.last)
-    lines.push(
-      `- ` +
-        `${keepTo + 1 === log.survey.run.last ? `entry ${keepTo + 1}` : `entries ${keepTo + 1}-${log.survey.run.last}`}, replaced`,
-    );
+  const { last } = log.survey.run;
+  if (keepTo < last)
+    lines.push(`- ${keepTo + 1 === last ? `entry ${last}` : `entries ${keepTo + 1}-${last}`}, replaced`);
   for (const { index, type, id } of changes)
     lines.push(
       `+ entry ${term}/${index}  ${changeVerb(type, id, self.id)} ${memberWords(names.get(id) ?? { name: null, id })}`,
@@ -365,12 +339,7 @@ function changeVerb(type: AppendParameters['changes'][number]['type'], id: Membe
 }
 
 /** The records that an append plan puts behind the log, in order. */
-function appendRecords({
-  term,
-  vote,
-  commit,
-  changes,
-}: Pick<AppendParameters, 'term' | 'vote' | 'commit' | 'changes'>): { type: number; data: Buffer }[] {
+function appendRecords({ term, vote, commit, changes }: AppendParameters): { type: number; data: Buffer }[] {
   const entries = changes.map(({ index, ...change }) => ({
     type: RECORD.entry as number,
     data: encodeConfChangeEntry({ term, index }, change),

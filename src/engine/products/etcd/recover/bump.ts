@@ -1,13 +1,13 @@
 import path from 'node:path';
-import { CorruptDataError, RefusedError } from '../../../errors.ts';
-import { copyFile } from '../../../system/copy.ts';
-import type { KubernetesFacts } from '../../../model/kubernetes.ts';
-import { BoltFile } from '../../../formats/bbolt/file.ts';
-import { holdsKubernetesKeys, writesKubernetesKeys } from '../disk/kubernetes.ts';
-import { FileSource } from '../../../system/file-source.ts';
-import { editBolt, type BucketEdit } from '../../../formats/bbolt/write/edit.ts';
-import { RevisionShift } from '../write/revision-shift.ts';
 import type { Decision, SourceDirectory } from '../../../disk/recovery-target.ts';
+import { CorruptDataError, RefusedError } from '../../../errors.ts';
+import { BoltFile } from '../../../formats/bbolt/file.ts';
+import { type BucketEdit, editBolt } from '../../../formats/bbolt/write/edit.ts';
+import type { KubernetesFacts } from '../../../model/kubernetes.ts';
+import { copyFile } from '../../../system/copy.ts';
+import { FileSource } from '../../../system/file-source.ts';
+import { holdsKubernetesKeys, writesKubernetesKeys } from '../disk/kubernetes.ts';
+import { RevisionShift } from '../write/revision-shift.ts';
 import type { BumpParameters } from './parameters.ts';
 import type { RebuildBase } from './rebuild-base.ts';
 

@@ -1,11 +1,12 @@
 import path from 'node:path';
+import { checkLine } from '../../../disk/target-kit.ts';
+import { BoltFile } from '../../../formats/bbolt/file.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import type { PlannedOutcome } from '../../../model/plan.ts';
-import type { MemberReading, Progress } from '../../../model/reading.ts';
-import { BoltFile } from '../../../formats/bbolt/file.ts';
-import { etcdReader } from '../disk/reader.ts';
+import type { MemberReading } from '../../../model/reading.ts';
 import { FileSource } from '../../../system/file-source.ts';
+import { etcdReader } from '../disk/reader.ts';
 import type { BumpParameters } from './parameters.ts';
 
 /**
@@ -17,16 +18,17 @@ export function checkEtcd(
   outcome: PlannedOutcome,
   bump: BumpParameters | null,
   db: string | null,
-  progress?: Progress,
 ): CheckLine[] {
-  const reading = etcdReader.read(directory, progress ? { progress } : {});
+  const reading = etcdReader.read(directory, {});
   const { report } = reading;
+  const { commitIndex } = report.hardState;
+  const hasPlannedIds = report.memberId === outcome.memberId && report.clusterId === outcome.clusterId;
   const [errors, survived] = [
     blockingErrors(reading),
     reading.findings.filter(({ rule }) => TOLERATED_RULES.has(rule)),
   ];
   return [
-    line(
+    checkLine(
       'readable',
       errors.length === 0,
       errors[0]?.message ??
@@ -34,16 +36,8 @@ export function checkEtcd(
     ),
     configurationLine(report, outcome),
     entriesLine(reading, outcome),
-    line(
-      'commit index',
-      report.hardState.commitIndex === outcome.commitIndex,
-      `${report.hardState.commitIndex}, planned ${outcome.commitIndex}`,
-    ),
-    line(
-      'ids',
-      report.memberId === outcome.memberId && report.clusterId === outcome.clusterId,
-      `member ${report.memberId}, cluster ${report.clusterId}`,
-    ),
+    checkLine('commit index', commitIndex === outcome.commitIndex, `${commitIndex}, planned ${outcome.commitIndex}`),
+    checkLine('ids', hasPlannedIds, `member ${report.memberId}, cluster ${report.clusterId}`),
     startLine(report),
     ...dbLines(directory, report, bump, db),
   ];
@@ -60,20 +54,11 @@ function blockingErrors({ report, findings }: MemberReading): { message: string 
   return report.health === 'torn-tail' ? [...errors, { message: 'its log ends in an unfinished record' }] : errors;
 }
 
-function line(name: string, ok: boolean, detail: string): CheckLine {
-  return { name, ok, detail };
-}
-
 function configurationLine({ confState }: MemberReport, { voters }: PlannedOutcome): CheckLine {
   const [found, learners] = [confState?.voters ?? [], confState?.learners ?? []];
   const ok = found.length === voters.length && voters.every((id) => found.includes(id)) && learners.length === 0;
-  return line(
-    'one voter',
-    ok,
-    ok
-      ? `${voters.join(', ')}, no learner`
-      : `voters ${found.join(', ') || 'none'}, learners ${learners.join(', ') || 'none'}`,
-  );
+  const actual = `voters ${found.join(', ') || 'none'}, learners ${learners.join(', ') || 'none'}`;
+  return checkLine('one voter', ok, `${voters.join(', ')}, no learner`, actual);
 }
 
 /**
@@ -81,19 +66,13 @@ function configurationLine({ confState }: MemberReport, { voters }: PlannedOutco
  * entry 1.
  */
 function startLine({ serverStarts, state, log }: MemberReport): CheckLine {
-  if (state === null && serverStarts !== false)
-    return line(
-      'etcd starts from it',
-      log.firstIndex === 1,
-      log.firstIndex === 1
-        ? 'there is no db: the whole log is applied again'
-        : 'there is no db, and the log does not begin with entry 1',
-    );
-  return line(
-    'etcd starts from it',
-    serverStarts === true,
-    serverStarts === true ? 'snapshot, log and db fit each other' : 'snapshot, log and db do not fit each other',
-  );
+  const name = 'etcd starts from it';
+  if (state === null && serverStarts !== false) {
+    const problem = 'there is no db, and the log does not begin with entry 1';
+    return checkLine(name, log.firstIndex === 1, 'there is no db: the whole log is applied again', problem);
+  }
+  const ok = serverStarts === true;
+  return checkLine(name, ok, `snapshot, log and db ${ok ? 'fit' : 'do not fit'} each other`);
 }
 
 /** Walks the log once more, entry by entry: consecutive, terms that never fall, and an end where it was planned. */
@@ -101,22 +80,19 @@ function entriesLine(reading: MemberReading, { lastEntry }: PlannedOutcome): Che
   const { report } = reading;
   const { firstIndex, entries } = report.log;
   if (entries === 0) {
-    const ok = report.lastEntry.index === lastEntry.index && report.lastEntry.term === lastEntry.term;
-    return line(
-      'no entry missing',
-      ok,
-      `no entry after the snapshot at ${report.lastEntry.term}/${report.lastEntry.index}`,
-    );
+    const { term, index } = report.lastEntry;
+    const ok = index === lastEntry.index && term === lastEntry.term;
+    return checkLine('no entry missing', ok, `no entry after the snapshot at ${term}/${index}`);
   }
   let [next, term] = [firstIndex, 0];
   for (const record of reading.records({ from: firstIndex })) {
     if (record.type !== 'entry' || record.index !== next || record.term < term)
-      return line('no entry missing', false, `the log breaks before entry ${next}`);
+      return checkLine('no entry missing', false, `the log breaks before entry ${next}`);
     next++;
     term = record.term;
   }
   const ok = next - 1 === lastEntry.index && term === lastEntry.term;
-  return line('no entry missing', ok, `${firstIndex}-${next - 1} without a gap, last ${term}/${next - 1}`);
+  return checkLine('no entry missing', ok, `${firstIndex}-${next - 1} without a gap, last ${term}/${next - 1}`);
 }
 
 function dbLines(
@@ -129,9 +105,11 @@ function dbLines(
   using source = FileSource.open(path.join(directory, db), db);
   const problems = BoltFile.open(source).check();
   const lines = [
-    line('db', problems.length === 0, problems[0]?.problem ?? 'every page of the database is sound and used once'),
+    checkLine('db', problems.length === 0, problems[0]?.problem ?? 'every page of the database is sound and used once'),
   ];
   if (bump)
-    lines.push(line('revision', state?.revision === bump.revision, `${state?.revision}, planned ${bump.revision}`));
+    lines.push(
+      checkLine('revision', state?.revision === bump.revision, `${state?.revision}, planned ${bump.revision}`),
+    );
   return lines;
 }

@@ -1,10 +1,10 @@
-import path from 'node:path';
 import fs from 'node:fs';
+import path from 'node:path';
 import { MOUNT_BOTH, type RecoveredEndpoint } from '../../../disk/recovery-description.ts';
 import { InspectorError, RefusedError } from '../../../errors.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
 import { isDirectory } from '../../../system/file-source.ts';
-import { findDataDir, type DataDir } from '../disk/data-dir.ts';
+import { type DataDir, findDataDir } from '../disk/data-dir.ts';
 import { followMembership } from '../disk/membership.ts';
 import { readParts } from '../disk/reader.ts';
 import { membershipSources } from '../disk/store-rules.ts';
@@ -107,13 +107,11 @@ export function joinPath(...parts: string[]): string {
 }
 
 /** Names of a directory below the data directory with their sizes; regular files only. */
-export function filesIn(dataDir: string, below: string): { path: string; name: string; bytes: number }[] {
+export function filesIn(dataDir: string, below: string): { path: string; name: string }[] {
   const directory = path.join(dataDir, below);
   if (!fs.existsSync(directory)) return [];
   const entries = fs.readdirSync(directory, { withFileTypes: true }).filter((entry) => entry.isFile());
-  return entries
-    .map(({ name }) => ({ path: joinPath(below, name), name, bytes: fs.statSync(path.join(directory, name)).size }))
-    .sort((a, b) => (a.name < b.name ? -1 : 1));
+  return entries.map(({ name }) => ({ path: joinPath(below, name), name })).sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
 /** Whether a file is a segment that the server has allocated in advance. */

@@ -1,7 +1,7 @@
 import type { LogIndex, MemberId } from '../../../raft/core/types.ts';
 import { minorOf } from '../disk/member-findings.ts';
-import { followMembership, type Membership } from '../disk/membership.ts';
 import type { MemberParts } from '../disk/member-parts.ts';
+import { followMembership, type Membership } from '../disk/membership.ts';
 import { membershipSources } from '../disk/store-rules.ts';
 import type { StoreMember } from '../disk/v2-store.ts';
 

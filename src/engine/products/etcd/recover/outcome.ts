@@ -1,15 +1,16 @@
-import { RefusedError } from '../../../errors.ts';
+import type { Decision, TargetDraft } from '../../../disk/recovery-target.ts';
+import { CorruptDataError, RefusedError } from '../../../errors.ts';
 import { retireWords } from '../../../model/old-members.ts';
-import { HOST_ADVICE } from './host-advice.ts';
-import { shellQuote } from '../../../model/shell-quote.ts';
 import type { Fence, Join, PlannedMember } from '../../../model/plan.ts';
-import { readMemberWrite } from '../disk/member-writes.ts';
-import type { StoreMember } from '../disk/v2-store.ts';
-import type { EtcdDb } from '../disk/db/index.ts';
-import { memberWords, type EtcdMembership } from './membership.ts';
-import type { LogIndex } from '../../../raft/core/types.ts';
 import type { MemberReading } from '../../../model/reading.ts';
+import { shellQuote } from '../../../model/shell-quote.ts';
+import type { LogIndex } from '../../../raft/core/types.ts';
+import type { EtcdDb } from '../disk/db/index.ts';
+import { readMemberWrite } from '../disk/member-writes.ts';
 import { decodeEtcdEntry, putsWithLease } from '../disk/requests.ts';
+import type { StoreMember } from '../disk/v2-store.ts';
+import { HOST_ADVICE } from './host-advice.ts';
+import { type EtcdMembership, memberWords } from './membership.ts';
 
 /** What keeps the members that are left behind from coming back. */
 export function fencesFor(others: readonly StoreMember[], hasNewId: boolean): Fence[] {
@@ -132,4 +133,25 @@ export function predictTailEffect(reading: MemberReading, db: EtcdDb | null, fro
     revision: revision === null || unclear > 0 || (mayFail && puts > 0) ? null : revision + puts,
     stateHash: puts + unclear === 0 ? (state?.hash ?? null) : null,
   };
+}
+
+/** The parts of a draft that are the same for both etcd targets. `self` is the member that stays. */
+export function clusterOfOne(
+  self: StoreMember,
+  others: readonly StoreMember[],
+  { members, targetMembers }: Decision,
+  newClusterId: string | null,
+): Pick<TargetDraft, 'newClusterId' | 'fences' | 'joins' | 'startHints'> {
+  const joining = members.filter(({ id }) => id !== self.id);
+  return {
+    newClusterId,
+    fences: fencesFor(others, newClusterId !== null),
+    joins: joinsFor(self, joining, targetMembers),
+    startHints: [...START_HINTS],
+  };
+}
+
+/** The error for a build whose source is no longer what the plan was made from. */
+export function sourceChangedError(file: string, byteOffset: number, problem: string): CorruptDataError {
+  return new CorruptDataError(file, byteOffset, problem, 'Make a new plan: the directory has changed since');
 }

@@ -1,18 +1,18 @@
 import path from 'node:path';
-import type { LogIndex, MemberId } from '../../../raft/core/types.ts';
-import type { MemberReading } from '../../../model/reading.ts';
+import type { SourceDirectory } from '../../../disk/recovery-target.ts';
 import { RefusedError } from '../../../errors.ts';
+import type { MemberReading } from '../../../model/reading.ts';
+import type { LogIndex, MemberId } from '../../../raft/core/types.ts';
+import { FileSource } from '../../../system/file-source.ts';
 import { readBackend } from '../disk/backend.ts';
 import type { EtcdDb } from '../disk/db/index.ts';
 import type { MemberParts } from '../disk/member-parts.ts';
-import type { SnapFile } from '../disk/snap-file.ts';
-import { FileSource } from '../../../system/file-source.ts';
-import { holdsV2Keys } from '../write/v2-store.ts';
-import type { SourceDirectory } from '../../../disk/recovery-target.ts';
-import { dbFault, pageFault, type OversizedEntry } from './source-faults.ts';
-import { filesIn } from './data-directory.ts';
 import { isV2 } from '../disk/member-writes.ts';
 import { decodeEtcdEntry } from '../disk/requests.ts';
+import type { SnapFile } from '../disk/snap-file.ts';
+import { holdsV2Keys } from '../write/v2-store.ts';
+import { filesIn } from './data-directory.ts';
+import { dbFault, type OversizedEntry, pageFault } from './source-faults.ts';
 
 /** What log and snapshot are written around. */
 export interface RebuildBase {
@@ -54,16 +54,10 @@ export function rebuildBase(
   const received = receivedDb(source, parts);
   if (received !== null) {
     const note =
-      `The db is taken from ${received.name}, which a leader had sent: ` +
+      `The db is taken from ${received.db}, which a leader had sent: ` +
       `${fault ?? 'the own one does not join the log'}.`;
     const { notes, ...rest } = withV2Keys(source, parts, { applied: received.applied, minor, oversized });
-    return {
-      db: received.name,
-      content: received.content,
-      applied: received.applied,
-      ...rest,
-      notes: [note, ...notes],
-    };
+    return { ...received, ...rest, notes: [note, ...notes] };
   }
   const gap = startable.ok
     ? `its db ends at entry ${applied}, and the log does not continue from there`
@@ -115,7 +109,7 @@ function fromFirstEntry({ reading }: SourceDirectory, parts: MemberParts): Rebui
 function receivedDb(
   { dataDir, reading }: SourceDirectory,
   parts: MemberParts,
-): { name: string; applied: LogIndex; content: EtcdDb } | null {
+): { db: string; applied: LogIndex; content: EtcdDb } | null {
   const { snapDir, snapPrefix } = parts.directory;
   if (snapDir === null) return null;
   const files = filesIn(dataDir, snapPrefix.replace(/\/$/, '')).filter(({ name }) => name.endsWith('.snap.db'));
@@ -125,7 +119,7 @@ function receivedDb(
     if (backend.db === null || applied === 0 || !logContinuesFrom(parts, applied)) continue;
     const members = backend.db.members.map(({ id }) => id);
     if (!mayBelongToCluster(reading, members) || pageFault(dataDir, name, 'rebuilt') !== null) continue;
-    return { name, applied, content: backend.db };
+    return { db: name, applied, content: backend.db };
   }
   return null;
 }
@@ -158,21 +152,12 @@ function withV2Keys(
   const isUnread = run.isEmpty || run.first > from + 1;
   const isBlind = isUnread && index > from && (snap === undefined || minor <= LAST_MINOR_WITH_V2_AS_USUAL);
   if (!hasKeys && write === null) return { index, store, notes: isBlind ? [V2_UNKNOWN] : [] };
+  let loss = '';
   if (write !== null && index >= write)
-    return {
-      index,
-      store,
-      notes: [`${KEPT} as of entry ${from}: what was written to them up to entry ${index} is lost.`],
-    };
-  if (isUnread && index > from)
-    return {
-      index,
-      store,
-      notes: [
-        `${KEPT} as of entry ${from}: entries up to ${index} cannot be read, and what they wrote to them is lost.`,
-      ],
-    };
-  return { index, store, notes: [`${KEPT}.`] };
+    loss = ` as of entry ${from}: what was written to them up to entry ${index} is lost`;
+  else if (isUnread && index > from)
+    loss = ` as of entry ${from}: entries up to ${index} cannot be read, and what they wrote to them is lost`;
+  return { index, store, notes: [`Keys of the v2 API are taken over${loss}.`] };
 }
 
 /** Whether members may be those of this cluster: one of them is known here, or none is on either side. */
@@ -187,7 +172,6 @@ function mayBelongToCluster({ report, configurations }: MemberReading, members: 
 const V2_UNKNOWN =
   'Keys of the v2 API, where that was used, are lost: they were in snapshots and entries that ' +
   'cannot be read. Those of v3 are in the db.';
-const KEPT = 'Keys of the v2 API are taken over';
 
 function holdsKeys(dataDir: string, { file }: SnapFile): boolean {
   using source = FileSource.open(path.join(dataDir, file), file);

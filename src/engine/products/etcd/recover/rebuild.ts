@@ -1,49 +1,49 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import type { PlannedOutcome, FileChange } from '../../../model/plan.ts';
-import { readParts, etcdReader } from '../disk/reader.ts';
-import type { MemberParts } from '../disk/member-parts.ts';
 import type {
+  BuildRequest,
   Decision,
   RecoveryTarget,
   SourceDirectory,
   TargetDraft,
-  BuildRequest,
 } from '../../../disk/recovery-target.ts';
-import { bumpLines, kubernetesFacts, planBump, buildDb, bumpEdits, entryRewriter } from './bump.ts';
-import { checkEtcd } from './check.ts';
-import {
-  fencesFor,
-  isHousekeeping,
-  joinsFor,
-  refuseBadAddress,
-  START_HINTS,
-  keptAlarms,
-  predictTailEffect,
-  type TailEffect,
-} from './outcome.ts';
-import { requireLayout, type EtcdLayout, filesIn, isPreallocatedSegment, joinPath } from './data-directory.ts';
-import { memberWords, membershipAt, minorAt, type EtcdMembership } from './membership.ts';
-import type { LogIndex, LogPosition, MemberId, Term } from '../../../raft/core/types.ts';
-import { RefusedError, CorruptDataError } from '../../../errors.ts';
+import { plannedRemoval, plannedWrite } from '../../../disk/target-kit.ts';
+import { RefusedError } from '../../../errors.ts';
+import { type BucketEdit, editBolt } from '../../../formats/bbolt/write/edit.ts';
+import { writeFreshBolt } from '../../../formats/bbolt/write/fresh-file.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
+import type { FileChange, PlannedOutcome } from '../../../model/plan.ts';
+import type { MemberReading } from '../../../model/reading.ts';
+import type { LogIndex, LogPosition, MemberId, Term } from '../../../raft/core/types.ts';
+import { FileSource } from '../../../system/file-source.ts';
+import { syncDirectory } from '../../../system/new-file.ts';
+import type { MemberParts } from '../disk/member-parts.ts';
+import { etcdReader, readParts } from '../disk/reader.ts';
 import { mayBeOutdated } from '../disk/rolled-back.ts';
+import { snapName } from '../disk/snap-file.ts';
 import type { StoreMember } from '../disk/v2-store.ts';
 import { SERVER_MAX_RECORD_BYTES } from '../disk/wal-frame.ts';
-import { lastOversized } from './source-faults.ts';
-import { rebuildBase, type RebuildBase } from './rebuild-base.ts';
-import { snapName } from '../disk/snap-file.ts';
 import { segmentName } from '../disk/wal-segments.ts';
-import type { RebuildParameters } from './parameters.ts';
-import { syncDirectory } from '../../../system/new-file.ts';
-import type { MemberReading } from '../../../model/reading.ts';
-import { FileSource } from '../../../system/file-source.ts';
-import { editBolt, type BucketEdit } from '../../../formats/bbolt/write/edit.ts';
-import { writeFreshBolt } from '../../../formats/bbolt/write/fresh-file.ts';
-import { replaceClusterPart, v2ClusterJson, v2StoreJson } from '../write/v2-store.ts';
-import { confStateJson, memberJson, encodeNormalEntry } from '../write/raft-messages.ts';
+import { confStateJson, encodeNormalEntry, FIRST_MINOR_WITH_CONF_STATE, memberJson } from '../write/raft-messages.ts';
 import { writeSnapFile } from '../write/snap-file.ts';
+import { replaceClusterPart, v2ClusterJson, v2StoreJson } from '../write/v2-store.ts';
 import { writeSegment } from '../write/wal.ts';
+import { buildDb, bumpEdits, bumpLines, entryRewriter, kubernetesFacts, planBump } from './bump.ts';
+import { checkEtcd } from './check.ts';
+import { filesIn, isPreallocatedSegment, joinPath, requireLayout } from './data-directory.ts';
+import { type EtcdMembership, membershipAt, memberWords, minorAt } from './membership.ts';
+import {
+  clusterOfOne,
+  isHousekeeping,
+  keptAlarms,
+  predictTailEffect,
+  refuseBadAddress,
+  sourceChangedError,
+  type TailEffect,
+} from './outcome.ts';
+import { type RebuildParameters, rebuildSchema } from './parameters.ts';
+import { rebuildBase, type RebuildBase } from './rebuild-base.ts';
+import { lastOversized } from './source-faults.ts';
 
 /**
  * For logs that cannot be continued, and for new cluster ids: log and snapshot are written anew around the db, with the
@@ -52,19 +52,10 @@ import { writeSegment } from '../write/wal.ts';
 export const etcdRebuildTarget: RecoveryTarget = {
   isHousekeeping,
   serves: () => true,
-  draft: async (source, decision) => {
-    const parts = readParts(source.dataDir, { depth: 'log' });
-    return draftRebuild(
-      source,
-      parts,
-      requireLayout(parts.directory, source.reading.report.log.entries > 0),
-      decision,
-      null,
-    );
-  },
+  draft: async (source, decision) => draftRebuild(source, readParts(source.dataDir, { depth: 'log' }), decision, null),
   build: buildRebuild,
   check: async (directory, outcome, parameters) => {
-    const { bump, db } = (await import('./parameters.ts')).rebuildSchema.parse(parameters);
+    const { bump, db } = rebuildSchema.parse(parameters);
     return checkEtcd(directory, outcome, bump, db);
   },
 };
@@ -73,10 +64,10 @@ export const etcdRebuildTarget: RecoveryTarget = {
 export function draftRebuild(
   source: SourceDirectory,
   parts: MemberParts,
-  layout: EtcdLayout,
   decision: Decision,
   reason: string | null,
 ): TargetDraft {
+  const layout = requireLayout(parts.directory, source.reading.report.log.entries > 0);
   refuseBadAddress(decision.selfAddress);
   const plan = planRebuild(source, parts, decision);
   const { report } = source.reading;
@@ -113,7 +104,6 @@ export function draftRebuild(
     revision: effect.revision === null ? null : effect.revision + raisedBy,
     stateHash: bump ? null : effect.stateHash,
   };
-  const isNewId = report.clusterId !== clusterId;
   return {
     kind: 'etcd-rebuild',
     keepTo,
@@ -121,27 +111,20 @@ export function draftRebuild(
     swap: { kind: 'directory', path: layout.common },
     parameters,
     outcome,
-    newClusterId: isNewId ? clusterId : null,
-    fences: fencesFor(membership.others, isNewId),
-    joins: joinsFor(
-      self,
-      decision.members.filter(({ id }) => id !== self.id),
-      decision.targetMembers,
-    ),
+    ...clusterOfOne(self, membership.others, decision, report.clusterId === clusterId ? null : clusterId),
     notes: [...(reason === null ? [] : [`Log and snapshot are rebuilt: ${reason}.`]), ...plan.notes],
-    startHints: [...START_HINTS],
     kubernetes,
     alarms: keptAlarms(base.content),
   };
 }
 
+/** One value for each of the three files that a rebuild writes. */
+type PerFile<T> = Record<'wal' | 'snap' | 'db', T>;
+
 /** What the server makes of the whole log is known once it has. */
 const UNKNOWN_EFFECT: TailEffect = { revision: null, stateHash: null };
 
-function describeRebuild(
-  plan: RebuildPlan,
-  bump: { wal: string[]; db: string[] },
-): { wal: string[]; snap: string[]; db: string[] } {
+function describeRebuild(plan: RebuildPlan, bump: { wal: string[]; db: string[] }): PerFile<string[]> {
   const { base, self, membership, snapshot, keepTo, term, clusterId, dropped } = plan;
   const entries =
     keepTo === snapshot.index
@@ -307,12 +290,8 @@ function requireMemberId({ serverId }: Decision, stored: MemberId | null): Membe
 
 function resolveOwnMember({ self }: EtcdMembership, decision: Decision): StoreMember {
   const planned = decision.members.find((member) => member.id === self.id);
-  const peerUrls =
-    decision.selfAddress !== null
-      ? [decision.selfAddress]
-      : self.peerUrls.length > 0
-        ? self.peerUrls
-        : (planned?.addresses ?? []);
+  const stored = self.peerUrls.length > 0 ? self.peerUrls : (planned?.addresses ?? []);
+  const peerUrls = decision.selfAddress === null ? stored : [decision.selfAddress];
   if (peerUrls.length === 0)
     throw new RefusedError(
       'address-unknown',
@@ -345,11 +324,7 @@ function firstKeptEntry({ dbFrom, bump, snapshot }: RebuildParameters): number {
 }
 
 /** Places of the files that a rebuild writes, below the data directory. */
-function rebuiltFiles(parameters: RebuildParameters): {
-  wal: string;
-  snap: string;
-  db: string;
-} {
+function rebuiltFiles(parameters: RebuildParameters): PerFile<string> {
   const { walDir, snapDir, db, snapshot } = parameters;
   return {
     wal: joinPath(walDir, segmentName(0, firstKeptEntry(parameters) - 1)),
@@ -362,37 +337,15 @@ function rebuiltFiles(parameters: RebuildParameters): {
  * What a rebuild does to each file: one segment, one snapshot and the db are written, all other segments, snapshots and
  * half-made files of the server go; what is none of the server's stays.
  */
-function rebuildChanges(
-  dataDir: string,
-  parameters: RebuildParameters,
-  lines: { wal: string[]; snap: string[]; db: string[] },
-): FileChange[] {
+function rebuildChanges(dataDir: string, parameters: RebuildParameters, lines: PerFile<string[]>): FileChange[] {
   const made = rebuiltFiles(parameters);
   const there = [
     ...filesIn(dataDir, parameters.walDir).filter(({ name }) => isWalFile(name)),
     ...filesIn(dataDir, parameters.snapDir).filter(({ name }) => isSnapFile(name)),
   ];
-  const written = (
-    [
-      ['wal', made.wal],
-      ['snap', made.snap],
-      ['db', made.db],
-    ] as const
-  ).map(([part, path]): FileChange => {
-    const before = there.find((file) => file.path === path);
-    return {
-      path,
-      kind: before ? 'replace' : 'create',
-      bytesBefore: before?.bytes ?? null,
-      bytesAfter: null,
-      lines: lines[part],
-    };
-  });
-  const names = new Set<string>(written.map(({ path }) => path));
-  const gone = there
-    .filter(({ path }) => !names.has(path))
-    .map(({ path, bytes }): FileChange => ({ path, kind: 'remove', bytesBefore: bytes, bytesAfter: null, lines: [] }));
-  return [...written, ...gone];
+  const written = (['wal', 'snap', 'db'] as const).map((part) => plannedWrite(dataDir, made[part], lines[part]));
+  const gone = there.filter((file) => !written.some((change) => change.path === file.path));
+  return [...written, ...gone.map((file) => plannedRemoval(dataDir, file.path, []))];
 }
 
 function isWalFile(name: string): boolean {
@@ -400,20 +353,12 @@ function isWalFile(name: string): boolean {
 }
 
 function isSnapFile(name: string): boolean {
-  return (
-    name === 'db' ||
-    name.endsWith('.snap') ||
-    name.endsWith('.snap.db') ||
-    name.startsWith('db.tmp') ||
-    name.startsWith('tmp')
-  );
+  const isTemporary = name.startsWith('db.tmp') || name.startsWith('tmp');
+  return name === 'db' || name.endsWith('.snap') || name.endsWith('.snap.db') || isTemporary;
 }
 
-/** `meta/confState` and the configuration in the log's snapshot record exist since 3.5. */
-const FIRST_MINOR_WITH_CONF_STATE = 5;
-
 async function buildRebuild({ dataDir, into, parameters: given, progress }: BuildRequest): Promise<void> {
-  const parameters = (await import('./parameters.ts')).rebuildSchema.parse(given);
+  const parameters = rebuildSchema.parse(given);
   const { member, snapshot, clusterId, keepTo, term, minor, bump } = parameters;
   const reading = etcdReader.read(dataDir, { depth: 'log', ...(progress ? { progress } : {}) });
   const { wal, snap, db } = rebuiltFiles(parameters);
@@ -478,23 +423,11 @@ function* encodeKeptEntries(reading: MemberReading, parameters: RebuildParameter
   if (from > to) return;
   for (const record of reading.records({ from, to })) {
     if (record.type === 'damage') continue; // around the range; a hole in it shows in the next line
-    if (record.index !== next)
-      throw new CorruptDataError(
-        record.file,
-        record.byteOffset,
-        `entry ${next} was expected`,
-        'Make a new plan: the directory has changed since',
-      );
+    if (record.index !== next) throw sourceChangedError(record.file, record.byteOffset, `entry ${next} was expected`);
     next++;
     yield encodeNormalEntry(record, record.kind === 'confChange' ? Buffer.alloc(0) : (rewrite(record) ?? record.data));
   }
-  if (next <= to)
-    throw new CorruptDataError(
-      'the write-ahead log',
-      0,
-      `it ends before entry ${next}`,
-      'Make a new plan: the directory has changed since',
-    );
+  if (next <= to) throw sourceChangedError('the write-ahead log', 0, `it ends before entry ${next}`);
 }
 
 function memberEdits({ member, removed, minor }: RebuildParameters): BucketEdit[] {

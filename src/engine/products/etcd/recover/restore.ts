@@ -1,30 +1,36 @@
 import crypto from 'node:crypto';
 import fs from 'node:fs';
-import path from 'node:path';
 import { isIP } from 'node:net';
-import type { LogIndex, MemberId, Term } from '../../../raft/core/types.ts';
-import { CheckFailedError, RefusedError, UsageError } from '../../../errors.ts';
-import { copyFile } from '../../../system/copy.ts';
+import path from 'node:path';
+import type { Recipe, Regrowth, RestoreRequest } from '../../../disk/restore-recipe.ts';
+import { badSnapshotError, checkLine, requirePassed } from '../../../disk/target-kit.ts';
+import { UsageError } from '../../../errors.ts';
+import { editBolt } from '../../../formats/bbolt/write/edit.ts';
+import { varintField } from '../../../formats/protobuf-writer.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
+import { shellQuote } from '../../../model/shell-quote.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
+import type { LogPosition, MemberId } from '../../../raft/core/types.ts';
+import { copyFile } from '../../../system/copy.ts';
+import { FileSource } from '../../../system/file-source.ts';
 import { type DbAlarm, type DbMember, readEtcdDb } from '../disk/db/index.ts';
+import { holdsKubernetesKeys } from '../disk/kubernetes.ts';
 import { etcdReader } from '../disk/reader.ts';
 import { snapName } from '../disk/snap-file.ts';
 import { segmentName } from '../disk/wal-segments.ts';
-import { editBolt } from '../../../formats/bbolt/write/edit.ts';
-import { confStateJson, memberJson, type MemberToWrite, idNumber } from '../write/raft-messages.ts';
-import { varintField } from '../../../formats/protobuf-writer.ts';
+import {
+  confStateJson,
+  FIRST_MINOR_WITH_CONF_STATE,
+  idNumber,
+  memberJson,
+  type MemberToWrite,
+} from '../write/raft-messages.ts';
 import { writeSnapFile } from '../write/snap-file.ts';
 import { v2StoreJson } from '../write/v2-store.ts';
 import { writeSegment } from '../write/wal.ts';
 import { bumpEdits, DEFAULT_BUMP, raisedRevision } from './bump.ts';
-import { commandText } from '../../../model/command.ts';
-import { shellQuote } from '../../../model/shell-quote.ts';
-import { holdsKubernetesKeys } from '../disk/kubernetes.ts';
-import { FileSource } from '../../../system/file-source.ts';
 import { CLIENT_PORT } from './data-directory.ts';
 import { HOST_ADVICE } from './host-advice.ts';
-import type { Recipe, Regrowth, RestoreRequest } from '../../../disk/restore-recipe.ts';
 
 const SELF_SIGNED =
   'The snapshot does not say where its certificates are, so the start command below makes a self-signed one with ' +
@@ -142,12 +148,11 @@ export interface EtcdIdentity {
 /** A bolt image is a multiple of this; the appended SHA-256 leaves a remainder of 32. */
 const SECTOR_BYTES = 512;
 const HASH_BYTES = 32;
-const FIRST_MINOR_WITH_CONF_STATE = 5;
 
 export interface RestoredEtcd {
   readonly member: MemberToWrite;
   readonly clusterId: string;
-  readonly position: { term: Term; index: LogIndex };
+  readonly position: LogPosition;
 }
 
 /**
@@ -159,7 +164,7 @@ export function etcdIds(peerUrls: readonly string[], token: string): { memberId:
   const first = (bytes: string | Buffer): Buffer => crypto.createHash('sha1').update(bytes).digest().subarray(0, 8);
   const member = first([...peerUrls].sort().join('') + token);
   const hex = (bytes: Buffer): string => bytes.readBigUInt64BE().toString(16);
-  return { memberId: hex(member) as MemberId, clusterId: hex(first(member)) };
+  return { memberId: hex(member), clusterId: hex(first(member)) };
 }
 
 /**
@@ -173,15 +178,10 @@ async function buildEtcd(
   identity: EtcdIdentity,
   into: string,
 ): Promise<RestoredEtcd> {
-  if (report.index === null)
-    throw new RefusedError(
-      'bad-snapshot',
-      `${report.path} does not say which entry it has applied`,
-      `Take another snapshot: ${commandText('snapshot verify')} shows which are sound`,
-    );
+  if (report.index === null) throw badSnapshotError(report, 'does not say which entry it has applied');
   const { memberId, clusterId } = etcdIds(identity.peerUrls, identity.token);
   const member: MemberToWrite = { id: memberId, name: identity.name, peerUrls: identity.peerUrls, clientUrls: [] };
-  const position = { term: (report.term ?? 1) as Term, index: report.index };
+  const position = { term: report.term ?? 1, index: report.index };
   const version = report.formatVersion === null ? null : String(report.formatVersion);
   const hasConfState = guessMinorVersion(version, report) >= FIRST_MINOR_WITH_CONF_STATE;
   const confState = { voters: [memberId], learners: [] };
@@ -221,52 +221,23 @@ function checkRestored(
   const alarm = findings.find(({ rule }) => rule === 'alarm-corrupt');
   const wrong = findings.filter((finding) => finding.severity === 'error' && finding.rule !== alarm?.rule);
   const isSound = (member.health === 'ok' || alarm !== undefined) && wrong.length === 0;
-  const lines: CheckLine[] = [
-    {
-      name: 'health',
-      ok: isSound && member.serverStarts === true,
-      detail: (wrong[0] ?? alarm)?.message ?? `reads back: ${member.health}`,
-    },
-    {
-      name: 'member',
-      ok: member.memberId === restored.member.id && member.clusterId === restored.clusterId,
-      detail: `member ${member.memberId} of cluster ${member.clusterId}`,
-    },
-    {
-      name: 'voters',
-      ok: member.confState?.voters.length === 1 && member.confState.voters[0] === restored.member.id,
-      detail: `voters: ${member.confState?.voters.join(', ') ?? 'none'}`,
-    },
-    {
-      name: 'position',
-      ok: member.lastEntry.index === restored.position.index && member.lastEntry.term === restored.position.term,
-      detail: `at entry ${member.lastEntry.term}/${member.lastEntry.index}`,
-    },
-    ...(bumpedTo !== null
-      ? [
-          {
-            name: 'revision',
-            ok: member.state?.revision === bumpedTo,
-            detail: `revision ${member.state?.revision ?? 'unknown'}, raised from ${report.state?.revision}`,
-          },
-        ]
-      : [
-          {
-            name: 'state',
-            ok: member.state?.hash === report.state?.hash && member.state?.revision === report.state?.revision,
-            detail:
-              `state hash ${member.state?.hash ?? 'unknown'} at revision ` +
-              `${member.state?.revision ?? 'unknown'}, as in the snapshot`,
-          },
-        ]),
-  ];
-  const failed = lines.find((line) => line.ok === false);
-  if (failed !== undefined)
-    throw new CheckFailedError(
-      `the restored data failed a check: ${failed.name}: ${failed.detail}`,
-      'Nothing was left behind. This is a bug: report it with the snapshot',
-    );
-  return lines;
+  const { memberId, clusterId, lastEntry, state } = member;
+  const voters = member.confState?.voters;
+  const hasNewIds = memberId === restored.member.id && clusterId === restored.clusterId;
+  const isAlone = voters?.length === 1 && voters[0] === restored.member.id;
+  const isAtSnapshot = lastEntry.index === restored.position.index && lastEntry.term === restored.position.term;
+  const hasSameState = state?.hash === report.state?.hash && state?.revision === report.state?.revision;
+  const revision = `revision ${state?.revision ?? 'unknown'}`;
+  const health = (wrong[0] ?? alarm)?.message ?? `reads back: ${member.health}`;
+  return requirePassed([
+    checkLine('health', isSound && member.serverStarts === true, health),
+    checkLine('member', hasNewIds, `member ${memberId} of cluster ${clusterId}`),
+    checkLine('voters', isAlone, `voters: ${voters?.join(', ') ?? 'none'}`),
+    checkLine('position', isAtSnapshot, `at entry ${lastEntry.term}/${lastEntry.index}`),
+    bumpedTo === null
+      ? checkLine('state', hasSameState, `state hash ${state?.hash ?? 'unknown'} at ${revision}, as in the snapshot`)
+      : checkLine('revision', state?.revision === bumpedTo, `${revision}, raised from ${report.state?.revision}`),
+  ]);
 }
 
 const ALARM_TYPES: Readonly<Record<string, number>> = { NONE: 0, NOSPACE: 1, CORRUPT: 2 };

@@ -1,12 +1,12 @@
 import path from 'node:path';
+import type { SourceDirectory } from '../../../disk/recovery-target.ts';
 import { CorruptDataError } from '../../../errors.ts';
 import type { PageFault } from '../../../formats/bbolt/check.ts';
 import { BoltFile } from '../../../formats/bbolt/file.ts';
-import type { MemberParts } from '../disk/member-parts.ts';
-import { FileSource } from '../../../system/file-source.ts';
-import type { SourceDirectory } from '../../../disk/recovery-target.ts';
 import type { LogIndex } from '../../../raft/core/types.ts';
+import { FileSource } from '../../../system/file-source.ts';
 import { EntryHeader } from '../disk/entry-header.ts';
+import type { MemberParts } from '../disk/member-parts.ts';
 import { RECORD, SERVER_MAX_RECORD_BYTES } from '../disk/wal-frame.ts';
 import { walkWal } from '../disk/wal-scan.ts';
 

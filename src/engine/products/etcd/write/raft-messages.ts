@@ -1,6 +1,9 @@
+import { bytesField, varintField } from '../../../formats/protobuf-writer.ts';
 import type { LogPosition, MemberId } from '../../../raft/core/types.ts';
 import type { ConfChangeType, StoredConfState, StoredHardState } from '../disk/raft-messages.ts';
-import { bytesField, varintField } from '../../../formats/protobuf-writer.ts';
+
+/** `meta/confState` and the configuration in the log's snapshot record exist since 3.5. */
+export const FIRST_MINOR_WITH_CONF_STATE = 5;
 
 const NORMAL = 0;
 const CONF_CHANGE = 1;

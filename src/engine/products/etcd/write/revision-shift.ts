@@ -1,6 +1,6 @@
-import { isV2 } from '../disk/member-writes.ts';
-import { ProtobufError, ProtobufReader, WIRE } from '../../../formats/protobuf.ts';
 import { bytesField, varint, varintField } from '../../../formats/protobuf-writer.ts';
+import { ProtobufError, ProtobufReader, WIRE } from '../../../formats/protobuf.ts';
+import { isV2 } from '../disk/member-writes.ts';
 
 /** Field numbers. @see etcd v3.6.14, api/etcdserverpb/raft_internal.proto and rpc.proto */
 const REQUEST = { txn: 6, compaction: 7 };

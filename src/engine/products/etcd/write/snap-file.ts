@@ -1,8 +1,8 @@
+import { writeChunks } from '../../../disk/target-kit.ts';
+import { bytesField, varint, varintField } from '../../../formats/protobuf-writer.ts';
 import type { LogPosition } from '../../../raft/core/types.ts';
 import { crc32c } from '../../../raft/native/crc32c.ts';
 import type { StoredConfState } from '../disk/raft-messages.ts';
-import { writeFile } from './new-file.ts';
-import { bytesField, varint, varintField } from '../../../formats/protobuf-writer.ts';
 import { encodeSnapshotMetadata } from './raft-messages.ts';
 
 /** Content that may be larger than memory: it is read twice, for the checksum and for the file. */
@@ -25,19 +25,15 @@ export function writeSnapFile(
   const content = typeof store === 'string' ? shortBytes(store) : store;
   const before = bytesFieldHeader(1, content.bytes);
   const after = bytesField(2, encodeSnapshotMetadata(confState, position));
-  const data = function* (): Generator<Uint8Array> {
-    yield before;
+  function* data(header: Buffer[] = []): Generator<Uint8Array> {
+    yield* [...header, before];
     yield* content.chunks();
     yield after;
-  };
+  }
   let crc = 0;
   for (const chunk of data()) crc = crc32c(chunk, crc);
-  writeFile(file, (writer) => {
-    writer.write(
-      Buffer.concat([varintField(1, crc), bytesFieldHeader(2, before.length + content.bytes + after.length)]),
-    );
-    for (const chunk of data()) writer.write(Buffer.from(chunk));
-  });
+  const dataBytes = before.length + content.bytes + after.length;
+  writeChunks(file, 0o600, data([varintField(1, crc), bytesFieldHeader(2, dataBytes)]));
 }
 
 function shortBytes(text: string): ChunkedContent {

@@ -1,7 +1,7 @@
-import type { MemberId } from '../../../raft/core/types.ts';
-import type { MemberToWrite } from './raft-messages.ts';
 import { CorruptDataError } from '../../../errors.ts';
+import type { MemberId } from '../../../raft/core/types.ts';
 import type { FileSource } from '../../../system/file-source.ts';
+import type { MemberToWrite } from './raft-messages.ts';
 import type { ChunkedContent } from './snap-file.ts';
 
 interface Node {

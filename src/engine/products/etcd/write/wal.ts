@@ -1,11 +1,11 @@
+import { writeChunks } from '../../../disk/target-kit.ts';
+import { bytesField, varintField } from '../../../formats/protobuf-writer.ts';
 import type { LogPosition, MemberId } from '../../../raft/core/types.ts';
+import { crc32c } from '../../../raft/native/crc32c.ts';
+import type { FileSource } from '../../../system/file-source.ts';
 import type { StoredConfState, StoredHardState } from '../disk/raft-messages.ts';
 import { RECORD } from '../disk/wal-frame.ts';
-import { writeFile } from './new-file.ts';
 import { encodeHardState, encodeMetadata, encodeWalSnapshot } from './raft-messages.ts';
-import type { FileSource } from '../../../system/file-source.ts';
-import { crc32c } from '../../../raft/native/crc32c.ts';
-import { bytesField, varintField } from '../../../formats/protobuf-writer.ts';
 
 /** A log in one segment, from its snapshot on. */
 export interface SegmentToWrite {
@@ -24,14 +24,15 @@ export interface SegmentToWrite {
  */
 export function writeSegment(file: string, segment: SegmentToWrite): void {
   const encoder = new WalEncoder();
-  writeFile(file, (writer) => {
-    writer.write(encoder.seed());
-    writer.write(encoder.record(RECORD.metadata, encodeMetadata(segment.memberId, segment.clusterId)));
+  function* frames(): Generator<Buffer> {
+    yield encoder.seed();
+    yield encoder.record(RECORD.metadata, encodeMetadata(segment.memberId, segment.clusterId));
     for (const { position, confState } of segment.snapshots)
-      writer.write(encoder.record(RECORD.snapshot, encodeWalSnapshot(position, confState)));
-    for (const entry of segment.entries) writer.write(encoder.record(RECORD.entry, entry));
-    writer.write(encoder.record(RECORD.state, encodeHardState(segment.hardState)));
-  });
+      yield encoder.record(RECORD.snapshot, encodeWalSnapshot(position, confState));
+    for (const entry of segment.entries) yield encoder.record(RECORD.entry, entry);
+    yield encoder.record(RECORD.state, encodeHardState(segment.hardState));
+  }
+  writeChunks(file, 0o600, frames());
 }
 
 /** Where a segment's whole records end, and the running checksum there. */
@@ -52,11 +53,11 @@ export function appendToSegment(
   file: string,
 ): void {
   const encoder = new WalEncoder(end.crc);
-  writeFile(file, (writer) => {
-    for (const chunk of source.chunks(0, end.byteOffset)) writer.write(Buffer.from(chunk)); // its buffer is filled anew
-    for (const { type, data } of records) writer.write(encoder.record(type, data));
-    return source.size;
-  });
+  function* content(): Generator<Buffer> {
+    yield* source.chunks(0, end.byteOffset);
+    for (const { type, data } of records) yield encoder.record(type, data);
+  }
+  writeChunks(file, 0o600, content(), source.size);
 }
 
 const ALIGNMENT = 8;

@@ -1,17 +1,18 @@
 import crypto from 'node:crypto';
-import type { LogIndex, LogPosition } from '../../../raft/core/types.ts';
+import { z } from 'zod';
+import { counter } from '../../../disk/target-kit.ts';
 import { RefusedError } from '../../../errors.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import type { LogEntry, MemberReading } from '../../../model/reading.ts';
+import type { LogIndex, LogPosition } from '../../../raft/core/types.ts';
+import type { LogEdit } from './log-edit.ts';
 
-/** The entries of a range as they were read: with it a rewritten log is compared with its source. */
-export interface KeptLog {
-  /** Oldest entry counted. */
-  from: LogIndex;
-  entries: number;
-  /** SHA-256 over position, kind, data and extensions of each. */
-  sha256: string;
-}
+/**
+ * A digest of the entries from index `from` on, by which a rewritten log is compared with its source. It covers the
+ * position, kind, data and extensions of each entry.
+ */
+export const keptLogSchema = z.strictObject({ from: counter, entries: counter, sha256: z.string().length(64) });
+export type KeptLog = z.output<typeof keptLogSchema>;
 
 /** What the log holds up to the last entry that is kept. */
 export interface KeptPart {
@@ -166,4 +167,10 @@ function incomplete(problem: string): RefusedError {
     `the log cannot be carried over: ${problem}`,
     'Choose another source with --source: recover compare shows what each disk holds',
   );
+}
+
+/** The digest of the kept entries that `edit` leaves. A raft-wal log that starts again has none of the older ones. */
+export function hashKeptLog(reading: MemberReading, part: KeptPart, edit: LogEdit | null): KeptLog {
+  const firstKept = edit?.store === 'raft-wal' ? edit.change.firstKept : 1;
+  return firstKept > 1 ? hashLog(reading, firstKept, part.last.index) : part.log;
 }

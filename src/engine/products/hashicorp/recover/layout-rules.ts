@@ -1,22 +1,18 @@
 import path from 'node:path';
-import fs from 'node:fs';
 import { z } from 'zod';
-import { RefusedError } from '../../../errors.ts';
-import { findLayout, type RaftLayout } from '../disk/layout.ts';
 import type { Decision, SourceDirectory } from '../../../disk/recovery-target.ts';
-import type { FileChange } from '../../../model/plan.ts';
+import { insidePath, plannedRemoval, plannedWrite, writeText } from '../../../disk/target-kit.ts';
+import { RefusedError } from '../../../errors.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
+import type { FileChange } from '../../../model/plan.ts';
 import { isFile, listDirectory } from '../../../system/file-source.ts';
 import { gossipFiles } from '../disk/gossip-files.ts';
 import { keystoreFiles } from '../disk/keystore-files.ts';
-import { writeSynced } from '../write/snapshot-files.ts';
+import { findLayout, type RaftLayout } from '../disk/layout.ts';
 import { baseSnapshot } from './kept-log.ts';
-import { change, insidePath } from './log-edit.ts';
 
 /** The layout of a directory that a reader of this family accepted; null for any other. */
 export function findSourceLayout(source: SourceDirectory): RaftLayout | null {
-  const { store } = source.reading.report;
-  if (store !== 'raft-boltdb' && store !== 'raft-wal') return null;
   const layout = findLayout(source.dataDir);
   return layout !== null && path.resolve(layout.root) === path.resolve(source.dataDir) ? layout : null;
 }
@@ -56,14 +52,6 @@ export function refuseImpossible(layout: RaftLayout, decision: Decision): void {
   }
 }
 
-/**
- * A term above every one that any disk has shown: what is written in it meets no other entry of the same index and
- * term.
- */
-export function termAboveAll(...terms: readonly number[]): number {
-  return Math.max(0, ...terms) + 1;
-}
-
 /** The program's `node-id` file where it is written; null: it stays as it is. */
 export const nodeIdSchema = z
   .strictObject({ file: insidePath, id: z.string().min(1) })
@@ -82,15 +70,12 @@ export function nodeIdFile({ nodeId }: RaftLayout, id: string | null): NodeIdFil
  * server holds.
  */
 export function sideChanges(dataDir: string, layout: RaftLayout, report: MemberReport, node: NodeIdFile): FileChange[] {
-  const id = node === null ? [] : [change(dataDir, node.file, [`+ ${node.id}`])];
+  const id = node === null ? [] : [plannedWrite(dataDir, node.file, [`+ ${node.id}`])];
   return [...id, ...blockingSnapshots(layout, report).flatMap((name) => removals(dataDir, name))];
 }
 
 export function buildNodeId(into: string, node: NodeIdFile): void {
-  if (node === null) return;
-  const file = path.join(into, node.file);
-  fs.mkdirSync(path.dirname(file), { recursive: true });
-  writeSynced(file, node.id, 0o600);
+  if (node !== null) writeText(path.join(into, node.file), node.id, 0o600);
 }
 
 /** A directory without meta.json hides nothing: no server lists it. */
@@ -106,13 +91,11 @@ function blockingSnapshots(layout: RaftLayout, report: MemberReport): string[] {
 
 /** meta.json first: without it a server no longer lists the snapshot. */
 function removals(dataDir: string, snapshot: string): FileChange[] {
+  const lines = ['- damaged, and in the way of an older snapshot that is whole'];
   return listDirectory(path.join(dataDir, snapshot))
     .filter((name) => isFile(path.join(dataDir, snapshot, name)))
     .sort((a, b) => Number(b === 'meta.json') - Number(a === 'meta.json'))
-    .map((name) => ({
-      ...change(dataDir, `${snapshot}/${name}`, ['- damaged, and in the way of an older snapshot that is whole']),
-      kind: 'remove' as const,
-    }));
+    .map((name) => plannedRemoval(dataDir, `${snapshot}/${name}`, lines));
 }
 
 /**

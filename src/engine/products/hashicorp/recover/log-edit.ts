@@ -1,47 +1,25 @@
 import path from 'node:path';
 import { z } from 'zod';
-import type { LogIndex, Term } from '../../../raft/core/types.ts';
+import { counter, insidePath, plannedRemoval, plannedWrite } from '../../../disk/target-kit.ts';
 import { InspectorError } from '../../../errors.ts';
-import type { FileChange } from '../../../model/plan.ts';
 import { BoltFile } from '../../../formats/bbolt/file.ts';
+import type { FileChange } from '../../../model/plan.ts';
+import type { LogIndex, Term } from '../../../raft/core/types.ts';
 import { FileSource, isFile } from '../../../system/file-source.ts';
 import type { RaftLayout } from '../disk/layout.ts';
+import type { RaftLog } from '../disk/raft-log.ts';
 import { rewriteBoltStore } from '../write/bolt-store.ts';
-import { encodeMsgpackLog, type AppendedAtForm } from '../write/msgpack-bytes.ts';
+import { appendedAtForm, type AppendedAtForm, encodeMsgpackLog } from '../write/msgpack-bytes.ts';
 import { encodeBinaryLog, writeSegment } from '../write/wal-segment.ts';
-import { planEmptyWal, planWalChange, readWalList, rewriteWalMeta } from '../write/wal-store.ts';
+import { planEmptyWal, planWalChange, readWalList, rewriteWalMeta, walChangeSchema } from '../write/wal-store.ts';
 import { movedBinaryEntry, movedEntry, type Moves } from './moved-servers.ts';
-
-export const counter = z.number().int().nonnegative().max(Number.MAX_SAFE_INTEGER);
-
-/** A path below the data directory that cannot lead out of it. */
-export const insidePath = z
-  .string()
-  .min(1)
-  .max(4096)
-  .refine((name) => !name.startsWith('/') && !name.split('/').includes('..'), 'leads out of the data directory');
 
 export const serverSchema = z.strictObject({
   id: z.string().min(1),
   address: z.string().min(1),
   suffrage: z.literal(0),
 });
-export const keptLogSchema = z.strictObject({ from: counter, entries: counter, sha256: z.string().length(64) });
 export const positionSchema = z.strictObject({ term: counter, index: counter });
-
-const walChangeSchema = z.strictObject({
-  segment: z.strictObject({
-    file: insidePath,
-    baseIndex: counter,
-    id: counter,
-    codec: counter,
-    sizeLimit: counter,
-    keepTo: counter.nullable(),
-  }),
-  list: z.strictObject({ NextSegmentID: counter, Segments: z.array(z.record(z.string(), z.unknown())) }).nullable(),
-  removed: z.array(insidePath),
-  firstKept: counter,
-});
 
 /**
  * Where the log and the stable store lie, below the data directory; `*Lost`: the file is missing or cannot be read and
@@ -61,18 +39,18 @@ export const logEditSchema = z.discriminatedUnion('store', [
 ]);
 export type LogEdit = z.output<typeof logEditSchema>;
 
-/** How the log is cut and written to: which files, of what store. */
-export interface LogCut {
-  /** `empty`: nothing of it stays, the snapshot at `keepTo` stands for it. */
-  how: 'cut' | 'empty';
-  keepTo: LogIndex;
-  /** Last entry that is stored. */
-  lastStored: LogIndex;
-  now: Date;
-}
-
-/** Works out which files a cut of the log touches. @throws {RefusedError} As `planWalChange`. */
-export function planLogEdit(layout: RaftLayout, cut: LogCut): LogEdit {
+/**
+ * Works out which files change when the log is cut after `keepTo`.
+ * @param how `empty`: no entry stays, because a snapshot at `keepTo` covers them all.
+ * @throws {RefusedError} As `planWalChange`.
+ */
+export function planLogEdit(
+  layout: RaftLayout,
+  how: 'cut' | 'empty',
+  keepTo: LogIndex,
+  lastStored: LogIndex,
+  now: Date,
+): LogEdit {
   if (layout.store === 'raft-boltdb') {
     const { root, log, stable } = layout;
     return {
@@ -81,11 +59,9 @@ export function planLogEdit(layout: RaftLayout, cut: LogCut): LogEdit {
     };
   }
   const list = readWalList(path.join(layout.root, layout.stable), layout.stable);
-  const createTime = cut.now.toISOString();
+  const createTime = now.toISOString();
   const change =
-    cut.how === 'empty'
-      ? planEmptyWal(list, cut.keepTo, createTime)
-      : planWalChange(list, cut.lastStored, cut.keepTo, createTime);
+    how === 'empty' ? planEmptyWal(list, keepTo, createTime) : planWalChange(list, lastStored, keepTo, createTime);
   return { store: 'raft-wal', directory: layout.log, meta: layout.stable, change };
 }
 
@@ -113,8 +89,11 @@ export interface ChangeLines {
 export function fileChanges(dataDir: string, edit: LogEdit, lines: ChangeLines): FileChange[] {
   if (edit.store === 'raft-wal') return walChanges(dataDir, edit, lines);
   const { log, stable } = edit.files;
-  if (log === stable) return [change(dataDir, log, [...lines.log, ...(lines.stable ?? [])])];
-  return [...(lines.stable === null ? [] : [change(dataDir, stable, lines.stable)]), change(dataDir, log, lines.log)];
+  if (log === stable) return [plannedWrite(dataDir, log, [...lines.log, ...(lines.stable ?? [])])];
+  return [
+    ...(lines.stable === null ? [] : [plannedWrite(dataDir, stable, lines.stable)]),
+    plannedWrite(dataDir, log, lines.log),
+  ];
 }
 
 function walChanges(
@@ -123,16 +102,16 @@ function walChanges(
   lines: ChangeLines,
 ): FileChange[] {
   const at = (name: string): string => inDirectory(directory, name);
-  const segment = change(dataDir, at(wal.segment.file), lines.log);
+  const segment = plannedWrite(dataDir, at(wal.segment.file), lines.log);
   const touchesMeta = wal.list !== null || lines.stable !== null;
   const listLines =
     wal.list === null
       ? []
       : [`~ segment list: ${wal.list.Segments.length} segments, the last begins at ${wal.segment.baseIndex}`];
-  const metaChanges = touchesMeta ? [change(dataDir, meta, [...(lines.stable ?? []), ...listLines])] : [];
+  const metaChanges = touchesMeta ? [plannedWrite(dataDir, meta, [...(lines.stable ?? []), ...listLines])] : [];
   const removed = wal.removed
     .filter((name) => isFile(path.join(dataDir, at(name))))
-    .map((name) => removal(dataDir, at(name)));
+    .map((name) => plannedRemoval(dataDir, at(name), ['- no longer in the segment list']));
   return wal.list === null ? [...metaChanges, segment] : [segment, ...metaChanges, ...removed];
 }
 
@@ -141,42 +120,13 @@ function inDirectory(directory: string, name: string): string {
   return directory === '.' ? name : `${directory}/${name}`;
 }
 
-export function change(dataDir: string, name: string, lines: string[]): FileChange {
-  const bytes = sizeOf(dataDir, name);
-  return { path: name, kind: bytes === null ? 'create' : 'replace', bytesBefore: bytes, bytesAfter: null, lines };
-}
-
-function removal(dataDir: string, name: string): FileChange {
-  return {
-    path: name,
-    kind: 'remove',
-    bytesBefore: sizeOf(dataDir, name),
-    bytesAfter: null,
-    lines: ['- no longer in the segment list'],
-  };
-}
-
-function sizeOf(dataDir: string, name: string): number | null {
-  const file = path.join(dataDir, name);
-  if (!isFile(file)) return null;
-  using source = FileSource.open(file, name);
-  return source.size;
-}
-
 /** What the log ends with, written by `buildLogEdit`. */
 export interface LogEnd {
   keepTo: LogIndex;
   coveredTo: LogIndex;
   /** New current term; null keeps the stored one, and the file it is in where the log does not lie in it too. */
   currentTerm: Term | null;
-  entry: {
-    index: LogIndex;
-    term: Term;
-    type: number;
-    data: Uint8Array;
-    appendedAt: AppendedAtForm;
-    unixMs: number;
-  } | null;
+  entry: (Pick<RaftLog, 'index' | 'term' | 'type' | 'data'> & { appendedAt: AppendedAtForm; unixMs: number }) | null;
   /** New addresses of the servers that configurations in the log name; absent: they stay. */
   moves?: Moves;
 }
@@ -187,12 +137,7 @@ export function buildLogEdit(dataDir: string, into: string, edit: LogEdit, end: 
   else buildBolt(dataDir, into, edit.files, end);
 }
 
-function buildBolt(
-  dataDir: string,
-  into: string,
-  files: (LogEdit & { store: 'raft-boltdb' })['files'],
-  end: LogEnd,
-): void {
+function buildBolt(dataDir: string, into: string, files: z.output<typeof storeFilesSchema>, end: LogEnd): void {
   const { keepTo, coveredTo, currentTerm, entry, moves } = end;
   const from = (name: string, isLost: boolean): string | null => (isLost ? null : path.join(dataDir, name));
   const append = entry && { index: entry.index, value: encodeMsgpackLog(entry, entry.appendedAt, entry.unixMs) };
@@ -232,14 +177,14 @@ function buildWal(
 /**
  * The form of `AppendedAt` in the newest entry of a bolt log; `absent` where there is none, which every version reads.
  */
-export function storedTimeForm(layout: RaftLayout, form: (value: Uint8Array) => AppendedAtForm): AppendedAtForm {
+export function storedTimeForm(layout: RaftLayout): AppendedAtForm {
   if (layout.store !== 'raft-boltdb' || !isReadableBoltFile(layout.root, layout.log)) return 'absent';
   try {
     using source = FileSource.open(path.join(layout.root, layout.log), layout.log);
     const logs = BoltFile.open(source).bucket('logs');
     const key = logs?.lastKey() ?? null;
     const value = key === null ? null : (logs?.get(key) ?? null);
-    return value === null ? 'absent' : form(value);
+    return value === null ? 'absent' : appendedAtForm(value);
   } catch (error) {
     if (error instanceof InspectorError) return 'absent'; // its last page is damaged
     throw error;

@@ -1,13 +1,13 @@
+import type { Decision } from '../../../disk/recovery-target.ts';
 import { RefusedError, type RuleId } from '../../../errors.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import { decodeServers, type RaftServer } from '../disk/configuration.ts';
 import type { RaftLayout } from '../disk/layout.ts';
 import { decodeMsgpackLog } from '../disk/msgpack-log.ts';
 import { LOG_TYPE } from '../disk/raft-log.ts';
-import { encodeConfiguration, encodePeers, withLogData } from '../write/msgpack-bytes.ts';
 import { decodeBinaryLog } from '../disk/raft-wal/codec.ts';
+import { encodeConfiguration, encodePeers, withLogData } from '../write/msgpack-bytes.ts';
 import { withBinaryData } from '../write/wal-segment.ts';
-import type { Decision } from '../../../disk/recovery-target.ts';
 import { addressProblem, usesUuids } from './own-server.ts';
 
 /** New address of each server by the id it has in the configuration. */

@@ -1,11 +1,11 @@
-import type { LogIndex, LogPosition, Term } from '../../../raft/core/types.ts';
+import type { Decision, TargetDraft } from '../../../disk/recovery-target.ts';
 import { nameOf } from '../../../model/member-report.ts';
 import { retireWords } from '../../../model/old-members.ts';
-import type { Fence, Join, PlannedMember } from '../../../model/plan.ts';
+import type { Fence, Join, PlannedMember, PlannedOutcome } from '../../../model/plan.ts';
 import type { RaftServer } from '../disk/configuration.ts';
 import type { Program, RaftLayout } from '../disk/layout.ts';
-import type { Decision, TargetDraft } from '../../../disk/recovery-target.ts';
 import { hostAdviceFor } from './host-advice.ts';
+import type { OwnServer } from './own-server.ts';
 
 const SERF_LAN_PORT = 8301;
 const NOMAD_SERF_PORT = 4648;
@@ -149,32 +149,26 @@ function identityWords(what: string, { id, address }: RaftServer): string {
     : `It must run as ${what} ${id} and be reached at ${address}`;
 }
 
-function stripPort(address: string): string {
+export function stripPort(address: string): string {
   return address.slice(0, address.lastIndexOf(':'));
 }
 
 /** What every plan of this family says of the cluster of one that it makes, and of how that grows. */
-export function clusterOfOne(of: {
-  readonly product: KnownProgram;
-  /** As the old configuration names it. */
-  readonly own: RaftServer;
-  /** As the new one does. */
-  readonly server: RaftServer;
-  readonly decision: Decision;
-  readonly lastEntry: LogPosition;
-  readonly commitIndex: LogIndex | null;
-  readonly termAbove: Term;
-}): Pick<TargetDraft, 'outcome' | 'newClusterId' | 'fences' | 'joins' | 'startHints'> {
-  const { product, own, server, decision, lastEntry, commitIndex, termAbove } = of;
+export function clusterOfOne(
+  layout: RaftLayout,
+  decision: Decision,
+  { old: own, server }: Pick<OwnServer, 'old' | 'server'>,
+  end: Pick<PlannedOutcome, 'lastEntry' | 'commitIndex' | 'termAbove'>,
+): Pick<TargetDraft, 'outcome' | 'newClusterId' | 'fences' | 'joins' | 'startHints'> {
+  const product = identifyProgram(layout);
+  const voters = [server.id];
   return {
     outcome: {
       clusterId: null,
       memberId: server.id,
       generation: null,
-      voters: [server.id],
-      lastEntry,
-      commitIndex,
-      termAbove,
+      voters,
+      ...end,
       revision: null,
       stateHash: null,
     },

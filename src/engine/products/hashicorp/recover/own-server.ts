@@ -1,10 +1,11 @@
 import path from 'node:path';
+import { type Decision, randomUuid } from '../../../disk/recovery-target.ts';
+import { readText } from '../../../disk/target-kit.ts';
 import { RefusedError } from '../../../errors.ts';
 import { idChoices, type MemberInfo, type MemberReport } from '../../../model/member-report.ts';
+import { isFile } from '../../../system/file-source.ts';
 import type { RaftServer } from '../disk/configuration.ts';
 import type { RaftLayout } from '../disk/layout.ts';
-import type { Decision } from '../../../disk/recovery-target.ts';
-import { FileSource, isFile } from '../../../system/file-source.ts';
 
 type Voter = RaftServer & { suffrage: 0 };
 
@@ -96,7 +97,7 @@ function idFor(
   const stated = [asked.serverId, old.id, storedNodeId(layout)].find((value) => isUuid(value ?? ''));
   if (stated) return stated.toLowerCase();
   // A server has run with any other id that stands in a configuration.
-  return old.id === old.address ? newUuid(asked.randomHex) : old.id;
+  return old.id === old.address ? randomUuid(asked.randomHex) : old.id;
 }
 
 function identityNotes(
@@ -157,20 +158,7 @@ const MAX_ID_BYTES = 256;
  */
 function storedNodeId({ root, nodeId }: Pick<RaftLayout, 'root' | 'nodeId'>): string | null {
   if (nodeId === null || !isFile(path.join(root, nodeId))) return null;
-  using source = FileSource.open(path.join(root, nodeId), nodeId);
-  return source.read(0, MAX_ID_BYTES).toString('utf8').trim().toLowerCase();
-}
-
-/** A random UUID (RFC 9562, version 4) of the given source of chance. */
-function newUuid(hex: (chars: number) => string): string {
-  const digits = hex(32);
-  return [
-    digits.slice(0, 8),
-    digits.slice(8, 12),
-    `4${digits.slice(13, 16)}`,
-    `8${digits.slice(17, 20)}`,
-    digits.slice(20),
-  ].join('-');
+  return readText(root, nodeId, MAX_ID_BYTES).trim().toLowerCase();
 }
 
 /**
@@ -182,8 +170,7 @@ export function detectRaftProtocol(layout: RaftLayout, report: MemberReport, ask
   if (layout.program !== 'nomad') return FIRST_PROTOCOL_WITH_IDS;
   const name = layout.raft === '' ? 'version' : `${layout.raft}/version`;
   if (isFile(path.join(layout.root, name))) {
-    using source = FileSource.open(path.join(layout.root, name), name);
-    const stored = Number.parseInt(source.read(0, 16).toString('latin1'), 10);
+    const stored = Number.parseInt(readText(layout.root, name, 16), 10);
     if (stored > 0) return stored;
   }
   const members = report.confState?.members ?? [];

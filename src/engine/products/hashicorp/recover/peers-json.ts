@@ -1,13 +1,6 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
-import { RefusedError, InspectorError } from '../../../errors.ts';
-import type { CheckLine } from '../../../model/check-line.ts';
-import type { MemberReport } from '../../../model/member-report.ts';
-import type { FileChange } from '../../../model/plan.ts';
-import { FileSource, isFile } from '../../../system/file-source.ts';
-import type { RaftLayout } from '../disk/layout.ts';
-import { writeSynced } from '../write/snapshot-files.ts';
 import type {
   BuildRequest,
   Decision,
@@ -15,37 +8,43 @@ import type {
   SourceDirectory,
   TargetDraft,
 } from '../../../disk/recovery-target.ts';
+import { checkLine, counter, insidePath, plannedWrite, readText, writeText } from '../../../disk/target-kit.ts';
+import { InspectorError, RefusedError } from '../../../errors.ts';
+import { BoltFile } from '../../../formats/bbolt/file.ts';
+import type { CheckLine } from '../../../model/check-line.ts';
+import type { MemberReport } from '../../../model/member-report.ts';
+import type { FileChange } from '../../../model/plan.ts';
+import type { MemberReading } from '../../../model/reading.ts';
+import type { LogIndex } from '../../../raft/core/types.ts';
+import { FileSource, isFile } from '../../../system/file-source.ts';
+import { chunkOf } from '../disk/chunk.ts';
+import type { RaftServer } from '../disk/configuration.ts';
+import type { RaftLayout } from '../disk/layout.ts';
 import {
-  findSourceLayout,
-  requireLayout,
-  refuseImpossible,
+  baseSnapshot,
+  hashKeptLog,
+  keptLogSchema,
+  keptPart,
+  type KeptPart,
+  lostTailNotes,
+  refuseLeftBehind,
+} from './kept-log.ts';
+import {
   buildNodeId,
+  findSourceLayout,
   nodeIdFile,
   nodeIdSchema,
+  refuseImpossible,
   refuseObstacles,
+  requireLayout,
   sideChanges,
 } from './layout-rules.ts';
-import { clusterOfOne, identifyProgram } from './outcome.ts';
-import { hashLog, keptPart, lostTailNotes, refuseLeftBehind, type KeptPart, baseSnapshot } from './kept-log.ts';
-import {
-  buildLogEdit,
-  fileChanges,
-  planLogEdit,
-  insidePath,
-  keptLogSchema,
-  logEditSchema,
-  positionSchema,
-  serverSchema,
-} from './log-edit.ts';
-import { ownServer, detectRaftProtocol } from './own-server.ts';
+import { buildLogEdit, fileChanges, logEditSchema, planLogEdit, positionSchema, serverSchema } from './log-edit.ts';
+import { clusterOfOne } from './outcome.ts';
+import { detectRaftProtocol, ownServer } from './own-server.ts';
 import { draftAddresses } from './raft-addresses.ts';
-import { keptLogLine, lastEntryLine, pageLines, tryReadResult } from './result-checks.ts';
-import type { LogIndex } from '../../../raft/core/types.ts';
-import type { MemberReading } from '../../../model/reading.ts';
-import { BoltFile } from '../../../formats/bbolt/file.ts';
-import { chunkOf } from '../disk/chunk.ts';
+import { checkResult, keptLogLine, lastEntryLine, pageLines } from './result-checks.ts';
 import { isStateLost } from './vault-rebuild.ts';
-import type { RaftServer } from '../disk/configuration.ts';
 
 const MAX_PEERS_BYTES = 1 << 16;
 
@@ -58,7 +57,7 @@ const peersJsonSchema = z.strictObject({
   sentinel: insidePath.nullable(),
   makesSentinel: z.boolean(),
   text: z.string(),
-  coveredTo: z.number().int().nonnegative(),
+  coveredTo: counter,
   /** Where the doubtful tail is dropped: how the log is cut. */
   cut: logEditSchema.nullable(),
   nodeId: nodeIdSchema,
@@ -78,21 +77,16 @@ export const peersJsonTarget: RecoveryTarget = {
   async draft(source, decision) {
     return decision.newAddresses === null ? draftPeers(source, decision) : draftAddresses(source, decision);
   },
-  async build(request) {
-    buildPeers(request);
-  },
+  build: async (request) => buildPeers(request),
   async check(directory, outcome, parameters) {
     const planned = peersJsonSchema.parse(parameters);
-    const { reading, line } = tryReadResult(directory);
-    if (reading === null) return [line];
     const pages = planned.cut === null ? [] : pageLines(directory, planned.cut);
-    return [
-      line,
+    return checkResult(directory, (reading) => [
       ...peersLines(directory, planned),
       lastEntryLine(reading, outcome.lastEntry),
       keptLogLine(reading, planned.keptLog, planned.kept.index),
       ...pages,
-    ];
+    ]);
   },
 };
 
@@ -109,7 +103,6 @@ function draftPeers(source: SourceDirectory, decision: Decision): TargetDraft {
   const part = keptPart(source.reading, decision.keepTo);
   refuseLeftBehind(part, decision.inDoubt);
   const parameters = peersParameters(source, { layout, rule, format, part, decision, server, nodeId });
-  const product = identifyProgram(layout);
   return {
     kind: 'peers-json',
     changes: [
@@ -124,15 +117,12 @@ function draftPeers(source: SourceDirectory, decision: Decision): TargetDraft {
       ...notes,
       ...peersNotes(layout, rule, parameters, decision, report.hardState.currentTerm),
     ],
-    ...clusterOfOne({
-      product,
-      own: old,
-      server,
+    ...clusterOfOne(
+      layout,
       decision,
-      lastEntry: part.last,
-      commitIndex: part.last.index,
-      termAbove: report.hardState.currentTerm,
-    }),
+      { old, server },
+      { lastEntry: part.last, commitIndex: part.last.index, termAbove: report.hardState.currentTerm },
+    ),
   };
 }
 
@@ -182,14 +172,11 @@ function peersParameters(
       'Give --in-doubt keep',
     );
   }
-  const cut = isCut
-    ? planLogEdit(layout, { how: 'cut', keepTo: part.last.index, lastStored: part.lastStored, now: decision.now })
-    : null;
-  const firstKept = cut?.store === 'raft-wal' ? cut.change.firstKept : 1;
+  const cut = isCut ? planLogEdit(layout, 'cut', part.last.index, part.lastStored, decision.now) : null;
   return {
     server,
     kept: part.last,
-    keptLog: firstKept > 1 ? hashLog(source.reading, firstKept, part.last.index) : part.log,
+    keptLog: hashKeptLog(source.reading, part, cut),
     file: rule.file,
     sentinel: rule.sentinel,
     makesSentinel: rule.sentinel !== null && !isFile(path.join(source.dataDir, rule.sentinel)),
@@ -202,35 +189,16 @@ function peersParameters(
 
 /** First the log, where it is cut; then the sentinel, without which peers.json would be deleted; peers.json last. */
 function peersChanges({ dataDir }: SourceDirectory, planned: PeersJsonParameters, part: KeptPart): FileChange[] {
-  const { server, kept, sentinel, makesSentinel, text, cut } = planned;
-  const cutChanges =
-    cut === null
-      ? []
-      : fileChanges(dataDir, cut, { log: [`- entries ${kept.index + 1}..${part.lastStored}`], stable: null });
-  const sentinelChange: FileChange[] =
-    sentinel !== null && makesSentinel
-      ? [
-          {
-            path: sentinel,
-            kind: 'create',
-            bytesBefore: null,
-            bytesAfter: Buffer.byteLength(PEERS_INFO),
-            lines: ['+ without it the server would delete peers.json unread'],
-          },
-        ]
-      : [];
-  const lines = [
-    `+ configuration of 1: ${server.id} ${server.address} (voter)`,
-    ...text
-      .trimEnd()
-      .split('\n')
-      .map((line) => `  ${line}`),
-  ];
-  return [
-    ...cutChanges,
-    ...sentinelChange,
-    { path: planned.file, kind: 'create', bytesBefore: null, bytesAfter: Buffer.byteLength(text), lines },
-  ];
+  const { server, kept, file, sentinel, makesSentinel, text, cut } = planned;
+  const create = (name: string, content: string, lines: string[]): FileChange =>
+    plannedWrite(dataDir, name, lines, Buffer.byteLength(content));
+  const dropped = [`- entries ${kept.index + 1}..${part.lastStored}`];
+  const changes = cut === null ? [] : fileChanges(dataDir, cut, { log: dropped, stable: null });
+  if (sentinel !== null && makesSentinel)
+    changes.push(create(sentinel, PEERS_INFO, ['+ without it the server would delete peers.json unread']));
+  const content = text.trimEnd().split('\n');
+  const heading = `+ configuration of 1: ${server.id} ${server.address} (voter)`;
+  return [...changes, create(file, text, [heading, ...content.map((line) => `  ${line}`)])];
 }
 
 function peersNotes(
@@ -259,45 +227,19 @@ function buildPeers({ dataDir, into, parameters }: BuildRequest): void {
   const { kept, file, sentinel, makesSentinel, text, coveredTo, cut, nodeId } = peersJsonSchema.parse(parameters);
   buildNodeId(into, nodeId);
   if (cut !== null) buildLogEdit(dataDir, into, cut, { keepTo: kept.index, coveredTo, currentTerm: null, entry: null });
-  if (sentinel !== null && makesSentinel) writeBeside(path.join(into, sentinel), PEERS_INFO);
-  writeBeside(path.join(into, file), text);
-}
-
-/** Owner and mode come later, from the files beside it: the server has to be able to read it. */
-function writeBeside(file: string, text: string): void {
-  fs.mkdirSync(path.dirname(file), { recursive: true });
-  writeSynced(file, text, 0o600);
+  // The owner and mode are set later, from the files beside these, so that the server can read them.
+  if (sentinel !== null && makesSentinel) writeText(path.join(into, sentinel), PEERS_INFO, 0o600);
+  writeText(path.join(into, file), text, 0o600);
 }
 
 function peersLines(directory: string, { file, sentinel, text, server }: PeersJsonParameters): CheckLine[] {
-  const found = isFile(path.join(directory, file)) ? textOf(path.join(directory, file), file) : null;
-  const ok = found === text;
-  const lines: CheckLine[] = [
-    {
-      name: 'peers.json',
-      ok,
-      detail: ok
-        ? `names ${server.id} ${server.address} alone`
-        : found === null
-          ? `${file} is missing`
-          : `${file} is not what was planned`,
-    },
-  ];
-  if (sentinel === null) return lines;
+  const found = isFile(path.join(directory, file)) ? readText(directory, file, MAX_PEERS_BYTES) : null;
+  const problem = `${file} is ${found === null ? 'missing' : 'not what was planned'}`;
+  const line = checkLine('peers.json', found === text, `names ${server.id} ${server.address} alone`, problem);
+  if (sentinel === null) return [line];
   const isThere = isFile(path.join(directory, sentinel));
-  return [
-    ...lines,
-    {
-      name: 'peers.info',
-      ok: isThere,
-      detail: isThere ? 'there: peers.json will be read' : `${sentinel} is missing: peers.json would be deleted unread`,
-    },
-  ];
-}
-
-function textOf(file: string, name: string): string {
-  using source = FileSource.open(file, name);
-  return source.read(0, MAX_PEERS_BYTES).toString('utf8');
+  const missing = `${sentinel} is missing: peers.json would be deleted unread`;
+  return [line, checkLine('peers.info', isThere, 'there: peers.json will be read', missing)];
 }
 
 /** How one program takes a `peers.json`. Paths are below the data directory. */
@@ -320,12 +262,7 @@ function peersRule(layout: RaftLayout): PeersRule | null {
   const at = (name: string): string => (layout.raft === '' ? name : `${layout.raft}/${name}`);
   switch (layout.program) {
     case 'nomad':
-      return {
-        file: at('peers.json'),
-        sentinel: at('peers.info'),
-        afterwards: 'deleted',
-        mayCut: true,
-      };
+      return { file: at('peers.json'), sentinel: at('peers.info'), afterwards: 'deleted', mayCut: true };
     case 'vault':
       return { file: at('peers.json'), sentinel: null, afterwards: 'deleted', mayCut: false };
     case 'rqlite':

@@ -1,12 +1,5 @@
-import fs from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
-import { RefusedError } from '../../../errors.ts';
-import type { CheckLine } from '../../../model/check-line.ts';
-import type { FileChange } from '../../../model/plan.ts';
-import type { MemberReading } from '../../../model/reading.ts';
-import { type RaftServer, decodeServers, type Suffrage } from '../disk/configuration.ts';
-import type { RaftLayout } from '../disk/layout.ts';
 import type {
   BuildRequest,
   Decision,
@@ -14,29 +7,27 @@ import type {
   SourceDirectory,
   TargetDraft,
 } from '../../../disk/recovery-target.ts';
-import { requireLayout, refuseImpossible, refuseObstacles } from './layout-rules.ts';
-import { identifyProgram, type KnownProgram } from './outcome.ts';
-import { hashLog, keptPart, refuseLeftBehind, type KeptPart } from './kept-log.ts';
-import {
-  buildLogEdit,
-  change,
-  fileChanges,
-  planLogEdit,
-  counter,
-  insidePath,
-  keptLogSchema,
-  logEditSchema,
-  type LogEdit,
-} from './log-edit.ts';
-import { moveServer, resolveMoves, type Moves } from './moved-servers.ts';
-import { keptLogLine, lastEntryLine, pageLines, termLine, tryReadResult } from './result-checks.ts';
-import { FileSource, isFile, listDirectory } from '../../../system/file-source.ts';
+import { checkLine, counter, insidePath, plannedWrite, readText, writeText } from '../../../disk/target-kit.ts';
+import { RefusedError } from '../../../errors.ts';
+import { rewriteBolt, withKey } from '../../../formats/bbolt/write/fresh-file.ts';
+import type { CheckLine } from '../../../model/check-line.ts';
+import { isRecord, tryParseJson } from '../../../model/is-record.ts';
+import type { FileChange } from '../../../model/plan.ts';
+import type { MemberReading } from '../../../model/reading.ts';
+import { isFile, listDirectory } from '../../../system/file-source.ts';
+import { decodeServers, type RaftServer } from '../disk/configuration.ts';
+import type { RaftLayout } from '../disk/layout.ts';
 import { snapshotMetaSchema } from '../disk/snapshot-meta.ts';
 import { readVaultState } from '../disk/vault-state.ts';
-import { rewriteBolt, withKey } from '../../../formats/bbolt/write/fresh-file.ts';
 import { encodePeers } from '../write/msgpack-bytes.ts';
-import { writeSynced } from '../write/snapshot-files.ts';
+import { MAX_META_BYTES, toMetaServer } from '../write/snapshot-files.ts';
 import { encodeVaultConfiguration } from '../write/vault-config.ts';
+import { hashLog, keptLogSchema, keptPart, type KeptPart, refuseLeftBehind } from './kept-log.ts';
+import { refuseImpossible, refuseObstacles, requireLayout } from './layout-rules.ts';
+import { buildLogEdit, fileChanges, type LogEdit, logEditSchema, planLogEdit } from './log-edit.ts';
+import { type Moves, moveServer, resolveMoves } from './moved-servers.ts';
+import { identifyProgram, type KnownProgram, stripPort } from './outcome.ts';
+import { checkResult, keptLogLine, lastEntryLine, pageLines, termLine } from './result-checks.ts';
 
 const schema = z.strictObject({
   moves: z.record(z.string().min(1), z.string().min(1)),
@@ -67,24 +58,17 @@ type Parameters = z.output<typeof schema>;
  */
 export const raftAddressesTarget: RecoveryTarget = {
   serves: () => false, // the target of the store hands over to it when new addresses are given
-  async draft(source, decision) {
-    return draftAddresses(source, decision);
-  },
-  async build(request) {
-    buildAddresses(request);
-  },
+  draft: async (source, decision) => draftAddresses(source, decision),
+  build: async (request) => buildAddresses(request),
   async check(directory, outcome, parameters) {
     const planned = schema.parse(parameters);
-    const { reading, line } = tryReadResult(directory);
-    if (reading === null) return [line];
-    return [
-      line,
+    return checkResult(directory, (reading) => [
       serversLine(reading, planned.servers),
       lastEntryLine(reading, outcome.lastEntry),
       keptLogLine(reading, planned.keptLog, planned.last, 'confChange'),
       termLine(reading, planned.term, 'any vote'),
       ...(planned.edit === null ? [] : pageLines(directory, planned.edit)),
-    ];
+    ]);
   },
 };
 
@@ -157,20 +141,24 @@ function addressParameters(
 
 /** @throws {RefusedError} `addresses-in-sealed-segment` */
 function logEditFor({ reading }: SourceDirectory, layout: RaftLayout, part: KeptPart, now: Date): LogEdit | null {
-  const named = [...reading.records()].filter((record) => record.type === 'entry' && record.kind === 'confChange');
-  // raft-wal keeps what it has sealed; raft reads no configuration at or below the snapshot.
-  const needed =
-    layout.store === 'raft-wal' ? named.filter((record) => 'index' in record && record.index > part.base) : named;
-  const [first] = needed;
-  if (first === undefined || !('index' in first)) return null;
-  const edit = planLogEdit(layout, { how: 'cut', keepTo: part.lastStored, lastStored: part.lastStored, now });
-  if (edit.store === 'raft-wal' && (edit.change.list !== null || edit.change.segment.baseIndex > first.index))
+  // raft-wal keeps its sealed segments, and raft reads no configuration at or below the snapshot.
+  const after = layout.store === 'raft-wal' ? part.base : -1;
+  const first = firstConfigurationAfter(reading, after);
+  if (first === null) return null;
+  const edit = planLogEdit(layout, 'cut', part.lastStored, part.lastStored, now);
+  if (edit.store === 'raft-wal' && (edit.change.list !== null || edit.change.segment.baseIndex > first))
     throw new RefusedError(
       'addresses-in-sealed-segment',
-      `the configuration at ${first.index} is in a sealed segment of the log`,
+      `the configuration at ${first} is in a sealed segment of the log`,
       'Recover one server alone, with recover plan and --self-address, and let the others join it',
     );
   return edit;
+}
+
+function firstConfigurationAfter(reading: MemberReading, index: number): number | null {
+  for (const record of reading.records())
+    if (record.type === 'entry' && record.kind === 'confChange' && record.index > index) return record.index;
+  return null;
 }
 
 function ownId(
@@ -188,8 +176,8 @@ function ownId(
 function addressChanges({ dataDir }: SourceDirectory, { moves, edit, metas, vault }: Parameters): FileChange[] {
   const lines = Object.entries(moves).map(([id, address]) => `~ ${id} is at ${address}`);
   return [
-    ...(vault === null ? [] : [change(dataDir, vault, lines)]),
-    ...metas.map((name) => change(dataDir, name, lines)),
+    ...(vault === null ? [] : [plannedWrite(dataDir, vault, lines)]),
+    ...metas.map((name) => plannedWrite(dataDir, name, lines)),
     ...(edit === null ? [] : fileChanges(dataDir, edit, { log: lines, stable: null })),
   ];
 }
@@ -207,19 +195,7 @@ function serversLine({ report }: MemberReading, planned: readonly RaftServer[]):
   const found = (report.confState?.members ?? []).map(({ id, addresses }) => spell(id, addresses[0])).sort();
   const wanted = planned.map(({ id, address }) => spell(id, address)).sort();
   const ok = found.join(', ') === wanted.join(', ');
-  return {
-    name: 'configuration',
-    ok,
-    detail: ok ? found.join(', ') : `found ${found.join(', ')}, planned ${wanted.join(', ')}`,
-  };
-}
-
-const MAX_META_BYTES = 4 << 20;
-
-interface StoredServer {
-  Suffrage: Suffrage;
-  ID: string;
-  Address: string;
+  return checkLine('configuration', ok, found.join(', '), `found ${found.join(', ')}, planned ${wanted.join(', ')}`);
 }
 
 /** The `meta.json` files that name a server which moves, below the data directory. The state beside them names none. */
@@ -227,28 +203,18 @@ function metasToMove({ root, snapshots }: RaftLayout, moves: Moves): string[] {
   if (snapshots.directory.startsWith('..')) return [];
   return listDirectory(path.join(root, snapshots.directory))
     .map((id) => `${snapshots.directory}/${id}/meta.json`)
-    .filter((name) => isFile(path.join(root, name)) && movedMeta(textOf(path.join(root, name), name), moves) !== null);
+    .filter((name) => isFile(path.join(root, name)) && movedMeta(readText(root, name, MAX_META_BYTES), moves) !== null);
 }
 
 function buildMeta(dataDir: string, into: string, name: string, moves: Moves): void {
-  const text = movedMeta(textOf(path.join(dataDir, name), name), moves);
-  fs.mkdirSync(path.dirname(path.join(into, name)), { recursive: true });
-  writeSynced(path.join(into, name), text ?? '', 0o644);
-}
-
-function textOf(file: string, name: string): string {
-  using source = FileSource.open(file, name);
-  return source.read(0, MAX_META_BYTES).toString('utf8');
+  const text = movedMeta(readText(dataDir, name, MAX_META_BYTES), moves);
+  writeText(path.join(into, name), text ?? '', 0o644);
 }
 
 /** Null where no server moves, or where raft itself could not read it. Fields we do not know stay, in their order. */
 function movedMeta(text: string, moves: Moves): string | null {
-  let stored: Record<string, unknown>;
-  try {
-    stored = JSON.parse(text) as Record<string, unknown>;
-  } catch {
-    return null; // raft skips a snapshot whose meta.json it cannot read
-  }
+  const stored = tryParseJson(text);
+  if (!isRecord(stored)) return null;
   const meta = snapshotMetaSchema.safeParse(stored);
   if (!meta.success) return null;
   const { Configuration, Peers } = meta.data;
@@ -260,15 +226,10 @@ function movedMeta(text: string, moves: Moves): string | null {
   const old = servers.length > 0 ? servers : Peers ? (decodeServers(Buffer.from(Peers, 'base64')) ?? []) : [];
   const now = old.map((server) => moveServer(server, moves));
   if (now.every(({ address }, at) => address === old[at]?.address)) return null;
-  const toStored = ({ id, address, suffrage }: RaftServer): StoredServer => ({
-    Suffrage: suffrage,
-    ID: id,
-    Address: address,
-  });
   return `${JSON.stringify({
     ...stored,
     ...(Peers ? { Peers: encodePeers(now).toString('base64') } : {}),
-    ...(servers.length > 0 ? { Configuration: { ...Configuration, Servers: now.map(toStored) } } : {}),
+    ...(servers.length > 0 ? { Configuration: { ...Configuration, Servers: now.map(toMetaServer) } } : {}),
   })}\n`;
 }
 
@@ -292,7 +253,7 @@ function vaultMoves({ root, vault }: RaftLayout, moves: Moves): boolean {
 
 /** How members that only moved are started: as usual, at their new addresses; and what else knows the old ones. */
 function movedHints(product: KnownProgram, servers: readonly RaftServer[]): string[] {
-  const hosts = servers.map(({ address }) => address.slice(0, address.lastIndexOf(':')));
+  const hosts = servers.map(({ address }) => stripPort(address));
   const where = servers.map(({ id, address }) => `${id} at ${address}`).join(', ');
   const all = `Start all ${servers.length} members, ${where}`;
   switch (product) {

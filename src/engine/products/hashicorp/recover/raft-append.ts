@@ -1,9 +1,4 @@
 import { z } from 'zod';
-import { RefusedError } from '../../../errors.ts';
-import type { MemberReport } from '../../../model/member-report.ts';
-import type { FileChange } from '../../../model/plan.ts';
-import { LOG_TYPE } from '../disk/raft-log.ts';
-import { appendedAtForm, encodeConfiguration } from '../write/msgpack-bytes.ts';
 import type {
   BuildRequest,
   Decision,
@@ -11,41 +6,52 @@ import type {
   SourceDirectory,
   TargetDraft,
 } from '../../../disk/recovery-target.ts';
+import { counter } from '../../../disk/target-kit.ts';
+import { RefusedError } from '../../../errors.ts';
+import type { MemberReport } from '../../../model/member-report.ts';
+import type { FileChange } from '../../../model/plan.ts';
+import { LOG_TYPE } from '../disk/raft-log.ts';
+import { encodeConfiguration } from '../write/msgpack-bytes.ts';
 import {
-  requireLayout,
-  findSourceLayout,
-  refuseImpossible,
-  termAboveAll,
+  baseSnapshot,
+  hashKeptLog,
+  keptLogSchema,
+  keptPart,
+  type KeptPart,
+  lostTailNotes,
+  refuseLeftBehind,
+} from './kept-log.ts';
+import {
   buildNodeId,
+  findSourceLayout,
   nodeIdFile,
-  refuseObstacles,
-  sideChanges,
   nodeIdSchema,
+  refuseImpossible,
+  refuseObstacles,
+  requireLayout,
+  sideChanges,
 } from './layout-rules.ts';
-import { clusterOfOne, identifyProgram } from './outcome.ts';
-import { baseSnapshot, hashLog, keptPart, lostTailNotes, refuseLeftBehind, type KeptPart } from './kept-log.ts';
 import {
   buildLogEdit,
   fileChanges,
-  planLogEdit,
-  storedTimeForm,
   type LogEdit,
-  counter,
-  keptLogSchema,
   logEditSchema,
+  planLogEdit,
   positionSchema,
   serverSchema,
+  storedTimeForm,
 } from './log-edit.ts';
+import { clusterOfOne } from './outcome.ts';
 import { ownServer } from './own-server.ts';
 import { draftAddresses } from './raft-addresses.ts';
 import {
+  checkResult,
   configurationLine,
   keptLogLine,
   lastEntryLine,
   pageLines,
   readResult,
   termLine,
-  tryReadResult,
 } from './result-checks.ts';
 import {
   buildVaultState,
@@ -80,30 +86,23 @@ export type RaftAppendParameters = z.output<typeof raftAppendSchema>;
  * it recovers by one, and wherever the log has to be written anew.
  */
 export const raftAppendTarget: RecoveryTarget = {
-  serves(source) {
-    return findSourceLayout(source) !== null;
-  },
+  serves: (source) => findSourceLayout(source) !== null,
   async draft(source, decision) {
     if (decision.newAddresses === null) return draftAppend(source, decision);
     refuseLostState(source.reading);
     return draftAddresses(source, decision);
   },
-  async build(request) {
-    buildAppend(request);
-  },
+  build: async (request) => buildAppend(request),
   async check(directory, outcome, parameters) {
     const { server, kept, keptLog, term, edit, vault } = raftAppendSchema.parse(parameters);
-    const { reading, line } = tryReadResult(directory);
-    if (reading === null) return [line];
-    return [
-      line,
+    return checkResult(directory, (reading) => [
       configurationLine(reading, server),
       lastEntryLine(reading, outcome.lastEntry),
       keptLogLine(reading, keptLog, kept.index),
       termLine(reading, term),
       ...pageLines(directory, edit),
       ...(vault ? [vaultRebuildLine(reading, vault, kept)] : []),
-    ];
+    ]);
   },
 };
 
@@ -116,27 +115,22 @@ function draftAppend(source: SourceDirectory, decision: Decision): TargetDraft {
   refuseUnstartable(report, decision);
   const part = keptPart(source.reading, decision.keepTo);
   refuseLeftBehind(part, decision.inDoubt);
-  const term = termAboveAll(report.hardState.currentTerm, decision.highestTerm, part.last.term, report.lastEntry.term);
-  const edit = planLogEdit(layout, {
-    how: 'cut',
-    keepTo: part.last.index,
-    lastStored: part.lastStored,
-    now: decision.now,
-  });
+  // No surveyed member has seen this term, so the new entry cannot share its index and term with another one.
+  const term = 1 + Math.max(report.hardState.currentTerm, decision.highestTerm, part.last.term, report.lastEntry.term);
+  const edit = planLogEdit(layout, 'cut', part.last.index, part.lastStored, decision.now);
   const vault = planVaultRebuild(layout, source.reading, part.last);
   const parameters: RaftAppendParameters = {
     server,
     kept: part.last,
-    keptLog: hashKeptLog(source, part, edit),
+    keptLog: hashKeptLog(source.reading, part, edit),
     coveredTo: part.base,
     term,
-    appendedAt: storedTimeForm(layout, appendedAtForm),
+    appendedAt: storedTimeForm(layout),
     unixMs: decision.now.getTime(),
     edit,
     nodeId: nodeIdFile(layout, nodeId),
     ...(vault && { vault }),
   };
-  const product = identifyProgram(layout);
   return {
     kind: 'raft-append',
     changes: [
@@ -149,15 +143,12 @@ function draftAppend(source: SourceDirectory, decision: Decision): TargetDraft {
     keepTo: part.last.index,
     parameters,
     notes: [...lostTailNotes(part), ...lostLogNotes(edit, part), ...notes, ...appendNotes(edit)],
-    ...clusterOfOne({
-      product,
-      own: old,
-      server,
+    ...clusterOfOne(
+      layout,
       decision,
-      lastEntry: { term, index: part.last.index + 1 },
-      commitIndex: null,
-      termAbove: term,
-    }),
+      { old, server },
+      { lastEntry: { term, index: part.last.index + 1 }, commitIndex: null, termAbove: term },
+    ),
   };
 }
 
@@ -178,12 +169,6 @@ function refuseUnstartable(report: MemberReport, { inDoubt, keepTo }: Decision):
     );
 }
 
-/** A raft-wal log that begins anew has none of the old entries: the snapshot holds them. */
-function hashKeptLog(source: SourceDirectory, part: KeptPart, edit: LogEdit): RaftAppendParameters['keptLog'] {
-  if (edit.store !== 'raft-wal' || edit.change.firstKept <= 1) return part.log;
-  return hashLog(source.reading, edit.change.firstKept, part.last.index);
-}
-
 function appendChanges(
   { dataDir, reading }: SourceDirectory,
   { server, kept, term, edit }: RaftAppendParameters,
@@ -202,12 +187,10 @@ function appendChanges(
 }
 
 function lostLogNotes(edit: LogEdit, { base }: KeptPart): string[] {
-  return edit.store === 'raft-boltdb' && edit.files.logLost
-    ? [
-        `LOST: every entry from ${base + 1} on, with ${edit.files.log}. The recovered ` +
-          `member continues from its snapshot.`,
-      ]
-    : [];
+  if (edit.store !== 'raft-boltdb' || !edit.files.logLost) return [];
+  return [
+    `LOST: every entry from ${base + 1} on, with ${edit.files.log}. The recovered member continues from its snapshot.`,
+  ];
 }
 
 function appendNotes(edit: LogEdit): string[] {

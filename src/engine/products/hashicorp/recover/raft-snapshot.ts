@@ -1,14 +1,5 @@
 import path from 'node:path';
 import { z } from 'zod';
-import { RefusedError } from '../../../errors.ts';
-import type { FileChange } from '../../../model/plan.ts';
-import type { MemberReport } from '../../../model/member-report.ts';
-import { FileSource, listDirectory } from '../../../system/file-source.ts';
-import { snapshotMetaSchema } from '../disk/snapshot-meta.ts';
-import type { RaftLayout } from '../disk/layout.ts';
-import { SNAPSHOT_NAME } from '../disk/program.ts';
-import { snapshotId, writeSnapshot } from '../write/snapshot-files.ts';
-import { hasOwnCodec, readWalList } from '../write/wal-store.ts';
 import type {
   BuildRequest,
   Decision,
@@ -16,27 +7,26 @@ import type {
   SourceDirectory,
   TargetDraft,
 } from '../../../disk/recovery-target.ts';
-import { findSourceLayout, requireLayout, refuseImpossible } from './layout-rules.ts';
-import { clusterOfOne, identifyProgram } from './outcome.ts';
-import { baseSnapshot, keptPart, refuseLeftBehind, type KeptPart } from './kept-log.ts';
-import {
-  buildLogEdit,
-  fileChanges,
-  planLogEdit,
-  insidePath,
-  logEditSchema,
-  positionSchema,
-  serverSchema,
-} from './log-edit.ts';
+import { checkLine, compareLine, counter, insidePath, plannedWrite, readText } from '../../../disk/target-kit.ts';
+import { RefusedError } from '../../../errors.ts';
+import type { CheckLine } from '../../../model/check-line.ts';
+import type { MemberReport } from '../../../model/member-report.ts';
+import type { FileChange } from '../../../model/plan.ts';
+import type { MemberReading } from '../../../model/reading.ts';
+import { listDirectory } from '../../../system/file-source.ts';
+import type { RaftLayout } from '../disk/layout.ts';
+import { SNAPSHOT_NAME } from '../disk/program.ts';
+import { snapshotMetaSchema } from '../disk/snapshot-meta.ts';
+import { MAX_META_BYTES, snapshotId, writeSnapshot } from '../write/snapshot-files.ts';
+import { hasOwnCodec, readWalList } from '../write/wal-store.ts';
+import { baseSnapshot, keptPart, type KeptPart, refuseLeftBehind } from './kept-log.ts';
+import { findSourceLayout, refuseImpossible, requireLayout } from './layout-rules.ts';
+import { buildLogEdit, fileChanges, logEditSchema, planLogEdit, positionSchema, serverSchema } from './log-edit.ts';
+import { clusterOfOne } from './outcome.ts';
 import { ownServer } from './own-server.ts';
 import { draftAddresses } from './raft-addresses.ts';
-import { configurationLine, lastEntryLine, pageLines, tryReadResult } from './result-checks.ts';
-import type { CheckLine } from '../../../model/check-line.ts';
-import type { MemberReading } from '../../../model/reading.ts';
+import { checkResult, configurationLine, lastEntryLine, pageLines } from './result-checks.ts';
 
-const MAX_META_BYTES = 4 << 20;
-
-const counter = z.number().int().nonnegative().max(Number.MAX_SAFE_INTEGER);
 const raftSnapshotSchema = z.strictObject({
   server: serverSchema,
   /** The last entry, which the new snapshot stands for. */
@@ -64,32 +54,24 @@ type RaftSnapshotParameters = z.output<typeof raftSnapshotSchema>;
 export const raftSnapshotTarget: RecoveryTarget = {
   serves(source) {
     const layout = findSourceLayout(source);
-    if (
-      layout === null ||
-      layout.program !== 'hashicorp/raft' ||
-      baseSnapshot(source.reading.report)?.status !== 'verified'
-    )
+    if (layout?.program !== 'hashicorp/raft' || baseSnapshot(source.reading.report)?.status !== 'verified')
       return false;
     return layout.store === 'raft-boltdb' ? source.reading.report.health === 'unreadable' : keepsOwnCodec(layout);
   },
   async draft(source, decision) {
     return decision.newAddresses === null ? draftSnapshot(source, decision) : draftAddresses(source, decision);
   },
-  async build(request) {
-    buildSnapshot(request);
-  },
+  build: async (request) => buildSnapshot(request),
   async check(directory, outcome, parameters) {
     const planned = raftSnapshotSchema.parse(parameters);
-    const { reading, line } = tryReadResult(directory);
-    if (reading === null) return [line];
-    const lines = [line, configurationLine(reading, planned.server), lastEntryLine(reading, outcome.lastEntry)];
-    return [
-      ...lines,
+    return checkResult(directory, (reading) => [
+      configurationLine(reading, planned.server),
+      lastEntryLine(reading, outcome.lastEntry),
       snapshotLine(reading, planned),
       emptyLogLine(reading),
-      termLine(reading, planned),
+      compareLine('term', String(reading.report.hardState.currentTerm), String(planned.termAfter)),
       ...pageLines(directory, planned.edit),
-    ];
+    ]);
   },
 };
 
@@ -108,12 +90,7 @@ function draftSnapshot(source: SourceDirectory, decision: Decision): TargetDraft
   const { server, notes } = ownServer(layout, report, decision);
   const part = keptPart(source.reading, decision.keepTo);
   const snapshot = usableSnapshot(report, layout, part, decision.inDoubt);
-  const edit = planLogEdit(layout, {
-    how: 'empty',
-    keepTo: part.last.index,
-    lastStored: part.lastStored,
-    now: decision.now,
-  });
+  const edit = planLogEdit(layout, 'empty', part.last.index, part.lastStored, decision.now);
   const termAfter = Math.max(report.hardState.currentTerm, decision.highestTerm, part.last.term);
   const unixMs = Math.max(decision.now.getTime(), newestMs(layout) + 1);
   // The place that was read may lie above the data directory.
@@ -129,7 +106,6 @@ function draftSnapshot(source: SourceDirectory, decision: Decision): TargetDraft
     termAfter,
     edit,
   };
-  const product = identifyProgram(layout);
   return {
     kind: 'raft-snapshot',
     changes: snapshotChanges(source, parameters, snapshot.index),
@@ -137,15 +113,12 @@ function draftSnapshot(source: SourceDirectory, decision: Decision): TargetDraft
     keepTo: part.last.index,
     parameters,
     notes: [...notes, 'The log becomes empty; the old snapshots stay until the server takes its next one.'],
-    ...clusterOfOne({
-      product,
-      own: server,
-      server,
+    ...clusterOfOne(
+      layout,
       decision,
-      lastEntry: part.last,
-      commitIndex: part.last.index,
-      termAbove: termAfter,
-    }),
+      { old: server, server },
+      { lastEntry: part.last, commitIndex: part.last.index, termAbove: termAfter },
+    ),
   };
 }
 
@@ -191,8 +164,7 @@ function usableSnapshot(
 
 /** The CRC that the snapshot's meta.json gives, as text. */
 function readSnapshotCrc(layout: RaftLayout, snapshot: string): string {
-  using source = FileSource.open(path.join(layout.root, snapshot, 'meta.json'), `${snapshot}/meta.json`);
-  return snapshotMetaSchema.parse(JSON.parse(source.read(0, MAX_META_BYTES).toString('utf8'))).CRC ?? '';
+  return snapshotMetaSchema.parse(JSON.parse(readText(layout.root, `${snapshot}/meta.json`, MAX_META_BYTES))).CRC ?? '';
 }
 
 /**
@@ -219,14 +191,8 @@ function snapshotChanges(
     `+ configuration of 1: ${server.id} ${server.address} (voter), configuration index 1`,
   ];
   return [
-    {
-      path: `${into}/state.bin`,
-      kind: 'create',
-      bytesBefore: null,
-      bytesAfter: bytes,
-      lines: [`+ copied from ${planned.from}/state.bin`],
-    },
-    { path: `${into}/meta.json`, kind: 'create', bytesBefore: null, bytesAfter: null, lines: meta },
+    plannedWrite(dataDir, `${into}/state.bin`, [`+ copied from ${planned.from}/state.bin`], bytes),
+    plannedWrite(dataDir, `${into}/meta.json`, meta),
     ...fileChanges(dataDir, planned.edit, { log: logLines, stable: term }),
   ];
 }
@@ -241,26 +207,12 @@ function buildSnapshot({ dataDir, into, parameters }: BuildRequest): void {
 function snapshotLine({ report }: MemberReading, { into }: RaftSnapshotParameters): CheckLine {
   const [newest] = report.snapshots;
   const ok = newest?.file === into && newest.status === 'verified';
-  return {
-    name: 'snapshot',
-    ok,
-    detail: ok
-      ? `${into}, ${newest.bytes} bytes, its checksum holds`
-      : `the newest is ${newest?.file ?? 'none'}, ${newest?.status ?? ''}; planned ${into}`,
-  };
+  const problem = `the newest is ${newest?.file ?? 'none'}, ${newest?.status ?? ''}; planned ${into}`;
+  return checkLine('snapshot', ok, `${into}, ${newest?.bytes} bytes, its checksum holds`, problem);
 }
 
 function emptyLogLine(reading: MemberReading): CheckLine {
   let entries = 0;
   for (const record of reading.records()) entries += record.type === 'entry' ? 1 : 0;
   return { name: 'log', ok: entries === 0, detail: entries === 0 ? 'empty' : `${entries} entries are left` };
-}
-
-function termLine({ report }: MemberReading, { termAfter }: RaftSnapshotParameters): CheckLine {
-  const { currentTerm } = report.hardState;
-  return {
-    name: 'term',
-    ok: currentTerm === termAfter,
-    detail: currentTerm === termAfter ? `${currentTerm}` : `${currentTerm}, planned ${termAfter}`,
-  };
 }

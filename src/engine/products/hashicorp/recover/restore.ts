@@ -3,20 +3,20 @@ import fs from 'node:fs';
 import { isIP } from 'node:net';
 import path from 'node:path';
 import type { Recipe, RestoreRequest } from '../../../disk/restore-recipe.ts';
-import { shellQuote } from '../../../model/shell-quote.ts';
-import type { LogIndex, LogPosition, Term } from '../../../raft/core/types.ts';
-import { CheckFailedError, RefusedError, UnreadableError, UsageError } from '../../../errors.ts';
-import type { CheckLine } from '../../../model/check-line.ts';
-import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
+import { badSnapshotError, checkLine, requirePassed, writeText } from '../../../disk/target-kit.ts';
+import { UnreadableError, UsageError } from '../../../errors.ts';
 import { Crc64 } from '../../../formats/crc64.ts';
+import type { CheckLine } from '../../../model/check-line.ts';
+import { shellQuote } from '../../../model/shell-quote.ts';
+import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
+import type { LogPosition } from '../../../raft/core/types.ts';
 import { FileSource, isDirectory, isFile } from '../../../system/file-source.ts';
 import type { RaftServer } from '../disk/configuration.ts';
 import { raftBoltdbReader } from '../disk/raft-boltdb/reader.ts';
 import { rewriteBoltStore } from '../write/bolt-store.ts';
-import { snapshotId, writeSnapshot, writeSynced } from '../write/snapshot-files.ts';
+import { snapshotId, writeSnapshot } from '../write/snapshot-files.ts';
 import { hostAdviceFor } from './host-advice.ts';
 import { addressProblem, isUuid } from './own-server.ts';
-import { commandText } from '../../../model/command.ts';
 
 /** The one server of the restored cluster. */
 export interface ConsulIdentity {
@@ -59,7 +59,7 @@ export function consulRecipe(
 }
 
 /** Whether a snapshot directory of a FileSnapshotStore is Consul's; its state says so wherever it lies. */
-export function isConsulSnapshot(directory: string): boolean {
+function isConsulSnapshot(directory: string): boolean {
   const state = path.join(directory, 'state.bin');
   if (!isFile(state)) return false;
   using source = FileSource.open(state);
@@ -70,7 +70,7 @@ export function isConsulSnapshot(directory: string): boolean {
  * The server as Consul itself will spell it: it lower-cases its id, and ends when that is not a UUID.
  * @throws {UsageError} When Consul would not start, or would wait forever.
  */
-export function consulIdentity(id: string | undefined, address: string | undefined): ConsulIdentity {
+function consulIdentity(id: string | undefined, address: string | undefined): ConsulIdentity {
   const hint = 'Give its id and Raft address: --id <the content of its node-id file> --address 10.0.0.11:8300';
   if (id === undefined || address === undefined)
     throw new UsageError('the server that the restored data is for has to be named', hint);
@@ -93,7 +93,7 @@ export interface RestoredConsul {
  * @see hashicorp/raft v1.7.3, api.go (tryRestoreSingleSnapshot): the newest snapshot's configuration holds where no log
  * is
  */
-export function buildConsul(
+function buildConsul(
   file: string,
   report: SnapshotFileReport,
   server: ConsulIdentity,
@@ -101,11 +101,7 @@ export function buildConsul(
   now: Date,
 ): RestoredConsul {
   if (report.index === null || report.term === null)
-    throw new RefusedError(
-      'bad-snapshot',
-      `${report.path} does not say which entry it ends with`,
-      `Take another snapshot: ${commandText('snapshot verify')} shows which are sound`,
-    );
+    throw badSnapshotError(report, 'does not say which entry it ends with');
   const position: LogPosition = { term: report.term, index: report.index };
   const raft = path.join(into, 'raft');
   fs.mkdirSync(path.join(raft, 'snapshots'), { recursive: true, mode: 0o755 });
@@ -120,44 +116,29 @@ export function buildConsul(
   });
   fs.rmSync(state);
   rewriteBoltStore(null, path.join(raft, 'raft.db'), 'raft.db', {
-    keepTo: 0 as LogIndex,
-    coveredTo: 0 as LogIndex,
+    keepTo: 0,
+    coveredTo: 0,
     append: null,
-    currentTerm: position.term as Term,
+    currentTerm: position.term,
   });
-  writeSynced(path.join(into, 'node-id'), server.id, 0o600);
+  writeText(path.join(into, 'node-id'), server.id, 0o600);
   return { server, position };
 }
 
 /** Reads the directory back. @throws {CheckFailedError} When it is not what was meant. */
-export function checkConsul(directory: string, restored: RestoredConsul): CheckLine[] {
+function checkConsul(directory: string, restored: RestoredConsul): CheckLine[] {
   const { report, findings } = raftBoltdbReader.read(directory, { depth: 'full' });
   const wrong = findings.filter((finding) => finding.severity === 'error');
   const [snapshot] = report.snapshots;
-  const lines: CheckLine[] = [
-    {
-      name: 'health',
-      ok: report.health === 'ok' && wrong.length === 0,
-      detail: wrong[0]?.message ?? `reads back: ${report.health}`,
-    },
-    {
-      name: 'voters',
-      ok: report.confState?.voters.length === 1 && report.confState.voters[0] === restored.server.id,
-      detail: `voters: ${report.confState?.voters.join(', ') ?? 'none'}`,
-    },
-    {
-      name: 'snapshot',
-      ok: snapshot?.status === 'verified' && snapshot.index === restored.position.index,
-      detail: `snapshot ${snapshot?.term}/${snapshot?.index}, ${snapshot?.status}`,
-    },
-  ];
-  const failed = lines.find((line) => line.ok === false);
-  if (failed !== undefined)
-    throw new CheckFailedError(
-      `the restored data failed a check: ${failed.name}: ${failed.detail}`,
-      'Nothing was left behind. This is a bug: report it with the snapshot',
-    );
-  return lines;
+  const voters = report.confState?.voters;
+  const isAlone = voters?.length === 1 && voters[0] === restored.server.id;
+  const hasSnapshot = snapshot?.status === 'verified' && snapshot.index === restored.position.index;
+  const health = wrong[0]?.message ?? `reads back: ${report.health}`;
+  return requirePassed([
+    checkLine('health', report.health === 'ok' && wrong.length === 0, health),
+    checkLine('voters', isAlone, `voters: ${voters?.join(', ') ?? 'none'}`),
+    checkLine('snapshot', hasSnapshot, `snapshot ${snapshot?.term}/${snapshot?.index}, ${snapshot?.status}`),
+  ]);
 }
 
 /** The archive was verified to its last byte: it holds a plain file of that name. */

@@ -1,16 +1,17 @@
 import path from 'node:path';
-import type { LogPosition, Term } from '../../../raft/core/types.ts';
+import { checkLine, compareLine } from '../../../disk/target-kit.ts';
 import { InspectorError } from '../../../errors.ts';
+import { BoltFile } from '../../../formats/bbolt/file.ts';
 import { assess } from '../../../model/assessment.ts';
-import { findingEffects } from '../store.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import type { MemberReading } from '../../../model/reading.ts';
-import { BoltFile } from '../../../formats/bbolt/file.ts';
+import type { LogPosition, Term } from '../../../raft/core/types.ts';
 import { FileSource } from '../../../system/file-source.ts';
 import type { RaftServer } from '../disk/configuration.ts';
 import { findLayout } from '../disk/layout.ts';
 import { raftBoltdbReader } from '../disk/raft-boltdb/reader.ts';
 import { raftWalReader } from '../disk/raft-wal/reader.ts';
+import { findingEffects } from '../store.ts';
 import { hashLog, type KeptLog } from './kept-log.ts';
 import type { LogEdit } from './log-edit.ts';
 
@@ -22,24 +23,24 @@ export function readResult(directory: string): MemberReading {
   return reader.read(directory, {});
 }
 
-/** Reads the result, or says why it cannot be read. */
-export function tryReadResult(
-  directory: string,
-): { reading: MemberReading; line: CheckLine } | { reading: null; line: CheckLine } {
+/** Reads the result back. If that works, `more` adds the checks of the target. */
+export function checkResult(directory: string, more: (reading: MemberReading) => CheckLine[]): CheckLine[] {
+  let reading: MemberReading;
   try {
-    const reading = readResult(directory);
-    const { startable } = reading.report;
-    // A plan of an older version does not know that the state has to be rebuilt.
-    const { isStateLost, whyNotWhole } = assess(reading.report, reading.findings, findingEffects);
-    if (isStateLost) return { reading, line: { name: 'read back', ok: false, detail: `${whyNotWhole}. Plan again` } };
-    const line = startable.ok
-      ? { name: 'read back', ok: true, detail: 'every part can be read, and a server can start from it' }
-      : { name: 'read back', ok: false, detail: `cannot be started: ${startable.reason}` };
-    return { reading, line };
+    reading = readResult(directory);
   } catch (error) {
     if (!(error instanceof InspectorError)) throw error;
-    return { reading: null, line: { name: 'read back', ok: false, detail: error.message } };
+    return [checkLine('read back', false, error.message)];
   }
+  return [readBackLine(reading), ...more(reading)];
+}
+
+function readBackLine({ report, findings }: MemberReading): CheckLine {
+  // A plan of an older version does not know that the state has to be rebuilt.
+  const { isStateLost, whyNotWhole } = assess(report, findings, findingEffects);
+  if (isStateLost) return checkLine('read back', false, `${whyNotWhole}. Plan again`);
+  if (!report.startable.ok) return checkLine('read back', false, `cannot be started: ${report.startable.reason}`);
+  return checkLine('read back', true, 'every part can be read, and a server can start from it');
 }
 
 /** The configuration in force is the one server alone, at its address. */
@@ -48,47 +49,28 @@ export function configurationLine({ report }: MemberReading, own: RaftServer): C
   const [only] = members;
   const ok = members.length === 1 && only?.id === own.id && only.role === 'voter' && only.addresses[0] === own.address;
   const found = members.map(({ id, addresses, role }) => `${id} ${addresses[0] ?? ''} (${role})`).join(', ') || 'none';
-  return {
-    name: 'configuration',
-    ok,
-    detail: ok ? `one voter: ${found}` : `found ${found}, planned ${own.id} ${own.address}`,
-  };
+  return checkLine('configuration', ok, `one voter: ${found}`, `found ${found}, planned ${own.id} ${own.address}`);
 }
 
-export function lastEntryLine({ report }: MemberReading, planned: LogPosition): CheckLine {
-  const { term, index } = report.lastEntry;
-  const ok = term === planned.term && index === planned.index;
-  return {
-    name: 'last entry',
-    ok,
-    detail: ok ? `${term}/${index}` : `${term}/${index}, planned ${planned.term}/${planned.index}`,
-  };
+export function lastEntryLine({ report: { lastEntry } }: MemberReading, planned: LogPosition): CheckLine {
+  return compareLine('last entry', `${lastEntry.term}/${lastEntry.index}`, `${planned.term}/${planned.index}`);
 }
 
 /** The kept entries are those of the source, bit by bit. */
 export function keptLogLine(reading: MemberReading, planned: KeptLog, to: number, but?: 'confChange'): CheckLine {
   const found = hashLog(reading, planned.from, to, but);
   const ok = found.entries === planned.entries && found.sha256 === planned.sha256;
-  return {
-    name: 'kept entries',
-    ok,
-    detail: ok
-      ? `${found.entries} entries as in the source`
-      : `${found.entries} entries, ${planned.entries} were kept; ${found.sha256.slice(0, 12)} is not ${planned.sha256.slice(0, 12)}`,
-  };
+  const digests = `${found.sha256.slice(0, 12)} is not ${planned.sha256.slice(0, 12)}`;
+  const problem = `${found.entries} entries, ${planned.entries} were kept; ${digests}`;
+  return checkLine('kept entries', ok, `${found.entries} entries as in the source`, problem);
 }
 
 /** The term is the planned one, and no vote was cast in it unless one may stand. */
 export function termLine({ report }: MemberReading, term: Term, votes: 'no vote' | 'any vote' = 'no vote'): CheckLine {
   const { currentTerm, votedFor } = report.hardState;
   const ok = currentTerm === term && (votedFor === null || votes === 'any vote');
-  return {
-    name: 'term',
-    ok,
-    detail: ok
-      ? `${term}, ${votes} in it`
-      : `${currentTerm} with ${votedFor === null ? 'no vote' : `a vote for ${votedFor}`}, planned ${term}`,
-  };
+  const vote = votedFor === null ? 'no vote' : `a vote for ${votedFor}`;
+  return checkLine('term', ok, `${term}, ${votes} in it`, `${currentTerm} with ${vote}, planned ${term}`);
 }
 
 /** Every rewritten Bolt file passes the format's own check. */
@@ -102,14 +84,8 @@ function pageLine(directory: string, name: string): CheckLine {
     using source = FileSource.open(path.join(directory, name), name);
     const bolt = BoltFile.open(source);
     const [problem] = bolt.check();
-    return {
-      name: `pages of ${name}`,
-      ok: problem === undefined,
-      detail:
-        problem === undefined
-          ? `${bolt.highWater} pages, all in place`
-          : `byte ${problem.byteOffset}: ${problem.problem}`,
-    };
+    const found = problem === undefined ? null : `byte ${problem.byteOffset}: ${problem.problem}`;
+    return checkLine(`pages of ${name}`, found === null, found ?? `${bolt.highWater} pages, all in place`);
   } catch (error) {
     if (!(error instanceof InspectorError)) throw error;
     return { name: `pages of ${name}`, ok: false, detail: error.message };

@@ -1,20 +1,20 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
+import { counter, insidePath, plannedWrite } from '../../../disk/target-kit.ts';
 import { RefusedError } from '../../../errors.ts';
-import type { LogPosition } from '../../../raft/core/types.ts';
+import { type BoltPair, writeFreshBolt } from '../../../formats/bbolt/write/fresh-file.ts';
 import { assess } from '../../../model/assessment.ts';
-import { findingEffects } from '../store.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import type { FileChange } from '../../../model/plan.ts';
 import type { MemberReading } from '../../../model/reading.ts';
+import type { LogPosition } from '../../../raft/core/types.ts';
 import { decodeServers, type RaftServer } from '../disk/configuration.ts';
 import type { RaftLayout } from '../disk/layout.ts';
 import { DATA_BUCKET } from '../disk/vault-pages.ts';
-import { replayVaultLog, VaultCommands, type LastWrite } from '../disk/vault-replay.ts';
-import { writeFreshBolt, type BoltPair } from '../../../formats/bbolt/write/fresh-file.ts';
+import { type LastWrite, replayVaultLog, VaultCommands } from '../disk/vault-replay.ts';
+import { findingEffects } from '../store.ts';
 import { encodeVaultConfiguration, encodeVaultPosition } from '../write/vault-config.ts';
-import { change, counter, insidePath } from './log-edit.ts';
 
 /** The values of this many bytes are collected in one pass over the log. */
 const BATCH_BYTES = 64 << 20;
@@ -63,7 +63,7 @@ export function refuseLostState(reading: MemberReading): void {
 }
 
 export function vaultRebuildChange(dataDir: string, { file, keys }: VaultRebuild, kept: LogPosition): FileChange {
-  return change(dataDir, file, [`+ ${keys} keys, replayed from entries 1..${kept.index} of the log`]);
+  return plannedWrite(dataDir, file, [`+ ${keys} keys, replayed from entries 1..${kept.index} of the log`]);
 }
 
 export function buildVaultState(source: MemberReading, into: string, { file }: VaultRebuild, kept: LogPosition): void {

@@ -1,5 +1,5 @@
+import { type BoltPair, type BucketEdit, rewriteBolt, withKey } from '../../../formats/bbolt/write/fresh-file.ts';
 import type { LogIndex, Term } from '../../../raft/core/types.ts';
-import { rewriteBolt, withKey, type BucketEdit, type BoltPair } from '../../../formats/bbolt/write/fresh-file.ts';
 
 const LOGS = 'logs';
 const CONF = 'conf';

@@ -1,11 +1,15 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import type { LogPosition } from '../../../raft/core/types.ts';
+import { writeChunks, writeText } from '../../../disk/target-kit.ts';
 import { CorruptDataError } from '../../../errors.ts';
 import { Crc64 } from '../../../formats/crc64.ts';
+import type { LogPosition } from '../../../raft/core/types.ts';
 import { FileSource } from '../../../system/file-source.ts';
 import type { RaftServer } from '../disk/configuration.ts';
 import { encodePeers } from './msgpack-bytes.ts';
+
+/** The most that is read of a `meta.json`. */
+export const MAX_META_BYTES = 4 << 20;
 
 /**
  * The configuration index that a recovery writes, whatever the log's position (hashicorp/raft api.go `RecoverCluster`).
@@ -41,41 +45,28 @@ export function writeSnapshot(
     Index: last.index,
     Term: last.term,
     Peers: encodePeers(servers).toString('base64'),
-    Configuration: {
-      Servers: servers.map(({ suffrage, id, address }) => ({ Suffrage: suffrage, ID: id, Address: address })),
-    },
+    Configuration: { Servers: servers.map(toMetaServer) },
     ConfigurationIndex: RECOVERY_CONFIGURATION_INDEX,
     Size: bytes,
     CRC: crc,
   };
-  writeSynced(path.join(directory, 'meta.json'), `${JSON.stringify(meta)}\n`, 0o644);
+  writeText(path.join(directory, 'meta.json'), `${JSON.stringify(meta)}\n`, 0o644);
 }
 
 function copyState(from: string, name: string, into: string): { bytes: number; crc: string } {
   using source = FileSource.open(from, name);
   const crc = new Crc64();
-  const fd = fs.openSync(into, 'wx', 0o644);
-  try {
-    let bytes = 0;
+  function* measured(): Generator<Buffer> {
     for (const chunk of source.chunks()) {
       crc.update(chunk);
-      for (let done = 0; done < chunk.length;) done += fs.writeSync(fd, chunk, done, chunk.length - done);
-      bytes += chunk.length;
+      yield chunk;
     }
-    fs.fsyncSync(fd);
-    return { bytes, crc: crc.digest().toString('base64') };
-  } finally {
-    fs.closeSync(fd);
   }
+  const bytes = writeChunks(into, 0o644, measured());
+  return { bytes, crc: crc.digest().toString('base64') };
 }
 
-/** A small new file, synced. */
-export function writeSynced(file: string, text: string, mode: number): void {
-  const fd = fs.openSync(file, 'wx', mode);
-  try {
-    fs.writeFileSync(fd, text);
-    fs.fsyncSync(fd);
-  } finally {
-    fs.closeSync(fd);
-  }
+/** A server as `meta.json` lists it. */
+export function toMetaServer({ suffrage, id, address }: RaftServer) {
+  return { Suffrage: suffrage, ID: id, Address: address };
 }

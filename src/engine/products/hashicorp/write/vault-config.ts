@@ -1,6 +1,6 @@
+import { bytesField, varintField } from '../../../formats/protobuf-writer.ts';
 import type { LogIndex, LogPosition } from '../../../raft/core/types.ts';
 import type { RaftServer } from '../disk/configuration.ts';
-import { bytesField, varintField } from '../../../formats/protobuf-writer.ts';
 
 /** The value of `latest_config` in vault.db (Vault physical/raft/types.proto `ConfigurationValue`). */
 export function encodeVaultConfiguration(index: LogIndex, servers: readonly RaftServer[]): Buffer {

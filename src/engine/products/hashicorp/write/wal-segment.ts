@@ -1,6 +1,8 @@
 import fs from 'node:fs';
-import type { LogIndex } from '../../../raft/core/types.ts';
+import { createSynced } from '../../../disk/target-kit.ts';
 import { CorruptDataError } from '../../../errors.ts';
+import { varint } from '../../../formats/protobuf-writer.ts';
+import type { LogIndex } from '../../../raft/core/types.ts';
 import { crc32c } from '../../../raft/native/crc32c.ts';
 import { FileSource } from '../../../system/file-source.ts';
 import type { RaftLog } from '../disk/raft-log.ts';
@@ -16,12 +18,12 @@ const ALIGNMENT = 8;
  */
 export function encodeBinaryLog(log: Pick<RaftLog, 'index' | 'term' | 'type' | 'data'>, unixMs: number): Buffer {
   return Buffer.concat([
-    uvarint(log.index),
-    uvarint(log.term),
-    uvarint(log.type),
-    uvarint(log.data.length),
+    varint(log.index),
+    varint(log.term),
+    varint(log.type),
+    varint(log.data.length),
     log.data,
-    uvarint(0),
+    varint(0),
     goBinaryTime(unixMs),
   ]);
 }
@@ -32,17 +34,11 @@ export function encodeBinaryLog(log: Pick<RaftLog, 'index' | 'term' | 'type' | '
 export function withBinaryData(payload: Uint8Array, log: Pick<RaftLog, 'data'>, data: Uint8Array): Buffer {
   const from = log.data.byteOffset - payload.byteOffset;
   return Buffer.concat([
-    payload.subarray(0, from - uvarint(log.data.length).length),
-    uvarint(data.length),
+    payload.subarray(0, from - varint(log.data.length).length),
+    varint(data.length),
     data,
     payload.subarray(from + log.data.length),
   ]);
-}
-
-function uvarint(value: number): Buffer {
-  const bytes: number[] = [];
-  for (; value >= 128; value = Math.floor(value / 128)) bytes.push((value % 128) | 128);
-  return Buffer.from([...bytes, value]);
 }
 
 /** What becomes of an entry as it is stored; the same bytes for one that stays. */
@@ -67,16 +63,12 @@ export interface SegmentToWrite {
  * @throws {CorruptDataError} When the kept entries are not all there.
  */
 export function writeSegment(file: string, segment: SegmentToWrite): void {
-  const fd = fs.openSync(file, 'wx', 0o644);
-  try {
+  createSynced(file, 0o644, (fd) => {
     const frames = new FrameWriter(fd, segment);
     if (segment.keep !== null) copyEntries(frames, segment.baseIndex, segment.keep);
     if (segment.entry !== null) frames.entry(segment.entry);
     frames.finish();
-    fs.fsyncSync(fd);
-  } finally {
-    fs.closeSync(fd);
-  }
+  });
 }
 
 function copyEntries(
@@ -170,8 +162,7 @@ class FrameWriter {
   private flush(): void {
     const bytes = Buffer.concat(this.pending.splice(0));
     this.pendingBytes = 0;
-    for (let done = 0; done < bytes.length;)
-      done += fs.writeSync(this.fd, bytes, done, bytes.length - done, this.written + done);
+    fs.writeFileSync(this.fd, bytes);
     this.written += bytes.length;
   }
 }

@@ -1,10 +1,12 @@
-import type { LogIndex, Term } from '../../../raft/core/types.ts';
+import { z } from 'zod';
+import { counter, insidePath } from '../../../disk/target-kit.ts';
 import { CorruptDataError, RefusedError } from '../../../errors.ts';
 import { BoltFile } from '../../../formats/bbolt/file.ts';
+import { rewriteBolt, withKey } from '../../../formats/bbolt/write/fresh-file.ts';
+import type { LogIndex, Term } from '../../../raft/core/types.ts';
 import { FileSource } from '../../../system/file-source.ts';
 import { BINARY_CODEC } from '../disk/raft-wal/codec.ts';
 import { readSegmentList, segmentFileName, type SegmentInfo } from '../disk/raft-wal/meta.ts';
-import { rewriteBolt, withKey } from '../../../formats/bbolt/write/fresh-file.ts';
 
 const META_BUCKET = 'wal-meta';
 const META_KEY = 'm';
@@ -21,23 +23,25 @@ export interface WalList {
   segments: SegmentInfo[];
 }
 
-/** The one segment that is written, and what becomes of the list. All plain: it goes into a plan. */
-export interface WalChange {
-  segment: {
-    file: string;
-    baseIndex: LogIndex;
-    id: number;
-    codec: number;
-    sizeLimit: number;
-    /** Entries kept from the old file of that name: up to here; null for none. */ keepTo: LogIndex | null;
-  };
-  /** The new list; null: it stays as it is, and the segment takes the place of the one with its name. */
-  list: { NextSegmentID: number; Segments: Record<string, unknown>[] } | null;
-  /** Segment files that the new list no longer names. */
-  removed: string[];
+/** The one segment that a recovery writes, and the change to the segment list. It is stored in the plan. */
+export const walChangeSchema = z.strictObject({
+  segment: z.strictObject({
+    file: insidePath,
+    baseIndex: counter,
+    id: counter,
+    codec: counter,
+    sizeLimit: counter,
+    /** The last entry that is kept from the old file of that name; null if none is. */
+    keepTo: counter.nullable(),
+  }),
+  /** The new list. If it is null, the list stays, and the segment replaces the one with its name. */
+  list: z.strictObject({ NextSegmentID: counter, Segments: z.array(z.record(z.string(), z.unknown())) }).nullable(),
+  /** The segment files that the new list no longer names. */
+  removed: z.array(insidePath),
   /** The oldest entry that is left. */
-  firstKept: LogIndex;
-}
+  firstKept: counter,
+});
+type WalChange = z.output<typeof walChangeSchema>;
 
 /** @throws {CorruptDataError} When there is no list. */
 export function readWalList(file: string, name: string): WalList {
@@ -152,7 +156,7 @@ export function rewriteWalMeta(
 }
 
 /** A u64 as raft-wal keeps terms: little-endian, unlike raft-boltdb. */
-export function walCounter(value: number): Buffer {
+function walCounter(value: number): Buffer {
   const bytes = Buffer.alloc(8);
   bytes.writeBigUInt64LE(BigInt(value));
   return bytes;
