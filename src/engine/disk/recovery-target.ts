@@ -4,16 +4,18 @@ import type { KubernetesFacts } from '../model/kubernetes.ts';
 import type { MemberReading, Progress } from '../model/reading.ts';
 import type { FileChange, Join, PlannedMember, PlannedOutcome, Swap, Fence } from '../model/plan.ts';
 
-/** What was decided before the target is asked: by the pick, the flags and the facts. */
+/** The decisions that the pick, the flags and the stated facts have made before a target is asked. */
 export interface Decision {
   readonly inDoubt: 'keep' | 'drop';
   /** Last entry to keep; never below the floor. */
   readonly keepTo: LogIndex;
   readonly floor: LogIndex;
   readonly newClusterId: 'auto' | 'keep' | 'new';
-  /** Adds this to the store's revision, so that watchers see a compaction; null: not asked for. */
+  /** The amount to add to the store's revision, so that watchers see a compaction; null if it was not requested. */
   readonly bumpRevision: number | null;
-  /** What decides the default bump of Kubernetes data. Absent: writes may be lost, and the default is on. */
+  /**
+   * The facts that decide the default bump of Kubernetes data. If absent, writes may be lost and the default applies.
+   */
   readonly revisions?: {
     /** The operator gave `--bump-revision 0`. */
     readonly isBumpOff: boolean;
@@ -22,26 +24,20 @@ export interface Decision {
     /** The highest revision on any surveyed disk, or seen by a client. */
     readonly highestSeen: number;
   };
-  /** The address of the new single member, where it changes. */
+  /** The address of the recovered member, if it changes. */
   readonly selfAddress: string | null;
-  /**
-   * Address of each voter by server id, when all voters live and only their addresses changed: every voter stays, and
-   * no cluster of one is made. Null: the source becomes a cluster of one.
-   */
+  /** The new address of each voter by id, if all voters stay. Null if the source becomes a cluster of one. */
   readonly newAddresses: Readonly<Record<string, string>> | null;
-  /**
-   * The raft protocol the server is set to (Consul, Nomad), where the operator says it; null: what its data shows, else
-   * today's.
-   */
+  /** The raft protocol of a Consul or Nomad server, if the operator gave it. */
   readonly raftProtocol: 2 | 3 | null;
-  /** The source's server id, where the store does not say. */
+  /** The source's server id, for stores that do not record it. */
   readonly serverId: string | null;
   /** Members of the newest configuration, the source among them. */
   readonly members: readonly PlannedMember[];
   readonly targetMembers: number;
   /** Highest term seen on any surveyed disk. */
   readonly highestTerm: number;
-  /** For the recovery entry: verdict, statement, facts. */
+  /** The reasons for the recovery, which a target may record in the log. */
   readonly why: {
     readonly verdict: string;
     readonly proof: string;
@@ -51,22 +47,22 @@ export interface Decision {
   readonly clusterId: string | null;
   readonly planId: string;
   readonly now: Date;
-  /** Random lower-case hex of that many characters: everything random is drawn here and ends in `parameters`. */
+  /** Returns random lower-case hex. A draft draws all random values here and records them in `parameters`. */
   readonly randomHex: (chars: number) => string;
 }
 
-/** The source's files: the directory as the server sees it. */
+/** The data directory of the source, and what was read from it. */
 export interface SourceDirectory {
-  /** Absolute. */
+  /** An absolute path. */
   readonly dataDir: string;
   readonly reading: MemberReading;
 }
 
-/** What a target would do, worked out without writing anything. */
+/** The changes that a target would make. Drafting writes nothing. */
 export interface TargetDraft {
   /** The kind of the target that builds it, which may be another target of the same store. */
   readonly kind: string;
-  /** Where the target has to cut earlier than was decided, with a note that says why; absent: as decided. */
+  /** Set if the target has to cut the log earlier than was decided. A note then says why. */
   readonly keepTo?: LogIndex;
   readonly changes: FileChange[];
   readonly swap: Swap;
@@ -76,31 +72,29 @@ export interface TargetDraft {
   readonly fences: Fence[];
   readonly joins: Join[];
   readonly notes: string[];
-  /** What starts the server afterwards, and what must not be given; one line each. */
+  /** How to start the server afterwards, and which settings to avoid, one line each. */
   readonly startHints: string[];
-  /** As in the plan. */
   readonly kubernetes?: KubernetesFacts | undefined;
   readonly alarms?: string[];
 }
 
 export interface BuildRequest {
-  /** The original, or a copy of it: only read. */
+  /** The original or a copy of it, which is only read. */
   readonly dataDir: string;
   /**
-   * A directory of the same shape in which the files of `changes` are missing and all others are there (perhaps as hard
-   * links to the originals: they must not be written to). The target creates its files in it, opened with `wx`, and
-   * syncs each.
+   * A directory with the same files, except those in `changes`. They may be hard links to the originals, so they must
+   * not be written to. The target creates its own files here with `wx`, and syncs each.
    */
   readonly into: string;
   readonly parameters: Readonly<Record<string, unknown>>;
   readonly progress?: Progress | undefined;
 }
 
-/** One way to make a cluster of one. */
+/** The code of one way to recover a member. */
 export interface RecoveryTarget {
   /** Whether this target can recover the source, which is known to be of its store. */
   serves(source: SourceDirectory): boolean;
-  /** @throws {RefusedError} With its rule, when no plan can be made. */
+  /** @throws {RefusedError} If no plan can be made. */
   draft(source: SourceDirectory, decision: Decision): Promise<TargetDraft>;
   /** Equal files and parameters give an equal result. */
   build(request: BuildRequest): Promise<void>;
@@ -110,10 +104,7 @@ export interface RecoveryTarget {
     outcome: PlannedOutcome,
     parameters: Readonly<Record<string, unknown>>,
   ): Promise<CheckLine[]>;
-  /**
-   * Whether an entry is one that a server writes on its own as soon as it leads; left out: none but those of Raft
-   * itself are.
-   */
+  /** Whether a server writes this entry by itself when it becomes leader. By default, only Raft's own entries count. */
   isHousekeeping?(command: Uint8Array): boolean;
 }
 

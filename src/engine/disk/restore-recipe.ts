@@ -5,7 +5,7 @@ import type { Progress } from '../model/reading.ts';
 import type { Keyring } from '../raft/native/keyring.ts';
 
 export interface RestoreRequest {
-  /** To verify an encrypted snapshot with; the new directory stays encrypted. */
+  /** The keys for verifying an encrypted snapshot. The new directory stays encrypted. */
   readonly keys?: Keyring;
   readonly file: string;
   /** A directory that does not exist, or is empty. */
@@ -24,13 +24,13 @@ export interface RestoreRequest {
   readonly progress?: Progress | undefined;
 }
 
-/** What a new cluster of one is. Ids that were not given are known once it is made. */
+/** The member of the restored cluster. Ids that the operator did not give are known only after the build. */
 export interface RestoredMember {
   id: string | null;
   name: string | null;
   addresses: string[];
   clusterId: string | null;
-  /** Embedded engine, once it is made. */
+  /** Set for the embedded engine, after the build. */
   generation?: number;
 }
 
@@ -38,11 +38,11 @@ export interface RestoredMember {
 export interface Regrowth {
   /** The other members of the cluster that the snapshot was taken from; empty if it does not name them. */
   others: { name: string; address: string | null }[];
-  /** Where the restored member probably serves clients; null if nothing tells. */
+  /** Where the restored member probably serves clients; null if that is unknown. */
   endpoint: string | null;
 }
 
-/** What only a restore of etcd has to report. */
+/** The facts that only a restore of etcd reports. */
 export interface EtcdRestoreFacts {
   /** The revision that the store is raised to. */
   bumpedRevision?: number;

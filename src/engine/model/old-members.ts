@@ -12,9 +12,9 @@ export interface HostAdvice {
   readonly stop: string;
   /** Where packages put the data directory. */
   readonly usualDirectory: string | null;
-  /** The member's part of that directory; null: all of it. Certificates and jobs beside it stay in place. */
+  /** The member's part of that directory; null for all of it. Certificates and jobs beside it stay in place. */
   readonly parts: readonly string[] | null;
-  /** What to say where the log can have a directory of its own. */
+  /** The instruction for a log in a directory of its own, if the product supports that. */
   readonly separateLog?: string;
   /** What has to change before it starts without data, and why. */
   readonly join: string;
@@ -27,7 +27,7 @@ export const GENERAL_HOST_ADVICE: HostAdvice = {
   join: 'turn off its bootstrap setting. With it, a server without data founds a new, empty cluster',
 };
 
-/** One sentence for a plan or a finding: the supervisor comes first, and the data is kept. */
+/** One sentence for a plan or a finding. It tells the operator to stop the supervisor first, and to keep the data. */
 export function retireWords({ stop }: HostAdvice, name: string): string {
   return `Keep ${name} from starting (${stop}), then set its data aside`;
 }
@@ -43,7 +43,7 @@ export function joinCaution({ join }: HostAdvice): string {
  * @param parts The names to move; null: all.
  */
 export function setAsideCommand(directory: string, suffix: string, parts: readonly string[] | null = null): string {
-  // Inside of double quotes that end the word, so that the result reads as one path.
+  // The suffix goes inside a closing double quote, so that the result reads as one path.
   const extended = (tail: string): string => directory.replace(/"?$/, (quote) => tail + quote);
   const aside = extended(`.${suffix}`);
   const move =

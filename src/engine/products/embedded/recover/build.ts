@@ -35,13 +35,13 @@ import { type NativeParameters, readParameters } from './parameters.ts';
 
 /** Path of the log's store, below the data directory. */
 export const LOG_STORE_FILE = `${RAFT_DIRECTORY}/${DATA_FILE}`;
-/** A member that was killed leaves it; its commits go into the changed file. */
+/** A member that was killed leaves this file. Its commits are merged into the new log store. */
 export const WRITE_AHEAD_FILE = `${RAFT_DIRECTORY}/${WAL_FILE}`;
 
 /**
- * Writes `raft/data.mdb` of the new lineage: a copy of the old one, or of what is sound in it, and one transaction on
- * that. LMDB works in a directory of its own, because it makes a lock file and the one beside the result may be a link
- * to the original's.
+ * Writes `raft/data.mdb` of the new lineage: it copies the old store, or its intact part, and runs one transaction on
+ * the copy. LMDB works in a temporary directory, because the lock file beside the result may be a hard link to the
+ * original's.
  */
 export async function buildNative({ dataDir, into, parameters, progress }: BuildRequest): Promise<void> {
   const bootstrap = readParameters(parameters);
@@ -69,10 +69,7 @@ async function copyStore(dataDir: string, workshop: string): Promise<void> {
   if (fs.existsSync(wal)) await copyFile(wal, path.join(workshop, WAL_FILE));
 }
 
-/**
- * Opens the environment in `directory`, which no other process has open, after a look at its pages; closes and syncs it
- * behind.
- */
+/** Checks the pages of the environment in `directory`, then opens, edits, closes and syncs it. */
 async function editStore(directory: string, edit: (store: KvStore) => Promise<void>): Promise<void> {
   const check = checkBeforeOpen(directory);
   if (!check.ok)
@@ -90,7 +87,7 @@ async function editStore(directory: string, edit: (store: KvStore) => Promise<vo
   syncPath(REAL_FILES, path.join(directory, DATA_FILE));
 }
 
-/** Gives the finished file its place, never over another one, durably. */
+/** Links the finished file into place durably. It never replaces an existing file. */
 function publish(finished: string, target: string): void {
   fs.mkdirSync(path.dirname(target), { recursive: true, mode: 0o700 });
   fs.linkSync(finished, target);
@@ -100,7 +97,7 @@ function publish(finished: string, target: string): void {
 const COMMIT_BYTES = 8 * 1024 * 1024;
 const COMMIT_ENTRIES = 20_000;
 
-/** The name that the snapshot of a member's state gets; it depends on the content, which is read for it. */
+/** The file name for a snapshot of the member's state. It depends on the content, so the whole state is read. */
 export function stateSnapshotFile(dataDir: string, planned: SalvageReport): string {
   const { parts, salvage } = readSalvage(dataDir, planned);
   const hash = createHash('sha256');
@@ -109,9 +106,9 @@ export function stateSnapshotFile(dataDir: string, planned: SalvageReport): stri
 }
 
 /**
- * Fills an empty store with what is sound of a damaged member, so that it can be recovered like a whole one. The damaged
- * files are read by our own readers alone: LMDB dies on them.
- * @param into The new data directory; it gets the snapshot of the state, where that is the base.
+ * Fills an empty store with the intact part of a damaged member, which can then be recovered as usual. Only this tool's
+ * own readers open the damaged files, because LMDB would crash on them.
+ * @param into The new data directory. If the state is the base, its snapshot is written there.
  */
 async function rebuildStore(
   store: KvStore,
@@ -164,7 +161,7 @@ async function baseSnapshot(
 ): Promise<SnapshotManifest | null> {
   if (salvage.from !== 'state') return salvage.from === 'snapshot' ? salvage.manifest : null;
   const { index, term, chainHash } = salvage.base;
-  // Where none can be read, any will do: the recovery entry replaces it.
+  // If no configuration can be read, any will do, because the recovery entry replaces it.
   const configuration = salvage.configuration ?? { index, configuration: NO_CONFIGURATION };
   fs.mkdirSync(path.join(into, SNAPSHOT_DIRECTORY), { recursive: true, mode: 0o700 });
   return await new SnapshotFileStore(new NodeDisk(into)).write(
@@ -186,7 +183,7 @@ async function baseSnapshot(
   );
 }
 
-/** In commits of bounded size; encrypted entries stay as they are. Gives the last one. */
+/** Copies the entries in commits of bounded size, without decrypting them. Returns the last position. */
 async function copyEntries(
   store: KvStore,
   { directory, keys }: MemberParts,

@@ -16,15 +16,10 @@ import { recoveredId } from '../../../raft/storage/bootstrap.ts';
 import { LOG_STORE_FILE, stateSnapshotFile, WRITE_AHEAD_FILE } from './build.ts';
 import type { NativeParameters } from './parameters.ts';
 
-/**
- * How far the term of a new lineage lies above every term seen: whatever a lost disk may hold in secret stays below.
- */
+/** A new lineage starts this far above every term seen, so that it is also above any term on a lost disk. */
 export const TERM_STEP = 1000;
 
-/**
- * The new lineage of a native member, worked out from what was read of it. @throws {RefusedError} When none can be
- * made.
- */
+/** Plans a new lineage for a member of the embedded engine. @throws {RefusedError} If that is not possible. */
 export function draftNative({ dataDir, reading }: SourceDirectory, decision: Decision): TargetDraft {
   const { report } = reading;
   const { salvage } = report;
@@ -76,7 +71,7 @@ export function draftNative({ dataDir, reading }: SourceDirectory, decision: Dec
       statement: decision.why.statement,
       facts: [...decision.why.facts],
     },
-    // Behind a state, the chain may have to begin anew.
+    // After a state, the chain may have to start again.
     keptChain:
       salvage?.from === 'state' || decision.keepTo === salvage?.baseIndex ? null : chainAt(reading, decision.keepTo),
     commitBefore: salvage?.committed ?? report.hardState.commitIndex ?? 0,
@@ -123,7 +118,7 @@ export function draftNative({ dataDir, reading }: SourceDirectory, decision: Dec
   };
 }
 
-/** It follows the log: the new store names no write-ahead file, the old one needs it. */
+/** This comes after the log store is swapped, because the old store needs the write-ahead file. */
 function removalOfWal(dataDir: string, content: string): FileChange[] {
   if (!fs.existsSync(path.join(dataDir, WRITE_AHEAD_FILE))) return [];
   return [plannedRemoval(dataDir, WRITE_AHEAD_FILE, [`  ${content} in the new ${LOG_STORE_FILE}`])];
@@ -242,7 +237,7 @@ interface Recovered {
   readonly machine: string;
 }
 
-/** The hosts of the old members come back as new ones, as many as are wanted. */
+/** The hosts of the old members join as new members, until the cluster has the requested size. */
 function planJoins(
   { members, targetMembers }: Decision,
   { clusterId, generation, keys, machine }: Recovered,
@@ -299,7 +294,7 @@ function lineageNotes({ from, to, keepTo }: NativeParameters, doubtfulTo: LogInd
 
 const STATE_FILE = `${STATE_DIRECTORY}/${DATA_FILE}`;
 
-/** What damage makes a recovery change before the log, and after it. A damaged state is never kept. */
+/** The changes that damage requires before and after the log is swapped. A damaged state is never kept. */
 function salvageChanges(
   { dataDir, reading: { report, findings } }: SourceDirectory,
   keepTo: LogIndex,
@@ -317,8 +312,9 @@ function salvageChanges(
   }
   if (applied <= (salvage?.committed ?? applied) && !findings.some(({ rule }) => rule === 'state-damaged'))
     return changes;
-  // A state beyond the log may be all that keeps the old member from starting, so it goes last if the new one either
-  // fits it or refuses it. Otherwise the new one might start on a state that its log does not lead to.
+  // A state that is ahead of the log may be the only thing that keeps the old member from starting. It is removed last
+  // if the new member would either accept or refuse it. Otherwise it is removed first, because the new member might
+  // start on a state that its log does not lead to.
   const isLast = salvage?.from === 'state' || applied > keepTo + 1;
   changes[isLast ? 'after' : 'before'].push(change(STATE_FILE, 'remove', '  the next start builds the state anew'));
   return changes;

@@ -26,27 +26,27 @@ const schema = z.strictObject({
     facts: z.array(z.string()).readonly(),
   }),
   /**
-   * Chain hash of the last entry kept, lower-case hex: two logs with equal hashes are equal up to it. Null: the log
-   * begins behind it, or is rebuilt behind a state.
+   * The chain hash of the last kept entry, in lower-case hex. Two logs with the same hash are equal up to that entry.
+   * Null if the log begins after it, or is rebuilt from a state.
    */
   keptChain: z
     .string()
     .regex(/^[0-9a-f]{32}$/)
     .nullable(),
-  /** Commit index of the source, as the plan saw it. */
+  /** The source's commit index at the time of planning. */
   commitBefore: counter,
-  /** The source is damaged: its store is written anew from this part of it. */
+  /** If the source is damaged, its store is rebuilt from this part. */
   salvage: salvageSchema.optional(),
 });
 
-/** What a plan of kind `native` keeps to build and check by. */
+/** The parameters of a plan of kind `native`. */
 export interface NativeParameters extends NativeBootstrap {
   readonly keptChain: string | null;
   readonly commitBefore: number;
   readonly salvage?: SalvageReport | undefined;
 }
 
-/** A plan comes from a file: what it says is looked at before it is done. @throws {RefusedError} `bad-plan`. */
+/** Validates the parameters, which come from a file. @throws {RefusedError} `bad-plan`. */
 export function readParameters(raw: Readonly<Record<string, unknown>>): NativeParameters {
   const parsed = schema.safeParse(raw);
   if (parsed.success) return parsed.data;

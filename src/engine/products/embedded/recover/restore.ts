@@ -67,22 +67,17 @@ function nativeStart({ memberId, generation, machine }: Identity): string {
 }
 
 export interface RestoreOptions {
-  /**
-   * `host:port` at which the new member is reached. Default: that of the member whose place it takes, by the snapshot's
-   * configuration.
-   */
+  /** The `host:port` of the new member. The default is that of the first voter in the snapshot's configuration. */
   readonly address?: string | undefined;
-  /** Default: the first voter of the snapshot's configuration with the new generation behind its id. */
+  /** The default is the id of that voter, with the new generation appended. */
   readonly memberId?: MemberId | undefined;
-  /** Default: that of the snapshot. */
+  /** The default is the snapshot's. */
   readonly clusterId?: string | undefined;
-  /**
-   * Default: the one after the snapshot's; where the cluster went through recoveries since, one after the last of them.
-   */
+  /** The default follows the snapshot's. If the cluster was recovered since, pass the one after its latest. */
   readonly generation?: number | undefined;
-  /** Highest term seen anywhere; the new one lies above it and above the snapshot's. */
+  /** The highest term seen anywhere. The new term is above both this and the snapshot's. */
   readonly highestTerm?: Term | undefined;
-  /** What the recovery entry says; default: a restore of this file. */
+  /** The content of the recovery entry. By default it records a restore of this file. */
   readonly why?: Partial<NativeRestore['why']> | undefined;
   readonly now?: Date | undefined;
 }
@@ -97,9 +92,8 @@ export interface RestoredNative {
 }
 
 /**
- * Makes the data directory of a new member of a saved snapshot (`snapshot save`): a cluster of one, in a new
- * generation, whose log begins behind the snapshot. Built beside its place, verified there, then renamed: it is whole
- * or not there. The archive is only read.
+ * Restores a file of `snapshot save` as a cluster of one in a new generation, whose log begins after the snapshot. The
+ * directory is built beside its target, verified and then renamed, so it appears completely or not at all.
  * @throws {RefusedError} `not-empty`, `bad-snapshot`, `no-address`, `id-reused`, `old-generation`.
  */
 export async function restoreNativeSnapshot(
@@ -110,7 +104,7 @@ export async function restoreNativeSnapshot(
   const target = path.resolve(into);
   refuseTaken(target);
   fs.mkdirSync(path.dirname(target), { recursive: true });
-  // One name, so that what a killed run left is cleared by the next.
+  // The name is fixed, so that the next run removes what a killed run left.
   const aside = `${target}.new`;
   fs.rmSync(aside, { recursive: true, force: true });
   try {
@@ -139,8 +133,8 @@ export async function restoreNativeSnapshot(
 }
 
 /**
- * Copies the archive to where a member keeps its snapshots, verifies the copy, and gives it the name its content asks
- * for. An increment brings the files that it builds on.
+ * Copies the archive into the member's snapshot directory, verifies the copy, and names it by its content. The files
+ * that an increment builds on are copied too.
  */
 async function takeSnapshot(archive: string, directory: string): Promise<SnapshotManifest> {
   const copy = path.join(directory, 'restored.part');

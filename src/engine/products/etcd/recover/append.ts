@@ -38,9 +38,9 @@ import { draftRebuild, refuseCutBelowFloor } from './rebuild.ts';
 import { dbFault, lastOversized } from './source-faults.ts';
 
 /**
- * The default way for etcd 3.3 to 3.6: changes of the configuration and a hard state are appended to the member's log,
- * so that everything in the log stays, and a plain start applies it. Where the log cannot be continued, or a new
- * cluster id or a higher revision is wanted, log and snapshot are made anew around the db instead.
+ * The default target for etcd 3.3 to 3.6. It appends configuration changes and a hard state to the WAL, so every entry
+ * is kept and a normal start applies them. It hands over to the rebuild target if the log cannot be continued, or if
+ * the plan needs a new cluster id or a higher revision.
  */
 export const etcdAppendTarget: RecoveryTarget = {
   isHousekeeping,
@@ -54,8 +54,8 @@ export const etcdAppendTarget: RecoveryTarget = {
 };
 
 /**
- * A bump is in the db and in no entry. A member that joins and replays the old log would arrive at other revisions, and
- * would then judge transactions differently; behind a new snapshot it receives the db itself.
+ * A bump changes the db, but no log entry. A new member that replayed the old log would arrive at other revisions and
+ * evaluate transactions differently. With a new snapshot, it receives the db itself.
  */
 const REVISION_IS_RAISED = 'the revision is raised, and members that join must get it with a snapshot';
 
@@ -85,8 +85,8 @@ async function draftAppend(source: SourceDirectory, decision: Decision): Promise
 }
 
 /**
- * Why a log that could be continued is rebuilt anyway: the server would not come up on what stays as it is, or
- * might not take the changes that are appended.
+ * The reason to rebuild a log that could be continued: the server would not start on the files that stay, or might
+ * reject the appended changes.
  */
 function whyNotContinued(
   source: SourceDirectory,
@@ -99,7 +99,7 @@ function whyNotContinued(
   const oversized = lastOversized(parts, minorAt(parts));
   if (oversized)
     return `entry ${oversized.index} has ${oversized.bytes} bytes, and releases before 3.5.5 do not read it again`;
-  // What is cut off may be the very reason, such as the member's own removal.
+  // The entries that are cut off may be the reason why it does not start, for example the member's own removal.
   const isCut = !isObstacle(plan) && plan.keepTo < lastEntry.index;
   if (serverStarts === false && !isCut)
     return `etcd does not start on it as it is${serverSays == null ? '' : ` ("${serverSays}")`}`;
@@ -173,7 +173,7 @@ export interface AppendPlan {
   membership: EtcdMembership;
   parameters: AppendParameters;
   change: FileChange;
-  /** Last entry that is kept. */
+  /** The last entry that is kept. */
   keepTo: LogIndex;
   notes: string[];
 }
@@ -181,9 +181,8 @@ export interface AppendPlan {
 type AppendRequest = Pick<Decision, 'keepTo' | 'floor' | 'selfAddress'>;
 
 /**
- * Works out the records that make this member a cluster of one (promote itself where it is a learner, remove all
- * others), or what stands in the way. The conditions are those under which etcd itself accepts the log and each
- * change, whatever its release.
+ * Plans the records that make this member a cluster of one: its promotion if it is a learner, and the removal of all
+ * others. Returns an obstacle unless every release of etcd would accept the log and each change.
  */
 function planAppend(parts: MemberParts, request: AppendRequest): AppendPlan | AppendObstacle {
   const { survey } = parts.log;
@@ -222,9 +221,7 @@ function isObstacle(result: AppendPlan | AppendObstacle): result is AppendObstac
   return 'why' in result;
 }
 
-/**
- * The member's own removal among the entries in doubt would leave no member: the log is kept up to the entry before it.
- */
+/** If an entry in doubt removes this member, no member would be left, so the log is cut before that entry. */
 function stopBeforeOwnRemoval(
   { log: { survey } }: MemberParts,
   { keepTo, floor }: AppendRequest,
@@ -269,20 +266,20 @@ function memberObstacle(membership: EtcdMembership): AppendObstacle | null {
   const { self, isRemoved, isVoter, isLearner, rejected } = membership;
   if (isRemoved) return { why: 'this member was removed from the cluster' };
   if (!isVoter && !isLearner) return { why: "this member is not in raft's configuration" };
-  // An update of a learner does that in many releases: the removal of all others would then leave nobody.
+  // In many releases, an update of a learner causes this mismatch. Removing the others would then leave no voter.
   if (isLearner && !self.isLearner)
     return { why: 'etcd takes this learner for a voter, and would refuse to promote it' };
   const first = rejected[0];
   return first ? { why: `etcd would refuse to remove or promote ${first.id}: ${first.why}` } : null;
 }
 
-/** The new commit index may make a snapshot valid that was not: it must not be ahead of the db. */
+/** The new commit index may make a newer snapshot valid. That snapshot must not be ahead of the db. */
 function snapshotServes({ snaps, log, backend }: MemberParts, commit: LogIndex): boolean {
   const newest = usableSnaps(snaps, log.survey.snapshots, commit)[0];
   return !newest || newest.position.index <= (backend.db?.consistentIndex ?? 0);
 }
 
-/** Promotion first, then the removals by ascending id, then the address: that of a removed member may be taken over. */
+/** The promotion comes first, then the removals by id. The new address comes last: a removed member may have had it. */
 function changesFor(
   { self, isVoter, others }: EtcdMembership,
   keepTo: LogIndex,
@@ -297,7 +294,7 @@ function changesFor(
   return changes.map((change, i) => ({ index: keepTo + 1 + i, ...change }));
 }
 
-/** Every record's stored checksum is the running one, so the last whole record tells both. */
+/** Each record stores the running checksum, so the last intact record gives both the offset and the checksum. */
 function findLogEnd({ directory, log }: Pick<MemberParts, 'directory' | 'log'>): WalEnd | null {
   const tail = directory.segments.at(-1);
   if (!tail) return null;
@@ -338,7 +335,7 @@ function changeVerb(type: AppendParameters['changes'][number]['type'], id: Membe
   return type === 'update' ? 'new address of' : id === self ? 'promote' : 'add';
 }
 
-/** The records that an append plan puts behind the log, in order. */
+/** The records that are appended to the log, in order. */
 function appendRecords({ term, vote, commit, changes }: AppendParameters): { type: number; data: Buffer }[] {
   const entries = changes.map(({ index, ...change }) => ({
     type: RECORD.entry as number,
@@ -347,14 +344,13 @@ function appendRecords({ term, vote, commit, changes }: AppendParameters): { typ
   return [...entries, { type: RECORD.state, data: encodeHardState({ term, vote, commit }) }];
 }
 
-/** More changes than this are not looked at one by one: the log is then made anew. */
+/** With more changes than this, the log is rebuilt without checking each of them. */
 const MAX_CHECKED_CHANGES = 200;
 
 /**
- * Why the log names a change that releases of etcd answer differently, so that what they hold for a voter is not
- * certain; null when there is none up to `keepTo`. A second learner is refused (its number is a setting since 3.6), and
- * so is an address in use; an update of a learner makes it a voter for the store and not for raft, before 3.5.31 and
- * 3.6.12.
+ * Describes the first change up to `keepTo` that releases of etcd treat differently, which makes the set of voters
+ * uncertain. etcd refuses a second learner (the limit is a setting since 3.6) and an address that is in use. Before
+ * 3.5.31 and 3.6.12, updating a learner makes it a voter in the store, but not in raft.
  * @see etcd v3.5.30, server/etcdserver/api/membership/cluster.go (ValidateConfigurationChange, UpdateRaftAttributes)
  */
 function findAmbiguousChange({ log: { survey }, usable }: MemberParts, keepTo: LogIndex): string | null {

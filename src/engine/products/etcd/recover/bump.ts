@@ -11,10 +11,10 @@ import { RevisionShift } from '../write/revision-shift.ts';
 import type { BumpParameters } from './parameters.ts';
 import type { RebuildBase } from './rebuild-base.ts';
 
-/** More writes than a cluster loses, and the amount that etcd's own guide to disaster recovery uses. */
+/** The amount that etcd's disaster recovery guide uses. It is far more than the writes that a cluster loses. */
 export const DEFAULT_BUMP = 1_000_000_000;
 
-/** Revisions are signed 64-bit numbers; ours stay exact. */
+/** etcd's revisions are signed 64-bit numbers. The limit here is lower, so that JavaScript numbers stay exact. */
 const MAX_REVISION = Number.MAX_SAFE_INTEGER;
 
 /** The part of a member that a recovery keeps: a db, and the entries after it up to `keepTo`. */
@@ -46,8 +46,8 @@ function isKubernetes({ dataDir, reading }: SourceDirectory, { db, applied, keep
 }
 
 /**
- * The revision that a store continues from, so that watchers and caches that saw more than survived start over. Null if
- * the revision stays. The default is counted from the highest revision that anything is known to have seen.
+ * Plans the higher revision that makes watchers and caches start over if they saw writes that are lost. The default is
+ * added to the highest revision known anywhere. Returns null if the revision stays.
  * @param db Where the db of the result is stored.
  * @throws {RefusedError} `bump-without-revision`, `bump-out-of-range`.
  */
@@ -95,7 +95,7 @@ export function entryRewriter(
   return ({ index, kind, data }) => (kind === 'command' && index > applied ? shift.rewrite(data) : null);
 }
 
-/** What the bump does to the log and to the db, as lines of the plan. */
+/** Describes the effect of the bump on the log and on the db, as lines of the plan. */
 export function bumpLines(
   { reading }: SourceDirectory,
   bump: BumpParameters | null,
@@ -117,8 +117,8 @@ export function bumpLines(
 }
 
 /**
- * One empty revision behind the last one and a mark that all before it is compacted, as `etcdutl snapshot restore
- * --bump-revision --mark-compacted` writes them.
+ * Adds one empty revision and marks all earlier ones as compacted, in the same way as `etcdutl snapshot restore
+ * --bump-revision --mark-compacted`.
  * @see etcd v3.6.14, etcdutl/snapshot/v3_snapshot.go (modifyLatestRevision)
  */
 export function bumpEdits(revision: number): BucketEdit[] {

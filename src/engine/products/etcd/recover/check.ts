@@ -44,8 +44,8 @@ export function checkEtcd(
 }
 
 /**
- * What the source had too, and etcd copes with: it takes an older snapshot, or the other meta page, or waits for the
- * alarm to be disarmed.
+ * Faults that the source had too and that etcd tolerates: it uses an older snapshot or the other meta page, or waits
+ * until the alarm is disarmed.
  */
 const TOLERATED_RULES = new Set(['snap-missing', 'snap-bad', 'snap-of-other-cluster', 'db-meta-bad', 'alarm-corrupt']);
 
@@ -61,10 +61,7 @@ function configurationLine({ confState }: MemberReport, { voters }: PlannedOutco
   return checkLine('one voter', ok, `${voters.join(', ')}, no learner`, actual);
 }
 
-/**
- * Without a db, etcd makes a new one and applies the whole log to it (measured on 3.4): then it has to reach back to
- * entry 1.
- */
+/** Without a db, etcd creates one and applies the whole log (measured on 3.4), so the log must begin at entry 1. */
 function startLine({ serverStarts, state, log }: MemberReport): CheckLine {
   const name = 'etcd starts from it';
   if (state === null && serverStarts !== false) {
@@ -75,7 +72,7 @@ function startLine({ serverStarts, state, log }: MemberReport): CheckLine {
   return checkLine(name, ok, `snapshot, log and db ${ok ? 'fit' : 'do not fit'} each other`);
 }
 
-/** Walks the log once more, entry by entry: consecutive, terms that never fall, and an end where it was planned. */
+/** Checks that the indexes are consecutive, that terms never fall, and that the log ends where it was planned. */
 function entriesLine(reading: MemberReading, { lastEntry }: PlannedOutcome): CheckLine {
   const { report } = reading;
   const { firstIndex, entries } = report.log;

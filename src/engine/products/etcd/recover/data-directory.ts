@@ -62,18 +62,18 @@ export function findEndpoint({ cluster, outcome }: RecoveryPlan, dataDir: string
   return host === undefined ? null : { address: `${host}:${CLIENT_PORT}`, isGuess: true, needsCertificates: false };
 }
 
-/** Where a member's files lie below its data directory, spelled with `/`; empty for the data directory itself. */
+/** Where a member's files are stored. Paths are relative to the data directory and use `/`. */
 export interface EtcdLayout {
   walDir: string;
   snapDir: string;
   db: string;
-  /** The smallest directory that holds log and snapshots: what is exchanged when both change. */
+  /** The smallest directory that holds both the log and the snapshots. It is swapped when both change. */
   common: string;
 }
 
 /**
- * @throws {RefusedError} `not-a-data-directory` for single files; `wal-apart` when the log lies outside of the data
- * directory, so that one exchange cannot replace both.
+ * @throws {RefusedError} `not-a-data-directory` for single files; `wal-apart` if the log is outside the data directory,
+ * because one swap cannot replace both.
  */
 export function requireLayout(directory: DataDir, hasLog: boolean): EtcdLayout {
   const { shape, segments, snapDir, snapPrefix, root } = directory;
@@ -106,7 +106,7 @@ export function joinPath(...parts: string[]): string {
   return parts.filter((part) => part !== '').join('/');
 }
 
-/** Names of a directory below the data directory with their sizes; regular files only. */
+/** Lists the regular files in a directory below the data directory. */
 export function filesIn(dataDir: string, below: string): { path: string; name: string }[] {
   const directory = path.join(dataDir, below);
   if (!fs.existsSync(directory)) return [];
@@ -114,7 +114,6 @@ export function filesIn(dataDir: string, below: string): { path: string; name: s
   return entries.map(({ name }) => ({ path: joinPath(below, name), name })).sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-/** Whether a file is a segment that the server has allocated in advance. */
 export function isPreallocatedSegment(name: string): boolean {
   return /^\d+\.tmp$/.test(name);
 }

@@ -5,26 +5,26 @@ import { followMembership, type Membership } from '../disk/membership.ts';
 import { membershipSources } from '../disk/store-rules.ts';
 import type { StoreMember } from '../disk/v2-store.ts';
 
-/** Who a cluster consists of at the end of the kept log, seen from the member that is to stay alone. */
+/** The membership at the end of the kept log, as seen by the member that stays. */
 export interface EtcdMembership {
   self: StoreMember;
   isVoter: boolean;
   isLearner: boolean;
   isRemoved: boolean;
-  /** All others that raft or the authoritative member list knows, by ascending id. */
+  /** The other members that raft or the authoritative member list knows, sorted by id. */
   others: StoreMember[];
-  /** Ids that left before. */
+  /** The members that were removed earlier. */
   removed: MemberId[];
-  /** `3.5.0` as stored. */
+  /** The cluster version as it is stored, for example `3.5.0`. */
   version: string | null;
   minor: number;
-  /** Changes that the running version would reject, and why: appending them would not work. */
+  /** The members whose removal or promotion the running version would reject, with the reason. */
   rejected: { id: MemberId; why: string }[];
 }
 
 /**
- * The configuration that etcd would believe after entry `upTo`. Up to 3.5 the v2 store of snapshot and log decides
- * which changes are accepted, from 3.6 on the db's `members` bucket.
+ * The configuration that etcd would use after entry `upTo`. Up to 3.5, the v2 store in the snapshot and the log decides
+ * which changes are accepted. Since 3.6, the `members` bucket of the db does.
  * @see etcd v3.6.14 and v3.5.30, server/etcdserver/api/membership/cluster.go
  */
 export function membershipAt(parts: MemberParts, upTo: LogIndex, selfId: MemberId): EtcdMembership {
@@ -34,7 +34,7 @@ export function membershipAt(parts: MemberParts, upTo: LogIndex, selfId: MemberI
   const { db } = backend;
   const minor = newestMinor(membership, parts);
   const raftIds = [...membership.voters, ...membership.learners];
-  // Without log and snapshot the db's mirror is all there is.
+  // Without a log or a snapshot, only the copy in the db is left.
   const isBare = raftIds.length === 0 && membership.members.size === 0;
   const listed =
     db && (minor >= 6 || isBare)
@@ -74,7 +74,7 @@ export function membershipAt(parts: MemberParts, upTo: LogIndex, selfId: MemberI
   };
 }
 
-/** Minor version of the cluster, -1 where nothing tells it: it only rises, and each place may lag. */
+/** The cluster's minor version, or -1 if it is unknown. Any record of it may lag, so the highest one counts. */
 export function minorAt(parts: MemberParts): number {
   return newestMinor(followMembership(membershipSources(parts)).membership, parts);
 }
@@ -83,7 +83,7 @@ function newestMinor({ version }: Membership, { backend: { db } }: MemberParts):
   return Math.max(...[version, db?.clusterVersion, db?.storageVersion].map((value) => minorOf(value ?? null)));
 }
 
-/** A removed member as it was: the log up to its removal tells, or an older snapshot. */
+/** Finds the details of a removed member, in the log before its removal or in an older snapshot. */
 function beforeRemoval(parts: MemberParts, id: MemberId): StoreMember | null {
   const sources = membershipSources(parts);
   for (const { index, change } of [...parts.log.survey.confChanges].reverse()) {
@@ -98,10 +98,7 @@ function beforeRemoval(parts: MemberParts, id: MemberId): StoreMember | null {
   return null;
 }
 
-/**
- * The `members` bucket as 3.6 has it once the entries behind its applied index are in: what the log adds and removes
- * there.
- */
+/** The `members` bucket of etcd 3.6 after the entries that the db has not applied yet, up to `upTo`. */
 function bucketAtEnd(
   membership: Membership,
   stored: readonly StoreMember[],
@@ -119,7 +116,7 @@ function bucketAtEnd(
   return members;
 }
 
-/** Ids are compared as the numbers they are: they are spelled without leading zeros. */
+/** Compares ids as numbers. They are written without leading zeros. */
 function byNumber(a: MemberId, b: MemberId): number {
   return a.length - b.length || (a < b ? -1 : a > b ? 1 : 0);
 }

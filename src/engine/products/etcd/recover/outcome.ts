@@ -12,7 +12,7 @@ import type { StoreMember } from '../disk/v2-store.ts';
 import { HOST_ADVICE } from './host-advice.ts';
 import { type EtcdMembership, memberWords } from './membership.ts';
 
-/** What keeps the members that are left behind from coming back. */
+/** The instructions that keep the former members from coming back. */
 export function fencesFor(others: readonly StoreMember[], hasNewId: boolean): Fence[] {
   return others.map(({ id, name, peerUrls }) => ({
     member: name ?? id,
@@ -27,8 +27,8 @@ export function fencesFor(others: readonly StoreMember[], hasNewId: boolean): Fe
 }
 
 /**
- * Command line settings of the members that join, in the order in which they join: each has to name all that are
- * members by then, with exactly the stored peer addresses. Each is quoted for a shell, to be copied behind `etcd`.
+ * The flags of the members that join, in order, quoted for a shell. Each new member has to list all members at that
+ * time, with exactly the stored peer URLs.
  */
 export function joinsFor(self: StoreMember, others: readonly PlannedMember[], targetMembers: number): Join[] {
   const joining = [...others]
@@ -61,12 +61,14 @@ export const START_HINTS: readonly string[] = [
   'Keep its flags: --name, --data-dir, --listen-* and --advertise-* count; --initial-* are ignored once there is data',
 ];
 
-/** Its name and client URLs, and the version of the cluster: what a leader writes as soon as it has one. */
+/**
+ * Whether the entry holds a member's name and client URLs or the cluster version, which a new leader writes at once.
+ */
 export function isHousekeeping(command: Uint8Array): boolean {
   return readMemberWrite(command, 0, command.length) !== null;
 }
 
-/** @throws {RefusedError} `bad-address` for what etcd would not take as a peer URL. */
+/** @throws {RefusedError} `bad-address` if etcd would not accept the address as a peer URL. */
 export function refuseBadAddress(selfAddress: string | null): void {
   if (selfAddress === null || /^https?:\/\/[^\s/,=]+:\d{1,5}$/.test(selfAddress)) return;
   throw new RefusedError(
@@ -76,10 +78,10 @@ export function refuseBadAddress(selfAddress: string | null): void {
   );
 }
 
-/** From this minor on the db decides who is a member. */
+/** From this minor version on, the db decides who is a member. */
 const FIRST_MINOR_OF_DB = 6;
 
-/** What stays in the db and shows later. */
+/** Warns of stale members in the db, which would come back after an upgrade. */
 export function dbNotes(db: EtcdDb | null, membership: EtcdMembership): string[] {
   if (db === null || membership.minor >= FIRST_MINOR_OF_DB) return [];
   const known = new Set([membership.self.id, ...membership.others.map(({ id }) => id)]);
@@ -93,28 +95,27 @@ export function dbNotes(db: EtcdDb | null, membership: EtcdMembership): string[]
 }
 
 /**
- * The alarms that the recovered member starts with, those of removed members included. They cannot be cleared in the
- * db: entries that it has still to apply were refused because of them, and would now succeed.
+ * The alarms that the recovered member starts with, including those of removed members. They cannot be cleared in the
+ * db, because unapplied entries that failed because of an alarm would then succeed.
  */
 export function keptAlarms(db: EtcdDb | null): string[] {
   return [...new Set(db?.alarms.map(({ alarm }) => alarm))];
 }
 
-/** What the entries that the db has not applied yet will do to it at the next start. */
+/** The effect of the entries that the db has not applied yet, which etcd applies at its next start. */
 export interface TailEffect {
-  /** Revision after them; null where it depends on what transactions and deletions find. */
+  /** The resulting revision; null if it depends on what transactions and deletions find. */
   revision: number | null;
-  /** HashKV there; null unless they leave the keys as they are. */
+  /** The resulting HashKV; null if the entries change any key. */
   stateHash: number | string | null;
 }
 
-/** Operations that change keys or what is kept of them, other than a put. */
+/** The operations other than a put that change keys or their history. */
 const UNCLEAR = new Set(['delete-range', 'txn', 'lease-revoke', 'compaction', 'undecodable', 'v2 request']);
 
 /**
- * Walks the entries from `from` to `to`. Reads all of them, holds none. A put that is answered with an error (no space,
- * no such lease, no permission any more) makes no revision, so with leases, alarms or users in play the sum is an upper
- * bound, and none is told.
+ * Streams the entries from `from` to `to` and counts their revisions. A put that fails (no space, no such lease, no
+ * permission) creates no revision, so the result is unknown if leases, alarms or authentication are in use.
  */
 export function predictTailEffect(reading: MemberReading, db: EtcdDb | null, from: LogIndex, to: LogIndex): TailEffect {
   const { state } = reading.report;

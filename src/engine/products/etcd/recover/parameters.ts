@@ -3,13 +3,13 @@ import { z } from 'zod';
 const counter = z.int().nonnegative();
 const id = z.string().regex(/^[0-9a-f]{1,16}$/);
 const text = z.string().max(65_536);
-/** Below the data directory, never out of it. */
+/** A path that cannot lead out of the data directory. */
 const below = z
   .string()
   .max(4096)
   .refine((text) => !text.startsWith('/') && !text.split('/').includes('..'), 'leads out of the data directory');
 
-/** Adds to the db's revision: one empty revision behind the last one, and a mark that all before it is compacted. */
+/** Raises the db's revision by adding one empty revision and marking all earlier ones as compacted. */
 const bumpSchema = z.strictObject({
   db: below,
   revision: counter.min(2),
@@ -24,9 +24,7 @@ const changeSchema = z.strictObject({
   context: text.nullable(),
 });
 
-/**
- * What building an append plan needs: where the whole records of the newest segment end, and what comes behind them.
- */
+/** The parameters of `etcd-append`: where the intact records of the newest segment end, and what to append. */
 export const appendSchema = z.strictObject({
   tail: below,
   endOffset: counter,
@@ -35,7 +33,7 @@ export const appendSchema = z.strictObject({
   vote: id.nullable(),
   commit: counter,
   changes: z.array(changeSchema).min(1).max(10_000),
-  /** Only in plans of earlier versions: a bump rebuilds the log. */
+  /** Set only in plans of earlier versions. Today a bump rebuilds the log. */
   bump: bumpSchema.nullable(),
 });
 
@@ -46,21 +44,18 @@ const memberSchema = z.strictObject({
   clientUrls: z.array(text).max(100),
 });
 
-/** What building a rebuild plan needs, besides the entries that it takes out of the old log. */
+/** The parameters of `etcd-rebuild`. The entries themselves are copied from the old log. */
 export const rebuildSchema = z.strictObject({
   walDir: below,
   snapDir: below,
   db: below,
-  /**
-   * The db that becomes `db`: itself, or one received from a leader and not yet swapped in; null: an empty one, which
-   * the log fills.
-   */
+  /** The file that becomes `db`: the db itself, or one received from a leader. Null: the log fills an empty db. */
   dbFrom: below.nullable(),
-  /** The `.snap` whose keys of the v2 API are taken over. */
+  /** The `.snap` file whose v2 keys are kept. */
   storeFrom: below.nullable().default(null),
   clusterId: id,
   snapshot: z.strictObject({ term: counter, index: counter }),
-  /** Last entry taken over; equal to the snapshot's index when there is none. */
+  /** The last entry that is kept. It equals the snapshot's index if no entry is kept. */
   keepTo: counter,
   term: counter,
   version: text.nullable(),

@@ -14,28 +14,28 @@ import { holdsV2Keys } from '../write/v2-store.ts';
 import { filesIn } from './data-directory.ts';
 import { dbFault, type OversizedEntry, pageFault } from './source-faults.ts';
 
-/** What log and snapshot are written around. */
+/** The state on which the new log and snapshot are based. Paths are relative to the data directory. */
 export interface RebuildBase {
-  /** The db that is taken over, below the data directory; null: an empty one is made, and the log fills it. */
+  /** The db that is kept. If it is null, an empty one is created and the log fills it. */
   db: string | null;
   content: EtcdDb | null;
-  /** Last entry that the db has applied. */
+  /** The last entry that the db has applied. */
   applied: LogIndex;
-  /** Where the new snapshot stands, never behind `applied`: the entries after it are taken over. */
+  /** The index of the new snapshot, which is at most `applied`. The entries after it are kept. */
   index: LogIndex;
-  /** The `.snap` whose keys of the v2 API are taken over, below the data directory; null: there are none. */
+  /** The `.snap` file whose v2 keys are kept; null if there are none. */
   store: string | null;
   notes: string[];
 }
 
-/** Releases up to this one serve the v2 API, where it is switched on. */
+/** Releases up to this one serve the v2 API if it is enabled. */
 const LAST_MINOR_WITH_V2 = 5;
 const LAST_MINOR_WITH_V2_AS_USUAL = 3;
 
 /**
- * Chooses what a member is rebuilt around: its db; where that cannot be used, nothing, if the log holds every entry
- * from the first one on; else a db that a leader sent and that was not yet put in its place.
- * @throws {RefusedError} `db-unusable` when there is none of them.
+ * Chooses the base of a rebuild. The first choice is the member's db. The second is an empty db, if the log still
+ * begins at entry 1. The third is a db that a leader sent and that the member had not yet installed.
+ * @throws {RefusedError} `db-unusable` if none of them can be used.
  */
 export function rebuildBase(
   source: SourceDirectory,
@@ -69,15 +69,12 @@ export function rebuildBase(
   );
 }
 
-/** Whether the log goes on where a db ends. Without entries behind it there is nothing to go on with. */
+/** Whether the log has no gap after the last entry that a db has applied. An empty log has none. */
 function logContinuesFrom({ log: { survey } }: MemberParts, applied: LogIndex): boolean {
   return survey.run.isEmpty || survey.run.first <= applied + 1;
 }
 
-/**
- * Why the log does not hold everything that the cluster ever wrote, as the end of "it cannot replace the db: ..."; null
- * when it does.
- */
+/** Why the log cannot replace the db; null if it holds everything that the cluster ever wrote. */
 function whyIncomplete({ reading }: SourceDirectory, { directory, log: { survey } }: MemberParts): string | null {
   const { run } = survey;
   if (directory.segments.length === 0 || run.isEmpty) return 'it is empty';
@@ -85,7 +82,7 @@ function whyIncomplete({ reading }: SourceDirectory, { directory, log: { survey 
     return `it begins with entry ${run.first}, not the first one`;
   if (survey.metadataConflict) return 'its segments name different members or clusters';
   if (survey.termFall) return `the term falls at entry ${survey.termFall.index}`;
-  // A restore puts the keys into the db, and begins the log with the members and a snapshot behind them.
+  // A restore puts the keys into the db, and begins the log with the members followed by a snapshot.
   let members = 0;
   while (survey.confChanges[members]?.index === members + 1) members++;
   if (reading.report.restored === true || (members > 0 && survey.snapshots.some(({ index }) => index === members)))
@@ -93,7 +90,7 @@ function whyIncomplete({ reading }: SourceDirectory, { directory, log: { survey 
   return null;
 }
 
-/** The log alone: a server applies all of it to the empty db at its next start. */
+/** Starts from an empty db, to which the server applies the whole log at its next start. */
 function fromFirstEntry({ reading }: SourceDirectory, parts: MemberParts): RebuildBase {
   const isForeign = reading.findings.some(({ rule }) => rule === 'db-of-other-cluster');
   const lost = isForeign ? 0 : (parts.backend.db?.consistentIndex ?? 0) - parts.log.survey.run.last;
@@ -105,7 +102,7 @@ function fromFirstEntry({ reading }: SourceDirectory, parts: MemberParts): Rebui
   return { db: null, content: null, applied: 1, index: 1, store: null, notes };
 }
 
-/** The newest `<index>.snap.db` that is sound and that the log goes on from. */
+/** The newest intact `<index>.snap.db` from which the log continues. */
 function receivedDb(
   { dataDir, reading }: SourceDirectory,
   parts: MemberParts,
@@ -125,9 +122,9 @@ function receivedDb(
 }
 
 /**
- * Keys of the v2 API are in no db, but in the newest `.snap` and in the entries behind it. Where there are any, the new
- * snapshot takes them over and stands where the old one did, so that a start applies those entries as every start does;
- * what the db has already, it skips.
+ * The v2 keys are not in the db, but in the newest `.snap` and the entries after it. If there are any, the new snapshot
+ * keeps them and is placed before those entries. A start then applies the entries as usual, and skips what the db
+ * already has.
  */
 function withV2Keys(
   { reading, dataDir }: SourceDirectory,
@@ -136,7 +133,7 @@ function withV2Keys(
 ): Pick<RebuildBase, 'index' | 'store' | 'notes'> {
   if (minor > LAST_MINOR_WITH_V2) return { index: applied, store: null, notes: [] };
   const { run } = survey;
-  // One that the log names, before any other: files of another cluster may lie around.
+  // Prefer a snapshot that the log names, because the directory may also hold files of another cluster.
   const snap = [...usable, ...snaps].find(
     ({ position, problem, confState }) =>
       problem === null && position.index <= applied && mayBelongToCluster(reading, confState?.voters ?? []),
@@ -145,7 +142,7 @@ function withV2Keys(
   const hasKeys = snap !== undefined && holdsKeys(dataDir, snap);
   const write = firstV2Write(reading, from + 1, applied);
   const store = hasKeys ? (snap?.file ?? null) : null;
-  // Entries between the old snapshot and the new one are left out: none of them may be a write, where that can be had.
+  // The entries between the old snapshot and the new one are dropped. If possible, none of them should be a write.
   const least = Math.max(from, 1, run.isEmpty || run.last < applied ? applied : run.first - 1);
   const behindOversized = oversized !== null && oversized.index <= applied ? oversized.index : 0;
   const index = write === null ? applied : Math.min(applied, Math.max(least, write - 1, behindOversized));
@@ -160,7 +157,7 @@ function withV2Keys(
   return { index, store, notes: [`Keys of the v2 API are taken over${loss}.`] };
 }
 
-/** Whether members may be those of this cluster: one of them is known here, or none is on either side. */
+/** True if one of the members is known here, or if either side lists no members to compare. */
 function mayBelongToCluster({ report, configurations }: MemberReading, members: readonly MemberId[]): boolean {
   const known = new Set([
     report.memberId,
@@ -180,10 +177,7 @@ function holdsKeys(dataDir: string, { file }: SnapFile): boolean {
 
 const WRITES = new Set(['v2 PUT', 'v2 POST', 'v2 DELETE']);
 
-/**
- * First entry in the range that writes a key, user or role of the v2 API; null when none does. The cluster's own writes
- * do not count.
- */
+/** The first entry in the range that writes a v2 key, user or role. The cluster's own writes do not count. */
 function firstV2Write(reading: MemberReading, from: LogIndex, to: LogIndex): LogIndex | null {
   if (from > to) return null;
   for (const record of reading.records({ from, to })) {

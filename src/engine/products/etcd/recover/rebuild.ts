@@ -46,8 +46,8 @@ import { rebuildBase, type RebuildBase } from './rebuild-base.ts';
 import { lastOversized } from './source-faults.ts';
 
 /**
- * For logs that cannot be continued, and for new cluster ids: log and snapshot are written anew around the db, with the
- * entries that it has not applied yet taken over as they are.
+ * Writes a new log and snapshot around the db, and copies the entries that the db has not applied yet. It is used if
+ * the log cannot be continued, and for a new cluster id.
  */
 export const etcdRebuildTarget: RecoveryTarget = {
   isHousekeeping,
@@ -60,7 +60,7 @@ export const etcdRebuildTarget: RecoveryTarget = {
   },
 };
 
-/** @param reason Why nothing is appended to the log; null where that was not tried. */
+/** @param reason Why the append target was not used; null if it was not tried. */
 export function draftRebuild(
   source: SourceDirectory,
   parts: MemberParts,
@@ -121,7 +121,7 @@ export function draftRebuild(
 /** One value for each of the three files that a rebuild writes. */
 type PerFile<T> = Record<'wal' | 'snap' | 'db', T>;
 
-/** What the server makes of the whole log is known once it has. */
+/** If the whole log is replayed, the resulting state is known only after the server has started. */
 const UNKNOWN_EFFECT: TailEffect = { revision: null, stateHash: null };
 
 function describeRebuild(plan: RebuildPlan, bump: { wal: string[]; db: string[] }): PerFile<string[]> {
@@ -154,9 +154,9 @@ function describeRebuild(plan: RebuildPlan, bump: { wal: string[]; db: string[] 
   };
 }
 
-/** Releases before 3.5.5 end at a record of their limit or more; of 3.5, the release is not told by the data. */
+/** Releases before 3.5.5 exit at an oversized record. The data does not show which 3.5 release wrote it. */
 const FIRST_MINOR_WITHOUT_LIMIT = 5;
-/** At most so much stands around the payload in its record. */
+/** The most bytes that a record adds to its payload. */
 const RECORD_OVERHEAD = 64;
 
 export interface RebuildPlan {
@@ -164,21 +164,21 @@ export interface RebuildPlan {
   membership: EtcdMembership;
   self: StoreMember;
   clusterId: string;
-  /** Where the new log begins: what lies behind it is taken over. */
+  /** Where the new log begins. The entries after it are kept. */
   snapshot: LogPosition;
   keepTo: LogIndex;
   last: LogPosition;
   term: Term;
   removed: MemberId[];
-  /** Membership changes among the entries taken over: they are emptied. */
+  /** The membership changes among the kept entries. They become empty entries. */
   dropped: LogIndex[];
   notes: string[];
 }
 
 /**
- * Works out a log and a snapshot around the db of a member, or around an empty one that the log fills.
- * @throws {RefusedError} `db-unusable` where there is neither; `record-too-large` when the server could not read what
- * it has still to apply; `identity-unknown`, `address-unknown` where neither the files nor the operator tell them.
+ * Plans a log and a snapshot around the member's db, or around an empty db that the log fills.
+ * @throws {RefusedError} `db-unusable` if neither is possible; `record-too-large` if the server could not read an entry
+ * that it still has to apply; `identity-unknown` or `address-unknown` if neither the files nor the operator give them.
  */
 function planRebuild(source: SourceDirectory, read: MemberParts, decision: Decision): RebuildPlan {
   const { report } = source.reading;
@@ -199,7 +199,7 @@ function planRebuild(source: SourceDirectory, read: MemberParts, decision: Decis
       : snapshot.term;
   const changes = confChanges.filter(({ index }) => index > snapshot.index);
   const dropped = changes.filter(({ index }) => index <= keepTo).map(({ index }) => index);
-  // Ids that entries taken over still speak of: etcd panics on attributes of a member that is neither there nor
+  // Kept entries may still mention these ids. etcd panics on the attributes of a member that is neither present nor
   // removed.
   const mentioned = [
     ...membership.others.map((member) => member.id),
@@ -225,14 +225,14 @@ function planRebuild(source: SourceDirectory, read: MemberParts, decision: Decis
   };
 }
 
-/** What is whole behind damage is kept, where db and log join over it. */
+/** Keeps the intact entries after a damaged part of the log, if the db covers the damage. */
 function includeEntriesAfterDamage(parts: MemberParts, { heldTo }: MemberReport): MemberParts {
   return heldTo === undefined || parts.across === null
     ? parts
     : { ...parts, log: { ...parts.log, survey: parts.across } };
 }
 
-/** @throws {RefusedError} `record-too-large`: what is taken over would end the server as it ends now. */
+/** @throws {RefusedError} `record-too-large` if a kept entry would make the server exit again. */
 function refuseOversized({ reading }: SourceDirectory, from: LogIndex, to: LogIndex, minor: number): void {
   if (minor >= FIRST_MINOR_WITHOUT_LIMIT || from > to) return;
   for (const record of reading.records({ from, to })) {
@@ -246,10 +246,7 @@ function refuseOversized({ reading }: SourceDirectory, from: LogIndex, to: LogIn
   }
 }
 
-/**
- * Nothing that is known committed is ever dropped, as far as the log still holds it.
- * @throws {RefusedError} `below-floor`
- */
+/** @throws {RefusedError} `below-floor` if an entry that is known to be committed would be dropped from the log. */
 export function refuseCutBelowFloor(
   { log: { survey } }: MemberParts,
   { keepTo, floor }: Pick<Decision, 'keepTo' | 'floor'>,
@@ -264,8 +261,8 @@ export function refuseCutBelowFloor(
 }
 
 /**
- * Term of the entry that the new log begins behind: from the log, the db (3.5 and later), a snapshot; else the lowest
- * that fits the entries behind it, or the highest known where there are none.
+ * The term of the new snapshot, from the log, the db (3.5 and later) or a snapshot. Failing that, it is the term of the
+ * next entry, or the highest known term if no entry follows.
  */
 function termAt({ log, usable, snaps }: MemberParts, { index, applied, content }: RebuildBase): Term {
   const { run, hardState, provenTerm } = log.survey;
@@ -307,7 +304,7 @@ function clusterIdFor(
 ): { id: string; note: string[] } {
   const kept = stored ?? clusterId;
   if (newClusterId !== 'new' && kept !== null) return { id: kept, note: [] };
-  // The first digit is never zero: ids are spelled without leading zeros.
+  // The first digit is never zero, because ids are written without leading zeros.
   const fresh = `${'89abcdef'[Number.parseInt(randomHex(1), 16) % 8]}${randomHex(15)}`;
   return {
     id: fresh,
@@ -316,14 +313,14 @@ function clusterIdFor(
 }
 
 /**
- * A log that replaces a db keeps its first entry, so that it can do so again. After a bump it must not: replayed into an
- * empty db, its transactions would meet other revisions than they name.
+ * A log that replaces a db keeps its first entry, so that it can do so again. After a bump it must not, because its
+ * transactions would find other revisions than they expect when they are replayed into an empty db.
  */
 function firstKeptEntry({ dbFrom, bump, snapshot }: RebuildParameters): number {
   return dbFrom === null && bump === null ? 1 : snapshot.index + 1;
 }
 
-/** Places of the files that a rebuild writes, below the data directory. */
+/** The paths of the files that a rebuild writes, relative to the data directory. */
 function rebuiltFiles(parameters: RebuildParameters): PerFile<string> {
   const { walDir, snapDir, db, snapshot } = parameters;
   return {
@@ -334,8 +331,8 @@ function rebuiltFiles(parameters: RebuildParameters): PerFile<string> {
 }
 
 /**
- * What a rebuild does to each file: one segment, one snapshot and the db are written, all other segments, snapshots and
- * half-made files of the server go; what is none of the server's stays.
+ * A rebuild writes one segment, one snapshot and the db. It removes the server's other segments, snapshots and
+ * temporary files, and leaves files that are not the server's.
  */
 function rebuildChanges(dataDir: string, parameters: RebuildParameters, lines: PerFile<string[]>): FileChange[] {
   const made = rebuiltFiles(parameters);
@@ -379,7 +376,7 @@ async function buildRebuild({ dataDir, into, parameters: given, progress }: Buil
   for (const directory of [parameters.walDir, parameters.snapDir]) syncDirectory(path.join(into, directory));
 }
 
-/** The `.snap`: its v2 store is the old one with this member alone in it, or a new one. */
+/** Writes the `.snap` file. Its v2 store is the old one with only this member in it, or a new one. */
 function writeStore(dataDir: string, file: string, parameters: RebuildParameters): void {
   const { member, removed, version, snapshot, storeFrom } = parameters;
   const confState = { voters: [member.id], learners: [] };
@@ -388,10 +385,7 @@ function writeStore(dataDir: string, file: string, parameters: RebuildParameters
   writeSnapFile(file, snapshot, confState, replaceClusterPart(source, v2ClusterJson(member, removed, version)));
 }
 
-/**
- * A db that has applied the first entry and holds no key: the server applies all that follow, and makes the buckets
- * that are missing.
- */
+/** Writes a db that has applied entry 1 and holds no key. The server applies the rest and adds the missing buckets. */
 function buildEmptyDb(file: string, { snapshot, minor }: RebuildParameters, edits: readonly BucketEdit[]): void {
   const counter = (value: number): Buffer => {
     const bytes = Buffer.alloc(8);
@@ -415,7 +409,7 @@ function buildEmptyDb(file: string, { snapshot, minor }: RebuildParameters, edit
   editBolt(file, edits);
 }
 
-/** The entries that are kept, fitted to a bump; membership changes become empty ones of the same term and index. */
+/** Encodes the kept entries, adjusted for a bump. A membership change becomes an empty entry at the same position. */
 function* encodeKeptEntries(reading: MemberReading, parameters: RebuildParameters): Generator<Buffer> {
   const [from, to] = [firstKeptEntry(parameters), parameters.keepTo];
   const rewrite = entryRewriter(parameters.bump);

@@ -70,7 +70,7 @@ export function etcdRecipe(
   const { memberId, clusterId } = etcdIds(peerUrls, identity.token);
   let restored: RestoredEtcd | undefined;
   return {
-    // Ids are drawn anew each time: those of a preview would belong to no member.
+    // Each run draws new ids, so a preview shows none.
     member: { id: act ? memberId : null, name, addresses: [...peerUrls], clusterId: act ? clusterId : null },
     hostAdvice: HOST_ADVICE,
     start: startCommand(name, peerUrls, into),
@@ -117,7 +117,7 @@ function guessRegrowth(members: readonly DbMember[], name: string, peerUrls: rea
   };
 }
 
-/** The command to copy. Where a URL has an IP address, etcd can listen there; a name it only advertises. */
+/** The command that starts the member. etcd can listen on an IP address, but can only advertise a host name. */
 function startCommand(name: string, peerUrls: readonly string[], into: string): string {
   const urls = shellQuote(peerUrls.join(','));
   const canListen = peerUrls.every((url) => isIP(new URL(url).hostname.replace(/^\[|\]$/g, '')) !== 0);
@@ -133,19 +133,19 @@ function isSecure(url: string): boolean {
   return url.startsWith('https:');
 }
 
-/** What tells the new member from all others. */
+/** The identity of the restored member. */
 export interface EtcdIdentity {
   readonly name: string;
   readonly peerUrls: readonly string[];
-  /** Goes into the ids, so that two restores of one file do not take each other for the same cluster. */
+  /** Goes into the ids, so that two restores of the same file become different clusters. */
   readonly token: string;
-  /** The revision to continue from, with all before it marked compacted; null: it stays. */
+  /** The revision to continue from, with all earlier ones marked as compacted; null to keep the revision. */
   readonly revision: number | null;
   /** The alarms of the image that stay raised. */
   readonly alarms: readonly DbAlarm[];
 }
 
-/** A bolt image is a multiple of this; the appended SHA-256 leaves a remainder of 32. */
+/** The size of a bolt image is a multiple of this. An appended SHA-256 leaves a remainder of 32. */
 const SECTOR_BYTES = 512;
 const HASH_BYTES = 32;
 
@@ -156,8 +156,8 @@ export interface RestoredEtcd {
 }
 
 /**
- * Ids as etcd makes them: the first eight bytes of a SHA-1 over the sorted peer URLs and the token, and over the
- * member's id.
+ * Computes ids as etcd does. Each is the first eight bytes of a SHA-1: of the sorted peer URLs and the token for the
+ * member, and of the member id for the cluster.
  * @see etcd v3.6.14, server/etcdserver/api/membership/member.go, cluster.go (genID)
  */
 export function etcdIds(peerUrls: readonly string[], token: string): { memberId: MemberId; clusterId: string } {
@@ -168,8 +168,8 @@ export function etcdIds(peerUrls: readonly string[], token: string): { memberId:
 }
 
 /**
- * A member's directory of a file of `etcdctl snapshot save`: a cluster of one with new ids, log and `.snap` begun at
- * the entry that the image has applied. Users and leases stay as they are in the image.
+ * Builds a cluster of one with new ids from a file of `etcdctl snapshot save`. The log and the `.snap` begin at the
+ * entry that the image has applied. Users and leases are kept.
  * @see etcd v3.6.14, etcdutl/snapshot/v3_snapshot.go (Restore), which begins the log at entry 1 instead
  */
 async function buildEtcd(
@@ -209,7 +209,7 @@ async function buildEtcd(
   return { member, clusterId, position };
 }
 
-/** Reads the directory back as etcd would. @throws {CheckFailedError} When it is not what was meant. */
+/** Reads the directory back as etcd would. @throws {CheckFailedError} If it differs from what was intended. */
 function checkRestored(
   directory: string,
   report: SnapshotFileReport,
@@ -242,13 +242,13 @@ function checkRestored(
 
 const ALARM_TYPES: Readonly<Record<string, number>> = { NONE: 0, NOSPACE: 1, CORRUPT: 2 };
 
-/** etcdserverpb.AlarmMember {1 V memberID, 2 V alarm}, without zero values: etcd deletes an alarm by these bytes. */
+/** etcdserverpb.AlarmMember {1 V memberID, 2 V alarm}. Zeros are omitted, because etcd deletes by exactly this key. */
 function alarmKey({ memberId, alarm }: DbAlarm): Buffer {
   const values = [idNumber(memberId), BigInt(ALARM_TYPES[alarm] ?? alarm)];
   return Buffer.concat(values.flatMap((value, at) => (value === 0n ? [] : [varintField(at + 1, value)])));
 }
 
-/** The image without the hash behind it. */
+/** Copies the image without the hash at its end. */
 async function copyImage(file: string, db: string): Promise<void> {
   await copyFile(file, db);
   fs.chmodSync(db, 0o600);
@@ -256,7 +256,7 @@ async function copyImage(file: string, db: string): Promise<void> {
   if (size % SECTOR_BYTES === HASH_BYTES) fs.truncateSync(db, size - HASH_BYTES);
 }
 
-/** What wrote it: the cluster's version, or what only 3.5 and later keep in the image. */
+/** Uses the cluster version if it is known. Otherwise a term in the image shows that 3.5 or later wrote it. */
 function guessMinorVersion(version: string | null, report: SnapshotFileReport): number {
   const minor = /^3\.(\d+)/.exec(version ?? '')?.[1];
   return minor === undefined ? (report.term === null ? 0 : FIRST_MINOR_WITH_CONF_STATE) : Number(minor);

@@ -11,8 +11,8 @@ import { RECORD, SERVER_MAX_RECORD_BYTES } from '../disk/wal-frame.ts';
 import { walkWal } from '../disk/wal-scan.ts';
 
 /**
- * What does no harm. A rebuild marks the freelist as not kept, so that it is worked out anew; a server that goes on
- * with a wrong one writes over pages in use.
+ * The page faults that do no harm. A rebuild makes the server recompute the freelist. If the db is kept as it is, a
+ * wrong freelist would make the server overwrite pages that are in use.
  */
 const HARMLESS: Readonly<Record<'kept' | 'rebuilt', ReadonlySet<PageFault>>> = {
   kept: new Set(['leak']),
@@ -20,8 +20,8 @@ const HARMLESS: Readonly<Record<'kept' | 'rebuilt', ReadonlySet<PageFault>>> = {
 };
 
 /**
- * Why the db of a member cannot be kept as it is, or not even be built around; null when it can. Reads the whole file:
- * a server that comes upon a bad page later dies with everything that it took in until then.
+ * Why the member's db cannot be used in this way; null if it can. The whole file is read, because a server that finds a
+ * bad page later crashes and loses everything that it accepted until then.
  */
 export function dbFault(
   { dataDir, reading }: SourceDirectory,
@@ -34,7 +34,7 @@ export function dbFault(
   return foreign?.message ?? pageFault(dataDir, backend.name, use);
 }
 
-/** The same of any db below the data directory, by its pages alone. */
+/** Checks only the pages of a db below the data directory. */
 export function pageFault(dataDir: string, name: string, use: 'kept' | 'rebuilt'): string | null {
   try {
     using source = FileSource.open(path.join(dataDir, name), name);
@@ -48,7 +48,7 @@ export function pageFault(dataDir: string, name: string, use: 'kept' | 'rebuilt'
   }
 }
 
-/** From 3.5.5 on etcd reads records of any size; the release within 3.5 is not told by the data. */
+/** Since 3.5.5, etcd reads records of any size. The data does not show which 3.5 release wrote it. */
 const LAST_MINOR_WITH_LIMIT = 5;
 
 export interface OversizedEntry {
@@ -57,8 +57,8 @@ export interface OversizedEntry {
 }
 
 /**
- * The last entry whose record etcd wrote and will not read again: releases before 3.5.5 end with "wal: max entry size
- * limit exceeded", wherever in the log it is. Null where there is none, or the version has no such limit.
+ * The last entry that etcd wrote but cannot read again, if any. Releases before 3.5.5 exit with "wal: max entry size
+ * limit exceeded", wherever in the log such an entry is.
  * @see etcd v3.4.23, wal/decoder.go (decodeRecord)
  */
 export function lastOversized({ directory, log }: MemberParts, minor: number): OversizedEntry | null {

@@ -18,8 +18,7 @@ export interface ConfChangeToWrite {
 }
 
 /**
- * raftpb.ConfChange {1 V id, 2 V type, 3 V node_id, 4 L context}. Its own id is 0, as in all entries that answer no
- * client.
+ * raftpb.ConfChange {1 V id, 2 V type, 3 V node_id, 4 L context}. The id is 0, because no client waits for a reply.
  * @see etcd v3.6.14, server/storage/util.go (CreateConfigChangeEnts)
  */
 export function encodeConfChange({ type, id, context }: ConfChangeToWrite): Buffer {
@@ -76,7 +75,7 @@ export function encodeSnapshotMetadata(confState: StoredConfState, { term, index
   return Buffer.concat([bytesField(1, encodeConfState(confState)), varintField(2, index), varintField(3, term)]);
 }
 
-/** A member as etcd's JSON has it. */
+/** The fields of a member that etcd stores as JSON. */
 export interface MemberToWrite {
   id: MemberId;
   name: string | null;
@@ -85,8 +84,8 @@ export interface MemberToWrite {
 }
 
 /**
- * A member as the `members` bucket and contexts of changes have it. The id is a bare number of 64 bits, which
- * `JSON.stringify` cannot write; empty fields are left out, as etcd does.
+ * Encodes a member for the `members` bucket or the context of a change. The id is a 64-bit number, which
+ * `JSON.stringify` cannot write. Empty fields are left out, as etcd does.
  * @see etcd v3.6.14, server/etcdserver/api/membership/member.go
  */
 export function memberJson({ id, name, peerUrls, clientUrls }: MemberToWrite): string {

@@ -8,7 +8,7 @@ import { encodeSnapshotMetadata } from './raft-messages.ts';
 /** Content that may be larger than memory: it is read twice, for the checksum and for the file. */
 export interface ChunkedContent {
   readonly bytes: number;
-  /** A chunk is only used until the next one is asked for. */
+  /** Each chunk is used only until the next one is requested. */
   chunks(): Iterable<Uint8Array>;
 }
 
@@ -41,7 +41,7 @@ function shortBytes(text: string): ChunkedContent {
   return { bytes: bytes.length, chunks: () => [bytes] };
 }
 
-/** What stands before the content of a field of bytes. */
+/** The tag and length that precede the content of a bytes field. */
 function bytesFieldHeader(field: number, bytes: number): Buffer {
   return Buffer.concat([varint(field * 8 + 2), varint(bytes)]);
 }

@@ -61,7 +61,7 @@ function clusterNode(member: MemberToWrite, removed: readonly MemberId[], versio
 }
 
 const CLUSTER = 'Root/Children/0';
-/** Keys of users, and users and roles, of the v2 API. */
+/** The v2 API keeps application keys in the first path, and users and roles in the second. */
 const USED = ['Root/Children/1/Children', 'Root/Children/2/Children'];
 const HEAD_BYTES = 64;
 
@@ -69,14 +69,14 @@ const HEAD_BYTES = 64;
 export function holdsV2Keys(source: FileSource): boolean {
   const store = storeSpan(source);
   const spans = findSpans(source.chunks(store.from, store.to), USED);
-  // Shorter is `{}` or `null`.
+  // An empty value is `{}` or `null`.
   return [...spans.values()].some(({ from, to }) => to - from > 'null'.length);
 }
 
 /**
- * The v2 store of a `.snap` file with another part about the cluster; all else, the history that watchers ask for
- * included, is taken over byte by byte, whatever its size.
- * @throws {CorruptDataError} When the file is not built as etcd builds it.
+ * Streams the v2 store of a `.snap` file with a new part about the cluster. Everything else, including the history for
+ * watchers, is copied byte for byte.
+ * @throws {CorruptDataError} If the file does not have etcd's structure.
  */
 export function replaceClusterPart(source: FileSource, clusterJson: string): ChunkedContent {
   const store = storeSpan(source);
@@ -96,8 +96,8 @@ export function replaceClusterPart(source: FileSource, clusterJson: string): Chu
 }
 
 /**
- * snappb.snapshot {1 V crc, 2 L data} around raftpb.Snapshot {1 L data, ...}: etcd writes fields in order, so all
- * stands in the first bytes.
+ * Locates the v2 store: snappb.snapshot {1 V crc, 2 L data} wraps raftpb.Snapshot {1 L data, ...}. etcd writes fields
+ * in order, so both headers are in the first bytes.
  */
 function storeSpan(source: FileSource): Span {
   const head = source.read(0, Math.min(HEAD_BYTES, source.size));
@@ -119,7 +119,7 @@ function storeSpan(source: FileSource): Span {
   return { from: at, to: at + bytes };
 }
 
-/** Where a value lies: `[from, to)` in bytes. */
+/** The byte range `[from, to)` of a value. */
 export interface Span {
   from: number;
   to: number;
@@ -127,19 +127,18 @@ export interface Span {
 
 const [QUOTE, BACKSLASH, COMMA, COLON] = [0x22, 0x5c, 0x2c, 0x3a];
 const [OPEN_OBJECT, CLOSE_OBJECT, OPEN_ARRAY, CLOSE_ARRAY] = [0x7b, 0x7d, 0x5b, 0x5d];
-/** Deeper than any path that is asked for. */
+/** Deeper than any path that is looked up. */
 const MAX_DEPTH = 8;
 const MAX_KEY_BYTES = 200;
 
 /**
- * Finds values of a JSON document of any size by their path of keys (`Root/Children/0`), reading it once in chunks and
- * holding none of it. The document is taken for well-formed; keys on the way must need no escapes. A path that is not
- * there is missing in the answer.
+ * Finds values by their key path (`Root/Children/0`) in a JSON document of any size, in one pass and constant memory.
+ * The document must be well-formed, and the keys on a path must not need escapes. Missing paths are left out.
  */
 export function findSpans(chunks: Iterable<Uint8Array>, paths: readonly string[]): Map<string, Span> {
   const wanted = new Set(paths);
   const found = new Map<string, Span>();
-  /** Key last read at each depth, and the path of a wanted value that is open there. */
+  /** For each depth: the last key that was read, and the path of a wanted value that is still open. */
   const keys: string[] = [];
   const open: (string | null)[] = [];
   const isObject: boolean[] = [];
@@ -165,8 +164,7 @@ export function findSpans(chunks: Iterable<Uint8Array>, paths: readonly string[]
       }
       if (byte === QUOTE) {
         inText = true;
-        // Until its colon is seen, every text of an object may be a key; a value that is a text ends with the next
-        // comma or brace.
+        // Any string in an object may be a key until a colon is seen. A string value ends at the next comma or brace.
         isKey = depth <= MAX_DEPTH && isObject[depth] === true;
         if (isKey) text = [];
       } else if (byte === OPEN_OBJECT || byte === OPEN_ARRAY) {

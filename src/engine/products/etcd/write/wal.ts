@@ -11,9 +11,9 @@ import { encodeHardState, encodeMetadata, encodeWalSnapshot } from './raft-messa
 export interface SegmentToWrite {
   memberId: MemberId;
   clusterId: string;
-  /** Snapshot records, oldest first: the server loads the newest one that it has a file of. */
+  /** Snapshot records, oldest first. The server loads the newest one for which it has a file. */
   snapshots: readonly { position: LogPosition; confState: StoredConfState | null }[];
-  /** Encoded raftpb.Entry messages, in order. Taken one at a time, so a log of any size will do. */
+  /** Encoded raftpb.Entry messages, in order. They are read one at a time, so the log can have any size. */
   entries: Iterable<Uint8Array>;
   hardState: StoredHardState;
 }
@@ -35,16 +35,15 @@ export function writeSegment(file: string, segment: SegmentToWrite): void {
   writeChunks(file, 0o600, frames());
 }
 
-/** Where a segment's whole records end, and the running checksum there. */
+/** Where the intact records of a segment end, and the running checksum at that point. */
 export interface WalEnd {
   byteOffset: number;
   crc: number;
 }
 
 /**
- * Writes a copy of the newest segment to `file` with `records` behind its whole ones: an unfinished record, and
- * anything else behind `end`, is not taken over. The copy is as long as the original, or longer where the records need
- * it; the rest reads as zeros, as the server's preallocation does.
+ * Copies the newest segment up to `end` and appends `records`. An unfinished record after `end` is dropped. The copy is
+ * at least as long as the original, and the rest reads as zeros, like the server's own preallocation.
  */
 export function appendToSegment(
   source: FileSource,
@@ -86,7 +85,7 @@ function frame(record: Buffer): Buffer {
   const padding = (ALIGNMENT - (record.length % ALIGNMENT)) % ALIGNMENT;
   const bytes = Buffer.alloc(ALIGNMENT + record.length + padding);
   bytes.writeUInt32LE(record.length, 0);
-  // The count of padding bytes lies in the uppermost byte, marked by its upper bit.
+  // The highest byte holds the number of padding bytes, and has its top bit set.
   if (padding > 0) bytes[ALIGNMENT - 1] = 0x80 | padding;
   record.copy(bytes, ALIGNMENT);
   return bytes;

@@ -14,25 +14,22 @@ import type { LogEdit } from './log-edit.ts';
 export const keptLogSchema = z.strictObject({ from: counter, entries: counter, sha256: z.string().length(64) });
 export type KeptLog = z.output<typeof keptLogSchema>;
 
-/** What the log holds up to the last entry that is kept. */
+/** A summary of the log up to the last entry that is kept, and of what follows it. */
 export interface KeptPart {
   log: KeptLog;
-  /** The last one kept: an entry, or the snapshot when that is newer. */
+  /** The last entry that is kept, or the snapshot if that is newer. */
   last: LogPosition;
   /** Index of the newest usable snapshot, 0 for none. */
   base: LogIndex;
-  /** Commands behind the snapshot: only the server itself can apply them. */
+  /** The number of commands after the snapshot. Only the server itself can apply them. */
   commandsBehindBase: number;
   /** The log's last entry that can be read, kept or not; 0 for none. */
   lastStored: LogIndex;
-  /**
-   * The last entry behind the last one kept that may follow it; 0 for none. One of a lower term is of a branch that was
-   * given up.
-   */
+  /** The last valid entry after `last`; 0 for none. Entries of a lower term belong to an abandoned branch. */
   leftBehind: LogIndex;
-  /** Whether something lies behind the last one kept that cannot be read. */
+  /** Whether something after `last` cannot be read. */
   damagedBehind: boolean;
-  /** Entries right behind the last one kept that are nowhere, with others beyond them; null for none. */
+  /** The range of entries that is missing right after `last`, if later entries exist. */
   missingBehind: string | null;
 }
 
@@ -41,7 +38,7 @@ export function baseSnapshot(report: MemberReport): MemberReport['snapshots'][nu
   return report.snapshots.find(({ status }) => status !== 'bad') ?? null;
 }
 
-/** Counts and hashes the readable entries in [from, to]; `but`: of entries of that kind, only where they stand. */
+/** Counts and hashes the readable entries from `from` to `to`. The data of entries of kind `but` is left out. */
 export function hashLog(reading: MemberReading, from: LogIndex, to: LogIndex, but?: 'confChange'): KeptLog {
   const hash = crypto.createHash('sha256');
   let entries = 0;
@@ -60,9 +57,9 @@ function hashEntry(hash: crypto.Hash, entry: LogEntry): void {
 }
 
 /**
- * Walks the log up to `keepTo` and makes sure that a server could start from it: every entry behind the snapshot there,
- * terms that never fall, a snapshot that can be restored where the log does not begin at 1. What the newest snapshot
- * stands for cannot be taken back, so no less than that is kept.
+ * Reads the log up to `wanted` and checks that a server could start from it: no entry after the snapshot is missing,
+ * terms never fall, and there is a usable snapshot unless the log begins at 1. The entries that the newest snapshot
+ * covers cannot be taken back, so they are always kept.
  * @throws {RefusedError} `log-incomplete`, `keep-to-outside`, `no-snapshot`, `nothing-kept`.
  */
 export function keptPart(reading: MemberReading, wanted: LogIndex): KeptPart {
@@ -134,13 +131,13 @@ function walk(reading: MemberReading, keepTo: LogIndex, base: LogPosition): Kept
   };
 }
 
-/** In keeping, no entry that can be read is left behind. @throws {RefusedError} `log-incomplete`. */
+/** With `--in-doubt keep`, every readable entry has to be kept. @throws {RefusedError} `log-incomplete`. */
 export function refuseLeftBehind({ last, leftBehind }: KeptPart, inDoubt: 'keep' | 'drop'): void {
   if (inDoubt === 'keep' && leftBehind > last.index)
     throw incomplete(`entries up to ${leftBehind} come after damage at ${last.index + 1}`);
 }
 
-/** What a reviewer should know about the end of the log. */
+/** Notes for the reviewer about entries at the end of the log that are not kept. */
 export function lostTailNotes({ last, lastStored, leftBehind, damagedBehind, missingBehind }: KeptPart): string[] {
   if (missingBehind !== null)
     return [

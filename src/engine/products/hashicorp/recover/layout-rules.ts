@@ -11,13 +11,13 @@ import { keystoreFiles } from '../disk/keystore-files.ts';
 import { findLayout, type RaftLayout } from '../disk/layout.ts';
 import { baseSnapshot } from './kept-log.ts';
 
-/** The layout of a directory that a reader of this family accepted; null for any other. */
+/** The layout of the source; null if `dataDir` is not the member's outermost directory. */
 export function findSourceLayout(source: SourceDirectory): RaftLayout | null {
   const layout = findLayout(source.dataDir);
   return layout !== null && path.resolve(layout.root) === path.resolve(source.dataDir) ? layout : null;
 }
 
-/** @throws {RefusedError} `no-target` when the directory is not the member's outermost one. */
+/** @throws {RefusedError} `no-target` if the directory is not the member's outermost one. */
 export function requireLayout(source: SourceDirectory): RaftLayout {
   const layout = findSourceLayout(source);
   if (layout !== null) return layout;
@@ -28,10 +28,7 @@ export function requireLayout(source: SourceDirectory): RaftLayout {
   );
 }
 
-/**
- * What no store of this family can do, and what no recovery may begin with.
- * @throws {RefusedError} `no-cluster-id`, `no-revision`, `two-stores`.
- */
+/** @throws {RefusedError} `no-cluster-id` or `no-revision` for flags that these stores do not support; `two-stores`. */
 export function refuseImpossible(layout: RaftLayout, decision: Decision): void {
   if (decision.newClusterId === 'new') {
     throw new RefusedError(
@@ -52,7 +49,7 @@ export function refuseImpossible(layout: RaftLayout, decision: Decision): void {
   }
 }
 
-/** The program's `node-id` file where it is written; null: it stays as it is. */
+/** The program's `node-id` file, if the plan writes it. */
 export const nodeIdSchema = z
   .strictObject({ file: insidePath, id: z.string().min(1) })
   .nullable()
@@ -64,10 +61,9 @@ export function nodeIdFile({ nodeId }: RaftLayout, id: string | null): NodeIdFil
 }
 
 /**
- * What lies beside the log and would keep the server from starting as planned: a `node-id` that is missing or another
- * one, and damaged snapshots that are newer than the one it starts from. A server looks at the newest few only
- * (hashicorp/raft file_snapshot.go `List`). They take their places before the log does: none of them changes what the
- * server holds.
+ * Fixes the files beside the log that would keep the server from starting as planned: a missing or wrong `node-id`, and
+ * damaged snapshots that are newer than the usable one. A server tries only the newest few (hashicorp/raft
+ * file_snapshot.go `List`). These changes can come before the log's, because they do not change the server's data.
  */
 export function sideChanges(dataDir: string, layout: RaftLayout, report: MemberReport, node: NodeIdFile): FileChange[] {
   const id = node === null ? [] : [plannedWrite(dataDir, node.file, [`+ ${node.id}`])];
@@ -78,7 +74,7 @@ export function buildNodeId(into: string, node: NodeIdFile): void {
   if (node !== null) writeText(path.join(into, node.file), node.id, 0o600);
 }
 
-/** A directory without meta.json hides nothing: no server lists it. */
+/** A server does not list a directory without meta.json, so such a directory is not in the way. */
 function blockingSnapshots(layout: RaftLayout, report: MemberReport): string[] {
   const base = baseSnapshot(report);
   const { directory, style } = layout.snapshots;
@@ -89,7 +85,7 @@ function blockingSnapshots(layout: RaftLayout, report: MemberReport): string[] {
     .filter((name) => isFile(path.join(layout.root, name, 'meta.json')));
 }
 
-/** meta.json first: without it a server no longer lists the snapshot. */
+/** meta.json is removed first, because the server then no longer lists the snapshot. */
 function removals(dataDir: string, snapshot: string): FileChange[] {
   const lines = ['- damaged, and in the way of an older snapshot that is whole'];
   return listDirectory(path.join(dataDir, snapshot))
@@ -99,8 +95,8 @@ function removals(dataDir: string, snapshot: string): FileChange[] {
 }
 
 /**
- * What lies beside the log, stays as it is, and would keep the result from starting. A `peers.json` is read before
- * anything else, by whichever program reads one at all.
+ * Refuses files beside the log that the plan does not change and that would keep the result from starting. A program
+ * that reads `peers.json` does so before anything else.
  * @throws {RefusedError} `peers-json-present`; `gossip-files-refused`; `keystore-refused`.
  */
 export function refuseObstacles(dataDir: string, layout: RaftLayout): void {

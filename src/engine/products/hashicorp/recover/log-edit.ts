@@ -21,10 +21,7 @@ export const serverSchema = z.strictObject({
 });
 export const positionSchema = z.strictObject({ term: counter, index: counter });
 
-/**
- * Where the log and the stable store lie, below the data directory; `*Lost`: the file is missing or cannot be read and
- * is made new.
- */
+/** The paths of the log and the stable store. A file that is `Lost` is missing or unreadable, and is created again. */
 const storeFilesSchema = z.strictObject({
   log: insidePath,
   stable: insidePath,
@@ -32,7 +29,7 @@ const storeFilesSchema = z.strictObject({
   stableLost: z.boolean(),
 });
 
-/** All that a rewritten log needs, whichever store it lies in. */
+/** The parameters for rewriting a log in either store. */
 export const logEditSchema = z.discriminatedUnion('store', [
   z.strictObject({ store: z.literal('raft-boltdb'), files: storeFilesSchema }),
   z.strictObject({ store: z.literal('raft-wal'), directory: insidePath, meta: insidePath, change: walChangeSchema }),
@@ -74,17 +71,16 @@ function isReadableBoltFile(root: string, name: string): boolean {
   }
 }
 
-/** Words for the changes; those to term and log are given by who wants them. */
+/** The lines that describe the changes to the log and to the term in the plan. */
 export interface ChangeLines {
   log: string[];
-  /** Null: the file with the term is not touched for its own sake. */
+  /** Null if the term does not change. */
   stable: string[] | null;
 }
 
 /**
- * The changed files in the order in which they take their places; after each the directory is one a server may start
- * from: first the term, which alone changes nothing else, then the log. A new segment is there before the list names
- * it, and an old one goes after.
+ * Lists the changed files in the order of the swap, so that a server can start after each rename. The term comes first,
+ * because it changes nothing else. A new segment exists before the list names it, and an old one is removed afterwards.
  */
 export function fileChanges(dataDir: string, edit: LogEdit, lines: ChangeLines): FileChange[] {
   if (edit.store === 'raft-wal') return walChanges(dataDir, edit, lines);
@@ -120,14 +116,14 @@ function inDirectory(directory: string, name: string): string {
   return directory === '.' ? name : `${directory}/${name}`;
 }
 
-/** What the log ends with, written by `buildLogEdit`. */
+/** How the rewritten log ends. */
 export interface LogEnd {
   keepTo: LogIndex;
   coveredTo: LogIndex;
-  /** New current term; null keeps the stored one, and the file it is in where the log does not lie in it too. */
+  /** The new current term. If it is null, a separate file that holds the term is not rewritten. */
   currentTerm: Term | null;
   entry: (Pick<RaftLog, 'index' | 'term' | 'type' | 'data'> & { appendedAt: AppendedAtForm; unixMs: number }) | null;
-  /** New addresses of the servers that configurations in the log name; absent: they stay. */
+  /** New addresses for the servers in the log's configuration entries. */
   moves?: Moves;
 }
 
@@ -174,9 +170,7 @@ function buildWal(
   });
 }
 
-/**
- * The form of `AppendedAt` in the newest entry of a bolt log; `absent` where there is none, which every version reads.
- */
+/** The form of `AppendedAt` in the newest entry of a bolt log. The default is `absent`, which every version reads. */
 export function storedTimeForm(layout: RaftLayout): AppendedAtForm {
   if (layout.store !== 'raft-boltdb' || !isReadableBoltFile(layout.root, layout.log)) return 'absent';
   try {

@@ -10,13 +10,10 @@ import { encodeConfiguration, encodePeers, withLogData } from '../write/msgpack-
 import { withBinaryData } from '../write/wal-segment.ts';
 import { addressProblem, usesUuids } from './own-server.ts';
 
-/** New address of each server by the id it has in the configuration. */
+/** The new address of each server, by its id in the configuration. */
 export type Moves = Readonly<Record<string, string>>;
 
-/**
- * A server at its new address. Where its id is its address, as with raft protocol 2 and rqlite's default, the id
- * follows.
- */
+/** Gives a server its new address. An id that equals the address (raft protocol 2, rqlite's default) changes too. */
 export function moveServer(server: RaftServer, moves: Moves): RaftServer {
   const address = Object.hasOwn(moves, server.id) ? (moves[server.id] as string) : server.address;
   return { ...server, id: server.id === server.address ? address : server.id, address };
@@ -58,9 +55,7 @@ export function resolveMoves(layout: RaftLayout, { confState }: MemberReport, de
   return moves;
 }
 
-/**
- * An entry as it is stored, with each server at its new address where it is a configuration; any other stays as it is.
- */
+/** Rewrites the addresses in a stored configuration entry. Any other entry is returned unchanged. */
 export function movedEntry(value: Uint8Array, moves: Moves): Uint8Array {
   const log = decodeMsgpackLog(value);
   if (typeof log === 'string') return value;
@@ -76,7 +71,7 @@ export function movedBinaryEntry(payload: Uint8Array, moves: Moves): Uint8Array 
   return data === null ? payload : withBinaryData(payload, log, data);
 }
 
-/** Null where the entry names no servers. Old peer changes name them by their addresses alone. */
+/** Returns null if the entry names no servers. Old peer changes identify servers only by address. */
 function movedData(type: number, data: Uint8Array, moves: Moves): Buffer | null {
   const isOld = type === LOG_TYPE.addPeer || type === LOG_TYPE.removePeer;
   if (type !== LOG_TYPE.configuration && !isOld) return null;

@@ -12,7 +12,7 @@ const NOMAD_SERF_PORT = 4648;
 const VAULT_API_PORT = 8200;
 const RQLITE_HTTP_PORT = 4001;
 
-/** What runs on the layout; the two-file one is what service registries of the Sider kind keep. */
+/** The program that runs on a layout. Service registries like Sider use the layout with two files. */
 export type KnownProgram = Program | 'sider';
 
 export function identifyProgram(layout: Pick<RaftLayout, 'program' | 'log' | 'stable'>): KnownProgram {
@@ -21,7 +21,7 @@ export function identifyProgram(layout: Pick<RaftLayout, 'program' | 'log' | 'st
     : layout.program;
 }
 
-/** Every other member of the newest configuration: nothing in the store keeps them out, so their data has to be set aside. */
+/** The store has nothing that keeps the other members out, so their data has to be set aside. */
 function fencesFor(product: KnownProgram, own: RaftServer, members: readonly PlannedMember[]): Fence[] {
   return others(own, members).map(({ id, name, addresses }) => ({
     member: name ?? id,
@@ -35,7 +35,7 @@ function others(own: RaftServer, members: readonly PlannedMember[]): PlannedMemb
   return members.filter(({ id }) => id !== own.id);
 }
 
-/** Start settings for as many members as are missing: those of the old configuration first, then new ones. */
+/** The settings for the members that are missing: those of the old configuration first, then new ones. */
 function joinsFor(
   product: KnownProgram,
   own: RaftServer,
@@ -106,7 +106,7 @@ function joinSettings(product: KnownProgram, own: RaftServer, member: string, ad
   }
 }
 
-/** What starts the recovered server, and what must not be given. */
+/** How to start the recovered server, and which settings to avoid. */
 function startHintsFor(product: KnownProgram, own: RaftServer): string[] {
   switch (product) {
     case 'consul':
@@ -142,7 +142,7 @@ function startHintsFor(product: KnownProgram, own: RaftServer): string[] {
   }
 }
 
-/** With raft protocol 2 a server of Consul or Nomad goes by its address. */
+/** With raft protocol 2, a Consul or Nomad server is identified by its address. */
 function identityWords(what: string, { id, address }: RaftServer): string {
   return id === address
     ? `It must run with raft_protocol = 2 and be reached at ${address}`
@@ -153,7 +153,7 @@ export function stripPort(address: string): string {
   return address.slice(0, address.lastIndexOf(':'));
 }
 
-/** What every plan of this family says of the cluster of one that it makes, and of how that grows. */
+/** The parts of a draft that are the same for every target that makes a cluster of one. */
 export function clusterOfOne(
   layout: RaftLayout,
   decision: Decision,

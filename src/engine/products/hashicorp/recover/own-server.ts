@@ -9,21 +9,21 @@ import type { RaftLayout } from '../disk/layout.ts';
 
 type Voter = RaftServer & { suffrage: 0 };
 
-/** The source as its newest configuration names it, and as the new one does. */
+/** The source server in its newest configuration (`old`) and in the planned one (`server`). */
 export interface OwnServer {
   old: Voter;
   server: Voter;
-  /** What the program's `node-id` file has to say, where it does not say it yet; null: it stays as it is. */
+  /** The id to write to the program's `node-id` file; null if that file is already right. */
   nodeId: string | null;
-  /** What a reviewer should know about it. */
+  /** Notes for the reviewer of the plan. */
   notes: string[];
 }
 
 type StatedIdentity = Pick<Decision, 'serverId' | 'selfAddress' | 'raftProtocol' | 'randomHex'>;
 
 /**
- * Which server the source is. No store of the family says it: the id comes from the program's `node-id` file or from
- * the operator, whose word wins. It is spelled as the server itself will spell it, since one that does not find itself
+ * Determines which server the source is. The store does not record that, so the id comes from the operator or else from
+ * the program's `node-id` file. It is spelled as the server will spell it, because a server that does not find itself
  * in the configuration waits forever.
  * @throws {RefusedError} `server-id-unknown`; `server-id-not-in-configuration`; `address-invalid`.
  */
@@ -39,7 +39,7 @@ export function ownServer(layout: RaftLayout, report: MemberReport, asked: State
     );
   const old: Voter = { id: member.id, address: member.addresses[0] ?? address, suffrage: 0 };
   const id = idFor(layout, report, { old, address, asked });
-  // A file that is missing or says another id would make the server another one at its next start.
+  // If that file is missing or holds another id, the server would have another identity at its next start.
   const isNodeIdRight = !usesUuids(layout) || !isUuid(id) || storedNodeId(layout) === id;
   return {
     old,
@@ -49,7 +49,7 @@ export function ownServer(layout: RaftLayout, report: MemberReport, asked: State
   };
 }
 
-/** The operator may spell an id in any case where the program lower-cases it. */
+/** Ignores case, for programs that convert their id to lower case. */
 function sameId(value: string | null, other: string): boolean {
   return value?.toLowerCase() === other.toLowerCase();
 }
@@ -67,7 +67,7 @@ function findOwnMember(layout: RaftLayout, report: MemberReport, asked: StatedId
     : (member: MemberInfo) => member.id === id;
   const member = members.find(isSame) ?? byAddress(layout, members, asked.selfAddress);
   if (member !== undefined) return member;
-  // A renamed server: its own file says so, and the address is given.
+  // The server was renamed: its own file has the new id, and the operator gave the address.
   if (sameId(report.memberId, id) && asked.selfAddress !== null)
     return { id, name: null, addresses: [asked.selfAddress], role: 'voter' };
   throw new RefusedError(
@@ -77,7 +77,7 @@ function findOwnMember(layout: RaftLayout, report: MemberReport, asked: StatedId
   );
 }
 
-/** Under raft protocol 2 the configuration has addresses for ids, and says nothing of the id in `node-id`. */
+/** With raft protocol 2, the configuration uses addresses as ids and does not mention the id in `node-id`. */
 function byAddress(
   layout: RaftLayout,
   members: readonly MemberInfo[],
@@ -96,7 +96,7 @@ function idFor(
   if (detectRaftProtocol(layout, report, asked.raftProtocol) < 3) return address;
   const stated = [asked.serverId, old.id, storedNodeId(layout)].find((value) => isUuid(value ?? ''));
   if (stated) return stated.toLowerCase();
-  // A server has run with any other id that stands in a configuration.
+  // Any other id in a configuration is one that a server has already run with.
   return old.id === old.address ? randomUuid(asked.randomHex) : old.id;
 }
 
@@ -124,10 +124,7 @@ function identityNotes(
   return notes;
 }
 
-/**
- * Why servers of this family would not take the address; null when they would. It is that of the Raft port, without a
- * scheme.
- */
+/** Why a server would reject this as the address of its Raft port; null if it would accept it. */
 export function addressProblem(address: string): string | null {
   if (address.includes('://')) return 'it has a scheme, which belongs to HTTP addresses';
   const match = /^(?:\[[0-9a-fA-F:.%]+\]|[^:\s[\]/"\\]+):(\d{1,5})$/.exec(address);
@@ -140,8 +137,8 @@ const FIRST_PROTOCOL_WITH_IDS = 3;
 const UUID = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 
 /**
- * Programs whose servers are named by a UUID from raft protocol 3 on, which they keep in `node-id`, lower-case and
- * refuse when it is none (Consul and Nomad, `setupNodeID` of their agents).
+ * Consul and Nomad identify a server by a UUID since raft protocol 3. They keep it in `node-id`, convert it to lower
+ * case, and reject any other id (`setupNodeID` of their agents).
  */
 export function usesUuids({ program }: Pick<RaftLayout, 'program'>): boolean {
   return program === 'consul' || program === 'nomad';
@@ -153,17 +150,15 @@ export function isUuid(id: string): boolean {
 
 const MAX_ID_BYTES = 256;
 
-/**
- * What the program's `node-id` file says, spelled as the program reads it; null where there is none that can be read.
- */
+/** The id in the program's `node-id` file, normalised as the program does; null if there is no such file. */
 function storedNodeId({ root, nodeId }: Pick<RaftLayout, 'root' | 'nodeId'>): string | null {
   if (nodeId === null || !isFile(path.join(root, nodeId))) return null;
   return readText(root, nodeId, MAX_ID_BYTES).trim().toLowerCase();
 }
 
 /**
- * The raft protocol that the server will run with: a setting of the server, which its data does not hold. The
- * operator's word wins; Nomad writes the one it ran with beside its store; Consul's default has been 3 since 1.0.
+ * The raft protocol that the server will run with. It is a setting and not part of the data, so the operator's value
+ * comes first. Nomad records the protocol beside its store, and Consul's default has been 3 since 1.0.
  */
 export function detectRaftProtocol(layout: RaftLayout, report: MemberReport, asked: 2 | 3 | null): number {
   if (asked !== null) return asked;

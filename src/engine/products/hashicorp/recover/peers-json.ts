@@ -53,21 +53,21 @@ const peersJsonSchema = z.strictObject({
   kept: positionSchema,
   keptLog: keptLogSchema,
   file: insidePath,
-  /** `peers.info`, where the program wants one. */
+  /** `peers.info`, if the program requires it. */
   sentinel: insidePath.nullable(),
   makesSentinel: z.boolean(),
   text: z.string(),
   coveredTo: counter,
-  /** Where the doubtful tail is dropped: how the log is cut. */
+  /** How the log is cut, if the entries in doubt are dropped. */
   cut: logEditSchema.nullable(),
   nodeId: nodeIdSchema,
 });
 type PeersJsonParameters = z.output<typeof peersJsonSchema>;
 
 /**
- * A cluster of one by the program's own recovery file. At its next start the server commits its whole log, writes a
- * snapshot with the configuration of the file, and empties the log (hashicorp/raft api.go `RecoverCluster`). To drop
- * the doubtful tail, the log is cut as well.
+ * Makes a cluster of one with the program's own recovery file. At its next start the server commits its whole log,
+ * writes a snapshot with the configuration from that file, and empties the log (hashicorp/raft api.go
+ * `RecoverCluster`). To drop the entries in doubt, the log is cut as well.
  */
 export const peersJsonTarget: RecoveryTarget = {
   serves(source) {
@@ -126,7 +126,7 @@ function draftPeers(source: SourceDirectory, decision: Decision): TargetDraft {
   };
 }
 
-/** Nomad alone takes its form from the raft protocol; the others know the newer one only. */
+/** Only Nomad chooses the format by the raft protocol. The other programs know only the newer format. */
 function needsAddressList(layout: RaftLayout, report: MemberReport, { raftProtocol }: Decision): boolean {
   return layout.program === 'nomad' && detectRaftProtocol(layout, report, raftProtocol) < 3;
 }
@@ -187,7 +187,7 @@ function peersParameters(
   };
 }
 
-/** First the log, where it is cut; then the sentinel, without which peers.json would be deleted; peers.json last. */
+/** The log is cut first. peers.json comes last, because the server would delete it if the sentinel were missing. */
 function peersChanges({ dataDir }: SourceDirectory, planned: PeersJsonParameters, part: KeptPart): FileChange[] {
   const { server, kept, file, sentinel, makesSentinel, text, cut } = planned;
   const create = (name: string, content: string, lines: string[]): FileChange =>
@@ -242,21 +242,21 @@ function peersLines(directory: string, { file, sentinel, text, server }: PeersJs
   return [line, checkLine('peers.info', isThere, 'there: peers.json will be read', missing)];
 }
 
-/** How one program takes a `peers.json`. Paths are below the data directory. */
+/** How a program handles `peers.json`. Paths are relative to the data directory. */
 export interface PeersRule {
   file: string;
-  /** Without this file, the program deletes peers.json unread; null: it has no such rule. */
+  /** The file without which the program deletes peers.json unread; null if it needs none. */
   sentinel: string | null;
-  /** What becomes of peers.json once it was read. */
+  /** What the program does with peers.json after reading it. */
   afterwards: string;
-  /** Whether the log may be cut beside it. Vault's state machine lies in a file of its own that moves with the log. */
+  /** Whether the log may be cut too. Vault's may not, because its state file advances with the log. */
   mayCut: boolean;
 }
 
 /**
- * Each program's own rules: Nomad nomad/server.go `setupRaft`, Vault physical/raft/raft.go, rqlite store/store.go. Null
- * for one that reads no such file, and for Consul, which recovers by it with a state machine that cannot put commands
- * in chunks together and panics on the first one (agent/consul/server.go `setupRaft`, 1.8.7).
+ * The rules come from Nomad nomad/server.go `setupRaft`, Vault physical/raft/raft.go and rqlite store/store.go. Returns
+ * null for a program that reads no such file, and for Consul: during that recovery it cannot reassemble chunked
+ * commands, and panics on the first one (agent/consul/server.go `setupRaft`, 1.8.7).
  */
 function peersRule(layout: RaftLayout): PeersRule | null {
   const at = (name: string): string => (layout.raft === '' ? name : `${layout.raft}/${name}`);
@@ -273,9 +273,9 @@ function peersRule(layout: RaftLayout): PeersRule | null {
 }
 
 /**
- * Whether the program's own recovery gets through these files. It opens the log for writing before it reads peers.json,
- * which ends in a panic where the file's pages are damaged; it goes on in the term that is stored, however old; and
- * like Consul's, Vault's cannot read commands in chunks. Vault never gets that far without a sound vault.db.
+ * Whether the program's own recovery would succeed on these files. It opens the log for writing before it reads
+ * peers.json, and panics on damaged pages. It continues in the stored term, however old that is. Vault also needs an
+ * intact vault.db, and like Consul cannot read chunked commands during the recovery.
  */
 function recoversItself({ dataDir, reading }: SourceDirectory, layout: RaftLayout): boolean {
   const { hardState, lastEntry, startable } = reading.report;
@@ -302,12 +302,12 @@ function hasChunksAfter(reading: MemberReading, base: LogIndex): boolean {
   return false;
 }
 
-/** Which `peers.json` a server reads: below raft protocol 3 a list of addresses, from 3 on a list of servers. */
+/** Before raft protocol 3, `peers.json` is a list of addresses. Since then it is a list of servers. */
 export type PeersFormat = 'addresses' | 'servers';
 
 /**
- * The content of `peers.json` (hashicorp/raft peersjson.go `ReadPeersJSON`, `ReadConfigJSON`). The wrong of the two
- * forms, or an object in place of the list, keeps the server from starting.
+ * The content of `peers.json` (hashicorp/raft peersjson.go `ReadPeersJSON`, `ReadConfigJSON`). A server does not start
+ * if the file has the wrong format, or holds an object instead of a list.
  */
 function peersJson(format: PeersFormat, servers: readonly RaftServer[]): string {
   const rows =
@@ -317,7 +317,7 @@ function peersJson(format: PeersFormat, servers: readonly RaftServer[]): string 
   return `${JSON.stringify(rows, null, 2)}\n`;
 }
 
-/** What stands in a `peers.info` that we make. Consul and Nomad look at whether it is there, not at what it says. */
+/** The content of a new `peers.info`. Consul and Nomad check only that the file exists. */
 const PEERS_INFO =
   'This file tells the server that it may read peers.json at its next start. ' +
   'Without it, the server deletes peers.json unread.\n' +

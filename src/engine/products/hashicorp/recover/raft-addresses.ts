@@ -43,7 +43,7 @@ const schema = z.strictObject({
   last: counter,
   coveredTo: counter,
   term: counter,
-  /** Null: no entry of the log names a server that moves. */
+  /** Null if no log entry names a server that moves. */
   edit: logEditSchema.nullable(),
   metas: z.array(insidePath),
   vault: insidePath.nullable(),
@@ -51,10 +51,10 @@ const schema = z.strictObject({
 type Parameters = z.output<typeof schema>;
 
 /**
- * All voters live and have new addresses: each configuration that this member holds, in log and snapshots, names them
- * at their new places. Positions, terms, votes and all other entries stay as they are. So members whose disks are
- * changed alike, one by one and in any order, agree on every entry as before, and Raft itself elects the one that holds
- * most: nothing is committed and nothing cut by the plan.
+ * For a cluster whose voters all survived but have new addresses. It rewrites the addresses in every configuration in
+ * the log and the snapshots, and leaves positions, terms, votes and other entries as they are. The members can be
+ * changed one by one in any order, and still agree on every entry. The plan commits and cuts nothing: Raft elects the
+ * member with the newest log as usual.
  */
 export const raftAddressesTarget: RecoveryTarget = {
   serves: () => false, // the target of the store hands over to it when new addresses are given
@@ -198,7 +198,7 @@ function serversLine({ report }: MemberReading, planned: readonly RaftServer[]):
   return checkLine('configuration', ok, found.join(', '), `found ${found.join(', ')}, planned ${wanted.join(', ')}`);
 }
 
-/** The `meta.json` files that name a server which moves, below the data directory. The state beside them names none. */
+/** The `meta.json` files that name a server that moves. The state files beside them hold no addresses. */
 function metasToMove({ root, snapshots }: RaftLayout, moves: Moves): string[] {
   if (snapshots.directory.startsWith('..')) return [];
   return listDirectory(path.join(root, snapshots.directory))
@@ -211,7 +211,7 @@ function buildMeta(dataDir: string, into: string, name: string, moves: Moves): v
   writeText(path.join(into, name), text ?? '', 0o644);
 }
 
-/** Null where no server moves, or where raft itself could not read it. Fields we do not know stay, in their order. */
+/** Returns null if no server moves, or if raft would skip the file as unreadable. Unknown fields are kept in order. */
 function movedMeta(text: string, moves: Moves): string | null {
   const stored = tryParseJson(text);
   if (!isRecord(stored)) return null;
@@ -233,9 +233,7 @@ function movedMeta(text: string, moves: Moves): string | null {
   })}\n`;
 }
 
-/**
- * vault.db stands in for Vault's snapshots, configuration included (physical/raft/types.proto `ConfigurationValue`).
- */
+/** vault.db serves as Vault's snapshot and holds a configuration (physical/raft/types.proto `ConfigurationValue`). */
 function buildVault(dataDir: string, into: string, name: string, moves: Moves): void {
   const state = readVaultState(dataDir, name);
   const servers = (state?.servers ?? []).map((server) => moveServer(server, moves));
@@ -251,7 +249,7 @@ function vaultMoves({ root, vault }: RaftLayout, moves: Moves): boolean {
   return (servers ?? []).some((server) => moveServer(server, moves).address !== server.address);
 }
 
-/** How members that only moved are started: as usual, at their new addresses; and what else knows the old ones. */
+/** How to start the members at their new addresses, and which other settings still name the old ones. */
 function movedHints(product: KnownProgram, servers: readonly RaftServer[]): string[] {
   const hosts = servers.map(({ address }) => stripPort(address));
   const where = servers.map(({ id, address }) => `${id} at ${address}`).join(', ');

@@ -68,7 +68,7 @@ const raftAppendSchema = z.strictObject({
   kept: positionSchema,
   keptLog: keptLogSchema,
   coveredTo: counter,
-  /** Of the configuration entry; becomes the current term as well. */
+  /** The term of the new configuration entry, which also becomes the current term. */
   term: counter,
   appendedAt: z.enum(['absent', 'binary', 'timestamp', 'timestamp-ext', 'nil']),
   unixMs: counter,
@@ -79,11 +79,10 @@ const raftAppendSchema = z.strictObject({
 export type RaftAppendParameters = z.output<typeof raftAppendSchema>;
 
 /**
- * A cluster of one by one more log entry: a configuration with the single voter behind the last entry kept, in a term
- * above every one that any disk has shown, and that term as the current one. hashicorp/raft uses a configuration from
- * the moment it is in the log (Ongaro thesis 4.1), so the server elects itself and commits everything before it, as
- * `RecoverCluster` would. For programs without a `peers.json`, for Consul, which cannot read commands in chunks while
- * it recovers by one, and wherever the log has to be written anew.
+ * Makes a cluster of one by appending a configuration entry with a single voter, in a term higher than any surveyed
+ * member has seen. hashicorp/raft uses a configuration as soon as it is in the log (Ongaro thesis 4.1), so the server
+ * elects itself and commits everything before it, as `RecoverCluster` would. This target serves programs without
+ * `peers.json`, Consul (which cannot read chunked commands during that recovery), and logs that must be rewritten.
  */
 export const raftAppendTarget: RecoveryTarget = {
   serves: (source) => findSourceLayout(source) !== null,
@@ -153,8 +152,9 @@ function draftAppend(source: SourceDirectory, decision: Decision): TargetDraft {
 }
 
 /**
- * A lost term is made good by the new one, and a log that is cut at the snapshot leaves behind whatever is wrong with
- * it; anything else keeps a server from starting here too. @throws {RefusedError} `not-startable`.
+ * The new term replaces a lost one, and cutting the log at the snapshot removes any damage in it. Any other fault would
+ * also keep the result from starting.
+ * @throws {RefusedError} `not-startable`.
  */
 function refuseUnstartable(report: MemberReport, { inDoubt, keepTo }: Decision): void {
   const { startable, hardState, lastEntry } = report;

@@ -29,27 +29,27 @@ import { checkResult, configurationLine, lastEntryLine, pageLines } from './resu
 
 const raftSnapshotSchema = z.strictObject({
   server: serverSchema,
-  /** The last entry, which the new snapshot stands for. */
+  /** The last entry that the new snapshot covers. */
   kept: positionSchema,
-  /** The snapshot whose state is carried over, below the data directory. */
+  /** The directory of the snapshot whose state is copied. */
   from: insidePath,
-  /** The new one's directory. */
+  /** The directory of the new snapshot. */
   into: insidePath,
   bytes: counter,
   /** CRC-64 of the state, as in meta.json. */
   crc: z.base64(),
   /** New current term; null keeps the stored one. */
   currentTerm: counter.nullable(),
-  /** What the current term is afterwards. */
+  /** The current term of the result. */
   termAfter: counter,
   edit: logEditSchema,
 });
 type RaftSnapshotParameters = z.output<typeof raftSnapshotSchema>;
 
 /**
- * A cluster of one by a snapshot: the newest one's state under a new position and a configuration of the single voter,
- * and an empty log; what `RecoverCluster` leaves behind, for logs in which no command lies behind the snapshot. It
- * serves where no entry can be written: the log file is lost, or the application encodes its entries itself.
+ * Makes a cluster of one by writing a snapshot with the newest state, a new position and a single voter, and emptying
+ * the log. `RecoverCluster` gives the same result if no command follows the snapshot. This target is used when no entry
+ * can be written, because the log file is lost or the application encodes entries itself.
  */
 export const raftSnapshotTarget: RecoveryTarget = {
   serves(source) {
@@ -93,7 +93,7 @@ function draftSnapshot(source: SourceDirectory, decision: Decision): TargetDraft
   const edit = planLogEdit(layout, 'empty', part.last.index, part.lastStored, decision.now);
   const termAfter = Math.max(report.hardState.currentTerm, decision.highestTerm, part.last.term);
   const unixMs = Math.max(decision.now.getTime(), newestMs(layout) + 1);
-  // The place that was read may lie above the data directory.
+  // The report's paths may be relative to a directory above the data directory.
   const from = `${layout.snapshots.directory}/${path.posix.basename(snapshot.file)}`;
   const parameters: RaftSnapshotParameters = {
     server,
@@ -167,15 +167,13 @@ function readSnapshotCrc(layout: RaftLayout, snapshot: string): string {
   return snapshotMetaSchema.parse(JSON.parse(readText(layout.root, `${snapshot}/meta.json`, MAX_META_BYTES))).CRC ?? '';
 }
 
-/**
- * The newest time in a snapshot's name; a server that finds two of equal position takes the one with the greater name.
- */
+/** The newest time in a snapshot's name. Of two snapshots at the same position, a server takes the greater name. */
 function newestMs(layout: RaftLayout): number {
   const ids = listDirectory(path.join(layout.root, layout.snapshots.directory));
   return ids.reduce((newest, id) => Math.max(newest, Number(SNAPSHOT_NAME.exec(id)?.[3] ?? 0)), 0);
 }
 
-/** State before meta: a server skips a directory without meta.json. With both there the log may go. */
+/** The state comes first, because a server skips a directory without meta.json. Only then is the log emptied. */
 function snapshotChanges(
   { dataDir, reading }: SourceDirectory,
   planned: RaftSnapshotParameters,

@@ -25,7 +25,7 @@ export interface ConsulIdentity {
   readonly address: string;
 }
 
-/** How every state of Consul begins: a msgpack map with the index of its last write. */
+/** Consul's state always begins with a msgpack map that holds the index of its last write. */
 const STATE_BEGINS = Buffer.from('\x81\xa9LastIndex', 'latin1');
 
 /** Consul has to listen at the address in its data, and does not start without `-bind` on a host with several. */
@@ -58,7 +58,7 @@ export function consulRecipe(
   };
 }
 
-/** Whether a snapshot directory of a FileSnapshotStore is Consul's; its state says so wherever it lies. */
+/** Recognises Consul's snapshot directories by the content of their state, wherever they are stored. */
 function isConsulSnapshot(directory: string): boolean {
   const state = path.join(directory, 'state.bin');
   if (!isFile(state)) return false;
@@ -67,7 +67,7 @@ function isConsulSnapshot(directory: string): boolean {
 }
 
 /**
- * The server as Consul itself will spell it: it lower-cases its id, and ends when that is not a UUID.
+ * Normalises the id as Consul does: it converts it to lower case, and exits if it is not a UUID.
  * @throws {UsageError} When Consul would not start, or would wait forever.
  */
 function consulIdentity(id: string | undefined, address: string | undefined): ConsulIdentity {
@@ -87,11 +87,10 @@ export interface RestoredConsul {
 }
 
 /**
- * A Consul server's data directory from an archive of `consul snapshot save` or from a snapshot directory: the snapshot
- * in its place with the one server as its configuration, an empty log whose current term is the snapshot's, and the
- * node id. The server leads alone when it starts.
- * @see hashicorp/raft v1.7.3, api.go (tryRestoreSingleSnapshot): the newest snapshot's configuration holds where no log
- * is
+ * Builds a Consul data directory from an archive of `consul snapshot save` or from a snapshot directory. It holds the
+ * snapshot with one server as its configuration, an empty log in the snapshot's term, and the node id. The server
+ * elects itself when it starts.
+ * @see hashicorp/raft v1.7.3, api.go (tryRestoreSingleSnapshot): without a log, the snapshot's configuration applies
  */
 function buildConsul(
   file: string,
@@ -125,7 +124,7 @@ function buildConsul(
   return { server, position };
 }
 
-/** Reads the directory back. @throws {CheckFailedError} When it is not what was meant. */
+/** Reads the directory back. @throws {CheckFailedError} If it differs from what was intended. */
 function checkConsul(directory: string, restored: RestoredConsul): CheckLine[] {
   const { report, findings } = raftBoltdbReader.read(directory, { depth: 'full' });
   const wrong = findings.filter((finding) => finding.severity === 'error');
@@ -141,7 +140,7 @@ function checkConsul(directory: string, restored: RestoredConsul): CheckLine[] {
   ]);
 }
 
-/** The archive was verified to its last byte: it holds a plain file of that name. */
+/** The archive has been verified completely, so it holds a regular file of that name. */
 function unpackState(file: string, into: string, shown: string): void {
   const fd = fs.openSync(into, 'wx', 0o600);
   try {

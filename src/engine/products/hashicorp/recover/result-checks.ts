@@ -15,9 +15,7 @@ import { findingEffects } from '../store.ts';
 import { hashLog, type KeptLog } from './kept-log.ts';
 import type { LogEdit } from './log-edit.ts';
 
-/**
- * Reads a finished directory as inspect does. @throws {InspectorError} When it is not a store of the family any more.
- */
+/** Reads a built directory as `inspect` does. @throws {InspectorError} If it is no longer a valid store. */
 export function readResult(directory: string): MemberReading {
   const reader = findLayout(directory)?.store === 'raft-wal' ? raftWalReader : raftBoltdbReader;
   return reader.read(directory, {});
@@ -43,7 +41,7 @@ function readBackLine({ report, findings }: MemberReading): CheckLine {
   return checkLine('read back', true, 'every part can be read, and a server can start from it');
 }
 
-/** The configuration in force is the one server alone, at its address. */
+/** Checks that the configuration lists only this server, as a voter at its address. */
 export function configurationLine({ report }: MemberReading, own: RaftServer): CheckLine {
   const members = report.confState?.members ?? [];
   const [only] = members;
@@ -56,7 +54,7 @@ export function lastEntryLine({ report: { lastEntry } }: MemberReading, planned:
   return compareLine('last entry', `${lastEntry.term}/${lastEntry.index}`, `${planned.term}/${planned.index}`);
 }
 
-/** The kept entries are those of the source, bit by bit. */
+/** Checks that the kept entries are identical to those of the source. */
 export function keptLogLine(reading: MemberReading, planned: KeptLog, to: number, but?: 'confChange'): CheckLine {
   const found = hashLog(reading, planned.from, to, but);
   const ok = found.entries === planned.entries && found.sha256 === planned.sha256;
@@ -65,7 +63,7 @@ export function keptLogLine(reading: MemberReading, planned: KeptLog, to: number
   return checkLine('kept entries', ok, `${found.entries} entries as in the source`, problem);
 }
 
-/** The term is the planned one, and no vote was cast in it unless one may stand. */
+/** Checks the term, and by default that no vote was cast in it. */
 export function termLine({ report }: MemberReading, term: Term, votes: 'no vote' | 'any vote' = 'no vote'): CheckLine {
   const { currentTerm, votedFor } = report.hardState;
   const ok = currentTerm === term && (votedFor === null || votes === 'any vote');
@@ -73,7 +71,7 @@ export function termLine({ report }: MemberReading, term: Term, votes: 'no vote'
   return checkLine('term', ok, `${term}, ${votes} in it`, `${currentTerm} with ${vote}, planned ${term}`);
 }
 
-/** Every rewritten Bolt file passes the format's own check. */
+/** Checks the pages of every rewritten Bolt file. */
 export function pageLines(directory: string, edit: LogEdit): CheckLine[] {
   const files = edit.store === 'raft-wal' ? [edit.meta] : [...new Set([edit.files.log, edit.files.stable])];
   return files.map((name) => pageLine(directory, name));

@@ -19,7 +19,7 @@ import { encodeVaultConfiguration, encodeVaultPosition } from '../write/vault-co
 /** The values of this many bytes are collected in one pass over the log. */
 const BATCH_BYTES = 64 << 20;
 
-/** The vault.db that is written anew from the log. */
+/** The vault.db that is rebuilt from the log. */
 export const vaultRebuildSchema = z.strictObject({ file: insidePath, keys: counter });
 export type VaultRebuild = z.output<typeof vaultRebuildSchema>;
 
@@ -81,7 +81,7 @@ export function buildVaultState(source: MemberReading, into: string, { file }: V
   writeFreshBolt(path.join(into, file), buckets, { freelist: 'none' });
 }
 
-/** The reader has compared each key with the log by now; this adds that none is missing and none is extra. */
+/** The reader has already compared each key with the log. This checks that no key is missing or extra. */
 export function vaultRebuildLine(
   { report }: MemberReading,
   { file, keys }: VaultRebuild,

@@ -5,21 +5,21 @@ const LOGS = 'logs';
 const CONF = 'conf';
 const CURRENT_TERM = 'CurrentTerm';
 
-/** What a rewritten raft-boltdb file differs in from its source. */
+/** The differences between a rewritten raft-boltdb file and its source. */
 export interface BoltStoreEdits {
   /** Entries above it are left out; 0 leaves out all. */
   keepTo: LogIndex;
-  /** Entries at or below it may be left out where they cannot be read: the snapshot there covers them. */
+  /** Unreadable entries up to this index may be left out, because a snapshot covers them. */
   coveredTo: LogIndex;
-  /** Written behind the last one kept. */
+  /** An entry to append after the last one that is kept. */
   append: { index: LogIndex; value: Uint8Array } | null;
-  /** What becomes of the value of each entry that is kept; absent: it stays as it is. */
+  /** Changes the value of each entry that is kept. */
   rewrite?: (value: Uint8Array) => Uint8Array;
   /** New value of `CurrentTerm`; null keeps the stored one. Vote and all other keys stay as they are. */
   currentTerm: Term | null;
 }
 
-/** A u64 as raft-boltdb has it everywhere, keys and terms: big-endian. */
+/** raft-boltdb stores keys and terms as big-endian u64. */
 export function boltCounter(value: number): Buffer {
   const bytes = Buffer.alloc(8);
   bytes.writeBigUInt64BE(BigInt(value));
@@ -31,9 +31,9 @@ function decodeCounter(key: Uint8Array): number {
 }
 
 /**
- * Writes a raft-boltdb file anew with `edits`; every other bucket and key is kept. Both buckets are made where they are
- * missing, as the library does in each file it opens.
- * @param from The file as it is; null: it begins empty.
+ * Rewrites a raft-boltdb file with `edits`, and keeps every other bucket and key. Missing `logs` and `conf` buckets are
+ * created, as the library does when it opens a file.
+ * @param from The existing file; null to start with an empty one.
  * @throws {RefusedError} `bucket-unreadable` when a page that is needed cannot be read.
  */
 export function rewriteBoltStore(from: string | null, into: string, name: string, edits: BoltStoreEdits): void {
@@ -46,7 +46,7 @@ function logEdit({ keepTo, coveredTo, append, rewrite }: BoltStoreEdits): Bucket
       const end = boltCounter(keepTo);
       let last: Uint8Array = Buffer.alloc(0);
       for (const item of items) {
-        // A damaged key may stand anywhere; one that is needed is missed when the result is compared with its source.
+        // A damaged key can appear anywhere. If it was needed, the comparison with the source reports it as missing.
         if (Buffer.compare(item[0], last) <= 0 || Buffer.compare(item[0], end) > 0) continue;
         last = item[0];
         yield rewrite === undefined ? item : [item[0], rewrite(item[1])];

@@ -2,9 +2,9 @@ import type { RaftServer } from '../disk/configuration.ts';
 import type { RaftLog } from '../disk/raft-log.ts';
 
 /**
- * How a store spells `AppendedAt` (hashicorp/raft from 1.3.0 on has it): not at all, as Go's own binary time, as a
- * msgpack timestamp without or with its extension header, or as nil. All members of a cluster must be able to decode
- * it, so a new entry takes the form of the entries beside it.
+ * How a store encodes `AppendedAt`, which hashicorp/raft has had since 1.3.0: not at all, as Go's binary time, as a
+ * msgpack timestamp without or with its extension header, or as nil. Every member must be able to decode it, so a new
+ * entry uses the same form as the existing ones.
  */
 export type AppendedAtForm = 'absent' | 'binary' | 'timestamp' | 'timestamp-ext' | 'nil';
 
@@ -14,7 +14,7 @@ const SIX_KEYS = 0x86;
 const NIL = Buffer.of(0xc0);
 const TIMESTAMP_64 = Buffer.of(0xd7, 0xff);
 
-/** The form in a stored `logs` value. Keys are written in alphabetical order, so it is the first or it is not there. */
+/** Detects the form in a stored `logs` value. Keys are sorted, so `AppendedAt` comes first if it is present. */
 export function appendedAtForm(value: Uint8Array): AppendedAtForm {
   if (value[0] !== SIX_KEYS || Buffer.compare(value.subarray(1, 1 + APPENDED_AT.length), APPENDED_AT) !== 0)
     return 'absent';
@@ -26,8 +26,8 @@ export function appendedAtForm(value: Uint8Array): AppendedAtForm {
 }
 
 /**
- * A `raft.Log` as raft-boltdb stores it: the old msgpack spec, where texts and bytes are both raw and no `str8` or
- * `bin` is known; keys in alphabetical order (readers/hashicorp/msgpack-log.ts).
+ * Encodes a `raft.Log` as raft-boltdb does, with sorted keys. It uses the old msgpack spec, in which strings and bytes
+ * are both raw and there is no `str8` or `bin`. The decoder is in ../disk/msgpack-log.ts.
  */
 export function encodeMsgpackLog(
   log: Pick<RaftLog, 'index' | 'term' | 'type' | 'data'>,
@@ -54,9 +54,8 @@ export function encodeMsgpackLog(
 const DATA = raw('Data');
 
 /**
- * A stored `raft.Log` with other data; all else, the leader's clock and keys of later versions among it, stays byte for
- * byte.
- * @param log The value, decoded: its data points into `value`.
+ * Replaces the data of a stored `raft.Log`. All other bytes stay, including the time and keys of later versions.
+ * @param log The decoded value, whose data points into `value`.
  */
 export function withLogData(value: Uint8Array, log: Pick<RaftLog, 'data'>, data: Uint8Array): Buffer {
   const from = log.data.byteOffset - value.byteOffset;
@@ -99,7 +98,7 @@ function arrayHeader(count: number): Buffer {
   return bytes;
 }
 
-/** Raw of the old spec: fixraw below 32 bytes, then two or four bytes of length. */
+/** The raw type of the old spec: fixraw below 32 bytes, otherwise a length of two or four bytes. */
 function raw(value: string | Uint8Array): Buffer {
   const bytes = typeof value === 'string' ? Buffer.from(value) : value;
   if (bytes.length < 32) return Buffer.concat([Buffer.of(0xa0 | bytes.length), bytes]);
@@ -142,10 +141,7 @@ function parts(unixMs: number): { seconds: number; nanos: number } {
   return { seconds, nanos: (unixMs - seconds * 1000) * 1_000_000 };
 }
 
-/**
- * Go's `time.MarshalBinary` in UTC, 15 bytes: version 1, s64 seconds since year 1, s32 nanoseconds, s16 zone
- * (readers/hashicorp/go-time.ts).
- */
+/** Go's `time.MarshalBinary` in UTC, 15 bytes: version 1, s64 seconds since year 1, s32 nanoseconds, s16 zone. */
 export function goBinaryTime(unixMs: number): Buffer {
   const { seconds, nanos } = parts(unixMs);
   const bytes = Buffer.alloc(15);

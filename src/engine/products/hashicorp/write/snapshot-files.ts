@@ -11,9 +11,7 @@ import { encodePeers } from './msgpack-bytes.ts';
 /** The most that is read of a `meta.json`. */
 export const MAX_META_BYTES = 4 << 20;
 
-/**
- * The configuration index that a recovery writes, whatever the log's position (hashicorp/raft api.go `RecoverCluster`).
- */
+/** A recovery writes this configuration index at any log position (hashicorp/raft api.go `RecoverCluster`). */
 const RECOVERY_CONFIGURATION_INDEX = 1;
 
 /** A snapshot's name, which raft calls its ID: `<term>-<index>-<unix milliseconds>`. */
@@ -22,11 +20,10 @@ export function snapshotId({ term, index }: LogPosition, unixMs: number): string
 }
 
 /**
- * Writes `state.bin` and `meta.json` of a file snapshot (hashicorp/raft file_snapshot.go, v1.7.3): the state copied
- * byte by byte and measured on the way, the position and the configuration new. Files are synced; the directories are
- * the caller's to sync.
- * @param state What to copy, and its CRC-64 as its own meta.json has it.
- * @param directory `<base>/snapshots/<id>`, made by this.
+ * Writes `state.bin` and `meta.json` of a file snapshot (hashicorp/raft file_snapshot.go, v1.7.3), with a copy of the
+ * state and a new position and configuration. The files are synced, and the caller syncs the directories.
+ * @param state The file to copy, and the CRC-64 that its own meta.json records.
+ * @param directory `<base>/snapshots/<id>`, which is created here.
  * @throws {CorruptDataError} When the copied state has another checksum.
  */
 export function writeSnapshot(

@@ -12,10 +12,7 @@ import { goBinaryTime } from './msgpack-bytes.ts';
 const BATCH_BYTES = 1 << 20;
 const ALIGNMENT = 8;
 
-/**
- * An entry in the library's own codec (raft-wal v0.4.2 codec.go `BinaryCodec`, readers/raft-wal/codec.ts); no
- * extensions.
- */
+/** Encodes an entry without extensions in the library's own codec (raft-wal v0.4.2 codec.go `BinaryCodec`). */
 export function encodeBinaryLog(log: Pick<RaftLog, 'index' | 'term' | 'type' | 'data'>, unixMs: number): Buffer {
   return Buffer.concat([
     varint(log.index),
@@ -28,9 +25,7 @@ export function encodeBinaryLog(log: Pick<RaftLog, 'index' | 'term' | 'type' | '
   ]);
 }
 
-/**
- * A stored entry with other data; all else stays byte for byte. `log` is the payload, decoded: its data points into it.
- */
+/** Replaces the data of a stored entry and keeps all other bytes. The data of `log` points into `payload`. */
 export function withBinaryData(payload: Uint8Array, log: Pick<RaftLog, 'data'>, data: Uint8Array): Buffer {
   const from = log.data.byteOffset - payload.byteOffset;
   return Buffer.concat([
@@ -41,26 +36,25 @@ export function withBinaryData(payload: Uint8Array, log: Pick<RaftLog, 'data'>, 
   ]);
 }
 
-/** What becomes of an entry as it is stored; the same bytes for one that stays. */
+/** Rewrites a stored entry. It returns the same object for an entry that does not change. */
 export type EntryRewrite = (stored: Uint8Array) => Uint8Array;
 
-/** A new segment file. `keep`: entries of an older one that go before `entry`. */
+/** A new segment file. The entries from the older file in `keep` are written before `entry`. */
 export interface SegmentToWrite {
   baseIndex: LogIndex;
   id: number;
   codec: number;
-  /** Size it is made with, in bytes: the library makes room in advance. */
+  /** The size of the file in bytes, which the library allocates in advance. */
   sizeLimit: number;
   keep: { file: string; name: string; to: LogIndex; rewrite?: EntryRewrite | undefined } | null;
   entry: Uint8Array | null;
 }
 
 /**
- * Writes a segment file (layout: readers/raft-wal/frames.ts): the kept entries' frames as they are, in batches of about
- * a megabyte, the new entry in a batch of its own, and an index behind them when the size limit is reached, which tells
- * the library that the segment is sealed although its list does not say so yet. Synced; the directory is the caller's
- * to sync.
- * @throws {CorruptDataError} When the kept entries are not all there.
+ * Writes and syncs a segment file; the caller syncs the directory. The kept frames are copied in batches of about a
+ * megabyte, and the new entry gets its own batch. If the size limit is reached, an index follows. That tells the
+ * library that the segment is sealed, although its list does not say so yet.
+ * @throws {CorruptDataError} If some of the kept entries are missing.
  */
 export function writeSegment(file: string, segment: SegmentToWrite): void {
   createSynced(file, 0o644, (fd) => {
@@ -138,7 +132,7 @@ class FrameWriter {
   }
 
   finish(): void {
-    // A header alone is nothing committed: the library writes its own when it appends.
+    // A header alone is not committed, because the library writes its own when it appends.
     this.flush();
     if (this.written < this.segment.sizeLimit) fs.ftruncateSync(this.fd, this.segment.sizeLimit);
   }

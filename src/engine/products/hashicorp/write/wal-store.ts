@@ -14,9 +14,7 @@ const STABLE_BUCKET = 'stable';
 const UNSEALED = '0001-01-01T00:00:00Z';
 const USUAL_SEGMENT_BYTES = 64 << 20;
 
-/**
- * The segment list of a `wal-meta.db` as it is stored: the rows as plain objects, so that what we do not know is kept.
- */
+/** The segment list of a `wal-meta.db`. `rows` are the stored objects, so that unknown fields are kept. */
 export interface WalList {
   nextSegmentId: number;
   rows: Record<string, unknown>[];
@@ -62,10 +60,9 @@ export function hasOwnCodec(list: WalList): boolean {
 }
 
 /**
- * How the log is cut behind `keepTo`, ready for an entry at `keepTo` + 1. An unsealed tail that holds `keepTo`, or
- * begins right behind it, is written anew; a sealed segment ends there by its row in the list, as the library truncates
- * (raft-wal v0.4.2 wal.go `truncateTailLocked`), and a new segment follows; where the log does not reach `keepTo`, the
- * new segment is all there is.
+ * Plans to cut the log after `keepTo`, ready for the next entry. An unsealed tail that holds `keepTo`, or begins right
+ * after it, is rewritten. A sealed segment is cut by its row in the list and followed by a new segment, as the library
+ * does (raft-wal v0.4.2 wal.go `truncateTailLocked`). If the log does not reach `keepTo`, only the new segment remains.
  * @param last The log's last entry, 0 for none.
  * @throws {RefusedError} `application-codec` for a log with an encoding of the application's own.
  */
@@ -102,12 +99,12 @@ export function planWalChange(list: WalList, last: LogIndex, keepTo: LogIndex, c
   );
 }
 
-/** How the log is emptied, so that it goes on behind `keepTo`; possible whatever encodes its entries. */
+/** Plans an empty log that continues after `keepTo`. This works with any encoding of the entries. */
 export function planEmptyWal(list: WalList, keepTo: LogIndex, createTime: string): WalChange {
   return newTail(list, -1, keepTo, createTime);
 }
 
-/** A list that ends with row `at`, cut at `keepTo`, and a new segment; -1: the new segment alone. */
+/** Cuts row `at` of the list at `keepTo` and adds a new segment. If `at` is -1, only the new segment remains. */
 function newTail(
   { nextSegmentId: id, rows, segments }: WalList,
   at: number,
@@ -137,7 +134,7 @@ function newTail(
   };
 }
 
-/** Writes `wal-meta.db` anew: the list where it changes, the term where it does; everything else as it is. */
+/** Rewrites `wal-meta.db` with a new list, a new term or both, and keeps everything else. */
 export function rewriteWalMeta(
   from: string,
   into: string,
