@@ -1,6 +1,7 @@
 import path from 'node:path';
+import fs from 'node:fs';
 import type { RecoveredEndpoint } from '../engine/disk/recovery-description.ts';
-import type { Finding } from '../engine/model/finding.ts';
+import { type Finding, finding } from '../engine/model/finding.ts';
 import { keptAlarmFindings } from '../engine/model/kept-alarms.ts';
 import { kubernetesFindings, kubernetesSteps } from '../engine/model/kubernetes.ts';
 import { formerMembers, ownTools } from '../engine/workflows/recover/plan-product.ts';
@@ -8,15 +9,14 @@ import { findProduct } from '../engine/products/index.ts';
 import { keepsVoters } from '../engine/workflows/recover/targets.ts';
 import { type RecoveryPlan, startHints } from '../engine/model/plan.ts';
 import { isArchive } from '../engine/workflows/recover/apply/work-area.ts';
-import { isLabMember } from './apply-consent.ts';
 import { isNamedIn } from './client-environment.ts';
-import { manualLines, warningLines } from './render/manual-steps.ts';
-import { paragraphs } from './render/screen.ts';
+import { manualLines, warningLines, paragraphs } from './render/screen.ts';
 import type { Lines, Style } from './render/style.ts';
 import { listOf } from './render/words.ts';
 import { planCommand, type PlanName } from '../engine/workflows/recover/commands.ts';
 import { command, type Command, commandText, type ConnectionFlags, withFlags } from '../engine/model/command.ts';
 import { shellQuote } from '../engine/model/shell-quote.ts';
+import type { ApplyRefusal } from '../engine/model/apply-report.ts';
 
 /**
  * The command that checks the running result; null if no adapter knows such clusters.
@@ -130,4 +130,26 @@ function connectionFlags({ connection }: RecoveryPlan, endpoint: RecoveredEndpoi
 /** Whether the plan records where the recovered cluster listens. */
 export function hasEndpoints({ connection }: RecoveryPlan): boolean {
   return (connection?.endpoints.length ?? 0) > 0;
+}
+
+/** Why a recovery must be confirmed. It always must: the result is a cluster of one, which tolerates no failure. */
+export function severeReason(plan: RecoveryPlan): string {
+  const { verdict } = plan.why.loss;
+  const rules = [...new Set(plan.overrides.map((override) => override.rule))];
+  return [
+    ...(verdict === 'none' ? [] : [`the loss is ${verdict}`]),
+    ...(rules.length === 0 ? [] : [`${rules.join(', ')} was overridden`]),
+    keepsVoters(plan) ? 'it changes the addresses of all voters' : 'it makes a cluster of one, of which none may fail',
+  ].join('; ');
+}
+
+/** Whether a data directory belongs to a practice cluster, where no confirmation is needed. */
+export function isLabMember(dataDir: string): boolean {
+  return fs.existsSync(path.join(path.dirname(dataDir), 'lab.json'));
+}
+
+export function refusalFindings(refusals: readonly ApplyRefusal[], member: string): Finding[] {
+  return refusals.map((refusal) =>
+    finding(refusal.rule, 'error', refusal.message, { member, fix: refusal.hint.replaceAll('\n', ' ') }),
+  );
 }

@@ -9,14 +9,13 @@ import {
   UsageError,
 } from '../engine/errors.ts';
 import type { Answer } from './answer.ts';
-import type { Run } from './envelope.ts';
-import { toFailure } from './failure.ts';
+import { type Run, toFailure } from './failure.ts';
 import { type Format, globalFlags } from './flags.ts';
 import { manner } from './manner.ts';
 import { showDuration } from './measure.ts';
 import { present, presentFailure } from './present.ts';
 import { createProgressDisplay, type ProgressDisplay } from './progress.ts';
-import type { Redaction } from './redact.ts';
+import type { Redaction } from './escape.ts';
 import { RunLog } from './run-log.ts';
 
 /** The global flags as parsed. */

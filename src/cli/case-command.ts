@@ -1,5 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
+import { Args, Flags } from '@oclif/core';
+import type { Answer } from './answer.ts';
 import { InspectorError, UsageError } from '../engine/errors.ts';
 import { type RecoveryPlan, shortPlanId } from '../engine/model/plan.ts';
 import { parsePlan } from '../engine/workflows/recover/plan/plan-file.ts';
@@ -26,6 +28,27 @@ import { withoutSecrets } from './recorded-words.ts';
 import type { PlanName } from '../engine/workflows/recover/commands.ts';
 import { formatCommand, PROGRAM, shellCommand } from '../engine/model/command.ts';
 import { shellQuote } from '../engine/model/shell-quote.ts';
+
+/** `--case`, of every command that belongs to a recovery. */
+export const caseFlags = {
+  case: Flags.string({
+    helpValue: '<dir>',
+    summary: 'Case directory (default: ./case-<first 8 characters of the cluster id>)',
+  }),
+};
+
+/** The optional plan of `recover show`, `apply` and the like. */
+export const planArg = Args.string({
+  description: "Plan file, or the start of a plan's id (default: the only plan of the case)",
+});
+
+/** `--backup-dir`, of every command that applies a plan. */
+export const backupFlags = {
+  'backup-dir': Flags.string({
+    helpValue: '<dir>',
+    summary: 'Where the backup goes (default: <data directory>.ri, or .raft-inspector inside a mount point)',
+  }),
+};
 
 /** An opened plan and its case. */
 export interface OpenedPlan {
@@ -185,5 +208,22 @@ function idOf(file: string): string {
   } catch (error) {
     if (error instanceof InspectorError) return '';
     throw error;
+  }
+}
+
+/** A command that only looks at plans: one for each of its arguments, or the case's only one. */
+export abstract class PlanCommand<T> extends CaseCommand<T> {
+  /** What there is to say of them. `data`: where the data lies, if the command line says so. */
+  protected abstract about(plans: readonly OpenedPlan[], data: string | undefined): Answer<T> | Promise<Answer<T>>;
+
+  protected override async execute(): Promise<Answer<T>> {
+    // Named one by one: what a class has from the one above it is lost when the framework copies it.
+    const { args: known, flags: knownFlags, baseFlags } = this.ctor;
+    const { args, flags } = await this.parse({ args: known, flags: knownFlags, baseFlags });
+    const { case: given, data } = flags as { case?: string; data?: string };
+    const plans: OpenedPlan[] = [];
+    for (const name of Object.keys(known))
+      plans.push(await this.openPlan(args[name] as string | undefined, given, data));
+    return this.about(plans, data);
   }
 }

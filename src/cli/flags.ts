@@ -1,6 +1,6 @@
 import { Args, Flags, type Interfaces } from '@oclif/core';
 import { parseDuration, parseSize } from './measure.ts';
-import type { Redaction } from './redact.ts';
+import type { Redaction } from './escape.ts';
 
 export const FORMATS = ['table', 'json', 'ndjson', 'yaml', 'md'] as const;
 export type Format = (typeof FORMATS)[number];

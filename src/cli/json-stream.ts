@@ -1,4 +1,5 @@
-import { escapeJson } from './escape.ts';
+import { randomBytes } from 'node:crypto';
+import { escapeJson, hasRawMarks } from './escape.ts';
 
 /** JSON has no 64-bit integers: a safe one prints as a number, a larger one as a string, never rounded. */
 function replacer(_key: string, value: unknown): unknown {
@@ -13,7 +14,7 @@ export function toJson(value: unknown, indent?: number): string {
 }
 
 /** A list that is made while it is read: any iterable except arrays, maps, sets, text and bytes. */
-export function isLazy(value: unknown): value is Iterable<unknown> {
+function isLazy(value: unknown): value is Iterable<unknown> {
   if (typeof value !== 'object' || value === null || !(Symbol.iterator in value)) return false;
   return !Array.isArray(value) && !(value instanceof Map) && !(value instanceof Set) && !ArrayBuffer.isView(value);
 }
@@ -66,4 +67,23 @@ export function* jsonPieces(value: unknown, onError: (error: unknown) => void, d
 
 function nested(value: unknown, depth: number): string {
   return toJson(value, 2).replaceAll('\n', `\n${'  '.repeat(depth)}`);
+}
+
+/**
+ * A value as YAML, safe to look at. js-yaml leaves direction marks and invisible characters raw, which turn the rest of
+ * a line around on a terminal: a text that holds one is written as a JSON string, which is a quoted string in YAML too.
+ * `folds`: long lines are wrapped; commands are easier to copy when they are not.
+ */
+export async function toYaml(value: unknown, { folds = true } = {}): Promise<string> {
+  const { dump } = await import('js-yaml');
+  const stem = `text${randomBytes(8).toString('hex')}n`;
+  const held: string[] = [];
+  const plain: unknown = JSON.parse(toJson(value), (_key, value: unknown) => {
+    if (typeof value !== 'string' || !hasRawMarks(value)) return value;
+    held.push(value);
+    return `${stem}${held.length - 1}e`;
+  });
+  return dump(plain, folds ? {} : { lineWidth: -1 }).replaceAll(new RegExp(`${stem}(\\d+)e`, 'g'), (_, at: string) =>
+    escapeJson(JSON.stringify(held[Number(at)])),
+  );
 }

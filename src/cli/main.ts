@@ -1,9 +1,8 @@
 import { fileURLToPath } from 'node:url';
-import { type Command, Config, type Interfaces, settings } from '@oclif/core';
+import { type Command, Config, type Interfaces, settings, Plugin } from '@oclif/core';
 import { UsageError } from '../engine/errors.ts';
 import { type Asked, type Catalogue, readCommandLine } from './command-line.ts';
-import type { Run } from './envelope.ts';
-import { toFailure } from './failure.ts';
+import { type Run, toFailure } from './failure.ts';
 import { globalFlags } from './flags.ts';
 import { manner } from './manner.ts';
 import { ClosedPipe, terminalWidth, writeAll } from './output.ts';
@@ -67,4 +66,26 @@ function refuseUnknown(asked: Asked): asserts asked is Exclude<Asked, { kind: 'u
 
 function isGlobal(flag: string): boolean {
   return (flag.split('=')[0] ?? '').slice(2) in globalFlags;
+}
+
+/** What a program knows of its package when its commands are inside it. */
+export interface Cargo {
+  readonly root: string;
+  readonly pjson: Interfaces.PJSON;
+  readonly manifest: Interfaces.Manifest;
+  load(id: string): Promise<{ default: unknown }>;
+}
+
+/** The commands in the form in which the framework reads them from a package. */
+export async function carriedCommands(cargo: Cargo): Promise<Carried> {
+  const { root, pjson, manifest } = cargo;
+  const { commands: _directory, ...oclif } = pjson.oclif;
+  const plugin = new Plugin({ root, isRoot: true, ignoreManifest: true, pjson: { ...pjson, oclif } });
+  await plugin.load();
+  plugin.commands = Object.values(manifest.commands).map(({ id, ...command }) => ({
+    id,
+    ...command,
+    load: async () => Object.assign((await cargo.load(id)).default as Command.Class, { id, plugin }),
+  }));
+  return { plugins: new Map([[plugin.name, plugin]]) };
 }

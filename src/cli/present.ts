@@ -1,14 +1,21 @@
 import { EXIT, type ExitCode, exitName, strongestExit } from '../engine/errors.ts';
 import { type Answer, formatNext, type LiveAnswer } from './answer.ts';
-import { type Envelope, type ErrorBody, envelopeEnd, envelopeHead, errorEnvelope, type Run } from './envelope.ts';
+import {
+  type Envelope,
+  type ErrorBody,
+  envelopeEnd,
+  envelopeHead,
+  errorEnvelope,
+  type Run,
+  type Failure,
+  toFailure,
+} from './failure.ts';
 import { escapeControl, escapeLine } from './escape.ts';
-import { type Failure, toFailure } from './failure.ts';
-import { holdsLazy, jsonPieces, toJson } from './json-stream.ts';
+import { holdsLazy, jsonPieces, toJson, toYaml } from './json-stream.ts';
 import type { Manner } from './manner.ts';
 import { ClosedPipe, Output, terminalWidth, writeAll, writeError } from './output.ts';
 import type { Style } from './render/style.ts';
 import { displayWidth, wrapAfter } from './render/text.ts';
-import { toYaml } from './yaml-output.ts';
 import { PROGRAM } from '../engine/model/command.ts';
 
 const SHOWN_NEXT = 3;

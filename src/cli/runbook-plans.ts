@@ -1,4 +1,6 @@
 import fs from 'node:fs';
+import crypto from 'node:crypto';
+import os from 'node:os';
 import { UsageError } from '../engine/errors.ts';
 import { readTextFile } from '../engine/system/text-file.ts';
 import { productNamed } from '../engine/products/index.ts';
@@ -11,7 +13,7 @@ import { withoutCredentials } from '../engine/model/secrets.ts';
 import { refuseCredentials } from './endpoints.ts';
 import { recoveryRunbook } from '../engine/workflows/runbook/recovery-runbook.ts';
 import { replaceRunbook } from '../engine/workflows/runbook/replace-runbook.ts';
-import { type Blank, blank, type Runbook } from '../engine/workflows/runbook/runbook.ts';
+import { type Blank, blank, type Runbook, blanksIn, plainIntro } from '../engine/workflows/runbook/runbook.ts';
 import { upgradeRunbook } from '../engine/workflows/runbook/upgrade-runbook.ts';
 import { madeAt } from '../engine/workflows/runbook/words.ts';
 import { reachedWith } from './after-apply.ts';
@@ -22,9 +24,59 @@ import { type LiveFlagValues, liveFlags, type OpenedCluster } from './live-flags
 import { addressOf, checkMemberId } from './member-args.ts';
 import { settingsFor } from './membership-command.ts';
 import { readUpgradePlan } from './upgrade-file.ts';
-import { command, commandText, type ConnectionFlags, unquoted } from '../engine/model/command.ts';
+import { command, commandText, type ConnectionFlags, unquoted, placeholder } from '../engine/model/command.ts';
 import { givenFlags } from './flags.ts';
 import type { PlanName } from '../engine/workflows/recover/commands.ts';
+import { plainText } from '../engine/model/markdown-text.ts';
+import { renderMarkdown } from '../engine/workflows/runbook/markdown.ts';
+import { renderScript } from '../engine/workflows/runbook/shell-script.ts';
+import { toYaml } from './json-stream.ts';
+
+export type RunbookFormat = 'md' | 'sh' | 'yaml';
+
+const BY_ENDING: Readonly<Record<string, RunbookFormat>> = {
+  md: 'md',
+  markdown: 'md',
+  sh: 'sh',
+  yaml: 'yaml',
+  yml: 'yaml',
+};
+
+/** The format that `--format` asks for, else the one that the file's ending means, else Markdown. */
+export function runbookFormat(asked: string | undefined, file: string | undefined): RunbookFormat {
+  const ending = BY_ENDING[/\.([a-z]+)$/i.exec(file ?? '')?.[1]?.toLowerCase() ?? ''];
+  const format = asked === 'md' || asked === 'sh' || asked === 'yaml' ? asked : undefined;
+  if (format !== undefined && ending !== undefined && format !== ending)
+    throw new UsageError(
+      `--format ${format} does not fit the file name ${file ?? ''}`,
+      'Leave out --format: the ending of the file name decides',
+    );
+  return format ?? ending ?? 'md';
+}
+
+/** A runbook as text. Programs run their commands in this directory, wherever they are started. */
+export async function runbookText(runbook: Runbook, format: RunbookFormat): Promise<string> {
+  const directory = process.cwd();
+  if (format === 'md') return renderMarkdown(runbook, { host: os.hostname(), directory });
+  if (format === 'sh') return renderScript(runbook, { directory });
+  const { toRunbookFile } = await import('../engine/workflows/runbook/runbook-file.ts');
+  const blanks = blanksIn(runbook);
+  const head = [
+    `Runbook: ${plainText(runbook.title)}`,
+    '',
+    ...plainIntro(runbook),
+    `Look at it with: ${commandText('runbook run', [placeholder('this file')])}. It acts with --execute.`,
+    ...(blanks.length === 0
+      ? []
+      : ['', 'Fill in under values:', ...blanks.map(({ name, what }) => `  ${name}: ${what}`)]),
+  ];
+  const comments = head
+    .join('\n')
+    .replaceAll(/\n{3,}/g, '\n\n')
+    .split('\n');
+  const body = await toYaml(toRunbookFile(runbook, { id: crypto.randomUUID(), directory }), { folds: false });
+  return `${comments.map((line) => `# ${line}`.trimEnd()).join('\n')}\n${body}`;
+}
 
 const MAX_PLAN_BYTES = 1024 * 1024;
 /** Pages show where the product listens as it is installed. */

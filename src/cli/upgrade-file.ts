@@ -1,4 +1,4 @@
-import { RefusedError, UsageError } from '../engine/errors.ts';
+import { RefusedError, UsageError, EXIT } from '../engine/errors.ts';
 import type { LiveCluster } from '../engine/live/cluster.ts';
 import type { MemberList } from '../engine/live/member-list.ts';
 import { writeNewFile } from '../engine/workflows/recover/case/case-directory.ts';
@@ -6,8 +6,13 @@ import { readTextFile } from '../engine/system/text-file.ts';
 import { withBoundedAliases } from '../engine/system/yaml-aliases.ts';
 import { UPGRADE_PLAN, type UpgradePlan } from '../engine/workflows/upgrade/upgrade-plan.ts';
 import type { LiveFlagValues } from './live-flags.ts';
-import { toYaml } from './yaml-output.ts';
-import { commandText, placeholder } from '../engine/model/command.ts';
+import { toYaml } from './json-stream.ts';
+import { commandText, placeholder, type Command } from '../engine/model/command.ts';
+import { unreadFindings } from '../engine/live/unread-endpoints.ts';
+import { finding, type Finding } from '../engine/model/finding.ts';
+import type { UpgradeReport } from '../engine/workflows/upgrade/upgrade-report.ts';
+import type { Answer } from './answer.ts';
+import { upgradeReportLines } from './render/upgrade.ts';
 
 const MAX_PLAN_BYTES = 1024 * 1024;
 
@@ -65,4 +70,42 @@ export function refuseOther(
       `cluster ${list.clusterId} answers; the plan is for ${clusterId}`,
       'Check the endpoints, or plan again',
     );
+}
+
+/**
+ * Where an upgrade stands, with exit 11 if it is over and could not be verified.
+ * @param list Null if the cluster did not answer at the end.
+ */
+export function upgradeAnswer(
+  report: UpgradeReport,
+  plan: UpgradePlan,
+  list: MemberList | null,
+  next: Command[],
+): Answer<UpgradeReport> {
+  const shown: UpgradeReport = list === null && report.state === 'done' ? { ...report, state: 'unverified' } : report;
+  const findings = [...unobserved(shown), ...(list === null ? [unanswered()] : unreadFindings(list))];
+  return {
+    data: shown,
+    findings,
+    next,
+    exits: shown.state === 'unverified' ? [EXIT.unverifiable] : [],
+    screen: (style) => upgradeReportLines(shown, plan, style, { findings }),
+  };
+}
+
+function unobserved({ members }: UpgradeReport): Finding[] {
+  return members
+    .filter(({ isUnverified }) => isUnverified === true)
+    .map(({ name }) =>
+      finding('restart-unobserved', 'warn', `${name} is healthy, but its restart could not be observed from here`, {
+        member: name,
+        fix: 'Check on its host when its process started',
+      }),
+    );
+}
+
+function unanswered(): Finding {
+  return finding('cluster-unread', 'warn', 'the cluster did not answer after the last restart', {
+    fix: `Check it with ${commandText('member list')}`,
+  });
 }

@@ -1,7 +1,6 @@
 import { getAsset } from 'node:sea';
 import type { Interfaces } from '@oclif/core';
-import { carriedCommands } from '../cli/carried-commands.ts';
-import type { Carried } from '../cli/main.ts';
+import { carriedCommands, type Carried } from '../cli/main.ts';
 
 /** Where the package would lie if it were installed: nothing is read there. */
 export const PACKAGE = '/raft-inspector/';

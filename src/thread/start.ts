@@ -3,8 +3,7 @@
 import fs from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { workerData } from 'node:worker_threads';
-import { type Cargo, carriedCommands } from '../cli/carried-commands.ts';
-import { main } from '../cli/main.ts';
+import { type Cargo, carriedCommands, main } from '../cli/main.ts';
 import { shareStage } from '../cli/output.ts';
 import type { ReadingId, ThreadData } from '../cli/supervise.ts';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { publicReport } from '../../src/cli/doctor-answer.ts';
+import { publicReport } from '../../src/cli/render/doctor.ts';
 import { shellFix, unread, wrong } from '../../src/engine/workflows/doctor/check.ts';
 
 describe('the JSON of a doctor report', () => {

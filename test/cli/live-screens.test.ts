@@ -1,11 +1,16 @@
 import assert from 'node:assert/strict';
-import { changesBetween, WatchMemory } from '../../src/cli/member-watch.ts';
-import { kvEventLine, kvGetLines } from '../../src/cli/render/cluster.ts';
-import { healthOf, memberListLines } from '../../src/cli/render/cluster.ts';
-import { membershipChangeLines } from '../../src/cli/render/cluster.ts';
-import { prometheusLines } from '../../src/cli/render/prometheus.ts';
+import {
+  changesBetween,
+  WatchMemory,
+  kvEventLine,
+  kvGetLines,
+  healthOf,
+  memberListLines,
+  membershipChangeLines,
+  prometheusLines,
+} from '../../src/cli/render/cluster.ts';
 import { createStyle } from '../../src/cli/render/style.ts';
-import { jsonValue } from '../../src/cli/value-words.ts';
+import { jsonValue } from '../../src/cli/kv-args.ts';
 import { findingsOf } from '../../src/commands/member/list.ts';
 import { finding } from '../../src/engine/model/finding.ts';
 import { planMembership } from '../../src/engine/workflows/membership/plan.ts';

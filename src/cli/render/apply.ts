@@ -6,8 +6,7 @@ import type { RehearsalReport, VerifyReport } from '../../engine/model/verify-re
 import type { FenceReport } from '../../engine/workflows/recover/apply/fence.ts';
 import type { Undoable } from '../../engine/workflows/recover/apply/status.ts';
 import { showDuration, showSize } from '../measure.ts';
-import { warningLines } from './manual-steps.ts';
-import { capitals, checks, hang, head, listing, paragraphs, rest, steps, table } from './screen.ts';
+import { warningLines, capitals, checks, hang, head, listing, paragraphs, rest, steps, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { counted, lossWords, nameOf, showMinute } from './words.ts';
 import { undoCommand } from '../../engine/workflows/recover/commands.ts';

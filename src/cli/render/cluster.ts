@@ -5,6 +5,7 @@ import {
   type LiveMember,
   type MemberList,
   nameOf,
+  memberOf,
 } from '../../engine/live/member-list.ts';
 import type { MemberDiff, MembershipPlan } from '../../engine/workflows/membership/plan.ts';
 import type { RunReport } from '../../engine/workflows/membership/run.ts';
@@ -12,12 +13,86 @@ import { showUnread, UNREAD_FIX } from '../../engine/live/unread-endpoints.ts';
 import type { Finding } from '../../engine/model/finding.ts';
 import type { KvRead } from '../../engine/raft/client/kv-client.ts';
 import type { KvEvent } from '../../engine/raft/native/kv-query.ts';
-import { escapeBytes } from '../escape.ts';
+import { escapeBytes, escapeControl } from '../escape.ts';
 import { showDuration } from '../measure.ts';
-import type { WatchMemory } from '../member-watch.ts';
 import { capitals, hang, head, paragraphs, shortList, shortTable, steps, table, unwrapped } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { counted } from './words.ts';
+
+const CELLS = 20;
+const MOST_EVENTS = 6;
+/** From this lag on, in entries, a cell shows the sign. */
+const SIGNS: readonly (readonly [number, string])[] = [
+  [100_000, '#'],
+  [10_000, '*'],
+  [1000, '+'],
+  [100, '='],
+  [10, '-'],
+  [2, ':'],
+  [0, '.'],
+];
+
+/** What `member list --watch` remembers from one look to the next. */
+export class WatchMemory {
+  private readonly cells = new Map<string, string>();
+  private readonly log: string[] = [];
+  private last: MemberList | null = null;
+
+  constructor(private readonly intervalMs: number) {}
+
+  /** Takes a look, or null when no member answered. */
+  add(list: MemberList | null, clock: string): void {
+    for (const id of new Set([...this.cells.keys(), ...(list?.members ?? []).map((member) => member.id)])) {
+      const member = list === null ? undefined : memberOf(list, id);
+      if (list !== null && member === undefined) this.cells.delete(id);
+      else this.cells.set(id, `${this.cells.get(id) ?? ''}${signOf(member)}`.slice(-CELLS));
+    }
+    if (list !== null) {
+      if (this.last !== null) this.log.unshift(...changesBetween(this.last, list).map((text) => `${clock}  ${text}`));
+      this.log.splice(MOST_EVENTS);
+      this.last = list;
+    }
+  }
+
+  get history(): ReadonlyMap<string, string> {
+    return new Map([...this.cells].map(([id, cells]) => [id, cells.padStart(CELLS)]));
+  }
+
+  get events(): readonly string[] {
+    return this.log;
+  }
+
+  /** `LAG, LAST 40 s`. */
+  get header(): string {
+    return `LAG, LAST ${Math.round((CELLS * this.intervalMs) / 1000)} s`.padEnd(CELLS);
+  }
+}
+
+function signOf(member: { healthy: boolean; lag: number | null } | undefined): string {
+  if (member === undefined || !member.healthy) return 'x';
+  const { lag } = member;
+  return lag === null ? '?' : (SIGNS.find(([from]) => lag >= from)?.[1] ?? '.');
+}
+
+/** What became different, in words: members that came and went, the leader. */
+export function changesBetween(before: MemberList, after: MemberList): string[] {
+  const changes: string[] = [];
+  const name = (id: string | null): string =>
+    id === null ? 'none' : escapeControl(nameOf(memberOf(after, id) ? after : before, id));
+  if (before.leader !== after.leader || before.term !== after.term) {
+    changes.push(`leader ${name(before.leader)} -> ${name(after.leader)}, term ${before.term} -> ${after.term}`);
+  }
+  for (const member of after.members) {
+    const old = memberOf(before, member.id);
+    if (old === undefined) changes.push(`${name(member.id)} added as ${member.role}`);
+    else if (old.role !== member.role) changes.push(`${name(member.id)} is a ${member.role} now`);
+    if (old !== undefined && old.healthy !== member.healthy)
+      changes.push(member.healthy ? `${name(member.id)} is back` : `${name(member.id)} is down`);
+  }
+  for (const member of before.members)
+    if (memberOf(after, member.id) === undefined) changes.push(`${name(member.id)} removed`);
+  return changes;
+}
 
 const CATCHING_UP_ENTRIES = 100;
 
@@ -195,4 +270,53 @@ export function kvEventLine(event: Exclude<KvEvent, { kind: 'lost' }>, style: St
   const value = event.kind === 'put' ? ` = ${escapeBytes(event.value)}` : '';
   const word = event.kind === 'put' ? 'put   ' : style.caution('delete');
   return `${style.dim(String(event.revision).padStart(8))}  ${word}  ${escapeBytes(event.key)}${value}`;
+}
+
+type Value = number | boolean | null;
+
+/** `member list --format prom`: the Prometheus text format, version 0.0.4. Unknown values have no sample. */
+export function* prometheusLines({ members, ...list }: MemberList, kind: string): Lines {
+  const cluster = { cluster: list.clusterId, kind };
+  const metrics: [name: string, help: string, value: Value | ((member: LiveMember) => Value)][] = [
+    ['has_leader', 'Whether the cluster has a leader.', list.leader !== null],
+    ['term', 'Current term.', list.term],
+    ['commit_index', 'Highest entry that is known to be committed.', list.commitIndex],
+    ['voters', 'Voting members.', members.filter((member) => member.role === 'voter').length],
+    ['quorum', 'Voters that make a majority.', list.quorum],
+    ['failures_tolerated', 'Voters that may still fail.', list.failuresTolerated],
+    ['change_pending', 'Whether a membership change is not committed yet.', list.pendingChange !== null],
+    ['member_up', 'Whether the member answers.', (member) => member.healthy],
+    ['member_is_leader', 'Whether the member leads.', (member) => member.isLeader],
+    ['member_match_index', 'Highest entry known to be on its disk.', (member) => member.matchIndex],
+    ['member_lag_entries', 'Entries behind the commit index.', (member) => member.lag],
+    ['member_last_contact_seconds', 'Time since the leader last heard from the member.', secondsSince],
+  ];
+  for (const [name, help, value] of metrics) {
+    const samples: [labels: Readonly<Record<string, string>>, value: Value][] =
+      typeof value === 'function'
+        ? members.map((member) => [
+            { ...cluster, member: member.id, name: member.name, role: member.role },
+            value(member),
+          ])
+        : [[cluster, value]];
+    const known = samples.filter(([, sample]) => sample !== null);
+    if (known.length > 0) yield* [`# HELP raft_inspector_${name} ${help}`, `# TYPE raft_inspector_${name} gauge`];
+    for (const [labels, sample] of known) {
+      const pairs = Object.entries(labels).map(([key, text]) => `${key}="${escapeLabel(text)}"`);
+      yield `raft_inspector_${name}{${pairs.join(',')}} ${Number(sample)}`;
+    }
+  }
+}
+
+function secondsSince({ lastContactMs }: LiveMember): number | null {
+  return lastContactMs === null ? null : lastContactMs / 1000;
+}
+
+/**
+ * The format has only three escapes, and parsers reject the whole file for any other. Other characters that are unsafe
+ * on a terminal are therefore spelled out first, as ordinary text of the label.
+ */
+function escapeLabel(text: string): string {
+  const safe = text.split('\n').map(escapeControl).join('\n');
+  return safe.replaceAll('\\', '\\\\').replaceAll('"', '\\"').replaceAll('\n', '\\n');
 }

@@ -1,4 +1,4 @@
-import { worstFirst, type DoctorCheck, checkStatus } from '../../engine/workflows/doctor/check.ts';
+import { worstFirst, type DoctorCheck, checkStatus, overallState } from '../../engine/workflows/doctor/check.ts';
 import type { JoinReport } from '../../engine/workflows/doctor/join/examine-join.ts';
 import type { HostReport } from '../../engine/workflows/doctor/host/examine-host.ts';
 import type { DoctorReport } from '../../engine/workflows/doctor/cluster/examine.ts';
@@ -6,6 +6,8 @@ import { counted } from '../../engine/report/words.ts';
 import { capitals, hang, head, steps } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { padTo } from './text.ts';
+import { EXIT, type ExitCode } from '../../engine/errors.ts';
+import { finding, type Finding } from '../../engine/model/finding.ts';
 
 /** The screen of `doctor`: the failed checks first, then the steps that would fix them. */
 export function* doctorLines(report: DoctorReport, style: Style): Lines {
@@ -67,7 +69,7 @@ const MARKS = {
 };
 
 /** A row for each check, with its fix below it. */
-export function* checkRows(checks: readonly DoctorCheck[], style: Style): Lines {
+function* checkRows(checks: readonly DoctorCheck[], style: Style): Lines {
   const width = Math.max(0, ...checks.map(({ name }) => name.length));
   for (const check of checks) {
     const { name, detail, fix, fixCommand } = check;
@@ -76,4 +78,22 @@ export function* checkRows(checks: readonly DoctorCheck[], style: Style): Lines 
     if (fix !== undefined)
       yield* hang(style, ' '.repeat(width + 10), fixCommand === undefined ? style.dim(fix) : style.command(fix));
   }
+}
+
+export function checkExits(checks: readonly DoctorCheck[]): ExitCode[] {
+  return overallState(checks) === 'unverified' ? [EXIT.unverifiable] : [];
+}
+
+/** What failed as errors and what deserves a look as warnings, under the ids of the checks. */
+export function checkFindings(checks: readonly DoctorCheck[]): Finding[] {
+  return checks
+    .filter((check) => check.isUnread === true || ['wrong', 'warning'].includes(checkStatus(check)))
+    .map(({ name, ok, detail, fix = '' }) =>
+      finding(`doctor-${name}`, ok === false ? 'error' : 'warn', `${name}: ${detail}`, { fix }),
+    );
+}
+
+/** A report as `--json` prints it, without the fields of its checks that only steer the screen and the next commands. */
+export function publicReport<Report extends { readonly checks: readonly DoctorCheck[] }>(report: Report): Report {
+  return { ...report, checks: report.checks.map(({ fixCommand: _command, isUnknown: _unknown, ...check }) => check) };
 }

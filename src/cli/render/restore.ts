@@ -1,8 +1,7 @@
 import { kubernetesSteps } from '../../engine/model/kubernetes.ts';
 import { type RestoreReport, restoreFindings } from '../../engine/workflows/recover/restore/restore.ts';
 import { showSize } from '../measure.ts';
-import { manualLines, warningLines } from './manual-steps.ts';
-import { capitals, checks, head, paragraphs } from './screen.ts';
+import { manualLines, warningLines, capitals, checks, head, paragraphs } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { listOf, positionOf } from './words.ts';
 

@@ -4,6 +4,7 @@ import { escapePart } from '../escape.ts';
 import type { Lines, Paint, Style } from './style.ts';
 import { type Column, columns } from './table.ts';
 import { displayWidth, padTo, wrapAfter } from './text.ts';
+import type { ManualStep } from '../../engine/model/old-members.ts';
 
 /** Where the context begins in a head line. */
 const CONTEXT_COLUMN = 46;
@@ -141,4 +142,22 @@ export function steps(style: Style, list: readonly ShownStep[]): string[] {
   const rows = listing(unwrapped(style), cells);
   const width = Math.max(...rows.map(displayWidth));
   return rows.flatMap((row, at) => hang(style, `${padTo(row, width)}  `, list[at]?.detail ?? ''));
+}
+
+/** Steps to do by hand under a heading that says where. A command is never wrapped, because it is copied. */
+export function* manualLines(heading: string, steps: readonly ManualStep[], style: Style): Lines {
+  if (steps.length === 0) return;
+  yield* hang(style, '  ', heading);
+  for (const { text, command } of steps) {
+    yield* hang(style, '    - ', text);
+    for (const line of command?.split('\n') ?? []) yield `      ${line}`;
+  }
+}
+
+/** The findings that are more than information. */
+export function warningLines(findings: readonly Finding[], style: Style): Lines {
+  return findingLines(
+    findings.filter(({ severity }) => severity !== 'info'),
+    style,
+  );
 }

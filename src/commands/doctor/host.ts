@@ -1,9 +1,8 @@
 import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { checkExits, checkFindings, publicReport } from '../../cli/doctor-answer.ts';
+import { checkExits, checkFindings, publicReport, hostLines } from '../../cli/render/doctor.ts';
 import { flagsIn } from '../../cli/flags.ts';
-import { hostLines } from '../../cli/render/doctor.ts';
 import { examineHost, type HostReport } from '../../engine/workflows/doctor/host/examine-host.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { command } from '../../engine/model/command.ts';

@@ -1,11 +1,10 @@
 import type { Answer } from '../../cli/answer.ts';
 import { ChangeCommand } from '../../cli/change-command.ts';
 import { changeFlags, consentTo } from '../../cli/consent.ts';
-import { checkExits, checkFindings, publicReport } from '../../cli/doctor-answer.ts';
+import { checkExits, checkFindings, publicReport, doctorLines } from '../../cli/render/doctor.ts';
 import { durationFlag } from '../../cli/flags.ts';
 import { REAL_TIME, withCluster } from '../../cli/live-command.ts';
 import { liveFlags, type OpenedCluster } from '../../cli/live-flags.ts';
-import { doctorLines } from '../../cli/render/doctor.ts';
 import type { Lines, Style } from '../../cli/render/style.ts';
 import {
   applyCures,

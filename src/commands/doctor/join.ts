@@ -1,12 +1,11 @@
 import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { checkExits, checkFindings, publicReport } from '../../cli/doctor-answer.ts';
+import { checkExits, checkFindings, publicReport, joinLines } from '../../cli/render/doctor.ts';
 import { flagsIn } from '../../cli/flags.ts';
 import { withCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { checkAddress } from '../../cli/member-args.ts';
-import { joinLines } from '../../cli/render/doctor.ts';
 import type { DoctorCheck } from '../../engine/workflows/doctor/check.ts';
 import { examineJoin, type JoinReport } from '../../engine/workflows/doctor/join/examine-join.ts';
 import { UsageError } from '../../engine/errors.ts';

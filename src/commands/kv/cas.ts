@@ -2,11 +2,19 @@ import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { escapeBytes } from '../../cli/escape.ts';
-import { KV_TIMEOUT_MS, keyArg, keyBytes, literalFlag, valueArg } from '../../cli/kv-args.ts';
+import {
+  KV_TIMEOUT_MS,
+  keyArg,
+  keyBytes,
+  literalFlag,
+  valueArg,
+  jsonValue,
+  type ShownValue,
+  valueFrom,
+} from '../../cli/kv-args.ts';
 import { withCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { kvWrittenLine } from '../../cli/render/cluster.ts';
-import { jsonValue, type ShownValue, valueFrom } from '../../cli/value-words.ts';
 import { EXIT, UsageError } from '../../engine/errors.ts';
 import type { KvExpectation } from '../../engine/raft/native/kv-command.ts';
 import { command } from '../../engine/model/command.ts';

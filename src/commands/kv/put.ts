@@ -1,10 +1,9 @@
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { KV_TIMEOUT_MS, keyArg, keyBytes, literalFlag, valueArg } from '../../cli/kv-args.ts';
+import { KV_TIMEOUT_MS, keyArg, keyBytes, literalFlag, valueArg, valueFrom } from '../../cli/kv-args.ts';
 import { withCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { kvWrittenLine } from '../../cli/render/cluster.ts';
-import { valueFrom } from '../../cli/value-words.ts';
 import { command } from '../../engine/model/command.ts';
 
 interface KvPutReport {

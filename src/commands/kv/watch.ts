@@ -6,7 +6,7 @@ import { writeError } from '../../cli/output.ts';
 import { kvEventLine } from '../../cli/render/cluster.ts';
 import { escapeControl } from '../../cli/escape.ts';
 import { StreamCommand } from '../../cli/stream-command.ts';
-import { jsonValue } from '../../cli/value-words.ts';
+import { jsonValue } from '../../cli/kv-args.ts';
 import type { KvEvent } from '../../engine/raft/native/kv-query.ts';
 
 type Change = Exclude<KvEvent, { kind: 'lost' }>;

@@ -1,17 +1,21 @@
 import path from 'node:path';
 import { Flags } from '@oclif/core';
-import { afterApplyLines, resultFindings, startWords, verifyByHand, verifyCommand } from '../../cli/after-apply.ts';
+import {
+  afterApplyLines,
+  resultFindings,
+  startWords,
+  verifyByHand,
+  verifyCommand,
+  severeReason,
+} from '../../cli/after-apply.ts';
 import type { Answer } from '../../cli/answer.ts';
-import { severeReason } from '../../cli/apply-consent.ts';
 import { askingWorld, othersFlags } from '../../cli/asking-others.ts';
-import { CaseCommand } from '../../cli/case-command.ts';
-import { backupFlags, caseFlags, planArg } from '../../cli/case-flags.ts';
+import { CaseCommand, backupFlags, caseFlags, planArg } from '../../cli/case-command.ts';
 import { changeFlags } from '../../cli/consent.ts';
-import { type Disk, DiskChanges } from '../../cli/disk-changes.ts';
-import { disksOf } from '../../cli/disks-of-plan.ts';
+import { type Disk, DiskChanges, disksOf } from '../../cli/disk-changes.ts';
 import { overridesOf } from '../../cli/live-command.ts';
 import { applyLines } from '../../cli/render/apply.ts';
-import { warningLines } from '../../cli/render/manual-steps.ts';
+import { warningLines } from '../../cli/render/screen.ts';
 import { listOf } from '../../cli/render/words.ts';
 import { EXIT, type InspectorError } from '../../engine/errors.ts';
 import type { ApplyReport } from '../../engine/model/apply-report.ts';

@@ -1,22 +1,24 @@
-import { afterApplyLines, resultFindings, verifyCommand } from '../../cli/after-apply.ts';
+import {
+  afterApplyLines,
+  resultFindings,
+  verifyCommand,
+  isLabMember,
+  refusalFindings,
+  severeReason,
+} from '../../cli/after-apply.ts';
 import type { Answer } from '../../cli/answer.ts';
-import { isLabMember, refusalFindings, severeReason } from '../../cli/apply-consent.ts';
-import { CaseCommand, shortestPlanName, planInCase } from '../../cli/case-command.ts';
+import { CaseCommand, shortestPlanName, planInCase, backupFlags, caseFlags } from '../../cli/case-command.ts';
 import { askingWorld, othersFlags } from '../../cli/asking-others.ts';
-import { backupFlags, caseFlags } from '../../cli/case-flags.ts';
 import { changeFlags, consentTo, executeFlags } from '../../cli/consent.ts';
-import { factFlags } from '../../cli/fact-flags.ts';
+import { factFlags, refuseWithoutSource, surveyAndPick } from '../../cli/survey-pick.ts';
 import { givenFlags, placeArg } from '../../cli/flags.ts';
 import { overridesOf } from '../../cli/live-command.ts';
 import { originals, placeFlags } from '../../cli/places.ts';
 import { connectionFlags, decisionsOf, planFlags } from '../../cli/plan-flags.ts';
 import { applyLines } from '../../cli/render/apply.ts';
-import { warningLines } from '../../cli/render/manual-steps.ts';
+import { warningLines, paragraphs } from '../../cli/render/screen.ts';
 import { planScreen } from '../../cli/render/plan.ts';
-import { paragraphs } from '../../cli/render/screen.ts';
 import type { Style } from '../../cli/render/style.ts';
-import { refuseWithoutSource } from '../../cli/restore-command.ts';
-import { surveyAndPick } from '../../cli/survey-pick.ts';
 import { type ExitCode, UsageError } from '../../engine/errors.ts';
 import type { ApplyReport } from '../../engine/model/apply-report.ts';
 import { type RecoveryPlan, startHints } from '../../engine/model/plan.ts';

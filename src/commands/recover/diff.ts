@@ -1,8 +1,6 @@
 import { Args } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
-import type { OpenedPlan } from '../../cli/case-command.ts';
-import { caseFlags } from '../../cli/case-flags.ts';
-import { PlanCommand } from '../../cli/plan-command.ts';
+import { type OpenedPlan, caseFlags, PlanCommand } from '../../cli/case-command.ts';
 import { planDiffScreen } from '../../cli/render/plan.ts';
 import { diffPlans, type PlanDifference } from '../../engine/workflows/recover/plan/diff.ts';
 

@@ -1,7 +1,6 @@
 import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
-import { CaseCommand } from '../../cli/case-command.ts';
-import { caseFlags } from '../../cli/case-flags.ts';
+import { CaseCommand, caseFlags } from '../../cli/case-command.ts';
 import { overridesOf } from '../../cli/live-command.ts';
 import { fenceLines } from '../../cli/render/apply.ts';
 import type { RecoveryPlan } from '../../engine/model/plan.ts';

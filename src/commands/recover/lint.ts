@@ -1,7 +1,5 @@
 import type { Answer } from '../../cli/answer.ts';
-import type { OpenedPlan } from '../../cli/case-command.ts';
-import { caseFlags, planArg } from '../../cli/case-flags.ts';
-import { PlanCommand } from '../../cli/plan-command.ts';
+import { type OpenedPlan, caseFlags, planArg, PlanCommand } from '../../cli/case-command.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { counted } from '../../cli/render/words.ts';
 import { shortPlanId } from '../../engine/model/plan.ts';

@@ -1,17 +1,19 @@
 import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { CaseCommand } from '../../cli/case-command.ts';
-import { escapeControl } from '../../cli/escape.ts';
-import { type FactFlagValues, factFlags } from '../../cli/fact-flags.ts';
+import { escapeControl, showKey } from '../../cli/escape.ts';
+import {
+  type FactFlagValues,
+  factFlags,
+  movePeersFile,
+  restoreCommands,
+  surveyAndPick,
+} from '../../cli/survey-pick.ts';
 import { givenFlags, placeArg } from '../../cli/flags.ts';
 import { originals, placeFlags, type PlaceFlagValues, wrongPlaces } from '../../cli/places.ts';
-import { showKey } from '../../cli/redact.ts';
-import { movePeersFile } from '../../cli/peers-file.ts';
-import { restoreCommands } from '../../cli/restore-command.ts';
 import { pickScreen } from '../../cli/render/pick.ts';
 import type { Style } from '../../cli/render/style.ts';
 import { hang } from '../../cli/render/screen.ts';
-import { surveyAndPick } from '../../cli/survey-pick.ts';
 import { EXIT, type ExitCode, type InspectorError } from '../../engine/errors.ts';
 import type { LossVerdict, PickReport } from '../../engine/model/pick-report.ts';
 import { caseDirectory } from '../../engine/workflows/recover/case/case-directory.ts';

@@ -1,8 +1,7 @@
 import path from 'node:path';
 import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
-import { CaseCommand } from '../../cli/case-command.ts';
-import { caseFlags, planArg } from '../../cli/case-flags.ts';
+import { CaseCommand, caseFlags, planArg } from '../../cli/case-command.ts';
 import { escapeControl } from '../../cli/escape.ts';
 import { clientEnvironment } from '../../cli/client-environment.ts';
 import { programOf } from '../../cli/lab-frame.ts';

@@ -1,7 +1,5 @@
 import type { Answer } from '../../cli/answer.ts';
-import type { OpenedPlan } from '../../cli/case-command.ts';
-import { caseFlags, planArg } from '../../cli/case-flags.ts';
-import { PlanCommand } from '../../cli/plan-command.ts';
+import { type OpenedPlan, caseFlags, planArg, PlanCommand } from '../../cli/case-command.ts';
 import { planScreen } from '../../cli/render/plan.ts';
 import type { RecoveryPlan } from '../../engine/model/plan.ts';
 import { lintPlan } from '../../engine/workflows/recover/plan/lint.ts';

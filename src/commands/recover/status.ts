@@ -1,13 +1,10 @@
 import fs from 'node:fs';
 import { Flags } from '@oclif/core';
-import { pickAgain, verifyCommand } from '../../cli/after-apply.ts';
+import { pickAgain, verifyCommand, isLabMember } from '../../cli/after-apply.ts';
 import type { Answer } from '../../cli/answer.ts';
-import type { OpenedPlan } from '../../cli/case-command.ts';
-import { caseFlags, planArg } from '../../cli/case-flags.ts';
-import { answerFor, disksOf, elsewhereLines } from '../../cli/disks-of-plan.ts';
-import { PlanCommand } from '../../cli/plan-command.ts';
+import { type OpenedPlan, caseFlags, planArg, PlanCommand } from '../../cli/case-command.ts';
+import { answerFor, disksOf, elsewhereLines } from '../../cli/disk-changes.ts';
 import { statusLines } from '../../cli/render/apply.ts';
-import { isLabMember } from '../../cli/apply-consent.ts';
 import { executeFlags } from '../../cli/consent.ts';
 import { EXIT, UsageError } from '../../engine/errors.ts';
 import type { RecoveryStatus } from '../../engine/model/apply-report.ts';

@@ -1,11 +1,9 @@
 import path from 'node:path';
 import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
-import { CaseCommand, type OpenedPlan } from '../../cli/case-command.ts';
-import { caseFlags, planArg } from '../../cli/case-flags.ts';
+import { CaseCommand, type OpenedPlan, caseFlags, planArg } from '../../cli/case-command.ts';
 import { changeFlags } from '../../cli/consent.ts';
-import { DiskChanges } from '../../cli/disk-changes.ts';
-import { type DisksOfPlan, disksOf } from '../../cli/disks-of-plan.ts';
+import { DiskChanges, type DisksOfPlan, disksOf } from '../../cli/disk-changes.ts';
 import { overridesOf } from '../../cli/live-command.ts';
 import { undoableLines, undoLines } from '../../cli/render/apply.ts';
 import { EXIT } from '../../engine/errors.ts';

@@ -1,14 +1,13 @@
 import { Flags } from '@oclif/core';
 import { hasEndpoints, kubernetesLines, productFindings } from '../../cli/after-apply.ts';
 import type { Answer } from '../../cli/answer.ts';
-import { CaseCommand } from '../../cli/case-command.ts';
-import { caseFlags, planArg } from '../../cli/case-flags.ts';
+import { CaseCommand, caseFlags, planArg } from '../../cli/case-command.ts';
 import { isNamedIn } from '../../cli/client-environment.ts';
 import { durationFlag, givenFlags, REPEATABLE } from '../../cli/flags.ts';
 import { withCluster } from '../../cli/live-command.ts';
 import { type LiveFlagValues, liveFlags } from '../../cli/live-flags.ts';
 import { verifyLines } from '../../cli/render/apply.ts';
-import { warningLines } from '../../cli/render/manual-steps.ts';
+import { warningLines } from '../../cli/render/screen.ts';
 import { EXIT, UsageError } from '../../engine/errors.ts';
 import { type MemberList, nameOf } from '../../engine/live/member-list.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';

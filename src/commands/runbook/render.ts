@@ -1,11 +1,17 @@
 import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
-import { CaseCommand, stablePlanName } from '../../cli/case-command.ts';
-import { caseFlags, planArg } from '../../cli/case-flags.ts';
+import { CaseCommand, stablePlanName, caseFlags, planArg } from '../../cli/case-command.ts';
 import { escapeControl } from '../../cli/escape.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
-import { type RunbookFormat, runbookFormat, runbookText } from '../../cli/runbook-output.ts';
-import { isUpgradePlan, runbookOfRecovery, runbookOfReplacement, runbookOfUpgrade } from '../../cli/runbook-plans.ts';
+import {
+  type RunbookFormat,
+  runbookFormat,
+  runbookText,
+  isUpgradePlan,
+  runbookOfRecovery,
+  runbookOfReplacement,
+  runbookOfUpgrade,
+} from '../../cli/runbook-plans.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { writeNewFile } from '../../engine/workflows/recover/case/case-directory.ts';
 import type { Runbook } from '../../engine/workflows/runbook/runbook.ts';

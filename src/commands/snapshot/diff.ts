@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { diffScreen } from '../../cli/render/snapshot-diff.ts';
+import { diffScreen } from '../../cli/render/snapshots.ts';
 import { scratchRoom } from '../../engine/places/unpack-room.ts';
 import { diffSnapshots, type SnapshotDiff } from '../../engine/workflows/snapshot/diff.ts';
 import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
