@@ -139,11 +139,10 @@ const READS_WORDING = [
 const WORDING_READERS: Readonly<Record<string, number>> = {
   // These read the text of another program or library that gives no code.
   'cli/failure.ts': 1, // oclif
-  'engine/workflows/connect/detect.ts': 2, // etcd and grpc-js
+  'engine/products/etcd/live/detect.ts': 2, // etcd and grpc-js
   'engine/products/etcd/live/etcd-client.ts': 4,
-  'engine/products/etcd/live/etcd-cluster.ts': 1,
+  'engine/products/etcd/live/etcd-cluster.ts': 2,
   'engine/products/etcd/live/etcd-failures.ts': 3,
-  'engine/products/etcd/live/maintenance.ts': 1,
   'engine/products/etcd/live/membership.ts': 1,
   'engine/products/hashicorp/live/consul-kv.ts': 1,
   'engine/workflows/recover/plan/plan-file.ts': 1, // JSON.parse

@@ -82,7 +82,9 @@ export async function openCluster(
 
 async function readLabConnection(directory: string, flags: LiveFlagValues): Promise<[ClusterKind, Connection]> {
   const { lab: _lab, 'cluster-kind': kind, ...others } = flags;
-  const [other] = Object.keys(givenFlags(liveFlags, kind === 'native' ? others : { ...others, 'cluster-kind': kind }));
+  const [other] = Object.keys(
+    givenFlags(liveFlags, kind === DEFAULT_KIND ? others : { ...others, 'cluster-kind': kind }),
+  );
   if (other !== undefined)
     throw new UsageError(`--lab already says how to connect: leave out --${other}`, 'Use one or the other');
   const { endpoints, clusterId, tls } = (await import('../engine/workflows/lab/lab-file.ts')).readLab(directory);

@@ -1,7 +1,7 @@
 import { Args } from '@oclif/core';
 import { UsageError } from '../engine/errors.ts';
 import type { ClusterKind } from '../engine/live/cluster.ts';
-import { productNamed } from '../engine/products/index.ts';
+import { DEFAULT_KIND, PREFERRED_KIND, productNamed } from '../engine/products/index.ts';
 import { refuseCredentials } from './endpoints.ts';
 import { commandText } from '../engine/model/command.ts';
 
@@ -32,7 +32,7 @@ export function checkMemberId(id: string, kind: ClusterKind): string {
  * @throws {UsageError} When the id is not valid there.
  */
 export function checkNewMember(id: string, address: string): void {
-  checkMemberId(id, address.includes('://') ? 'etcd' : 'native');
+  checkMemberId(id, address.includes('://') ? PREFERRED_KIND : DEFAULT_KIND);
 }
 
 /**

@@ -162,7 +162,7 @@ describe('live: a rolling upgrade of etcd', function () {
     assert.equal((await tool<{ version: string }>(['upgrade', 'enable', ...trio.words])).data.version, newest.version);
 
     const refused = await plan(NEW, '3.5', 'early.yaml');
-    assert.match(messageOf(refused), /^version-older: .* does not start on its data/);
+    assert.match(messageOf(refused), /^version-older: .* cannot start on its data/);
     etcdctl(trio.endpoints, ['downgrade', 'enable', '3.5'], etcdBinaries('3.6'));
     while ((await plan(NEW, '3.5', 'early.yaml')).exit.code !== 0) await pause(500);
     await go(NEW, '3.5');

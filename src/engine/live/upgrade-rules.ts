@@ -55,7 +55,7 @@ export type WithdrawnReleases = Readonly<Record<string, readonly [fixedIn: strin
 
 export function refuseDowngrade({ from, to }: VersionStep): Obstacle[] {
   if (compareVersions(to, from) >= 0) return [];
-  const message = `${to} is older than ${from}, which runs`;
+  const message = `${to} is older than the running version ${from}`;
   return [{ rule: 'version-older', message, hint: 'To go back, restore a snapshot of that version', canLift: false }];
 }
 
@@ -64,7 +64,7 @@ export function refuseLongStep(product: string, { from, to }: VersionStep, maxMi
   const [[major, minor], wanted] = [parseVersion(from) ?? [0, 0], parseVersion(to) ?? [0, 0]];
   if (wanted[0] === major && wanted[1] - minor <= maxMinors) return [];
   const pace = maxMinors === 1 ? 'one minor version' : `at most ${maxMinors} minor versions`;
-  const message = `${from} to ${to} skips versions; ${product} goes ${pace} at a time`;
+  const message = `${from} to ${to} skips versions; ${product} is upgraded ${pace} at a time`;
   return [{ rule: 'version-skipped', message, hint: `Upgrade to ${major}.${minor + maxMinors} first`, canLift: false }];
 }
 
@@ -72,7 +72,7 @@ export function refuseWithdrawn(releases: WithdrawnReleases, { to }: VersionStep
   const [fixedIn, harm] = releases[to] ?? [];
   if (fixedIn === undefined) return [];
   const message = `${to} was withdrawn: ${harm}`;
-  return [{ rule: 'bad-release', message, hint: `Take ${fixedIn} or newer`, canLift: true }];
+  return [{ rule: 'bad-release', message, hint: `Use ${fixedIn} or newer`, canLift: true }];
 }
 
 export function openWayBack(explanation: string): WayBack {

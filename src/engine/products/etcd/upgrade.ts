@@ -61,8 +61,8 @@ function judgeDowngrade({ from, to }: VersionStep, worksAs: string | null): Obst
   if (majorMinor(to) === majorMinor(from)) return [];
   if (!canDowngrade(from, to)) return refuseDowngrade({ from, to });
   if (worksAs !== null && majorMinor(worksAs) === majorMinor(to)) return [];
-  const message = `${to} is older than ${from}, which runs, and does not start on its data`;
-  const hint = `Have etcd prepare the data: etcdctl downgrade enable ${majorMinor(to)}. Some seconds later, plan again`;
+  const message = `${to} is older than the running version ${from}, and cannot start on its data`;
+  const hint = `Have etcd prepare the data: etcdctl downgrade enable ${majorMinor(to)}. Wait a few seconds, then plan again`;
   return [{ rule: 'version-older', message, hint, canLift: false }];
 }
 
@@ -107,8 +107,8 @@ async function checkAuthentication(cluster: LiveCluster, step: VersionStep, time
     return failed(
       'user',
       'root-needed',
-      `etcd ${step.to} tells only users with the root role how its members stand`,
-      'Or the upgrade would not see the first member come back. Use such a user: ETCDCTL_USER=<name>:<password>',
+      `etcd ${step.to} reports the status of its members only to users with the root role`,
+      'Without that role, the upgrade cannot see a member come back. Use a user who has it: ETCDCTL_USER=<name>:<password>',
     );
   return { checks: [], obstacles: [] };
 }

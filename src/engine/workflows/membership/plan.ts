@@ -63,20 +63,15 @@ export function planMembership(
     );
   const request = assignsIds ? withKnownIds(asked, list) : asked;
   const steps = planSteps(request, list, assignsIds);
-  const after = steps
-    .filter((step) => !step.isDone)
-    .reduce((members, step) => (step.change === null ? members : applyChange(members, step.change)), list.members);
-  refuseUnsafeSteps(list.members, steps);
-  const before = toConfigurationView(list.members);
-  const resulting = toConfigurationView(after);
+  const { after, severe } = simulate(list.members, steps);
   return {
     clusterId: list.clusterId,
     title: describeRequest(asked),
     steps: joinsByItself ? waitInsteadOfJoining(steps, list) : steps,
-    before,
-    after: resulting,
+    before: toConfigurationView(list.members),
+    after: toConfigurationView(after),
     members: diffMembers(list.members, after),
-    severe: explainRisk(list.members, steps),
+    severe,
     configurationIndex: list.configurationIndex,
   };
 }
@@ -106,7 +101,7 @@ function withKnownIds(request: MembershipRequest, list: MemberList): MembershipR
 function planSteps(request: MembershipRequest, list: MemberList, assignsIds: boolean): PlannedStep[] {
   const step = (change: MembershipChange, isDone: boolean): PlannedStep => ({
     id: `${change.kind} ${change.id}`,
-    title: titleOfChange(change, list.members),
+    title: `${change.kind} ${nameOf(list, change.id)}`,
     kind: change.kind,
     target: change.id,
     change,
@@ -322,56 +317,49 @@ export interface PlannedStep {
   readonly isDone: boolean;
 }
 
-/** Checks the configuration after every step, and not only the final one. */
-export function refuseUnsafeSteps(members: readonly LiveMember[], steps: readonly PlannedStep[]): void {
-  let now = members;
-  for (const { change, isDone } of steps) {
+/**
+ * Applies the remaining steps to a copy of the members, and checks the configuration after each of them. A step that
+ * leaves no margin makes the change `severe`. It must then be confirmed with the cluster id, which nobody types by habit.
+ */
+function simulate(
+  members: readonly LiveMember[],
+  steps: readonly PlannedStep[],
+): { after: readonly LiveMember[]; severe: string | null } {
+  let after = members;
+  let severe: string | null = null;
+  for (const { change, title, isDone } of steps) {
     if (change === null || isDone) continue;
-    const next = applyChange(now, change);
-    const voters = next.filter((member) => member.role === 'voter');
-    const { quorum } = toleranceOf(next);
-    if (voters.length === 0)
+    after = applyChange(after, change);
+    const { voters, quorum } = toleranceOf(after);
+    if (voters === 0)
       throw new RefusedError(
         'last-voter',
         `${nameOf({ members }, change.id)} is the only voter`,
         refusalHint('last-voter'),
       );
-    const up = voters.filter((voter) => voter.healthy).length;
-    if ((change.kind === 'promote' || change.kind === 'remove') && up < quorum) {
+    if (change.kind !== 'promote' && change.kind !== 'remove') continue;
+    const down = after.filter(({ role, healthy }) => role === 'voter' && !healthy);
+    if (voters - down.length < quorum)
       throw new RefusedError(
         'margin-lost',
-        `after ${titleOfChange(change, members)} ${quorum} of ${voters.length} voters ` +
-          `must be up, and only ${up} would be`,
-        `Start the members that are down first: ${voters
-          .filter((voter) => !voter.healthy)
-          .map((voter) => nameOf({ members }, voter.id))
-          .join(', ')}`,
+        `after ${title} ${quorum} of ${voters} voters must be up, and only ${voters - down.length} would be`,
+        `Start the members that are down first: ${down.map(({ id }) => nameOf({ members }, id)).join(', ')}`,
       );
-    }
-    now = next;
+    severe ??= explainRisk(after);
   }
+  return { after, severe };
 }
 
-/**
- * Explains why one more failure would stop the cluster after one of the steps, or returns null. Such a change must be
- * confirmed with the cluster id, which cannot be typed out of habit.
- */
-export function explainRisk(members: readonly LiveMember[], steps: readonly PlannedStep[]): string | null {
-  let now = members;
-  for (const { change, isDone } of steps) {
-    if (change === null || isDone) continue;
-    now = applyChange(now, change);
-    const { voters, quorum, failuresTolerated } = toleranceOf(now);
-    if ((change.kind === 'promote' || change.kind === 'remove') && failuresTolerated === 0) {
-      if (voters === 1) return 'with 1 voter, the cluster stops when that member does';
-      if (voters === 2) return 'with 2 voters, the cluster stops if either one fails';
-      return `with ${voters} voters, ${quorum} must be up, and no more than that are`;
-    }
-  }
-  return null;
+/** Explains why one more failure would stop the cluster with these members, or returns null if it would not. */
+function explainRisk(members: readonly LiveMember[]): string | null {
+  const { voters, quorum, failuresTolerated } = toleranceOf(members);
+  if (failuresTolerated > 0) return null;
+  if (voters === 1) return 'with 1 voter, the cluster stops when that member does';
+  if (voters === 2) return 'with 2 voters, both must stay up until you add a third';
+  return `with ${voters} voters, ${quorum} must be up, and no more than that are`;
 }
 
-export function applyChange(members: readonly LiveMember[], change: MembershipChange): readonly LiveMember[] {
+function applyChange(members: readonly LiveMember[], change: MembershipChange): readonly LiveMember[] {
   switch (change.kind) {
     case 'add-learner': {
       const { id, name, address } = change;
@@ -424,8 +412,4 @@ export function diffMembers(before: readonly LiveMember[], after: readonly LiveM
       healthy: (old ?? now)?.healthy ?? false,
     };
   });
-}
-
-export function titleOfChange(change: MembershipChange, members: readonly LiveMember[]): string {
-  return `${change.kind} ${nameOf({ members }, change.id)}`;
 }

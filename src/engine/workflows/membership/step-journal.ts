@@ -23,10 +23,8 @@ export class StepJournalFile implements StepJournal {
   static open(file: string, head: Record<string, unknown>): StepJournalFile {
     try {
       fs.mkdirSync(path.dirname(file), { recursive: true });
-      const journal = new StepJournalFile(
-        file,
-        AppendLog.read<object>(REAL_FILES, file, () => null),
-      );
+      const log = AppendLog.read<object>(REAL_FILES, file, () => null);
+      const journal = new StepJournalFile(file, log);
       journal.add({ event: 'run', ...head });
       return journal;
     } catch (cause) {
@@ -42,14 +40,8 @@ export class StepJournalFile implements StepJournal {
     this.add({ event: 'started', step: step.id, changeId: step.changeId });
   }
 
-  ended(step: PlannedStep, report: StepReport): void {
-    this.add({
-      event: 'ended',
-      step: step.id,
-      status: report.status,
-      index: report.index,
-      durationMs: report.durationMs,
-    });
+  ended({ id }: PlannedStep, { status, index, durationMs }: StepReport): void {
+    this.add({ event: 'ended', step: id, status, index, durationMs });
   }
 
   close(): void {

@@ -124,7 +124,7 @@ describe('a runbook that runs', function () {
     const values = { HOST: 'one' };
     await assert.rejects(run(made(...steps), { values }), /b: exit 1/);
     const [a = {}, b = {}] = steps;
-    await assert.rejects(run(made({ ...a, run: 'true' }, b), { values }), /runbook-edited: .*step a was done/);
+    await assert.rejects(run(made({ ...a, run: 'true' }, b), { values }), /runbook-edited: .*step a is done/);
     await assert.rejects(run(made(...steps), { values: { HOST: 'two' } }), /runbook-edited/);
     await assert.rejects(run(made({ id: 'new', run: 'true' }, a, b), { values }), /is not where it was/);
     await assert.rejects(run(made(b), { values }), /step a, which is done, is not where it was/);

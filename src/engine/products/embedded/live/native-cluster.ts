@@ -55,15 +55,13 @@ class NativeCluster implements LiveCluster {
   }
 
   async changeMembership(change: MembershipChange, options: ChangeOptions): Promise<ChangeOutcome> {
-    return this.client.changeMembership(change, options).catch((error: unknown) => {
-      throw failureOf(error, `${change.kind} ${change.id}`, SAFE_TO_REPEAT);
-    });
+    return this.client.changeMembership(change, options).catch(failAs(`${change.kind} ${change.id}`, SAFE_TO_REPEAT));
   }
 
   async transferLeadership(to: MemberId | null, options: CallOptions): Promise<{ leader: MemberId; term: number }> {
-    return this.client.transfer(to, options).catch((error: unknown) => {
-      throw failureOf(error, 'leader stepdown', `See who leads now: ${commandText('leader show')}`);
-    });
+    return this.client
+      .transfer(to, options)
+      .catch(failAs('leader stepdown', `See who leads now: ${commandText('leader show')}`));
   }
 
   /** Requests a transfer to an id that no member can have. The server checks the caller's rights before the target. */
@@ -76,16 +74,14 @@ class NativeCluster implements LiveCluster {
   async probe({ timeoutMs }: CallOptions): Promise<void> {
     await this.client
       .query(encodeKvQuery({ kind: 'get', key: PROBE_KEY }), { level: { kind: 'linearizable' }, timeoutMs })
-      .catch((error: unknown) => {
-        throw failureOf(error, 'probe');
-      });
+      .catch(failAs('probe'));
   }
 
   async takeSnapshot({ timeoutMs }: CallOptions): Promise<SnapshotOffer> {
     const { client } = this;
-    const { id, index, term, member } = await client.takeSnapshot({ timeoutMs }).catch((error: unknown) => {
-      throw failureOf(error, 'take a snapshot', 'You can run it again');
-    });
+    const { id, index, term, member } = await client
+      .takeSnapshot({ timeoutMs })
+      .catch(failAs('take a snapshot', 'You can run it again'));
     return {
       id,
       index,
@@ -130,9 +126,7 @@ class NativeCluster implements LiveCluster {
       raise: async (level, options) => {
         await this.client
           .changeMembership({ kind: 'raise-features', level }, { ...options, expectedIndex: null })
-          .catch((error: unknown) => {
-            throw failureOf(error, 'upgrade enable', 'You can run it again: nothing is done twice');
-          });
+          .catch(failAs('upgrade enable', 'You can run it again: nothing is done twice'));
       },
     };
   }
@@ -217,6 +211,13 @@ export async function openNativeCluster(connection: Connection): Promise<LiveClu
   } catch (cause) {
     throw unusableCertificates(cause);
   }
+}
+
+/** Returns a `catch` handler that throws the error which commands exit with. */
+function failAs(what: string, howToFindOut?: string): (error: unknown) => never {
+  return (error) => {
+    throw failureOf(error, what, howToFindOut);
+  };
 }
 
 /** TLS is always mutual, so a client needs all three files or none. */

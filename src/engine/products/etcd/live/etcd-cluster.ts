@@ -10,6 +10,8 @@ import type {
   LiveCluster,
   SnapshotOffer,
   StateHash,
+  Maintenance,
+  MemberSpace,
 } from '../../../live/cluster.ts';
 import { refusalHint, SAFE_TO_REPEAT, SEE_MEMBERS } from '../../../live/failures.ts';
 import { type LiveMember, type MemberList, nameOf, withName, type LeaderView } from '../../../live/member-list.ts';
@@ -28,7 +30,6 @@ import {
   toEtcdMember,
   toEtcdStatus,
 } from './merge-members.ts';
-import { EtcdMaintenance } from './maintenance.ts';
 import { findCompletedChange, refuseWhileVoterDown, refuseOldVersions, staleLearnerFlag } from './membership.ts';
 import { type EtcdMethod, METHODS, toDecimalId, toHexId } from './methods.ts';
 import { commandText, placeholder, helpText } from '../../../model/command.ts';
@@ -437,4 +438,61 @@ function leaderlessError({ endpoint }: EtcdCallError): UnreachableError {
     `Start the other members. When too many are lost for a majority: ${helpText('recover')}`,
     { problem },
   );
+}
+
+const NO_SPACE = 1;
+const DEACTIVATE = 2;
+const SEE_DOCTOR = `Check the state of the cluster: ${commandText('doctor')}`;
+
+/** Frees space in etcd's databases. Compaction removes history, and only defragmentation then shrinks the file. */
+class EtcdMaintenance implements Maintenance {
+  constructor(
+    private readonly client: EtcdClient,
+    private readonly statuses: (options: CallOptions) => Promise<readonly EtcdStatus[]>,
+  ) {}
+
+  async space(options: CallOptions): Promise<MemberSpace[]> {
+    return (await this.statuses(options)).map(({ memberId, dbBytes, usedBytes, quotaBytes }) => ({
+      member: memberId,
+      fileBytes: dbBytes,
+      usedBytes,
+      quotaBytes,
+    }));
+  }
+
+  async compact(options: CallOptions): Promise<number> {
+    const statuses = await this.statuses(options);
+    const revision = Math.max(0, ...statuses.map((status) => status.revision));
+    const request = { revision, physical: true };
+    await this.call(statuses[0], METHODS.compact, request, 'compact', options).catch((error: unknown) => {
+      if (!/has been compacted/.test(String(error))) throw error; // Another client compacted first.
+    });
+    return revision;
+  }
+
+  async defragment(id: MemberId, options: CallOptions): Promise<void> {
+    const at = (await this.statuses(options)).find(({ memberId }) => memberId === id);
+    await this.call(at, METHODS.defragment, {}, 'defragment', options);
+  }
+
+  async endSpaceAlarm(options: CallOptions): Promise<void> {
+    const [at] = await this.statuses(options);
+    const request = { action: 0, memberId: '0', alarm: NO_SPACE };
+    const { alarms } = await this.call(at, METHODS.alarm, request, 'alarms', options);
+    for (const { memberId } of alarms)
+      await this.call(at, METHODS.disarm, { action: DEACTIVATE, memberId, alarm: NO_SPACE }, 'end the alarm', options);
+  }
+
+  private async call<Request, Response>(
+    at: EtcdStatus | undefined,
+    method: EtcdMethod<Request, Response>,
+    request: Request,
+    what: string,
+    { timeoutMs }: CallOptions,
+  ): Promise<Response> {
+    if (at === undefined) throw new UnreachableError(`${what}: the member does not answer`, SEE_DOCTOR);
+    return this.client.call(at.endpoint, method, request, timeoutMs).catch((error: unknown) => {
+      throw toEtcdFailure(error, what, method.effect, SEE_DOCTOR);
+    });
+  }
 }

@@ -25,7 +25,7 @@ import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoi
 import { ConsulKv } from './consul-kv.ts';
 import { Contacts, isRunning } from './contacts.ts';
 import { isLeaderless, toHttpFailure, toNoAnswerFailure } from './failures.ts';
-import type { HttpAnswer, HttpClient, HttpRequest } from '../../../system/http.ts';
+import { type HttpAnswer, type HttpClient, type HttpRequest, readAnswer } from '../../../system/http.ts';
 import {
   openApi,
   parseAnswer,
@@ -37,35 +37,9 @@ import {
   type ServerHealth,
   withScope,
 } from './api.ts';
-import { downloadSnapshot } from './snapshot-download.ts';
 import { commandText } from '../../../model/command.ts';
-import { sleep } from '../../../system/wait.ts';
+import { waitUntil } from '../../../system/wait.ts';
 import { membership } from '../membership.ts';
-
-const PEERS = z.array(z.string());
-
-/**
- * Collects the facts that show which cluster an endpoint belongs to. A token is valid in one cluster only, so anonymous
- * answers count too: Vault reveals its cluster id, and Consul and Nomad the addresses of their servers.
- * @param configuration Null if the endpoint did not return it.
- * @param open The answer to the call that needs no token.
- */
-function toClusterView(
-  endpoint: string,
-  configuration: z.output<typeof CONFIGURATION> | null,
-  open: HttpAnswer | null,
-  { identity, anonymous }: HashicorpApi,
-): ClusterView {
-  const answer = parseAnswer(open?.body ?? '');
-  const servers = configuration?.servers ?? [];
-  return {
-    endpoint,
-    clusterId: anonymous.tells === 'id' ? identity.read(answer) : null,
-    memberIds: servers.map(({ id }) => id),
-    addresses: configuration === null ? (PEERS.safeParse(answer).data ?? []) : servers.map(({ address }) => address),
-    leader: servers.find(({ leader }) => leader)?.id ?? null,
-  };
-}
 
 /** The timeout for one endpoint, which leaves time for the next. */
 const ENDPOINT_MS = 2000;
@@ -172,7 +146,6 @@ export class HashicorpCluster implements LiveCluster {
 
   async transferLeadership(to: MemberId | null, options: CallOptions): Promise<{ leader: MemberId; term: number }> {
     const { product } = this;
-    const endsAt = performance.now() + options.timeoutMs;
     const left = startTimeout(options.timeoutMs);
     const list = await this.memberList(options);
     const target =
@@ -196,22 +169,15 @@ export class HashicorpCluster implements LiveCluster {
         { cause: error },
       );
     }
+    const findSuccessor = async (): Promise<{ leader: MemberId; term: number } | null> => {
+      const { leader, term } = await this.leader(left());
+      return leader === null || leader === list.leader ? null : { leader, term };
+    };
     // No server answers during the election.
-    for (;;) {
-      const after = await this.leader(left()).catch((error: unknown) => {
-        if (!(error instanceof UnreachableError) || performance.now() >= endsAt) throw error;
-        return null;
-      });
-      if (after !== null && after.leader !== null && after.leader !== list.leader)
-        return { leader: after.leader, term: after.term };
-      if (performance.now() >= endsAt)
-        throw new RefusedError(
-          'transfer-timeout',
-          'no other server took over in time',
-          refusalHint('transfer-timeout'),
-        );
-      await sleep(HEALTH_POLL_MS);
-    }
+    const retryOn = (error: unknown): boolean => error instanceof UnreachableError;
+    const after = await waitUntil(findSuccessor, { ...left(), intervalMs: HEALTH_POLL_MS, retryOn });
+    if (after !== null) return after;
+    throw new RefusedError('transfer-timeout', 'no other server took over in time', refusalHint('transfer-timeout'));
   }
 
   async probe(options: CallOptions): Promise<void> {
@@ -301,20 +267,23 @@ export class HashicorpCluster implements LiveCluster {
   }
 
   private async healths({ timeoutMs }: CallOptions): Promise<Map<string, ServerHealth>> {
-    const endsAt = performance.now() + timeoutMs;
-    for (;;) {
-      const left = { timeoutMs: Math.max(1, endsAt - performance.now()) };
+    const readReport = async (leftMs: number): Promise<ServerHealth[] | null> => {
       // An unhealthy cluster returns its report with status 429.
-      const answer = await this.askAny('health of the servers', this.product.health, left, 'none', [429]);
-      const { servers } = this.read(HEALTH, answer, this.endpoints[0] ?? '');
-      if (servers !== null) return new Map(servers.map((server) => [server.id, server]));
-      if (performance.now() + HEALTH_POLL_MS >= endsAt)
-        throw new UnreachableError(
-          'health of the servers: the leader is new and does not know yet',
-          'Run it again in a few seconds',
-        );
-      await sleep(HEALTH_POLL_MS);
-    }
+      const answer = await this.askAny(
+        'health of the servers',
+        this.product.health,
+        { timeoutMs: leftMs },
+        'none',
+        [429],
+      );
+      return this.read(HEALTH, answer, this.endpoints[0] ?? '').servers;
+    };
+    const servers = await waitUntil(readReport, { timeoutMs, intervalMs: HEALTH_POLL_MS, endsEarly: true });
+    if (servers !== null) return new Map(servers.map((server) => [server.id, server]));
+    throw new UnreachableError(
+      'health of the servers: the leader is new and does not know yet',
+      'Run it again in a few seconds',
+    );
   }
 
   /** The name that `--confirm` takes: the datacenter, the region, or the cluster id. */
@@ -411,4 +380,102 @@ function mostUsefulFailure(results: readonly PromiseSettledResult<unknown>[]): u
 export function openHashicorpCluster(kind: HashicorpKind, connection: Connection): HashicorpCluster {
   const { client, urls } = openApi(kind, connection);
   return new HashicorpCluster(kind, client, urls, connection);
+}
+
+const DOWNLOAD = 'download a snapshot';
+/**
+ * hashicorp/raft takes no snapshot between a membership change and the next entry. An idle Nomad writes one a minute.
+ */
+const NOT_YET = /cannot take snapshot now/i;
+/** Another attempt, at the same endpoint or the next, is made only if this much time is left. */
+const ATTEMPT_MS = 1000;
+
+interface Servers {
+  readonly client: HttpClient;
+  readonly product: HashicorpApi;
+  readonly endpoints: readonly string[];
+}
+
+/** Streams a snapshot of the leader through the first endpoint that provides one. */
+async function* downloadSnapshot(servers: Servers, timeoutMs: number): AsyncGenerator<Buffer> {
+  const { endpoint, body } = await openFirstSnapshot(servers, performance.now() + timeoutMs);
+  try {
+    yield* body;
+  } catch (error) {
+    throw toNoAnswerFailure(error, DOWNLOAD, endpoint, 'none');
+  }
+}
+
+async function openFirstSnapshot(
+  servers: Servers,
+  endsAt: number,
+): Promise<{ endpoint: string; body: AsyncIterable<Buffer> }> {
+  let failure: UnreachableError | undefined;
+  for (const endpoint of servers.endpoints) {
+    try {
+      const body = await waitUntil(() => openSnapshot(servers, `${endpoint}${servers.product.snapshot}`, endsAt), {
+        timeoutMs: endsAt - performance.now(),
+        intervalMs: ATTEMPT_MS,
+        endsEarly: true,
+      });
+      if (body !== null) return { endpoint, body };
+      throw new UnreachableError(
+        `${DOWNLOAD}: the members have just changed, and the server takes no snapshot before its next write`,
+        'Run it again in a minute, or with a longer --timeout',
+      );
+    } catch (error) {
+      if (!(error instanceof UnreachableError)) throw error;
+      failure = error;
+      if (performance.now() + ATTEMPT_MS >= endsAt) break;
+    }
+  }
+  throw failure;
+}
+
+/** Returns null if the server cannot take a snapshot yet. */
+async function openSnapshot(servers: Servers, url: string, endsAt: number): Promise<AsyncIterable<Buffer> | null> {
+  const silent = (error: unknown): never => {
+    throw toNoAnswerFailure(error, DOWNLOAD, url, 'none');
+  };
+  const response = await servers.client.open(url, { timeoutMs: endsAt - performance.now() }).catch(silent);
+  if (response.statusCode === 200) return response;
+  const answer = await readAnswer(response).catch(silent);
+  // A Vault standby redirects to the active node. The token is sent there only if the operator named that node too.
+  const { location } = answer.headers;
+  const named = servers.endpoints.find((endpoint) => location?.startsWith(`${endpoint}/`) === true);
+  if (answer.status === 307 && location !== undefined && named !== undefined && !url.startsWith(named))
+    return await openSnapshot(servers, location, endsAt);
+  if (location !== undefined)
+    throw new RefusedError(
+      'not-leader',
+      `${DOWNLOAD}: this member is a standby`,
+      `Name the active one: --endpoint ${new URL(location).origin}`,
+    );
+  if (!NOT_YET.test(answer.body)) throw toHttpFailure(answer, DOWNLOAD, servers.product);
+  return null;
+}
+
+const PEERS = z.array(z.string());
+
+/**
+ * Collects the facts that show which cluster an endpoint belongs to. A token is valid in one cluster only, so anonymous
+ * answers count too: Vault reveals its cluster id, and Consul and Nomad the addresses of their servers.
+ * @param configuration Null if the endpoint did not return it.
+ * @param open The answer to the call that needs no token.
+ */
+function toClusterView(
+  endpoint: string,
+  configuration: z.output<typeof CONFIGURATION> | null,
+  open: HttpAnswer | null,
+  { identity, anonymous }: HashicorpApi,
+): ClusterView {
+  const answer = parseAnswer(open?.body ?? '');
+  const servers = configuration?.servers ?? [];
+  return {
+    endpoint,
+    clusterId: anonymous.tells === 'id' ? identity.read(answer) : null,
+    memberIds: servers.map(({ id }) => id),
+    addresses: configuration === null ? (PEERS.safeParse(answer).data ?? []) : servers.map(({ address }) => address),
+    leader: servers.find(({ leader }) => leader)?.id ?? null,
+  };
 }
