@@ -1,12 +1,17 @@
-// Writes the codecs of proto/ into src/engine/raft/adapters/generated, offline: buf parses, ts-proto writes. `--out DIR` writes them
-// elsewhere (the test that compares does so); `--baseline` makes the present schema the one that later changes are compared with:
-// only for a release.
+// Generates the codecs of proto/ offline, with buf and ts-proto. `--out DIR` writes them below DIR instead of the
+// checkout. `--baseline`, for a release, makes the current schema the one that later changes are compared with.
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
 
 const root = path.resolve(import.meta.dirname, '..');
+
+/** Each folder of schemas, and the folder of its codecs. */
+const OUTPUTS = {
+  'proto/raft_inspector/v1': 'src/engine/raft/adapters/generated',
+  'proto/raft_inspector/etcd': 'src/engine/products/etcd/generated',
+};
 
 function buf(...args) {
   const done = spawnSync(process.execPath, [path.join(root, 'node_modules/@bufbuild/buf/bin/buf'), ...args], {
@@ -20,8 +25,7 @@ if (process.argv.includes('--baseline')) {
   buf('build', 'proto', '-o', 'proto/baseline.binpb');
 } else {
   const at = process.argv.indexOf('--out');
-  const out = at < 0 ? path.join(root, 'src/engine/raft/adapters/generated') : path.resolve(process.argv[at + 1]);
-  fs.mkdirSync(out, { recursive: true });
+  const base = at < 0 ? root : path.resolve(process.argv[at + 1]);
   const opt = [
     'esModuleInterop=true',
     'importSuffix=.ts',
@@ -36,6 +40,11 @@ if (process.argv.includes('--baseline')) {
     'unrecognizedEnum=false',
     'annotateFilesWithVersion=false',
   ];
-  const plugin = { local: [process.execPath, path.join(root, 'node_modules/ts-proto/protoc-gen-ts_proto')], out, opt };
-  buf('generate', 'proto', '--template', JSON.stringify({ version: 'v2', clean: true, plugins: [plugin] }));
+  const local = [process.execPath, path.join(root, 'node_modules/ts-proto/protoc-gen-ts_proto')];
+  for (const [schemas, folder] of Object.entries(OUTPUTS)) {
+    const out = path.join(base, folder);
+    fs.mkdirSync(out, { recursive: true });
+    const template = JSON.stringify({ version: 'v2', clean: true, plugins: [{ local, out, opt }] });
+    buf('generate', 'proto', '--path', schemas, '--template', template);
+  }
 }

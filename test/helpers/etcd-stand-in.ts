@@ -1,7 +1,7 @@
 import http from 'node:http';
 import net from 'node:net';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
-import * as wire from '../../src/engine/raft/adapters/generated/raft_inspector/etcd/v3/etcd.ts';
+import * as wire from '../../src/engine/products/etcd/generated/raft_inspector/etcd/v3/etcd.ts';
 import { type EtcdMethod, METHODS } from '../../src/engine/products/etcd/live/methods.ts';
 import { toBuffer, toPlain } from '../../src/engine/raft/adapters/grpc/bytes.ts';
 

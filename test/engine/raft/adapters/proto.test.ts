@@ -6,7 +6,7 @@ import { ROOT } from '../../../helpers/cli.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 const BUF = path.join(ROOT, 'node_modules/@bufbuild/buf/bin/buf');
-const GENERATED = path.join(ROOT, 'src/engine/raft/adapters/generated');
+const GENERATED = ['src/engine/raft/adapters/generated', 'src/engine/products/etcd/generated'];
 
 function node(...args: string[]): { status: number | null; output: string } {
   const done = spawnSync(process.execPath, args, { cwd: ROOT, encoding: 'utf8', timeout: 60_000 });
@@ -34,7 +34,8 @@ describe('the protocol as a schema', () => {
   it('is what the committed codecs were made from', () => {
     const done = node('scripts/proto.mjs', '--out', scratch);
     assert.equal(done.status, 0, done.output);
-    assert.deepEqual(tree(scratch), tree(GENERATED), 'npm run proto');
+    for (const folder of GENERATED)
+      assert.deepEqual(tree(path.join(scratch, folder)), tree(path.join(ROOT, folder)), 'npm run proto');
   });
 
   it('passes the linter', () => {

@@ -1,5 +1,5 @@
 import { RefusedError, UsageError } from '../../../errors.ts';
-import type { KeyValue, PutResponse } from '../../../raft/adapters/generated/raft_inspector/etcd/v3/etcd.ts';
+import type { KeyValue, PutResponse } from '../generated/raft_inspector/etcd/v3/etcd.ts';
 import type { KvExpectation, KvFound } from '../../../raft/native/kv-command.ts';
 import type { KvRead, KvSwapped, KvWatchOptions, KvWritten } from '../../../raft/client/kv-client.ts';
 import type { ReadOptions } from '../../../raft/client/raft-client.ts';

@@ -1,4 +1,4 @@
-import type { Member, StatusResponse } from '../../../raft/adapters/generated/raft_inspector/etcd/v3/etcd.ts';
+import type { Member, StatusResponse } from '../generated/raft_inspector/etcd/v3/etcd.ts';
 import {
   type LiveMember,
   type MemberList,

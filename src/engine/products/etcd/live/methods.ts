@@ -1,4 +1,4 @@
-import * as wire from '../../../raft/adapters/generated/raft_inspector/etcd/v3/etcd.ts';
+import * as wire from '../generated/raft_inspector/etcd/v3/etcd.ts';
 
 interface Codec<T> {
   encode(message: T): { finish(): Uint8Array };

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { status } from '@grpc/grpc-js';
-import * as wire from '../../../../../src/engine/raft/adapters/generated/raft_inspector/etcd/v3/etcd.ts';
+import * as wire from '../../../../../src/engine/products/etcd/generated/raft_inspector/etcd/v3/etcd.ts';
 import { RefusedError, UnreachableError, UsageError } from '../../../../../src/engine/errors.ts';
 import {
   hasScheme,
