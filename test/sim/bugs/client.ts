@@ -7,7 +7,7 @@ const WATCH = 'client/watch.ts';
 export const CLIENT_BUGS: PlantedBugs = {
   'repeats-unknown-writes': {
     what: 'a client resends a write whose outcome is unknown',
-    edits: [edit('client/retry.ts', "return error.outcome === 'failed' && (PASSING", 'return (PASSING')],
+    edits: [edit('client/retry.ts', "return error.outcome === 'failed' && (RETRYABLE", 'return (RETRYABLE')],
   },
   'fails-what-was-sent': {
     what: 'writes on a broken connection are reported as failed, not as unknown',

@@ -44,8 +44,8 @@ export const ELECTION_BUGS: PlantedBugs = {
     edits: [
       edit(
         ELECTION,
-        'for (const request of requestsOf(next, campaign)) sendAfterWrite(out, request);',
-        'for (const request of requestsOf(next, campaign)) send(out, request);',
+        'for (const request of voteRequests(next, campaign)) sendAfterWrite(out, request);',
+        'for (const request of voteRequests(next, campaign)) send(out, request);',
       ),
     ],
   },

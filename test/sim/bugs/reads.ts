@@ -40,7 +40,7 @@ export const READ_BUGS: PlantedBugs = {
   },
   'reuses-question-numbers': {
     what: 'numbers its questions to the leader from 1 again after a restart',
-    edits: [edit('core/start.ts', 'lastAttempt: firstAttemptOf(start)', 'lastAttempt: 0')],
+    edits: [edit('core/start.ts', 'lastAttempt: firstAttemptId(start)', 'lastAttempt: 0')],
   },
   'reads-before-applying': {
     what: 'answers a read before the state machine has reached its index',

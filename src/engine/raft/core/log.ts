@@ -1,4 +1,3 @@
-import type { LogOutline } from './start.ts';
 import type { LogIndex, LogPosition, Term } from './types.ts';
 
 const CHUNK = 1024;
@@ -89,6 +88,19 @@ export interface Log {
   readonly last: LogIndex;
   readonly runs: readonly TermRun[];
   readonly sizes: Sizes;
+}
+
+/** The log without its content. The protocol needs only terms and payload sizes. */
+export interface LogOutline {
+  /**
+   * Where the log begins: the newest snapshot's position or what compaction left; 0/0 for a log from the first entry
+   * on.
+   */
+  readonly base: LogPosition;
+  /** Neighbouring entries of one term, oldest first, both ends included. */
+  readonly termRuns: readonly { readonly term: Term; readonly first: LogIndex; readonly last: LogIndex }[];
+  /** Payload bytes of each entry after `base`, in order. */
+  readonly sizes: readonly number[];
 }
 
 /** Returns an empty log that begins after `base`. */

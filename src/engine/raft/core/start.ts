@@ -1,10 +1,10 @@
-import { lastPosition, logOf, termAt } from './log.ts';
+import { lastPosition, logOf, termAt, type LogOutline } from './log.ts';
 import { resetElection } from './roles.ts';
 import type { RaftState } from './state.ts';
 import type { PlacedConfiguration } from './configuration.ts';
 import type { HardState } from './entry.ts';
 import type { Settings } from './settings.ts';
-import type { LogIndex, LogPosition, MemberId, Term } from './types.ts';
+import type { LogIndex, LogPosition, MemberId } from './types.ts';
 
 /** Attempt ids are unique across restarts. With 2^21 starts of 2^32 attempts each, they are still safe integers. */
 const ATTEMPTS_A_LIFE = 2 ** 32;
@@ -82,19 +82,6 @@ export function startRaft(start: Start): RaftState {
     handover: null,
   };
   return resetElection(state);
-}
-
-/** The log without its content. The protocol needs only terms and payload sizes. */
-export interface LogOutline {
-  /**
-   * Where the log begins: the newest snapshot's position or what compaction left; 0/0 for a log from the first entry
-   * on.
-   */
-  readonly base: LogPosition;
-  /** Neighbouring entries of one term, oldest first, both ends included. */
-  readonly termRuns: readonly { readonly term: Term; readonly first: LogIndex; readonly last: LogIndex }[];
-  /** Payload bytes of each entry after `base`, in order. */
-  readonly sizes: readonly number[];
 }
 
 /** The state that a member reads from its storage when it starts. */

@@ -1,6 +1,6 @@
 import type { PlacedConfiguration } from '../core/configuration.ts';
 import type { Entry, HardState } from '../core/entry.ts';
-import type { LogOutline } from '../core/start.ts';
+import type { LogOutline } from '../core/log.ts';
 import type { Write } from '../core/ready.ts';
 import type { LogIndex, MemberId } from '../core/types.ts';
 

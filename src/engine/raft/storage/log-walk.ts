@@ -1,5 +1,5 @@
 import { decodeConfiguration, type PlacedConfiguration } from '../core/configuration.ts';
-import type { LogOutline } from '../core/start.ts';
+import type { LogOutline } from '../core/log.ts';
 import type { LogIndex, Term } from '../core/types.ts';
 import { type Batch, decodeBatch } from '../native/batch-record.ts';
 import { expectedChain, type ChainedEntry } from '../native/entry-record.ts';

@@ -1,6 +1,6 @@
 import type { PlacedConfiguration } from '../core/configuration.ts';
 import type { HardState } from '../core/entry.ts';
-import type { LogOutline } from '../core/start.ts';
+import type { LogOutline } from '../core/log.ts';
 import { chainHex, EMPTY_CHAIN } from '../native/chain-hash.ts';
 import { TAIL_COPY_KEY, TAIL_DATABASE } from '../native/layout.ts';
 import type { Keyring } from '../native/keyring.ts';
