@@ -1,4 +1,4 @@
-// Seats of a theatre: each is booked once, whoever asks first. A state machine is four methods over a state of your own.
+// A state machine for the seats of a theatre. Each seat goes to the first guest who asks for it.
 
 /** @typedef {{ op: 'book' | 'cancel', seat: string, guest: string }} BookingCommand */
 
@@ -8,14 +8,14 @@ function decode(bytes) {
   try {
     return JSON.parse(Buffer.from(bytes).toString());
   } catch {
-    return null; // an answer for everyone: whoever throws in a state machine ends every member
+    return null; // Do not throw: an exception in a state machine stops every member.
   }
 }
 
 /** @implements {import('raft-inspector').Machine} */
 export class Bookings {
   name = 'bookings';
-  /** Seat to guest and time. */
+  /** The guest and the time of the booking, by seat. */
   #seats = new Map();
 
   apply(command, { timeMs }) {
@@ -47,7 +47,7 @@ export class Bookings {
   }
 }
 
-/** What the rest of the service calls. */
+/** The client that the rest of the service uses. */
 export class BookingClient {
   #client;
 

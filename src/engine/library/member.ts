@@ -45,7 +45,7 @@ export interface RunningMember {
  * @throws {RefusedError} `not-empty` when the directory already has data.
  */
 export async function initMember({ config, machine }: Pick<MemberOptions, 'config' | 'machine'>): Promise<void> {
-  await initialise(configOf(config, machine));
+  await initialise(loadConfig(config, machine));
 }
 
 /**
@@ -53,8 +53,8 @@ export async function initMember({ config, machine }: Pick<MemberOptions, 'confi
  * @throws {RefusedError} `not-initialised`, `directory-in-use`, `member-mismatch` and others.
  */
 export async function startMember(options: MemberOptions): Promise<RunningMember> {
-  const { machine, log, onFailure = throwOutside } = options;
-  const config = configOf(options.config, machine);
+  const { machine, log, onFailure = throwUncaught } = options;
+  const config = loadConfig(options.config, machine);
   const member = await Member.start(config, {
     version: typeof __RAFT_INSPECTOR_VERSION__ === 'string' ? __RAFT_INSPECTOR_VERSION__ : 'unknown',
     log: { write: log ?? (() => undefined) },
@@ -69,7 +69,7 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
   return { status: () => member.status(), stop: () => member.drain(), abandon: () => member.close() };
 }
 
-function configOf(config: MemberOptions['config'], machine: Machine | undefined): NodeConfig {
+function loadConfig(config: MemberOptions['config'], machine: Machine | undefined): NodeConfig {
   const parsed =
     typeof config === 'string'
       ? readNodeConfig(config)
@@ -77,7 +77,7 @@ function configOf(config: MemberOptions['config'], machine: Machine | undefined)
   return machine === undefined ? parsed : { ...parsed, machine: machine.name };
 }
 
-function throwOutside(error: Error): void {
+function throwUncaught(error: Error): void {
   setImmediate(() => {
     throw error;
   });
