@@ -1,11 +1,18 @@
 import { u64 } from './bytes.ts';
 import { LeafCells, branchElement, inlinePage, leafElement, type Page, type PageReader } from './page.ts';
 import { CorruptDataError } from '../../errors.ts';
-import type { BoltBucket, BoltItem, BoltWalk } from './types.ts';
-import { cells, elements, leaves, MAX_DEPTH, type CellVisit, type TreeRoot } from './walk.ts';
+import { type BoltWalk, cells, type CellVisit, elements, leaves, MAX_DEPTH, type TreeRoot } from './walk.ts';
 
 /** A bucket's value starts with a u64 root page and a u64 sequence. If the root is 0, an inline page follows. */
 export const BUCKET_HEADER_BYTES = 16;
+
+/** A key and its value. The buffers are valid only until the next item is requested. */
+export interface BoltItem {
+  key: Buffer;
+  value: Buffer;
+  /** The offset of the page that holds it. */
+  byteOffset: number;
+}
 
 /**
  * Finds the root of a bucket's tree from the value of its element.
@@ -31,7 +38,7 @@ export function bucketLabel(name: Buffer): string {
 }
 
 /** A B+tree of keys and values. Its root is either a page of the file or an inline page inside its parent. */
-export class Bucket implements BoltBucket {
+export class BoltBucket {
   constructor(
     readonly name: string,
     private readonly pages: PageReader,

@@ -1,4 +1,5 @@
 import { CorruptDataError } from '../../errors.ts';
+import type { BoltMeta } from './meta.ts';
 import { bucketLabel, bucketRoot } from './bucket.ts';
 import { compareRange, PageSet, u64 } from './bytes.ts';
 import {
@@ -14,7 +15,6 @@ import {
   type Page,
   type PageReader,
 } from './page.ts';
-import type { BoltMeta } from './types.ts';
 import { MAX_DEPTH, type TreeRoot } from './walk.ts';
 
 export const MAX_PROBLEMS = 100;

@@ -1,9 +1,8 @@
 import type { FileSource } from '../../system/file-source.ts';
-import { Bucket, bucketRoot } from './bucket.ts';
+import { BoltBucket, bucketRoot } from './bucket.ts';
 import { checkPages, MAX_PROBLEMS, type BoltProblem, type ContentVisitor, type PageProblem } from './check.ts';
-import { readMetas, type Metas } from './meta.ts';
+import { type BoltMeta, type Metas, readMetas } from './meta.ts';
 import { PageReader } from './page.ts';
-import type { Bolt, BoltBucket, BoltMeta } from './types.ts';
 import { elements } from './walk.ts';
 
 /**
@@ -11,7 +10,7 @@ import { elements } from './walk.ts';
  * transaction whose meta page is valid. Pages are read on demand, so memory does not grow with the file.
  * @see https://github.com/etcd-io/bbolt (v1.4.3, internal/common)
  */
-export class BoltFile implements Bolt {
+export class BoltFile {
   readonly pageSize: number;
   /** The transaction id of the meta page in use. */
   readonly txid: number;
@@ -51,10 +50,10 @@ export class BoltFile implements Bolt {
   }
 
   /** @throws {CorruptDataError} When the root bucket, or the header of this one, cannot be read. */
-  bucket(name: string): Bucket | null {
+  bucket(name: string): BoltBucket | null {
     for (const { page, element } of elements(this.pages, this.current.rootPage)) {
       if (element.isBucket && element.key.toString() === name)
-        return new Bucket(name, this.pages, bucketRoot(page, element.key, element.value));
+        return new BoltBucket(name, this.pages, bucketRoot(page, element.key, element.value));
     }
     return null;
   }
@@ -63,7 +62,7 @@ export class BoltFile implements Bolt {
   *buckets(): IterableIterator<BoltBucket> {
     for (const { page, element } of elements(this.pages, this.current.rootPage)) {
       if (element.isBucket)
-        yield new Bucket(element.key.toString(), this.pages, bucketRoot(page, element.key, element.value));
+        yield new BoltBucket(element.key.toString(), this.pages, bucketRoot(page, element.key, element.value));
     }
   }
 

@@ -1,7 +1,6 @@
 import { CorruptDataError } from '../../errors.ts';
 import type { FileSource } from '../../system/file-source.ts';
 import { fnv1a64, u64, u64Text } from './bytes.ts';
-import type { BoltMeta } from './types.ts';
 
 // The meta struct after the 16-byte page header (bbolt 1.3.11 db.go, 1.4.3 internal/common/meta.go), little-endian:
 //
@@ -18,6 +17,19 @@ const MIN_PAGE_BYTES = 1024;
 const MAX_PAGE_BYTES = MIN_PAGE_BYTES << 14;
 export const USUAL_PAGE_BYTES = 4096;
 const FREELIST_NOT_SYNCED = 2 ** 64;
+
+/** The fields of one of the two meta pages. */
+export interface BoltMeta {
+  page: 0 | 1;
+  /** Why it is invalid, or null if it is valid. */
+  problem: string | null;
+  txid: number;
+  pageSize: number;
+  rootPage: number;
+  /** Null when the freelist is not synced (all ones). */
+  freelistPage: number | null;
+  highWater: number;
+}
 
 /** The fixed field of a meta page that has a wrong value. */
 export type FrameFault = 'byte-order' | 'magic' | 'version' | 'checksum' | 'flags';

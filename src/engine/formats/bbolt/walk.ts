@@ -10,10 +10,20 @@ import {
   type Page,
   type PageReader,
 } from './page.ts';
-import type { BoltWalk } from './types.ts';
 
 /** A tree of 64 levels would not fit on any disk, so a deeper one contains a loop. */
 export const MAX_DEPTH = 64;
+
+export interface BoltWalk {
+  /** The first key to return, inclusive. */
+  from?: Uint8Array;
+  /**
+   * Called for a damaged page or element, after which the walk continues. Without it, the error is thrown. Every lost
+   * key is at or after `before` (after it, if `before` itself was returned) and before `after`. A bound is null if it
+   * is unknown.
+   */
+  onDamage?: (error: CorruptDataError, before: Buffer | null, after: Buffer | null) => void;
+}
 
 /** A leaf with the bounds on its keys that its parents give. */
 interface LeafVisit {

@@ -1,7 +1,6 @@
 import { fnv1a64 } from '../bytes.ts';
 import { BRANCH_FLAG, BUCKET_FLAG, ELEMENT_BYTES, LEAF_FLAG, PAGE_HEADER_BYTES } from '../page.ts';
-import { MAGIC, META_AT, META_FLAG, VERSION } from '../meta.ts';
-import { type BoltMeta } from '../types.ts';
+import { type BoltMeta, MAGIC, META_AT, META_FLAG, VERSION } from '../meta.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 
 /** bbolt stores a bucket inline while it fits in a quarter of a page (bbolt 1.4.3 bucket.go `inlineable`). */

@@ -1,7 +1,7 @@
 import type { LogPosition, Term } from '../../../raft/core/types.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { HardState } from '../../../model/member-report.ts';
-import type { BoltBucket } from '../../../formats/bbolt/types.ts';
+import type { BoltBucket } from '../../../formats/bbolt/bucket.ts';
 
 /** Term and vote as stored; null for a key that was never written. */
 export interface StableState {

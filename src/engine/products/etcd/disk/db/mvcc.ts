@@ -1,7 +1,7 @@
 import { CorruptDataError } from '../../../../errors.ts';
 import type { Progress } from '../../../../model/reading.ts';
-import type { BoltBucket, BoltItem } from '../../../../formats/bbolt/types.ts';
 import { crc32c } from '../../../../raft/native/crc32c.ts';
+import type { BoltBucket, BoltItem } from '../../../../formats/bbolt/bucket.ts';
 import type { DamageLog } from './damage-log.ts';
 import { Generations, MAX_ORDINAL } from './generations.ts';
 import { decodeRevision, userKeyOf, type Revision } from './key-value.ts';

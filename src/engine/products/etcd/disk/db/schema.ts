@@ -1,7 +1,7 @@
 import { CorruptDataError } from '../../../../errors.ts';
 import type { BoltFile } from '../../../../formats/bbolt/file.ts';
-import type { BoltBucket, BoltItem } from '../../../../formats/bbolt/types.ts';
 import { hexId, hexIds, isJsonObject, parseExactJson, stringsOf } from '../json-bigint.ts';
+import type { BoltBucket, BoltItem } from '../../../../formats/bbolt/bucket.ts';
 import type { DamageLog } from './damage-log.ts';
 import { decodeRevision, u64be } from './key-value.ts';
 import type { Compaction } from './mvcc.ts';

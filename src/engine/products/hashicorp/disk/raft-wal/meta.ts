@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import type { Bolt } from '../../../../formats/bbolt/types.ts';
+import type { BoltFile } from '../../../../formats/bbolt/file.ts';
 
 /** raft-wal v0.4.2 metadb/metadb.go; its README calls the bucket `wal-state`, the code does not. */
 export const META_FILE = 'wal-meta.db';
@@ -45,7 +45,7 @@ export function parseSegmentFileName(name: string): { baseIndex: number; id: num
  * The segment list as the library loads it; a string tells why there is none. @throws {CorruptDataError} From the bolt
  * pages.
  */
-export function readSegmentList(bolt: Bolt): SegmentInfo[] | string {
+export function readSegmentList(bolt: BoltFile): SegmentInfo[] | string {
   const value = bolt.bucket(META_BUCKET)?.get(META_KEY) ?? null;
   if (value === null) return 'it holds no segment list';
   let json: unknown;
