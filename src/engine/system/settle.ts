@@ -20,14 +20,14 @@ const LOG_FILE = /^(?!vault\.db$|wal-meta\.db$).*\.(?:db|wal)$/;
 type TargetState = 'absent' | 'empty' | 'taken';
 
 /** @param suffix The suffix of the build directory. What a killed run left in there is ignored. */
-export function standingOf(ops: FileOps, target: string, suffix: string): TargetState {
+export function readTargetState(ops: FileOps, target: string, suffix: string): TargetState {
   const facts = ops.facts(target);
   if (facts === null) return 'absent';
-  return facts.kind === 'directory' && namesIn(ops, target, suffix).length === 0 ? 'empty' : 'taken';
+  return facts.kind === 'directory' && listContent(ops, target, suffix).length === 0 ? 'empty' : 'taken';
 }
 
 /** Lists a directory, without the names that do not count as content. */
-export function namesIn(ops: FileOps, target: string, suffix: string): string[] {
+export function listContent(ops: FileOps, target: string, suffix: string): string[] {
   const own = path.basename(buildDirectoryInside(target, suffix));
   return ops.list(target).filter((name) => !isNotData(name) && name !== own);
 }
@@ -36,12 +36,12 @@ export function namesIn(ops: FileOps, target: string, suffix: string): string[] 
  * Returns the directory to build in, which is always on the target's file system. It is beside the target or, if the
  * target exists, inside it, because a mount point cannot be replaced by a rename.
  */
-export function homeFor(ops: FileOps, target: string, suffix: string): string {
+export function chooseBuildDirectory(ops: FileOps, target: string, suffix: string): string {
   return ops.facts(target) === null ? buildDirectoryBeside(target, suffix) : buildDirectoryInside(target, suffix);
 }
 
 /** Returns both build directories in which a killed run may have left something. */
-export function homesOf(target: string, suffix: string): [beside: string, inside: string] {
+export function possibleBuildDirectories(target: string, suffix: string): [beside: string, inside: string] {
   return [buildDirectoryBeside(target, suffix), buildDirectoryInside(target, suffix)];
 }
 
@@ -54,7 +54,7 @@ function buildDirectoryInside(target: string, suffix: string): string {
 }
 
 /** Returns the directory with the files that a killed run has not moved yet, or null if there are none. */
-export function waitingIn(ops: FileOps, buildDirectory: string): string | null {
+export function findUnmoved(ops: FileOps, buildDirectory: string): string | null {
   const ready = path.join(buildDirectory, READY);
   return ops.facts(ready) !== null && ops.list(ready).length > 0 ? ready : null;
 }
@@ -66,7 +66,7 @@ export function waitingIn(ops: FileOps, buildDirectory: string): string | null {
  * @param buildDirectory The result of `chooseBuildDirectory`.
  * @throws {RefusedError} `not-empty` if one of the names exists in the target. Nothing is moved in that case.
  */
-export function settle(ops: FileOps, buildDirectory: string, built: string, target: string): void {
+export function moveIntoPlace(ops: FileOps, buildDirectory: string, built: string, target: string): void {
   if (path.dirname(buildDirectory) !== target) return renameDurably(ops, built, target);
   const ready = path.join(buildDirectory, READY);
   if (built !== ready) renameDurably(ops, built, ready);
@@ -78,9 +78,9 @@ export function settle(ops: FileOps, buildDirectory: string, built: string, targ
  * @returns Whether there was a move to finish.
  * @throws {RefusedError} `not-empty` if one of the names exists in the target. Nothing is overwritten.
  */
-export function resume(ops: FileOps, buildDirectory: string, target: string, suffix: string): boolean {
-  const waiting = path.dirname(buildDirectory) === target ? waitingIn(ops, buildDirectory) : null;
-  const isBegun = waiting !== null && namesIn(ops, target, suffix).length > 0;
+export function resumeMove(ops: FileOps, buildDirectory: string, target: string, suffix: string): boolean {
+  const waiting = path.dirname(buildDirectory) === target ? findUnmoved(ops, buildDirectory) : null;
+  const isBegun = waiting !== null && listContent(ops, target, suffix).length > 0;
   if (isBegun) moveAll(ops, waiting, target);
   removeTree(ops, buildDirectory);
   syncPath(ops, path.dirname(buildDirectory));

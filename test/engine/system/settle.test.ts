@@ -1,13 +1,18 @@
 import assert from 'node:assert/strict';
 import { makeDirectories } from '../../../src/engine/system/durable.ts';
-import { homesOf, namesIn, settle, waitingIn } from '../../../src/engine/system/settle.ts';
+import {
+  possibleBuildDirectories,
+  listContent,
+  moveIntoPlace,
+  findUnmoved,
+} from '../../../src/engine/system/settle.ts';
 import { buildAtomically } from '../../../src/engine/workflows/recover/restore/atomic-build.ts';
 import { systemError } from '../../helpers/memory-disk.ts';
 import { SimulatedFiles } from '../../helpers/simulated-files.ts';
 
 const TARGET = '/mnt/disk';
 const SUFFIX = '.test';
-const [, HOME] = homesOf(TARGET, SUFFIX);
+const [, HOME] = possibleBuildDirectories(TARGET, SUFFIX);
 
 describe('a directory that gets its place name by name', () => {
   let ops: SimulatedFiles;
@@ -36,7 +41,7 @@ describe('a directory that gets its place name by name', () => {
     ]) {
       ops = new SimulatedFiles();
       makeDirectories(ops, TARGET, 0o755);
-      settle(ops, HOME, built(names), TARGET);
+      moveIntoPlace(ops, HOME, built(names), TARGET);
       const moved = ops.names.flatMap((call) => /^rename \S+\/ready\/(\S+) /.exec(call)?.[1] ?? []);
       assert.deepEqual(moved, names);
     }
@@ -45,11 +50,11 @@ describe('a directory that gets its place name by name', () => {
   it('where something else has taken one of its names, nothing is moved, and the next run goes on', () => {
     built(['raft'], TARGET);
     const staged = built(['node-id', 'raft']);
-    assert.throws(() => settle(ops, HOME, staged, TARGET), /^RefusedError: not-empty: \/mnt\/disk\/raft /);
-    assert.deepEqual(namesIn(ops, TARGET, SUFFIX), ['raft']);
+    assert.throws(() => moveIntoPlace(ops, HOME, staged, TARGET), /^RefusedError: not-empty: \/mnt\/disk\/raft /);
+    assert.deepEqual(listContent(ops, TARGET, SUFFIX), ['raft']);
     ops.unlink(`${TARGET}/raft`);
-    settle(ops, HOME, waitingIn(ops, HOME) ?? '', TARGET);
-    assert.deepEqual(namesIn(ops, TARGET, SUFFIX), ['node-id', 'raft']);
+    moveIntoPlace(ops, HOME, findUnmoved(ops, HOME) ?? '', TARGET);
+    assert.deepEqual(listContent(ops, TARGET, SUFFIX), ['node-id', 'raft']);
   });
 
   it('a restore that the disk stopped between two names is finished by the next one', async () => {

@@ -5,7 +5,7 @@ import { InspectorError, RefusedError } from '../../errors.ts';
 import { REAL_FILES } from '../../system/file-ops.ts';
 import { syncDirectory } from '../../system/new-file.ts';
 import { isNotData, WORK_DIRECTORY } from '../../system/not-data.ts';
-import { settle, waitingIn } from '../../system/settle.ts';
+import { moveIntoPlace, findUnmoved } from '../../system/settle.ts';
 import { FOUNDERS_FILE, RAFT_DIRECTORY, SNAPSHOT_DIRECTORY, STATE_DIRECTORY } from '../native/layout.ts';
 import type { Identity } from '../ports/storage.ts';
 import { initialise } from '../storage/initialise.ts';
@@ -66,7 +66,7 @@ export async function initMember(config: NodeConfig): Promise<Initialised> {
     const ballast = keepBallast(aside, config.ballastBytes);
     for (const directory of [path.join(aside, RAFT_DIRECTORY), aside]) syncDirectory(directory);
     refuseTaken(dataDir);
-    settle(REAL_FILES, home, aside, target);
+    moveIntoPlace(REAL_FILES, home, aside, target);
     return { dataDir, identity, members: configuration?.members ?? null, ballast };
   } catch (error) {
     throw toInitError(error, config);
@@ -85,9 +85,9 @@ function finishEarlier(dataDir: string): void {
   }
   if (names.includes(RAFT_DIRECTORY) || names.every(isNotData)) return;
   const homes = names.filter((name) => name.startsWith(STAGING_PREFIX)).map((name) => path.join(dataDir, name));
-  const home = homes.find((place) => waitingIn(REAL_FILES, place) !== null);
+  const home = homes.find((place) => findUnmoved(REAL_FILES, place) !== null);
   if (home === undefined) return;
-  settle(REAL_FILES, home, waitingIn(REAL_FILES, home) ?? home, dataDir);
+  moveIntoPlace(REAL_FILES, home, findUnmoved(REAL_FILES, home) ?? home, dataDir);
   fs.rmSync(home, { recursive: true, force: true });
 }
 

@@ -8,7 +8,7 @@ import { REAL_FILES } from '../../../system/file-ops.ts';
 import { linkNew } from '../../../system/new-file.ts';
 import { isNotData } from '../../../system/not-data.ts';
 import { runSync } from '../../../system/process.ts';
-import { homesOf, namesIn, settle, waitingIn } from '../../../system/settle.ts';
+import { possibleBuildDirectories, listContent, moveIntoPlace, findUnmoved } from '../../../system/settle.ts';
 import { differences, fingerprintTree } from '../../../system/tree.ts';
 import { buildResult, resultFiles } from './build.ts';
 import { type CheckOutcome, type OnStep, Run, systemFailure, withRunLock } from './run-steps.ts';
@@ -28,10 +28,10 @@ export async function applyInto(job: RecoveryJob, preview: ApplyReport, onStep?:
   const staging = path.join(home, 'new');
   const run = new Run('into', job, onStep);
   const build = async (): Promise<ApplyReport['state']> => {
-    const waiting = waitingIn(ops, home);
+    const waiting = findUnmoved(ops, home);
     if (waiting !== null) {
       await run.step('swap', async () => {
-        settle(ops, home, waiting, target);
+        moveIntoPlace(ops, home, waiting, target);
         return { detail: `${target} is whole: it was built by the run before` };
       });
       return 'resumed';
@@ -52,7 +52,7 @@ export async function applyInto(job: RecoveryJob, preview: ApplyReport, onStep?:
           keepOwner(target, built, ops);
           syncPath(ops, target);
         }
-        settle(ops, home, staging, target);
+        moveIntoPlace(ops, home, staging, target);
       }
       return { detail: `${target} is whole` };
     });
@@ -63,10 +63,10 @@ export async function applyInto(job: RecoveryJob, preview: ApplyReport, onStep?:
     try {
       return { ...preview, state: await build(), result: target, ...run.soFar };
     } catch (error) {
-      throw systemFailure(error, waitingIn(ops, home) === null ? 'before' : 'within');
+      throw systemFailure(error, findUnmoved(ops, home) === null ? 'before' : 'within');
     } finally {
       // The next run finishes a result that is whole and only half moved.
-      if (waitingIn(ops, home) === null) removeTree(ops, home);
+      if (findUnmoved(ops, home) === null) removeTree(ops, home);
     }
   });
 }
@@ -76,7 +76,7 @@ export function checkIntoTarget(job: RecoveryJob, target: string): CheckOutcome 
   const { ops } = job;
   if (ops.facts(target) === null) return `the result goes to ${target}`;
   const { home, names } = findBuildDirectory(target, job);
-  if (waitingIn(ops, home) !== null) return `the result was built in ${target} and is moved up`;
+  if (findUnmoved(ops, home) !== null) return `the result was built in ${target} and is moved up`;
   if (names?.length === 0) return `the result goes to ${target}, which is empty`;
   const tops = new Set(resultFiles(job.plan).map((file) => file.split('/')[0]));
   if (names?.every((name) => tops.has(name)))
@@ -99,13 +99,13 @@ export function findBuildDirectory(
   { shortId, ops, world }: RecoveryJob,
 ): { home: string; names: string[] | null } {
   const suffix = `.ri-${shortId}`;
-  const [beside, inside] = homesOf(target, suffix);
+  const [beside, inside] = possibleBuildDirectories(target, suffix);
   const facts = ops.facts(target);
   if (facts?.kind !== 'directory') return { home: beside, names: null };
   const isMount = facts.device !== ops.facts(path.dirname(target))?.device || world.mountsIn(target).length > 0;
   const mayRename = (): boolean => (world.checkWritable(path.dirname(target)), !ops.list(target).some(isNotData));
   const isFilled = isMount || !unlessDenied(mayRename, false);
-  return { home: isFilled ? inside : beside, names: isArchive(target) ? null : namesIn(ops, target, suffix) };
+  return { home: isFilled ? inside : beside, names: isArchive(target) ? null : listContent(ops, target, suffix) };
 }
 
 function taken(target: string): UsageError {

@@ -4,7 +4,15 @@ import { commandText } from '../../../model/command.ts';
 import { DataLock } from '../../../raft/adapters/data-lock.ts';
 import { makeDirectories, removeTree, syncPath } from '../../../system/durable.ts';
 import { type FileOps, REAL_FILES } from '../../../system/file-ops.ts';
-import { homeFor, homesOf, namesIn, resume, settle, standingOf, waitingIn } from '../../../system/settle.ts';
+import {
+  chooseBuildDirectory,
+  possibleBuildDirectories,
+  listContent,
+  resumeMove,
+  moveIntoPlace,
+  readTargetState,
+  findUnmoved,
+} from '../../../system/settle.ts';
 import { listTree } from '../../../system/tree.ts';
 import { followLink } from '../apply/work-area.ts';
 
@@ -27,7 +35,7 @@ export async function buildAtomically<T>(
   cleanUpInterruptedRestore(target, ops);
   makeDirectories(ops, path.dirname(target), 0o755);
   const isThere = ops.facts(target) !== null;
-  const home = homeFor(ops, target, SUFFIX);
+  const home = chooseBuildDirectory(ops, target, SUFFIX);
   const release = lockRestore(home, ops);
   try {
     const directory = path.join(home, path.basename(target));
@@ -39,11 +47,11 @@ export async function buildAtomically<T>(
     // Another process may have made or filled it meanwhile: a rename would go over an empty directory without a word.
     if (!isThere && ops.facts(target) !== null) throw taken(target, ops);
     refuseTaken(target, ops);
-    settle(ops, home, directory, target);
+    moveIntoPlace(ops, home, directory, target);
     return built;
   } finally {
     // What is whole and only half moved is finished by the next run.
-    if (waitingIn(ops, home) === null) removeTree(ops, home);
+    if (findUnmoved(ops, home) === null) removeTree(ops, home);
     release();
     syncPath(ops, path.dirname(home));
   }
@@ -56,11 +64,11 @@ export async function buildAtomically<T>(
  */
 export function cleanUpInterruptedRestore(into: string, ops: FileOps = REAL_FILES): void {
   const target = followLink(path.resolve(into));
-  for (const home of homesOf(target, SUFFIX)) {
+  for (const home of possibleBuildDirectories(target, SUFFIX)) {
     if (ops.facts(home) === null) continue;
     const release = lockRestore(home, ops);
     try {
-      if (resume(ops, home, target, SUFFIX))
+      if (resumeMove(ops, home, target, SUFFIX))
         throw new RefusedError(
           'not-empty',
           `${target} is whole now: an earlier run had ended before its last step, which was done just now`,
@@ -117,11 +125,11 @@ function lockRestore(home: string, ops: FileOps): () => void {
 
 /** @throws {RefusedError} `not-empty` for all but an empty directory, and nothing. */
 export function refuseTaken(target: string, ops: FileOps = REAL_FILES): void {
-  if (standingOf(ops, followLink(target), SUFFIX) === 'taken') throw taken(target, ops);
+  if (readTargetState(ops, followLink(target), SUFFIX) === 'taken') throw taken(target, ops);
 }
 
 function taken(target: string, ops: FileOps): RefusedError {
-  const names = ops.facts(target)?.kind === 'directory' ? namesIn(ops, target, SUFFIX) : [];
+  const names = ops.facts(target)?.kind === 'directory' ? listContent(ops, target, SUFFIX) : [];
   return new RefusedError(
     'not-empty',
     `${target} exists already${names.length === 0 ? '' : ` and holds ${names.slice(0, 3).join(', ')}`}`,
