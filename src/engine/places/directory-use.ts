@@ -29,7 +29,7 @@ const MANIFESTS = '/etc/kubernetes/manifests';
  * Searches /proc (Linux) for processes that have a file below `dataDir` open, and for locks on those files, which the
  * kernel lists for all users. It takes no lock and opens no file in the directory.
  */
-export function useOf(dataDir: string, proc = '/proc', manifests = MANIFESTS): DirectoryUse {
+export function findDirectoryUsers(dataDir: string, proc = '/proc', manifests = MANIFESTS): DirectoryUse {
   const root = orElse(() => fs.realpathSync(dataDir), null);
   if (root === null) return { users: [], hidden: 0 };
   const files = filesBelow(root);

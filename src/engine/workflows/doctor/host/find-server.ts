@@ -3,7 +3,7 @@ import path from 'node:path';
 import { InspectorError, UnreadableError, UsageError } from '../../../errors.ts';
 import { commandText } from '../../../model/command.ts';
 import { firstSetting, type ServerProfile } from '../../../model/host-rules.ts';
-import { useOf } from '../../../places/directory-use.ts';
+import { findDirectoryUsers } from '../../../places/directory-use.ts';
 import { readProcessSettings, readSettings, type ServerSettings } from '../../../places/from.ts';
 import { findSetting, HOST_RULES, processProgram, SERVER_PROFILES } from '../../../places/from/launch.ts';
 import { FAMILIES, loadReaders } from '../../../products/index.ts';
@@ -69,7 +69,7 @@ export async function findServer(
 
 async function describeServer(dataDir: string, configured: ServerSettings | null, proc: string): Promise<HostServer> {
   const { detectReader } = await loadReaders();
-  const { users, hidden } = useOf(dataDir, proc);
+  const { users, hidden } = findDirectoryUsers(dataDir, proc);
   const pids = users.flatMap(({ pid }) => pid ?? []);
   const store = detectReader(dataDir)?.store ?? null;
   const family = FAMILIES.find(({ stores }) => stores.some(({ name }) => name === store));

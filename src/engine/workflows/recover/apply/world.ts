@@ -6,7 +6,7 @@ import type { StoreName } from '../../../model/member-report.ts';
 import type { AskOthers } from '../../../model/other-voters.ts';
 import { type RecoveryPlan, shortPlanId, type Swap } from '../../../model/plan.ts';
 import type { MemberReading } from '../../../model/reading.ts';
-import { useOf } from '../../../places/directory-use.ts';
+import { findDirectoryUsers } from '../../../places/directory-use.ts';
 import { openPlaces } from '../../../places/open.ts';
 import { findProduct } from '../../../products/index.ts';
 import { DataLock } from '../../../raft/adapters/data-lock.ts';
@@ -36,7 +36,7 @@ export const REAL_WORLD = {
   now: (): Date => new Date(),
   /** Monotonic milliseconds. */
   nowMs: (): number => performance.now(),
-  useOf,
+  useOf: findDirectoryUsers,
   /** The user whose files these will be; null for root, which can give them to anyone. */
   user: thisUser(),
   /** One run at a time works on one data directory. @throws {RefusedError} `apply-running`. */

@@ -15,7 +15,7 @@ import {
   sealPlan,
   shortPlanId,
 } from '../../../model/plan.ts';
-import { type DirectoryUser, useOf } from '../../../places/directory-use.ts';
+import { type DirectoryUser, findDirectoryUsers } from '../../../places/directory-use.ts';
 import { findProduct, storeNamed } from '../../../products/index.ts';
 import { type MemberId, quorumOf } from '../../../raft/core/types.ts';
 import { findWorkArea } from '../apply/work-area.ts';
@@ -198,7 +198,7 @@ function decide(request: PlanRequest, known: PlanningFacts): Decision {
 }
 
 function findDirectoryUser(disk: SurveyedDisk | undefined): DirectoryUser | null {
-  return disk?.place?.isOriginal === true ? (useOf(disk.place.directory).users[0] ?? null) : null;
+  return disk?.place?.isOriginal === true ? (findDirectoryUsers(disk.place.directory).users[0] ?? null) : null;
 }
 
 function listMembers(member: MemberReport): PlannedMember[] {

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { REAL_FILES } from '../../../../../src/engine/system/file-ops.ts';
 import type { RecoveryPlan } from '../../../../../src/engine/model/plan.ts';
 import { applyPlan } from '../../../../../src/engine/workflows/recover/apply/apply.ts';
-import { useOf } from '../../../../../src/engine/places/directory-use.ts';
+import { findDirectoryUsers } from '../../../../../src/engine/places/directory-use.ts';
 import { fence } from '../../../../../src/engine/workflows/recover/apply/fence.ts';
 import { planBeside } from '../../../../../src/engine/workflows/recover/apply/status.ts';
 import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
@@ -133,7 +133,7 @@ describe('recover apply on real files', () => {
     fs.symlinkSync(`${dataDir}-other/file`, path.join(proc, '2214', 'fd', '5'));
     const stopFor = (group: string): readonly string[] => {
       fs.writeFileSync(path.join(proc, '2214', 'cgroup'), `0::${group}\n`);
-      const { users } = useOf(dataDir, proc, manifests);
+      const { users } = findDirectoryUsers(dataDir, proc, manifests);
       assert.deepEqual(
         [users.length, users[0]?.pid, users[0]?.command, users[0]?.file],
         [1, 2214, 'etcd', path.join(fs.realpathSync(dataDir), 'member/snap/db')],
@@ -147,13 +147,13 @@ describe('recover apply on real files', () => {
     fs.writeFileSync(path.join(manifests, 'my-etcd.yaml'), `hostPath: {path: ${fs.realpathSync(dataDir)}}`);
     assert.equal(stopFor('/').at(-1), `mv ${manifests}/my-etcd.yaml /root/`);
     fs.rmSync(path.join(proc, '2214', 'fd', '7'));
-    assert.deepEqual(useOf(dataDir, proc, manifests), { users: [], hidden: 0 });
+    assert.deepEqual(findDirectoryUsers(dataDir, proc, manifests), { users: [], hidden: 0 });
   });
 
   it('sees a process of this machine that holds a file open', () => {
     const fd = fs.openSync(path.join(dataDir, 'member/snap/db'), 'r');
     try {
-      assert.deepEqual(useOf(dataDir).users, [], 'this process itself is no server');
+      assert.deepEqual(findDirectoryUsers(dataDir).users, [], 'this process itself is no server');
       const source = JSON.stringify(path.resolve('src/engine/places/directory-use.ts'));
       const script =
         `const {useOf} = await import(${source}); ` +

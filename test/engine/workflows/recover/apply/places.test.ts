@@ -6,7 +6,7 @@ import { InspectorError } from '../../../../../src/engine/errors.ts';
 import { type FileOps, REAL_FILES, type FileFacts } from '../../../../../src/engine/system/file-ops.ts';
 import type { RecoveryPlan } from '../../../../../src/engine/model/plan.ts';
 import { applyPlan } from '../../../../../src/engine/workflows/recover/apply/apply.ts';
-import { useOf } from '../../../../../src/engine/places/directory-use.ts';
+import { findDirectoryUsers } from '../../../../../src/engine/places/directory-use.ts';
 import type { ApplyOptions } from '../../../../../src/engine/workflows/recover/apply/work-area.ts';
 import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
 import { type ApplyWorld, OFFLINE_WORLD } from '../../../../../src/engine/workflows/recover/apply/world.ts';
@@ -233,12 +233,12 @@ describe('where recover apply writes', () => {
     fs.linkSync(path.join(dataDir, 'member/snap/db'), elsewhere); // another name of the same file, which a bind mount gives as well
     fs.symlinkSync(elsewhere, path.join(proc, '77', 'fd', '9'));
     assert.deepEqual(
-      useOf(dataDir, proc).users.map(({ pid, file }) => [pid, file]),
+      findDirectoryUsers(dataDir, proc).users.map(({ pid, file }) => [pid, file]),
       [[77, path.join(fs.realpathSync(dataDir), 'member/snap/db')]],
     );
     fs.rmSync(elsewhere);
     fs.writeFileSync(elsewhere, 'of another server');
-    assert.deepEqual(useOf(dataDir, proc).users, []);
+    assert.deepEqual(findDirectoryUsers(dataDir, proc).users, []);
   });
 
   it('--into one place by two runs at once: one makes it, whole, and the other is told', async () => {
