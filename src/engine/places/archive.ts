@@ -2,7 +2,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { CorruptDataError, UnknownStoreError, UnreadableError, UsageError } from '../errors.ts';
 import { TruncatedArchiveError } from '../formats/archives/entry.ts';
-import { packingOf, detectFormat } from '../formats/archives/signature.ts';
+import { detectPacking, detectFormat } from '../formats/archives/signature.ts';
 import { type Packing, unpack, type UnpackRoom } from '../formats/archives/unpack.ts';
 import { FileSource, isFile } from '../system/file-source.ts';
 import { isNotData } from '../system/not-data.ts';
@@ -19,7 +19,7 @@ const SHORT_COPY =
 export function isArchive(file: string): boolean {
   if (!isFile(file)) return false;
   using source = FileSource.open(file, file);
-  const packing = packingOf(source, detectFormat(source))?.packing;
+  const packing = detectPacking(source, detectFormat(source))?.packing;
   return packing === 'zip' || packing === 'tar' || packing === 'tar.gz';
 }
 

@@ -55,7 +55,7 @@ export interface Packed {
 }
 
 /** Returns null if the file is not packed. Only its first bytes are read. */
-export function packingOf(source: FileSource, format: Signature): Packed | null {
+export function detectPacking(source: FileSource, format: Signature): Packed | null {
   if (format === 'zip') return { packing: 'zip', head: Buffer.alloc(0) };
   if (format !== 'gzip' && format !== 'tar') return null;
   const head = format === 'tar' ? source.read(0, 512) : peek(source.read(0, PEEK_BYTES));

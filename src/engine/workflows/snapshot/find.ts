@@ -7,7 +7,7 @@ import {
   type SnapshotReader,
 } from '../../disk/snapshots/reader.ts';
 import { UnreadableError } from '../../errors.ts';
-import { type Packed, packingOf, detectFormat, type Signature } from '../../formats/archives/signature.ts';
+import { type Packed, detectPacking, detectFormat, type Signature } from '../../formats/archives/signature.ts';
 import type { UnpackRoom } from '../../formats/archives/unpack.ts';
 import { finding, type Finding } from '../../model/finding.ts';
 import { STORES } from '../../products/index.ts';
@@ -44,7 +44,7 @@ export class SnapshotFinder {
       signature === 'gzip' || signature === 'zip'
         ? null
         : (this.bestMatch((candidate) => candidate.matchContent(source, signature))?.type ?? null);
-    return { signature, type, packed: type === null ? packingOf(source, signature) : null };
+    return { signature, type, packed: type === null ? detectPacking(source, signature) : null };
   }
 
   /** For a file whose content shows nothing: what it should have been, going by its name. */
