@@ -40,7 +40,7 @@ export function readDeflated(
 }
 
 /** Reads bytes that are not compressed through the same interface. */
-export function readAsItIs(source: FileSource, from = 0, to = source.size): PlainStream {
+export function readUncompressed(source: FileSource, from = 0, to = source.size): PlainStream {
   let position = from;
   async function* chunks(): AsyncGenerator<Buffer> {
     for (const chunk of source.chunks(from, to)) {

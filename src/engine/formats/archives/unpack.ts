@@ -1,7 +1,7 @@
 import path from 'node:path';
 import type { FileSource } from '../../system/file-source.ts';
 import type { ArchiveEntry, EntrySink } from './entry.ts';
-import { readAsItIs, readGzip } from './gzip.ts';
+import { readUncompressed, readGzip } from './gzip.ts';
 import { readTar } from './tar.ts';
 import { readZip } from './zip.ts';
 
@@ -38,7 +38,7 @@ export async function unpack(source: FileSource, packing: Packing, makeRoom: Mak
     if (packing === 'zip') await readZip(source, room.open, room.checkSize);
     else if (packing === 'gzip') await unpackSingleFile(source, room);
     else {
-      const { chunks, position } = packing === 'tar' ? readAsItIs(source) : readGzip(source, room.checkSize);
+      const { chunks, position } = packing === 'tar' ? readUncompressed(source) : readGzip(source, room.checkSize);
       await readTar(chunks, source.name, position, room.open, 'any-entry');
     }
   } catch (error) {

@@ -2,7 +2,7 @@ import zlib from 'node:zlib';
 import { CorruptDataError, UnreadableError } from '../../errors.ts';
 import type { FileSource } from '../../system/file-source.ts';
 import { type ArchiveEntry, type EntrySink, TruncatedArchiveError } from './entry.ts';
-import { readAsItIs, readDeflated } from './gzip.ts';
+import { readUncompressed, readDeflated } from './gzip.ts';
 
 // PKWARE APPNOTE 6.3.10; all numbers are little-endian. The directory at the end of the file is authoritative. The
 // local header of an entry is read only to find where its content begins.
@@ -68,7 +68,9 @@ async function* readContent(
   if (end > source.size)
     throw new CorruptDataError(source.name, offset, `${shown} extends past the end of the archive`);
   const chunks =
-    method === METHOD.stored ? readAsItIs(source, offset, end).chunks : readDeflated(source, offset, end, checkSize);
+    method === METHOD.stored
+      ? readUncompressed(source, offset, end).chunks
+      : readDeflated(source, offset, end, checkSize);
   let actual = 0;
   for await (const chunk of chunks) {
     actual = zlib.crc32(chunk, actual);

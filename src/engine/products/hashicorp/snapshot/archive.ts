@@ -5,7 +5,7 @@ import type { FileSource } from '../../../system/file-source.ts';
 import type { SnapshotMeta } from '../disk/snapshot-meta.ts';
 import type { ContentDepth, VerifyOptions } from '../../../disk/snapshots/reader.ts';
 import { blankReport, CheckList, concluded, SEALED_CHECK, type Verified } from '../../../disk/snapshots/check-list.ts';
-import { readAsItIs, readGzip } from '../../../formats/archives/gzip.ts';
+import { readUncompressed, readGzip } from '../../../formats/archives/gzip.ts';
 import { checkContent, formatVersionOf, MAX_META_BYTES, metaFields, parseMeta } from './snapshot-meta.ts';
 import { StateCounter } from './state-content.ts';
 import type { StateContent } from './part-counter.ts';
@@ -53,7 +53,7 @@ export async function verifyArchive(source: FileSource, path: string, options: V
   };
   const sampleSink = options.readsOrigin === true ? new VaultSampleSink() : undefined;
   const isPacked = source.read(0, 1)[0] === 0x1f;
-  const reading = isPacked ? readGzip(source) : readAsItIs(source);
+  const reading = isPacked ? readGzip(source) : readUncompressed(source);
   let trailingBytes = 0;
   try {
     const open = (entry: TarEntry) =>
