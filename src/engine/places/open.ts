@@ -8,7 +8,7 @@ import { isFile, isDirectory, listDirectory } from '../system/file-source.ts';
 import { permissionError, readPermitted } from '../system/permission.ts';
 import { findMember, isArchive, unpackArchive } from './archive.ts';
 import { looksLikeEvidence, openEvidence } from './evidence-file.ts';
-import { labelsOf, localPlace, type Place, parsePlace } from './place.ts';
+import { chooseLabels, localPlace, type Place, parsePlace } from './place.ts';
 import { scratchDirectory } from './unpack-room.ts';
 import { fetchRemote } from './ssh.ts';
 import { loadReaders } from '../products/index.ts';
@@ -65,7 +65,7 @@ export async function openPlaces(args: readonly string[], options: OpenOptions =
   }
   const opened: { place: Place; content: Content }[] = [];
   for (const { place, walDir } of wanted) opened.push({ place, content: await tryOpen(place, walDir, options) });
-  const labels = labelsOf(
+  const labels = chooseLabels(
     opened.map(({ place, content }) => ({ given: place.label, own: content.own, path: place.path })),
   );
   return opened.map(({ place, content }, at) => toMember(content, labels[at] ?? place.path, place.path));

@@ -68,7 +68,7 @@ export interface Nameable {
  * path.
  * @throws {UsageError} If two labels are equal.
  */
-export function labelsOf(members: readonly Nameable[]): string[] {
+export function chooseLabels(members: readonly Nameable[]): string[] {
   const unnamed = members.filter((member) => member.given === null && member.own === null);
   const parts = distinctParts(unnamed.map((nameable) => nameable.path));
   const labels = members.map((member) => member.given ?? member.own ?? parts[unnamed.indexOf(member)] ?? member.path);

@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { PermissionError, UsageError } from '../../../src/engine/errors.ts';
-import { distinctParts, labelsOf, parsePlace } from '../../../src/engine/places/place.ts';
+import { distinctParts, chooseLabels, parsePlace } from '../../../src/engine/places/place.ts';
 import { openPlaces } from '../../../src/engine/places/open.ts';
 import { CORPUS, unpackMember } from '../../helpers/corpus.ts';
 import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
@@ -48,7 +48,7 @@ describe('places', function () {
     assert.deepEqual(distinctParts(['/a/n1.tgz']), ['n1']);
     assert.throws(
       () =>
-        labelsOf([
+        chooseLabels([
           { given: null, own: 'n1', path: 'a' },
           { given: null, own: 'n1', path: 'b' },
         ]),
@@ -59,7 +59,7 @@ describe('places', function () {
   it('labels to type are quoted, and made of what a label may hold', () => {
     assert.throws(
       () =>
-        labelsOf([
+        chooseLabels([
           { given: null, own: 'my $(id)', path: 'with space' },
           { given: null, own: 'my $(id)', path: "it's" },
         ]),
