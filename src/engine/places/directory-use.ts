@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { isNotData } from '../system/not-data.ts';
-import { inodeOf } from '../system/file-source.ts';
+import { toInode } from '../system/file-source.ts';
 import { heldLock, listProcesses, readProcessName, readProcFile, tryListing } from '../system/proc.ts';
 
 /** A process that has something open below a data directory. */
@@ -46,7 +46,7 @@ export function findDirectoryUsers(dataDir: string, proc = '/proc', manifests = 
     .filter((name) => Number(name) !== process.pid)
     .map((name) => ({ pid: Number(name), file: findOpenFile(path.join(proc, name, 'fd'), root, files) }));
   const users = seen.flatMap(({ pid, file }) => (file == null ? [] : [describeUser(pid, file)]));
-  const inodes = [...files.values()].flat().map(({ stats }) => ({ inode: inodeOf(stats) }));
+  const inodes = [...files.values()].flat().map(({ stats }) => ({ inode: toInode(stats) }));
   const lock = users.length === 0 ? heldLock(inodes, path.join(proc, 'locks')) : null;
   if (lock !== null && lock.pid !== process.pid) users.push(describeUser(lock.pid, root));
   return { users, hidden: seen.filter(({ file }) => file === undefined).length };

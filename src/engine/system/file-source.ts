@@ -37,7 +37,7 @@ export class FileSource {
         stat.isDirectory() ? 'is a directory, a file was expected' : 'is not a regular file',
       );
     }
-    return new FileSource(file, name, stat.size, stat.mtimeMs, inodeOf(stat), fd);
+    return new FileSource(file, name, stat.size, stat.mtimeMs, toInode(stat), fd);
   }
 
   /**
@@ -94,7 +94,7 @@ export class FileSource {
 }
 
 /** Identifies a file in the way that /proc/locks does. */
-export function inodeOf({ dev, ino }: Pick<fs.Stats, 'dev' | 'ino'>): FileSource['inode'] {
+export function toInode({ dev, ino }: Pick<fs.Stats, 'dev' | 'ino'>): FileSource['inode'] {
   return { major: (dev >> 8) & 0xfff, minor: (dev & 0xff) | ((dev >> 12) & 0xfff00), number: ino };
 }
 

@@ -19,7 +19,7 @@ import {
   type HostFacts,
   type LockRecord,
 } from '../../../raft/native/lock-record.ts';
-import { FileSource, inodeOf } from '../../../system/file-source.ts';
+import { FileSource, toInode } from '../../../system/file-source.ts';
 
 /** Everything that was read of one member. `log` is null when its environment leads nowhere. */
 export interface MemberParts {
@@ -146,7 +146,7 @@ function readLock(root: string, name: string): LockRecord | null {
 
 function inodesOf(file: string): { inode: FileSource['inode'] }[] {
   try {
-    return [{ inode: inodeOf(fs.statSync(file)) }];
+    return [{ inode: toInode(fs.statSync(file)) }];
   } catch {
     return [];
   }
