@@ -126,5 +126,3 @@ function readText(file: string): Buffer {
     return Buffer.alloc(0);
   }
 }
-
-export { readCommandState as standingOf, readOutputTail as lastWordsOf };

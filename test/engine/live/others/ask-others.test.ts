@@ -51,7 +51,7 @@ describe('asking the other voters', () => {
     ['another member of this cluster', members(CLUSTER, 'a1'), 'unidentified', /to this cluster, but is member a1/],
     ['no cluster', members(null), 'unidentified', /did not identify itself/],
     ['never', () => undefined, 'unidentified', /did not answer in time/],
-    ['without end', (_, response) => response.end('x'.repeat(3_000_000)), 'unidentified', /too long/],
+    ['without end', (_, response) => response.end('x'.repeat(3_000_000)), 'unidentified', /longer than 1 MiB/],
   ];
   for (const [what, answer, life, detail] of cases)
     it(`etcd: an answer that names ${what}`, async () => {

@@ -3,7 +3,7 @@ import path from 'node:path';
 import { decoderFor } from '../../inspect/decoders.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
 import type { Connection } from '../../../live/connection.ts';
-import { openLiveCluster } from '../../connect/registry.ts';
+import { productNamed } from '../../../products/index.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
 import type { MemberReading } from '../../../model/reading.ts';
 import type { ApplyWorld } from '../../recover/apply/world.ts';
@@ -74,7 +74,7 @@ export abstract class DrillStage extends ClusterStage {
 
   /** Connects to the members that are currently running. */
   async live<T>(work: (cluster: LiveCluster) => Promise<T>): Promise<T> {
-    const cluster = await openLiveCluster(this.kind, this.connection());
+    const cluster = await productNamed(this.kind).connect(this.connection());
     return work(cluster).finally(() => cluster.close());
   }
 

@@ -5,7 +5,7 @@ import type { ClusterKind } from '../../../live/cluster.ts';
 import { cutHexNameFor, hexNameFor } from '../../../model/file-names.ts';
 import { shellQuote } from '../../../model/shell-quote.ts';
 import { sleep } from '../../../system/wait.ts';
-import { forgetCommand, lastWordsOf, runOnce, standingOf } from '../../steps/command-once.ts';
+import { forgetCommand, readOutputTail, runOnce, readCommandState } from '../../steps/command-once.ts';
 import { type RunEvent, RunJournal } from '../../steps/run-journal.ts';
 
 /** A member as it is passed to the operator's commands in their environment. */
@@ -134,7 +134,7 @@ export class StagingJournal extends RunJournal<StagingEvent> {
         await this.run('start', member, down.start, down.cwd);
         break;
       } catch (error) {
-        const isHanging = standingOf(this.commandFile('start', member)).state === 'running';
+        const isHanging = readCommandState(this.commandFile('start', member)).state === 'running';
         if (!(error instanceof CheckFailedError) || isHanging || attempt === ATTEMPTS) throw error;
         await sleep(RESTART_PAUSE_MS);
       }
@@ -165,18 +165,18 @@ export class StagingJournal extends RunJournal<StagingEvent> {
   /** A stop that finished after the start would undo it, so a hanging stop command is killed with its children. */
   private async finishStop(member: HookedMember): Promise<void> {
     const file = this.commandFile('stop', member);
-    if (standingOf(file).state !== 'running') return;
+    if (readCommandState(file).state !== 'running') return;
     const standing = await runOnce({ command: '', env: {}, file, timeoutMs: HOOK_MS });
     if (standing.state === 'running') process.kill(-Number(standing.pid), 'SIGTERM');
   }
 
   private async run(what: 'stop' | 'start', member: HookedMember, command: string, cwd: string): Promise<void> {
     const file = this.commandFile(what, member);
-    const before = standingOf(file);
+    const before = readCommandState(file);
     if (before.state === 'ended' && before.code !== 0) forgetCommand(file);
     const standing = await runOnce({ command, env: hookEnvironment(member), cwd, file, timeoutMs: HOOK_MS });
     if (standing.state === 'ended' && standing.code === 0) return;
-    const words = lastWordsOf(file);
+    const words = readOutputTail(file);
     const end =
       standing.state === 'ended'
         ? `ended with ${standing.code}`
