@@ -16,6 +16,8 @@ const store: Store = {
     appliesMembershipOnAppend: true,
     hasExactSnapshotMembers: true,
     canChangeAddresses: false,
+    firstSharedIndex: () => 1,
+    isStateUnread: () => false,
     lastResort: null,
   },
   reading: {

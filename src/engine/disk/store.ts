@@ -26,7 +26,7 @@ export interface EntryDecoders {
 
 /** The facts in which stores differ, for the code that compares and judges members. */
 export interface StoreTraits {
-  /** The state machine numbers its changes with revisions, which clients see. */
+  /** The state machine has a revision that clients see. It never falls, and one entry raises it by at most one. */
   readonly hasRevisions: boolean;
   /** Every member saves its commit index as it runs, so a missing one means that nothing was committed or read. */
   readonly alwaysSavesCommitIndex: boolean;
@@ -46,6 +46,10 @@ export interface StoreTraits {
   readonly hasExactSnapshotMembers: boolean;
   /** `recover plan --new-address` can change the addresses of the members. */
   readonly canChangeAddresses: boolean;
+  /** The entries before this index are not replicated. Each member writes its own, so they are never compared. */
+  firstSharedIndex(software: MemberReport['software']): number;
+  /** Whether a report shows that the state file exists and that its content was not read. */
+  isStateUnread(report: MemberReport): boolean;
   /**
    * What is still useful of a member that cannot be started:
    * - `state-file`: its database, if that was read to the last key, is a snapshot that can be restored.

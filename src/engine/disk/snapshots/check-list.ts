@@ -3,12 +3,12 @@ import type { CheckLine } from '../../model/check-line.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import type { SnapshotOrigin } from './origin.ts';
 
-/** The check that only the seal of a running Vault can make. It is listed, and does not change the verdict. */
+/** The check that needs the seal of a running Vault. It is listed, but does not change the verdict. */
 export const SEALED_CHECK = 'sealed';
 
 const TAKE_ANOTHER = 'Do not restore from it: use another snapshot, or take a new one from a healthy member';
 
-/** Collects the checks of one snapshot; what failed becomes a finding that names the place. */
+/** Collects the checks of one snapshot. A failed check also becomes a finding with the location of the problem. */
 export class CheckList {
   readonly checks: CheckLine[] = [];
   readonly findings: Finding[] = [];
@@ -19,7 +19,7 @@ export class CheckList {
     this.checks.push({ name, ok: true, detail });
   }
 
-  /** `where.file` names the file of a snapshot that is a directory. */
+  /** `where.file` names the affected file if the snapshot is a directory. */
   fail(name: string, detail: string, byteOffset: number | null, where: { file?: string; fix?: string } = {}): void {
     this.checks.push({ name, ok: false, detail });
     this.findings.push(
@@ -32,7 +32,7 @@ export class CheckList {
     );
   }
 
-  /** A check that could not be made: neither good nor bad. */
+  /** Records a check that could not be made. */
   unknown(name: string, detail: string, fix: string): void {
     this.checks.push({ name, ok: null, detail });
     this.findings.push(
@@ -40,7 +40,7 @@ export class CheckList {
     );
   }
 
-  /** A check that this tool can never make. */
+  /** Records a check that this tool can never make. */
   skip(name: typeof SEALED_CHECK, why: string): void {
     this.checks.push({ name, ok: null, detail: `not checked: ${why}` });
   }
@@ -54,7 +54,7 @@ export class CheckList {
   }
 }
 
-/** One failed check makes it bad; one that could not be made leaves it unverifiable. */
+/** A snapshot is bad if any check failed, and unverifiable if any check could not be made. */
 export function verdictOf(checks: readonly CheckLine[]): SnapshotFileReport['verdict'] {
   if (checks.some((check) => check.ok === false)) return 'bad';
   return checks.length === 0 || checks.some(({ name, ok }) => ok === null && name !== SEALED_CHECK)
@@ -62,14 +62,14 @@ export function verdictOf(checks: readonly CheckLine[]): SnapshotFileReport['ver
     : 'verified';
 }
 
-/** What was verified, before any member's log is looked at. */
+/** The result of verifying a snapshot on its own, without comparing it with a log. */
 export interface Verified {
   report: SnapshotFileReport;
   findings: Finding[];
   origin?: SnapshotOrigin;
 }
 
-/** A report of which only path, format and size are known. */
+/** A report in which only the path, the format and the size are known. */
 export function blankReport(path: string, format: SnapshotFileReport['format'], bytes: number): SnapshotFileReport {
   return {
     path,
@@ -95,7 +95,7 @@ export function concluded(report: SnapshotFileReport, list: CheckList): Verified
 /** The check that needs a key which was not given. */
 export const ENCRYPTED_CHECK = 'encrypted';
 
-/** Verified as far as it can be without the key of an encrypted snapshot. */
+/** Whether a snapshot passed all checks, apart from those that need its encryption key. */
 export function isWholeCopy({ verdict, checks }: SnapshotFileReport): boolean {
   return (
     verdict === 'verified' || (checks.length > 0 && checks.every(({ name, ok }) => ok ?? name === ENCRYPTED_CHECK))

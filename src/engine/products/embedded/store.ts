@@ -1,7 +1,7 @@
 import type { StoreReading, StoreTraits } from '../../disk/store.ts';
 
 export const traits: StoreTraits = {
-  hasRevisions: false,
+  hasRevisions: false, // its revision is that of the newest live key, so it falls when that key is deleted
   alwaysSavesCommitIndex: false,
   hasEntryTimes: true,
   hasChainedChecksums: true,
@@ -11,6 +11,8 @@ export const traits: StoreTraits = {
   appliesMembershipOnAppend: false,
   hasExactSnapshotMembers: true,
   canChangeAddresses: false,
+  firstSharedIndex: () => 1,
+  isStateUnread: ({ state }) => state !== null && state.keys === null,
   lastResort: 'snapshot-file',
 };
 

@@ -11,6 +11,8 @@ export const traits: StoreTraits = {
   appliesMembershipOnAppend: false,
   hasExactSnapshotMembers: false,
   canChangeAddresses: false,
+  firstSharedIndex: () => 1,
+  isStateUnread: ({ state }) => state !== null && state.hash === null,
   lastResort: 'state-file',
 };
 

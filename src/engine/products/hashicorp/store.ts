@@ -12,6 +12,10 @@ export const traits: StoreTraits = {
   appliesMembershipOnAppend: true,
   hasExactSnapshotMembers: true,
   canChangeAddresses: true,
+  // A Vault node that joins starts its own log with the current members, and the leader never replaces that entry.
+  firstSharedIndex: (software) => (software?.name === 'vault' ? 2 : 1),
+  isStateUnread: ({ software, state, appliedIndex }) =>
+    software?.name === 'vault' && state === null && appliedIndex !== null,
   lastResort: 'snapshot-as-source',
 };
 

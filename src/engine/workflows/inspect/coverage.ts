@@ -1,5 +1,6 @@
 import type { LogIndex } from '../../raft/core/types.ts';
 import type { MemberReport } from '../../model/member-report.ts';
+import { storeNamed } from '../../products/index.ts';
 
 export interface Span {
   from: LogIndex;
@@ -62,4 +63,9 @@ function mergeSpans(spans: readonly Span[]): Span[] {
     else result.push({ ...span });
   }
   return result;
+}
+
+/** The first index at which the logs of these members may be compared. */
+export function firstComparedIndex(...reports: readonly Pick<MemberReport, 'store' | 'software'>[]): LogIndex {
+  return Math.max(1, ...reports.map(({ store, software }) => storeNamed(store).traits.firstSharedIndex(software)));
 }

@@ -1,10 +1,10 @@
 import type { LogIndex } from '../../raft/core/types.ts';
-import { firstComparedIndex } from '../../model/comparison-rules.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import type { EntryDecoder, LogEntry, MemberReading } from '../../model/reading.ts';
 import { type Check, checksOf, fitFindings, LogWatch } from './fsck-member.ts';
 import { faultOf } from './verdict.ts';
 import { lineageKey, voteFindings } from './votes.ts';
+import { firstComparedIndex } from './coverage.ts';
 
 export interface FsckMember {
   label: string;

@@ -1,9 +1,8 @@
 import type { LogIndex, Term } from '../../raft/core/types.ts';
-import { firstComparedIndex } from '../../model/comparison-rules.ts';
 import type { MemberReport, TermRun } from '../../model/member-report.ts';
 import type { ConfigurationChange, MemberReading } from '../../model/reading.ts';
 import { storeNamed } from '../../products/index.ts';
-import { readableSpans, subtractSpans, type Span } from './coverage.ts';
+import { firstComparedIndex, readableSpans, subtractSpans, type Span } from './coverage.ts';
 
 /** The log of one member as runs of terms, with its snapshots, membership changes and damage. */
 export interface Lane {

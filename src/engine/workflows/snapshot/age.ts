@@ -3,7 +3,7 @@ import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { verdictOf } from '../../disk/snapshots/check-list.ts';
 import { commandText } from '../../model/command.ts';
 
-/** The clock of a server may be this far ahead of the one here. */
+/** How far the clock of a server may be ahead of the local one. */
 const CLOCKS_APART_MS = 60_000;
 const TOO_OLD = 'snapshot-too-old';
 
@@ -13,7 +13,7 @@ export interface JudgedAge {
   readonly isTooOld: boolean;
 }
 
-/** How old a snapshot is. Null where it does not say, or names a time in the future. */
+/** The age of a snapshot. Null if it does not record its time, or if that time is in the future. */
 export function ageOf({ takenAt }: Pick<SnapshotFileReport, 'takenAt'>, nowMs: number): number | null {
   const ageMs = nowMs - Date.parse(takenAt ?? '');
   return ageMs >= -CLOCKS_APART_MS ? Math.max(0, ageMs) : null;
@@ -25,8 +25,8 @@ export function leastAgeOf({ fileTime }: Pick<SnapshotFileReport, 'fileTime'>, n
 }
 
 /**
- * Whether one of the usable snapshots at a path is young enough. The time of a file can prove that a snapshot is too
- * old, but never that it is young: those that may be young enough become unverifiable.
+ * Checks whether one of the usable snapshots at a path is recent enough. The time of a file can prove that a snapshot
+ * is too old, but never that it is recent, so a snapshot without its own time becomes unverifiable.
  */
 export function judgeAge(reports: SnapshotFileReport[], target: string, maxAgeMs: number, nowMs: number): JudgedAge {
   const usable = reports.filter(({ verdict }) => verdict !== 'bad');

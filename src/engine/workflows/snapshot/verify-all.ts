@@ -16,19 +16,19 @@ import type { VerifyOptions } from '../../disk/snapshots/reader.ts';
 export const MEMBER_NOT_WHOLE = 'snapshot-member-not-whole';
 
 export interface VerifyAllOptions extends VerifyOptions {
-  /** A member whose log the snapshots are held against. */
+  /** A member whose log the snapshots are compared with. */
   against?: ComparedMember;
-  /** The newest usable snapshot of each path may be this old. */
+  /** The maximum age of the newest usable snapshot at each path. */
   maxAgeMs?: number;
   nowMs?: number;
 }
 
 export interface VerificationOfAll extends Verification {
-  /** Whether a path had no usable snapshot young enough. */
+  /** Whether a path had no usable snapshot that was recent enough. */
   tooOld: boolean;
 }
 
-/** Verifies what lies at each path; counts the entries past each snapshot where a log lies beside it or is given. */
+/** Verifies the snapshots at each path. If a log is given or found next to one, counts the entries after it. */
 export async function verifyAll(paths: readonly string[], options: VerifyAllOptions = {}): Promise<VerificationOfAll> {
   const all: VerificationOfAll = { reports: [], findings: [], tooOld: false };
   for (const target of paths) {
@@ -49,7 +49,7 @@ export async function verifyAll(paths: readonly string[], options: VerifyAllOpti
   return all;
 }
 
-/** One path that cannot be read does not hide the others; alone, its error is the answer. */
+/** With several paths, an unreadable one becomes a finding, so that it does not hide the others. */
 async function verifyOne(target: string, paths: number, options: VerifyAllOptions): Promise<Verification> {
   try {
     return await verifySnapshotPath(target, options);
@@ -82,7 +82,7 @@ async function place(
   });
 }
 
-/** Sound snapshots are not a sound member: who names a whole data directory asks for both. */
+/** An operator who names a whole data directory also wants to know if the member itself is damaged. */
 function notWhole({ report, findings }: MemberReading): Finding[] {
   const { isWhole, whyNotWhole } = assessMember(report, findings);
   if (isWhole) return [];
@@ -91,7 +91,7 @@ function notWhole({ report, findings }: MemberReading): Finding[] {
   return [finding(MEMBER_NOT_WHOLE, 'warn', message, { member: report.label, fix })];
 }
 
-/** A snapshot may be whole and of no use where it lies: its member's log tells. `snapshot list` says the same. */
+/** An intact snapshot may still be unusable for its member, as the log shows. `snapshot list` reports the same. */
 function asMemberSays(
   report: SnapshotFileReport,
   { report: member, findings: known }: MemberReading,
@@ -130,10 +130,10 @@ function heldAgainst(
   return { ...report, checks, verdict: verdictOf(checks), entriesPast: entriesPast(report.index, member) };
 }
 
-/** `<data>/raft/snapshots/<id>` and `<data>/member/snap/<file>`: the member is at most this far up. */
+/** How far above a snapshot its data directory can be, as in `<data>/raft/snapshots/<id>`. */
 const LEVELS = 4;
 
-/** The member whose directory a snapshot lies in, read for its log; null when there is none, or it cannot be read. */
+/** Reads the log of the member whose directory contains a snapshot. Null if there is none, or it cannot be read. */
 async function readEnclosingMember(target: string): Promise<MemberReading | null> {
   const { detectReader } = await loadReaders();
   let directory = path.resolve(target);
@@ -147,7 +147,7 @@ async function readEnclosingMember(target: string): Promise<MemberReading | null
       if (reader !== null && path.basename(directory) !== 'snapshots') return reader.read(directory, { depth: 'log' });
     } catch (error) {
       if (!(error instanceof InspectorError)) throw error;
-      return null; // a snapshot is judged by itself when the log beside it cannot be read
+      return null; // the snapshot is then verified on its own
     }
   }
   return null;

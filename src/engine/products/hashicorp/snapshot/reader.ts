@@ -15,9 +15,8 @@ import { verifyArchive } from './archive.ts';
 import { verifyFileSnapshot } from './file-snapshot.ts';
 import { isRqliteSnapshot, verifyRqliteSnapshot } from './rqlite.ts';
 import { verifyVaultState } from './vault-state.ts';
+import { SNAPSHOT_NAME } from './name.ts';
 
-/** `<term>-<index>-<milliseconds>`. */
-const SNAPSHOT_NAME = /^\d{1,15}-\d{1,15}-\d{1,15}$/;
 /** Where snapshots are kept below a data directory: by Sider and others, Consul, Nomad, and rqlite from version 8. */
 const FOLDERS = ['snapshots', 'raft/snapshots', 'server/raft/snapshots', 'wsnapshots', 'rsnapshots'];
 

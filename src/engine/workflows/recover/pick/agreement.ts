@@ -1,4 +1,3 @@
-import { comparisonRules } from '../../../model/comparison-rules.ts';
 import type { Evidence } from '../../../model/evidence.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { PairComparison } from './divergence.ts';
@@ -7,6 +6,7 @@ import { groupByLineage, isInOneCluster } from './lineage.ts';
 import { examine } from './pick.ts';
 import { showList } from '../../../model/measure-words.ts';
 import { isStateComparable, stateDifference } from './states.ts';
+import { storeNamed } from '../../../products/index.ts';
 
 /**
  * Whether the data of several members is consistent. Every command that reads more than one member uses this result.
@@ -85,7 +85,7 @@ function logsNotCompared(pairs: readonly PairComparison[]): string[] {
 /** Only products that keep their state in a separate file have a state to compare. */
 function statesNotCompared(inCluster: readonly Evidence[]): string[] {
   const reports = inCluster.map(({ report }) => report);
-  const unread = reports.filter((report) => comparisonRules(report).isStateUnread(report));
+  const unread = reports.filter((report) => storeNamed(report.store).traits.isStateUnread(report));
   const read = reports.filter((report) => report.state !== null && !unread.includes(report));
   const alone = read.filter((a) =>
     read.every((b) => a === b || (!isStateComparable(a, b) && stateDifference(a, b) === null)),

@@ -1,6 +1,5 @@
 import crypto from 'node:crypto';
 import type { LogIndex } from '../../../raft/core/types.ts';
-import { firstComparedIndex } from '../../../model/comparison-rules.ts';
 import {
   EVIDENCE_FORMAT,
   EVIDENCE_VERSION,
@@ -15,6 +14,7 @@ import {
 } from '../../../model/evidence.ts';
 import { inDoubtAfter, type MemberReport, type TermRun } from '../../../model/member-report.ts';
 import type { EntryDecoder, MemberReading, LogEntry, DecodedEntry } from '../../../model/reading.ts';
+import { firstComparedIndex } from '../../inspect/coverage.ts';
 
 export interface CollectOptions {
   /** The name to show; by default the label of the report. */

@@ -1,10 +1,10 @@
 import type { LogIndex, Term } from '../../../raft/core/types.ts';
-import { firstComparedIndex } from '../../../model/comparison-rules.ts';
 import { BLOCK_ENTRIES, type ConfigurationDigest, type Evidence, type LogBlock } from '../../../model/evidence.ts';
 import type { IndexRange } from '../../../model/pick-report.ts';
 import type { LogEntry, LogRecord, MemberReading } from '../../../model/reading.ts';
 import { storeNamed } from '../../../products/index.ts';
 import { entryDigest } from './collect.ts';
+import { firstComparedIndex } from '../../inspect/coverage.ts';
 
 /** Two entries with the same index and term but different content. This means corruption or two different clusters. */
 export interface ContentConflict {

@@ -1,9 +1,9 @@
 import { quorumOf } from '../../../raft/core/types.ts';
-import { comparisonRules } from '../../../model/comparison-rules.ts';
 import type { NothingToRecover } from '../../../model/pick-report.ts';
 import { showList } from '../../../model/measure-words.ts';
 import { nameOf } from '../../../model/member-report.ts';
 import { isRunning, labels, type Survey } from './survey.ts';
+import { storeNamed } from '../../../products/index.ts';
 
 /** Whether a member that is started as it is would keep everything that it held, and agree with the others. */
 export function isWhole({ member, assessment, evidence, isApart }: Survey): boolean {
@@ -56,7 +56,11 @@ function usesProtocol2({ evidence: { report, findings } }: Survey): boolean {
 /** Whether the evidence was collected without reading the state, so that damage present would not show. */
 export function isStateUnread({ evidence }: Survey): boolean {
   const { report } = evidence;
-  return comparisonRules(report).isStateUnread(report) && report.health !== 'damaged' && report.health !== 'unreadable';
+  return (
+    storeNamed(report.store).traits.isStateUnread(report) &&
+    report.health !== 'damaged' &&
+    report.health !== 'unreadable'
+  );
 }
 
 function describeQuorum({ start, running }: Omit<NothingToRecover, 'statement'>, voters: number): string {

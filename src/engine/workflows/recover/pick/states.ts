@@ -1,8 +1,8 @@
-import { comparisonRules } from '../../../model/comparison-rules.ts';
 import { type Finding, finding } from '../../../model/finding.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import { commandText } from '../../../model/command.ts';
 import { hasCorruptAlarm, labels, type Survey } from './survey.ts';
+import { storeNamed } from '../../../products/index.ts';
 
 /** The result of comparing the members' state machines. */
 export interface StateComparison {
@@ -92,7 +92,7 @@ export function stateDifference(a: MemberReport, b: MemberReport): string | null
       `both applied entry ${first.appliedIndex}, but are at revisions ` +
       `${a.state?.revision} and ${b.state?.revision}: one of them is corrupt`
     );
-  const areCounters = low !== null && high !== null && comparisonRules(a).countsRevisions;
+  const areCounters = low !== null && high !== null && storeNamed(a.store).traits.hasRevisions;
   if (areCounters && high < low)
     return (
       `do not share one history: ${first.label} is at revision ${low} after entry ` +
