@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { isLoopback, hostOf } from '../engine/workflows/doctor/cluster/host-commands.ts';
+import { isLoopback, parseHost } from '../engine/workflows/doctor/cluster/host-commands.ts';
 import { isAmong } from '../engine/workflows/doctor/cluster/checks.ts';
 import type { ClusterKind } from '../engine/live/cluster.ts';
 import type { LiveMember, MemberList } from '../engine/live/member-list.ts';
@@ -22,10 +22,10 @@ export function lastingEndpoints(
 ): string[] {
   const announced = ({ clientUrls, addresses }: LiveMember): readonly string[] =>
     clientUrls ?? (productNamed(kind).client.usesPeerAddress ? addresses : []);
-  const isOnManyHosts = members.some(({ addresses }) => addresses.some((address) => !isLoopback(hostOf(address))));
-  const isOwn = (endpoint: string): boolean => isOnManyHosts && isLoopback(hostOf(endpoint));
+  const isOnManyHosts = members.some(({ addresses }) => addresses.some((address) => !isLoopback(parseHost(address))));
+  const isOwn = (endpoint: string): boolean => isOnManyHosts && isLoopback(parseHost(endpoint));
   const isAt = ({ addresses }: LiveMember, endpoint: string): boolean =>
-    addresses.some((address) => hostOf(address) === hostOf(endpoint));
+    addresses.some((address) => parseHost(address) === parseHost(endpoint));
   const leadsTo = (member: LiveMember, endpoint: string): boolean =>
     announced(member).length > 0
       ? isAmong(announced(member), endpoint)

@@ -1,7 +1,7 @@
 import path from 'node:path';
 import { Flags, type Interfaces } from '@oclif/core';
 import { EXIT, InspectorError, RefusedError } from '../engine/errors.ts';
-import { hostOf, isLoopback } from '../engine/workflows/doctor/cluster/host-commands.ts';
+import { parseHost, isLoopback } from '../engine/workflows/doctor/cluster/host-commands.ts';
 import { waitForMember, runMembership, type RunReport, type StepReport } from '../engine/workflows/membership/run.ts';
 import type { ClusterKind, LiveCluster } from '../engine/live/cluster.ts';
 import { productNamed } from '../engine/products/index.ts';
@@ -302,7 +302,7 @@ function answerOf(
 
 /** A newcomer on another host finds nobody at an address that leads to its own, as after a restore on one host. */
 function unreachedFrom({ members }: MembershipPlan): Finding[] {
-  const isLocal = ({ addresses }: MemberDiff): boolean => addresses.some((address) => isLoopback(hostOf(address)));
+  const isLocal = ({ addresses }: MemberDiff): boolean => addresses.some((address) => isLoopback(parseHost(address)));
   const joining = members.find(({ sign }) => sign === '+');
   const local = members.find((member) => member.sign === ' ' && isLocal(member));
   if (joining === undefined || local === undefined || isLocal(joining)) return [];

@@ -13,7 +13,11 @@ import type { LogPosition } from '../engine/raft/core/types.ts';
 import { UsageError } from '../engine/errors.ts';
 import { flagsIn, listOf, type Values } from './flags.ts';
 import type { MemberReport } from '../engine/model/member-report.ts';
-import { hasWholeDb, snapshotLeftOf, waysOutOfFindings } from '../engine/workflows/recover/pick/advice.ts';
+import {
+  hasRestorableDb,
+  findRestorableSnapshot,
+  adviceFromFindings,
+} from '../engine/workflows/recover/pick/advice.ts';
 import { whichCluster } from '../engine/workflows/recover/pick/lineage.ts';
 import { UNVERIFIED } from '../engine/workflows/recover/restore/restore.ts';
 import { command, type Command, type ToolCommand, withFlags, shellCommand } from '../engine/model/command.ts';
@@ -139,7 +143,7 @@ export function restoreCommands({ report, surveys }: Pick<PickOutcome, 'report' 
 
 function ofSnapshot(reports: readonly MemberReport[]): Command[] {
   const found = reports.flatMap((report) => {
-    const snapshot = snapshotLeftOf(report);
+    const snapshot = findRestorableSnapshot(report);
     return snapshot === undefined ? [] : { ...snapshot, root: report.path.replace(/\/+$/, '') };
   });
   const [newest] = found.sort((a, b) => b.index - a.index);
@@ -148,7 +152,7 @@ function ofSnapshot(reports: readonly MemberReport[]): Command[] {
 }
 
 function ofDatabase(reports: readonly MemberReport[]): Command[] {
-  const whole = reports.filter(hasWholeDb);
+  const whole = reports.filter(hasRestorableDb);
   whole.sort((a, b) => (b.appliedIndex ?? 0) - (a.appliedIndex ?? 0));
   return whole.slice(0, 1).flatMap((member) => {
     const place = path.posix.dirname(member.snapshots[0]?.file ?? 'member/snap/db');
@@ -175,7 +179,7 @@ export function refuseWithoutSource(outcome: PickOutcome, pick: ToolCommand<'rec
   const message = `there is no source to recover from: ${why ?? 'no data qualifies'}`;
   if (isMixed) throw new NoSourceError(message, whichCluster(clusters));
   const restore = restoreCommands(outcome);
-  const ways = outcome.surveys.flatMap(waysOutOfFindings);
+  const ways = outcome.surveys.flatMap(adviceFromFindings);
   throw new NoSourceError(
     message,
     restore.length === 0

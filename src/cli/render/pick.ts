@@ -1,9 +1,9 @@
 import { salvageWords } from '../../engine/model/member-report.ts';
 import { readableSpans, showSpans } from '../../engine/workflows/inspect/coverage.ts';
-import { faultInShort } from '../../engine/workflows/recover/pick/advice.ts';
+import { describeStartFault } from '../../engine/workflows/recover/pick/advice.ts';
 import type { OperatorFacts } from '../../engine/workflows/recover/pick/facts.ts';
-import { contentWords, keepsNoCommit, reachOf } from '../../engine/workflows/recover/pick/loss.ts';
-import { FACT_RULES } from '../../engine/workflows/recover/pick/pick-facts.ts';
+import { describeEntries, lacksCommitIndex, highestHeldIndex } from '../../engine/workflows/recover/pick/loss.ts';
+import { FACT_RULES } from '../../engine/workflows/recover/pick/check-facts.ts';
 import type { PickOutcome } from '../../engine/workflows/recover/pick/pick-outcome.ts';
 import type { Survey } from '../../engine/workflows/recover/pick/survey.ts';
 import { hang, head, type Paragraph, paragraphs, shortList, shortTable } from './screen.ts';
@@ -144,7 +144,7 @@ export function* pickScreen(screen: PickScreen, style: Style): Lines {
   const isLive = report.preliminary && present === undefined;
   const live = isLive ? 'preliminary: one of these members is running. Stop it and run this command again' : null;
   const meaning = source !== undefined && (isCertain || !explain) ? loss.statement : null;
-  const fault = source && !explain && present === undefined ? faultInShort(source) : null;
+  const fault = source && !explain && present === undefined ? describeStartFault(source) : null;
   const unread = findings.filter(({ rule }) => rule === 'state-not-read').map(({ message }) => message);
   const salvage = outcome.resort?.salvage;
   const list: Paragraph[] = [
@@ -214,10 +214,10 @@ function reasoning({ outcome, showKey }: PickScreen, { member, evidence }: Surve
   const others =
     unread.length > 0 ? `what ${listOf(unread)} agreed on without ${label}` : 'what was agreed on without these disks';
   const range = loss.verdict === 'certain' ? null : loss.inDoubt;
-  const what = doubt?.from === range?.from && doubt ? contentWords(doubt, showKey) : null;
+  const what = doubt?.from === range?.from && doubt ? describeEntries(doubt, showKey) : null;
   const promised =
     loss.verdict === 'none' ? 'it was never acknowledged to a client' : 'it may have been acknowledged to a client';
-  const fate = keepsNoCommit(evidence)
+  const fate = lacksCommitIndex(evidence)
     ? 'Kept: the store has no commit index, and most of these entries were almost certainly committed. --in-doubt drop is almost never right'
     : `Kept: ${promised}; at worst, that keeps a write that no client saw succeed. --in-doubt drop removes it`;
   return [
@@ -232,7 +232,7 @@ function reasoning({ outcome, showKey }: PickScreen, { member, evidence }: Surve
 /** What the other disks hold and the source does not. */
 function drops({ outcome, showKey }: PickScreen, source: Survey): Paragraph[] {
   const { label, last } = source.member;
-  const reach = reachOf(source) > last.index ? reachOf(source) : 0;
+  const reach = highestHeldIndex(source) > last.index ? highestHeldIndex(source) : 0;
   return outcome.pairs.flatMap(({ a, b, onlyInA, onlyInB }): Paragraph[] => {
     const [other, only] = a === label ? [b, onlyInB] : b === label ? [a, onlyInA] : [null, null];
     const survey = outcome.surveys.find(({ member }) => member.label === other);
@@ -242,7 +242,7 @@ function drops({ outcome, showKey }: PickScreen, source: Survey): Paragraph[] {
     if (range === null || range.from > range.to || survey === undefined || !isRanked) return [];
     const { doubt } = survey.evidence;
     const isWhole = doubt?.from === range.from && doubt.to === range.to;
-    const what = (isWhole ? contentWords(doubt, showKey) : null) ?? `${range.to - range.from + 1} entries`;
+    const what = (isWhole ? describeEntries(doubt, showKey) : null) ?? `${range.to - range.from + 1} entries`;
     // The proof applies only to members with the same history.
     const isProven = outcome.report.loss.proof === 'proven' && survey.isApart !== true;
     const fate = isProven ? 'provably never committed' : 'not in the source';

@@ -3,7 +3,7 @@ import { RESTART_KUBERNETES } from '../../engine/model/kubernetes.ts';
 import { bumpedRevision, type FileChange, type RecoveryPlan, shortPlanId } from '../../engine/model/plan.ts';
 import { keepsVoters, targetNamed } from '../../engine/workflows/recover/targets.ts';
 import { storeNamed } from '../../engine/products/index.ts';
-import { contentWords } from '../../engine/workflows/recover/pick/loss.ts';
+import { describeEntries } from '../../engine/workflows/recover/pick/loss.ts';
 import type { PlanDifference } from '../../engine/workflows/recover/plan/diff.ts';
 import { marginWords } from '../../engine/workflows/recover/plan/plan-notes.ts';
 import { showSize } from '../measure.ts';
@@ -186,7 +186,7 @@ function fenceWords({ fences, outcome, cluster }: RecoveryPlan): string[] {
 function doubtWords({ doubt, why, store }: RecoveryPlan): string | null {
   const { inDoubt, verdict } = why.loss;
   if (inDoubt === null || doubt?.from !== inDoubt.from) return null;
-  const what = contentWords(doubt, (key) => key) ?? counted(inDoubt.entries, 'entry', 'entries');
+  const what = describeEntries(doubt, (key) => key) ?? counted(inDoubt.entries, 'entry', 'entries');
   if (!storeNamed(store).traits.alwaysSavesCommitIndex)
     return `${what}: the store does not say whether it was committed, but it usually was`;
   return `${what}: ${verdict === 'none' ? 'it was never acknowledged to a client' : 'it may have been acknowledged to a client'}`;

@@ -27,5 +27,4 @@ export interface Vitals {
   readonly cutOff: readonly string[];
   readonly openFiles: number | null;
   readonly maxFiles: number | null;
-  readonly leaderChanges: number | null;
 }

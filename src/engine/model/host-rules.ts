@@ -5,7 +5,6 @@ export type Settings = Map<string, string>;
 export type SettingRole =
   | 'name'
   | 'walDir'
-  | 'addresses'
   | 'clientAddresses'
   | 'peerAddresses'
   | 'clientListeners'

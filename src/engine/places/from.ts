@@ -34,7 +34,6 @@ export interface ServerFacts {
   dataDir: string;
   walDir: string | null;
   name: string | null;
-  addresses: string[];
   /** URLs or `host:port`, as they are written in the configuration. */
   clientAddresses: string[];
   peerAddresses: string[];
@@ -88,7 +87,6 @@ export async function serverFrom(file: string): Promise<ServerFacts> {
     dataDir: locate(dataDir),
     walDir: walDir === null ? null : locate(walDir),
     name: resolved(findSetting(settings, 'name')),
-    addresses: splitList(findSetting(settings, 'addresses')),
     clientAddresses: splitList(findSetting(settings, 'clientAddresses')),
     peerAddresses: splitList(findSetting(settings, 'peerAddresses')),
     certificates: {

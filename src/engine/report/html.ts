@@ -3,9 +3,9 @@ import { APPLIED, type ReportPage, type ReportTile } from '../model/report-page.
 import { timelineChart } from './chart.ts';
 import { limitBar, pair, section } from './html-blocks.ts';
 import { clip, type Markup, markup, NOTHING, when } from './markup.ts';
-import { sectionsOf } from './sections.ts';
+import { buildSections } from './sections.ts';
 import { styleSheet } from './style.ts';
-import { headFacts, tileWord, toneOf } from './words.ts';
+import { headFacts, tileWord, verdictTone } from './words.ts';
 
 /** Longer texts are truncated on the page. The record keeps them in full. */
 const MAX_CHARACTERS = 400;
@@ -23,9 +23,9 @@ export function renderHtml(given: ReportPage): string {
   const { source } = given;
   const page: ReportPage = { ...truncateStrings({ ...given, source: null }), source };
   const { kind, verdict, title, failure, timeline } = page;
-  const tone = toneOf(verdict);
+  const tone = verdictTone(verdict);
   const step = failure?.step == null ? NOTHING : markup` <a href="#step-${failure.step}">Step ${failure.step}</a>`;
-  const sections = sectionsOf(page);
+  const sections = buildSections(page);
   const chart = timeline === null ? NOTHING : timelineChart(timeline);
   const sentences = page.statement.map((value, at) => pair({ name: STATEMENT_HEADS[kind][at] ?? '', value }));
   const css = styleSheet(`${kind} ${page.id}`);

@@ -1,6 +1,6 @@
 import { mdBlock, mdCode, mdTable, mdText } from '../model/markdown-text.ts';
 import type { ReportPage } from '../model/report-page.ts';
-import { type Block, type Cell, sectionsOf } from './sections.ts';
+import { type Block, type Cell, buildSections } from './sections.ts';
 import { headFacts, tileWord } from './words.ts';
 
 /**
@@ -9,7 +9,7 @@ import { headFacts, tileWord } from './words.ts';
 export function renderMarkdown(page: ReportPage): string {
   const lines = [
     ...head(page),
-    ...sectionsOf(page).flatMap(({ title, blocks }) => [`## ${title}`, '', ...blocks.flatMap(block)]),
+    ...buildSections(page).flatMap(({ title, blocks }) => [`## ${title}`, '', ...blocks.flatMap(block)]),
   ];
   return `${lines.join('\n')}\n`;
 }

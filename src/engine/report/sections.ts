@@ -58,7 +58,7 @@ const caution = (text: string): Cell => ({ text, tone: 'caution' });
 const MOST_SPANS = 10;
 
 /** All parts of a report that hold something, in the order in which they are read. */
-export function sectionsOf(page: ReportPage): Section[] {
+export function buildSections(page: ReportPage): Section[] {
   const sections: Section[] = [
     { id: 'timeline', title: 'Timeline', blocks: page.timeline === null ? [] : timeline(page.timeline) },
     { id: 'objectives', title: 'Objectives', blocks: [objectives(page)] },

@@ -5,7 +5,7 @@ import { APPLIED, type ReportPage, type ReportTile } from '../model/report-page.
 export type Tone = 'good' | 'bad' | 'caution';
 
 /** What a verdict means for the eye. Colour never stands alone: the word is always there. */
-export function toneOf(verdict: ReportPage['verdict']): Tone {
+export function verdictTone(verdict: ReportPage['verdict']): Tone {
   return verdict === 'PASS' || verdict === 'RECOVERED'
     ? 'good'
     : verdict === 'COULD NOT RUN' || verdict === APPLIED

@@ -31,6 +31,15 @@ export function tryListing(directory: string): string[] | null {
   }
 }
 
+/** Returns null if the link is missing or belongs to another user. */
+export function tryReadLink(...parts: string[]): string | null {
+  try {
+    return fs.readlinkSync(path.join(...parts));
+  } catch {
+    return null;
+  }
+}
+
 export function listProcesses(proc: string): string[] {
   return (tryListing(proc) ?? []).filter((name) => /^\d+$/.test(name));
 }

@@ -1,8 +1,8 @@
-import fs from 'node:fs';
 import path from 'node:path';
 import { UsageError } from '../../errors.ts';
 import { firstSetting, type ServerCommand, type ServerProgram, type SettingRole } from '../../model/host-rules.ts';
 import { FAMILIES } from '../../products/index.ts';
+import { readProcFile, tryReadLink } from '../../system/proc.ts';
 
 export const HOST_RULES = FAMILIES.flatMap(({ host }) => host ?? []);
 export const SERVER_PROFILES = HOST_RULES.flatMap(({ servers }) => servers);
@@ -195,8 +195,8 @@ export function readProcessLaunch(pid: number, proc = '/proc'): Launch | null {
       return at > 0 ? [[text.slice(0, at), text.slice(at + 1)]] : [];
     }),
   );
-  const root = readLink(path.join(known, 'root')) ?? '/';
-  const workingDirectory = readLink(path.join(known, 'cwd'));
+  const root = tryReadLink(known, 'root') ?? '/';
+  const workingDirectory = tryReadLink(known, 'cwd');
   return {
     file: `process ${pid}`,
     ...parseCommand(words.map(scriptToProgram)),
@@ -227,17 +227,5 @@ function scriptToProgram(word: string): string {
 
 /** Reads a file of strings that each end with a zero byte. */
 function readStrings(file: string): string[] | null {
-  try {
-    return fs.readFileSync(file, 'utf8').replace(/\0$/, '').split('\0');
-  } catch {
-    return null;
-  }
-}
-
-function readLink(file: string): string | null {
-  try {
-    return fs.readlinkSync(file);
-  } catch {
-    return null;
-  }
+  return readProcFile(file)?.replace(/\0$/, '').split('\0') ?? null;
 }

@@ -3,6 +3,7 @@ import path from 'node:path';
 import os from 'node:os';
 import { UsageError } from '../../errors.ts';
 import { isDirectory, isFile, listDirectory } from '../../system/file-source.ts';
+import { readProcFile } from '../../system/proc.ts';
 import { readPermitted } from '../../system/permission.ts';
 import { parseContainerRun } from './containers.ts';
 import { readConfiguration } from './documents.ts';
@@ -424,16 +425,8 @@ function hostName(unit: UnitFile): string | null {
 }
 
 function readFirstLine(unit: UnitFile, file: string): string | null {
-  try {
-    return (
-      fs
-        .readFileSync(path.join(unit.root ?? '/', file), 'utf8')
-        .split('\n')[0]
-        ?.trim() || null
-    );
-  } catch {
-    return null;
-  }
+  const [line = ''] = (readProcFile(unit.root ?? '/', file) ?? '').split('\n');
+  return line.trim() || null;
 }
 
 /** In a unit name, `-` stands for a slash and `\x2d` for a byte. */

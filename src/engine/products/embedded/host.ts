@@ -23,7 +23,6 @@ export const host: HostRules = {
   servers: [server],
   settingNames: {
     name: ['id'],
-    addresses: ['advertise'],
     clientAddresses: ['advertise', 'listen'],
     clientListeners: ['listen'],
     ca: ['ca'],

@@ -38,7 +38,6 @@ function parseVitals(metrics: string): Vitals | null {
     ),
     openFiles: named('process_open_fds')[0]?.value ?? null,
     maxFiles: named('process_max_fds')[0]?.value ?? null,
-    leaderChanges: named('etcd_server_leader_changes_seen_total')[0]?.value ?? null,
   };
 }
 

@@ -76,7 +76,6 @@ export const host: HostRules = {
   settingNames: {
     name: ['name'],
     walDir: ['wal-dir'],
-    addresses: ['advertise-client-urls', 'initial-advertise-peer-urls'],
     clientAddresses: ['advertise-client-urls', 'listen-client-urls'],
     peerAddresses: ['initial-advertise-peer-urls', 'listen-peer-urls'],
     clientListeners: ['listen-client-urls', 'advertise-client-urls'],

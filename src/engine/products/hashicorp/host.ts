@@ -104,7 +104,6 @@ export const host: HostRules = {
   servers: [consul, nomad, vault, other],
   settingNames: {
     name: ['node-name', 'node', 'node-id'],
-    addresses: ['advertise', 'advertise-addr', 'cluster-addr', 'bind-addr'],
     peerAddresses: ['cluster-addr'],
     ca: ['ca-file'],
     cert: ['cert-file'],

@@ -12,10 +12,10 @@ import {
 import { UNREAD_FIX, unreadChecks } from '../../../live/unread-endpoints.ts';
 import { productNamed } from '../../../products/index.ts';
 import { type DoctorCheck, good, notKnown, unread, warning, wrong } from '../check.ts';
-import { hostOf, isLoopback } from './host-commands.ts';
+import { parseHost, isLoopback } from './host-commands.ts';
 import type { EndpointReply, ShownCertificate, MemberVitals } from './probes.ts';
 import { commandText, helpText } from '../../../model/command.ts';
-import { showDuration } from '../../../model/measure-words.ts';
+import { showDuration, showList } from '../../../model/measure-words.ts';
 
 /** The observations from two samples of a running cluster. */
 export interface ClusterFacts {
@@ -30,11 +30,6 @@ export interface ClusterFacts {
   readonly vitals: readonly MemberVitals[];
   readonly certificates: readonly ShownCertificate[];
   readonly nowMs: number;
-}
-
-/** `n1`, `n1 and n2`, `n1, n2 and n3`. */
-export function inWords(names: readonly string[]): string {
-  return names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`;
 }
 
 /** Checks a cluster without a leader: whether a majority answers, and whether elections are being held. */
@@ -64,11 +59,11 @@ function majorityCheck({ last, replies }: ClusterFacts, kind: ClusterKind): Doct
 /** A member that was added but never ran only needs starting. One that ran before may have lost its disk. */
 function majorityAdvice(list: MemberList, silent: readonly LiveMember[]): string {
   const names = (members: readonly LiveMember[]): string =>
-    inWords(members.map(({ id }) => nameOf(list, id)).toSorted());
+    showList(members.map(({ id }) => nameOf(list, id)).toSorted());
   const fresh = silent.filter(({ hasStarted }) => hasStarted === false);
   if (fresh.length > 0)
     return (
-      `Start the member that was added at ${inWords(fresh.flatMap(({ addresses }) => addresses))}: ` +
+      `Start the member that was added at ${showList(fresh.flatMap(({ addresses }) => addresses))}: ` +
       'it already counts towards the quorum'
     );
   return (
@@ -92,7 +87,7 @@ function termCheck({ first, last, betweenMs }: ClusterFacts, hasMajority: boolea
     : wrong(
         name,
         `${seen}: no member starts an election, or its requests do not arrive`,
-        `Check that the members reach each other at ${inWords(last.members.flatMap(({ addresses }) => addresses))}`,
+        `Check that the members reach each other at ${showList(last.members.flatMap(({ addresses }) => addresses))}`,
       );
 }
 
@@ -148,7 +143,7 @@ function lagCheck({ first, last }: ClusterFacts): DoctorCheck {
   if (behind.length > 0)
     return warning(
       name,
-      `${inWords(behind.map(({ id, lag }) => `${nameOf(last, id)} is ${lag} entries behind`))}, and not catching up`,
+      `${showList(behind.map(({ id, lag }) => `${nameOf(last, id)} is ${lag} entries behind`))}, and not catching up`,
       `Examine its host: ${commandText('doctor host')}`,
     );
   const known = last.members.filter(({ lag }) => lag !== null);
@@ -198,7 +193,7 @@ function syncCheck(vitals: readonly MemberVitals[], list: MemberList): DoctorChe
     ? good(name, `99 % of writes within ${shown(Math.max(...known.map(({ syncMs }) => syncMs)))} on every member`)
     : warning(
         name,
-        `99 % of writes within ${inWords(slow.map(({ member, syncMs }) => `${shown(syncMs)} on ${nameOf(list, member)}`))}; ` +
+        `99 % of writes within ${showList(slow.map(({ member, syncMs }) => `${shown(syncMs)} on ${nameOf(list, member)}`))}; ` +
           'at most 10 ms is advised',
         `A slow disk delays heartbeats and elections. Measure it there: ${commandText('doctor host')}`,
       );
@@ -351,7 +346,7 @@ export function settingsCheck({ unequalSettings }: MemberList): DoctorCheck[] {
 /** A member whose address is localhost cannot be reached from other hosts. */
 export function addressCheck(list: MemberList): DoctorCheck {
   const name = 'addresses';
-  const local = list.members.filter(({ addresses }) => addresses.some((address) => isLoopback(hostOf(address))));
+  const local = list.members.filter(({ addresses }) => addresses.some((address) => isLoopback(parseHost(address))));
   if (local.length === 0) return good(name, 'none is a loopback address');
   if (local.length === list.members.length) return good(name, 'all on this host');
   const names = local.map(({ id }) => nameOf(list, id)).join(', ');

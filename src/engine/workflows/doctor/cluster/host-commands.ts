@@ -3,13 +3,13 @@ import { command, type Command } from '../../../model/command.ts';
 
 /** Returns one command for each distinct host among these addresses (`host:port` or URLs). */
 export function hostCommands(addresses: readonly string[]): Command[] {
-  const hosts = addresses.map(hostOf).filter((host) => host !== '');
+  const hosts = addresses.map(parseHost).filter((host) => host !== '');
   const remote = new Set(hosts.map((host) => (isLoopback(host) ? undefined : host)));
   return [...remote].map((host) => ({ ...command('doctor host'), needsRoot: true, host }));
 }
 
 /** Returns the host of `host:port` or a URL without brackets, or an empty string. */
-export function hostOf(address: string): string {
+export function parseHost(address: string): string {
   const host = /^(?:https?:\/\/)?(\[[^\]]+\]|[^/:]+)(?::\d+)?\/?$/i.exec(address)?.[1] ?? '';
   return host.replace(/^\[(.*)\]$/, '$1');
 }

@@ -2,7 +2,7 @@ import type { ClusterKind } from '../../../live/cluster.ts';
 import { joinSettings } from '../../membership/join-settings.ts';
 import { type LiveMember, type MemberList, toleranceOf } from '../../../live/member-list.ts';
 import { nextName } from '../join/checks.ts';
-import { hostCommands, hostOf } from './host-commands.ts';
+import { hostCommands, parseHost } from './host-commands.ts';
 import type { Command } from '../../../model/command.ts';
 
 const GUESSED = '# on its host; the name, the paths and the client port are guesses';
@@ -31,7 +31,7 @@ function startCommands(fresh: readonly LiveMember[], list: MemberList, kind: Clu
   return fresh.flatMap((member) => {
     const [address] = member.addresses;
     if (address === undefined) return [];
-    const name = nextName(taken, hostOf(address));
+    const name = nextName(taken, parseHost(address));
     taken.members.push({ ...member, name });
     return { line: [kind, ...joinSettings(kind, list, { id: member.id, name, address }), GUESSED].join(' ') };
   });

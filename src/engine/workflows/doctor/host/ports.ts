@@ -1,10 +1,9 @@
 import net from 'node:net';
-import fs from 'node:fs';
 import path from 'node:path';
 import type { ServerProfile } from '../../../model/host-rules.ts';
 import { findSetting } from '../../../places/from/launch.ts';
 import { type DoctorCheck, good, notKnown, warning, wrong } from '../check.ts';
-import { listProcesses, readProcFile, tryListing } from '../../../system/proc.ts';
+import { listProcesses, readProcFile, tryListing, tryReadLink } from '../../../system/proc.ts';
 
 /** Where a member listens. */
 export interface MemberPort {
@@ -119,7 +118,7 @@ function findSocketOwners(sockets: readonly { inode: string }[], proc: string): 
   for (const pid of listProcesses(proc)) {
     const directory = path.join(proc, pid, 'fd');
     for (const name of tryListing(directory) ?? []) {
-      const inode = wanted.get(readLink(path.join(directory, name)));
+      const inode = wanted.get(tryReadLink(directory, name) ?? '');
       if (inode !== undefined) found.set(inode, Number(pid));
     }
     if (found.size === wanted.size) break;
@@ -139,12 +138,4 @@ function decodeAddress(hex: string): string {
     ((bytes[2 * at] ?? 0) * 256 + (bytes[2 * at + 1] ?? 0)).toString(16),
   );
   return new URL(`http://[${words.join(':')}]`).hostname.slice(1, -1);
-}
-
-function readLink(file: string): string {
-  try {
-    return fs.readlinkSync(file);
-  } catch {
-    return '';
-  }
 }

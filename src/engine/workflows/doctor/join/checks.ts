@@ -7,10 +7,10 @@ import { planMembership } from '../../membership/plan.ts';
 import { shellQuote } from '../../../model/shell-quote.ts';
 import { compareVersions, judgeStep, minorOf } from '../../upgrade/version-rules.ts';
 import { type DoctorCheck, good, notKnown, warning, wrong, shellFix, unread } from '../check.ts';
-import { inWords } from '../cluster/checks.ts';
+import { showList } from '../../../model/measure-words.ts';
 import { command, commandText, helpText } from '../../../model/command.ts';
 import { stoppableLookup } from '../../../live/others/lookup.ts';
-import { hostOf, isLoopback } from '../cluster/host-commands.ts';
+import { parseHost, isLoopback } from '../cluster/host-commands.ts';
 import type { Listener } from '../host/ports.ts';
 import { productNamed, loadReaders } from '../../../products/index.ts';
 import { run } from '../../../system/process.ts';
@@ -29,7 +29,7 @@ export interface AddressFacts {
 }
 
 export async function addressFacts(address: string, timeoutMs: number): Promise<AddressFacts> {
-  const host = hostOf(address);
+  const host = parseHost(address);
   const resolved = net.isIP(host) === 0 ? await resolve(host, timeoutMs) : [host];
   const own = Object.values(os.networkInterfaces()).flatMap((list) => (list ?? []).map((known) => known.address));
   return {
@@ -63,7 +63,7 @@ export function judgeAddress({ host, resolved }: AddressFacts, { members }: Pick
       `${host} is a wildcard address, which other members cannot connect to`,
       'Give the address that the other members connect to',
     );
-  const areLocal = members.every(({ addresses }) => addresses.every((known) => isLoopback(hostOf(known))));
+  const areLocal = members.every(({ addresses }) => addresses.every((known) => isLoopback(parseHost(known))));
   const shown = resolved.includes(host) ? host : `${host} is ${resolved.join(', ')}`;
   if (resolved.some(isLoopback) && !areLocal)
     return wrong(
@@ -266,7 +266,7 @@ function judgeCluster(
   if (list.leader === null) return wrong(name, 'there is no leader, so no member can be added', settle);
   const leads = `${nameOf(list, list.leader)} leads`;
   if (majorityAnswers === false) return wrong(name, `${leads}, and a majority does not answer`, settle);
-  const names = inWords(down.map(({ id }) => nameOf(list, id)));
+  const names = showList(down.map(({ id }) => nameOf(list, id)));
   if (down.length > 0)
     return !productNamed(kind).health.addsMemberWhileOneIsDown
       ? wrong(name, `${names} ${down.length === 1 ? 'is' : 'are'} down: most releases then refuse a new member`, settle)

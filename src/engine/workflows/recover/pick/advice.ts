@@ -18,7 +18,7 @@ export function adviceFor(
 ): string[] {
   if (!source) return adviceWithoutSource(outcome);
   if (present !== null) return adviceToStart(present, outcome);
-  if (outcome.resort !== null) return waysOut(outcome);
+  if (outcome.resort !== null) return remainingOptions(outcome);
   const advice = isAlarmed(outcome) ? adviceAgainstCorruption(outcome) : adviceAgainstFaults(source);
   const running = labels(outcome.surveys.filter(isRunning));
   if (running.length > 0)
@@ -91,7 +91,7 @@ function adviceAgainstFaults({ member, assessment, evidence }: Survey): string[]
 }
 
 /** Returns why a member cannot be started as it is, quoting the server where possible, or null if it can be started. */
-export function faultInShort({ assessment, evidence }: Survey): string | null {
+export function describeStartFault({ assessment, evidence }: Survey): string | null {
   const { whyNotWhole } = assessment;
   if (whyNotWhole === null) return null;
   const { serverStarts, serverSays, heldTo } = evidence.report;
@@ -117,7 +117,7 @@ function askForIds(nameless: readonly string[], source: Survey): string[] {
 }
 
 /** Returns the advice for intact members that can no longer find each other. */
-export function ifMoved(store: StoreName | undefined): string {
+export function adviceIfMoved(store: StoreName | undefined): string {
   return store !== undefined && storeNamed(store).traits.canChangeAddresses
     ? 'If only their addresses changed: recover plan with --new-address <member>=<host:port> for each'
     : 'If only their addresses changed: point the old names at the new machines (DNS, /etc/hosts)';
@@ -138,7 +138,7 @@ function adviceToStart({ start, running, replace }: NothingToRecover, outcome: O
         ? `Start ${start[0]} with the name and address it had, on another machine if need ` +
             'be. Where only the address changed: recover plan with --self-address'
         : 'Start them with the names and addresses they had, on other machines if need ' +
-            `be. ${ifMoved(surveyed(start[0] ?? '')?.evidence.report.store)}`,
+            `be. ${adviceIfMoved(surveyed(start[0] ?? '')?.evidence.report.store)}`,
     );
   const apart = labels(outcome.surveys.filter((survey) => survey.isApart === true && survey.member.barred !== null));
   if (apart.length > 0) advice.push(`Do not start ${apart.join(' and ')}: its data differs from that of the others`);
@@ -174,7 +174,7 @@ function adviceWithoutSource(outcome: Omit<PickOutcome, 'report'>): string[] {
         `disks that hold it: ${able.join('; or ')}`,
       'Keep the other disks, and manually copy over the data that only they hold',
     ];
-  const advice = waysOut(outcome);
+  const advice = remainingOptions(outcome);
   const { floor, floorConflict, order } = outcome.ranking;
   const gated = labels(order.filter((candidate) => candidate.gated && candidate.disqualified !== null));
   if (gated.length > 0 && !floorConflict) {
@@ -196,7 +196,7 @@ function isSalvageable({ evidence }: Survey): boolean {
  * Whether the member cannot be started but its database was read completely, so that it can be restored without the
  * log.
  */
-export function hasWholeDb({ startable, store, state }: MemberReport): boolean {
+export function hasRestorableDb({ startable, store, state }: MemberReport): boolean {
   return !startable.ok && storeNamed(store).traits.lastResort === 'state-file' && state?.hash != null;
 }
 
@@ -204,19 +204,24 @@ export function hasWholeDb({ startable, store, state }: MemberReport): boolean {
  * Returns a snapshot file that can still be restored from a member that cannot be rebuilt. A file that is neither bad
  * nor verified is encrypted.
  */
-export function snapshotLeftOf({ store, startable, salvage, snapshots }: MemberReport): SnapshotReport | undefined {
+export function findRestorableSnapshot({
+  store,
+  startable,
+  salvage,
+  snapshots,
+}: MemberReport): SnapshotReport | undefined {
   if (storeNamed(store).traits.lastResort !== 'snapshot-file' || startable.ok || salvage !== undefined)
     return undefined;
   return snapshots.find(({ status, bytes }) => status !== 'bad' && bytes > 0);
 }
 
 /** Returns the reader's advice for the fault that it found, such as the product's own way to restore a backup. */
-export function waysOutOfFindings({ member, assessment }: Survey): string[] {
+export function adviceFromFindings({ member, assessment }: Survey): string[] {
   return assessment.wayOut === null ? [] : [`${member.label}: ${assessment.wayOut}`];
 }
 
 /** Lists the options when no member qualifies: another disk, a flag, the state without the log, or nothing. */
-function waysOut({ surveys, resort }: Omit<PickOutcome, 'report'>): string[] {
+function remainingOptions({ surveys, resort }: Omit<PickOutcome, 'report'>): string[] {
   // A cluster of one has no other disks to read.
   const others = surveys.some(({ member }) => isSoleVoter(member))
     ? []
@@ -232,12 +237,12 @@ function waysOut({ surveys, resort }: Omit<PickOutcome, 'report'>): string[] {
     );
   for (const { member, evidence } of surveys) {
     const { report } = evidence;
-    if (hasWholeDb(report))
+    if (hasRestorableDb(report))
       ways.push(
         `The db of ${member.label} is whole up to revision ${report.state?.revision}: snapshot ` +
           'restore makes a new cluster of it. What was written after that revision is lost then',
       );
-    const snapshot = snapshotLeftOf(report);
+    const snapshot = findRestorableSnapshot(report);
     if (snapshot !== undefined)
       ways.push(
         `${snapshot.file} of ${member.label} is ${snapshot.status === 'verified' ? 'whole' : 'encrypted, and its checksums hold'}: ` +
@@ -245,7 +250,7 @@ function waysOut({ surveys, resort }: Omit<PickOutcome, 'report'>): string[] {
           `What was written after entry ${snapshot.index} is lost then`,
       );
   }
-  ways.push(...surveys.flatMap(waysOutOfFindings));
+  ways.push(...surveys.flatMap(adviceFromFindings));
   if (ways.length === 0 && surveys.length > 0 && resort === null && !surveys.some(isSalvageable))
     ways.push('Without another disk or a backup, no member can be rebuilt from these files');
   return [...others, ...ways];

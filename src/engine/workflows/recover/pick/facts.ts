@@ -34,7 +34,7 @@ const HEX = /^(?:0x)?0*([0-9a-f]{1,16})$/i;
  * convert UUIDs to lower case, however they are configured. Hexadecimal ids appear in logs with leading zeros or `0x`.
  * A member's name is left unchanged.
  */
-export function idSpeller(evidences: readonly Evidence[]): (word: string) => string {
+export function idNormalizer(evidences: readonly Evidence[]): (word: string) => string {
   const reports = evidences.map(({ report }) => report);
   const names = new Set(
     reports.flatMap(({ name, confState }) => [name, ...(confState?.members ?? []).map((member) => member.name)]),
@@ -51,14 +51,14 @@ export function idSpeller(evidences: readonly Evidence[]): (word: string) => str
 }
 
 /** Returns the facts with every id in the form that the servers use. */
-export function asServersSpell(facts: OperatorFacts, evidences: readonly Evidence[]): OperatorFacts {
+export function normalizeFacts(facts: OperatorFacts, evidences: readonly Evidence[]): OperatorFacts {
   const { ids, dead, clusterId } = facts;
-  const spell = idSpeller(evidences);
+  const spell = idNormalizer(evidences);
   const labelled = (label: string): Evidence[] => evidences.filter(({ report }) => report.label === label);
   return {
     ...facts,
     ...(ids && {
-      ids: Object.fromEntries(Object.entries(ids).map(([label, id]) => [label, idSpeller(labelled(label))(id)])),
+      ids: Object.fromEntries(Object.entries(ids).map(([label, id]) => [label, idNormalizer(labelled(label))(id)])),
     }),
     ...(dead && { dead: dead.map(spell) }),
     ...(clusterId !== undefined && { clusterId: spell(clusterId) }),

@@ -4,7 +4,7 @@ import type { LossReport } from '../../../model/pick-report.ts';
 import { storeNamed } from '../../../products/index.ts';
 import type { PairComparison } from './divergence.ts';
 import type { OperatorFacts } from './facts.ts';
-import { assessLoss, type LossQuestion, lostWords, reachOf } from './loss.ts';
+import { assessLoss, type LossQuestion, describeLost, highestHeldIndex } from './loss.ts';
 import type { Floor, Ranking } from './rank.ts';
 import { isRunning, type Survey } from './survey.ts';
 import { isSoleVoter, termAt } from './surveyed-member.ts';
@@ -43,7 +43,8 @@ function beatsOthers({ salvage }: LastResort, inCluster: readonly Survey[], { so
   if (others.length === 0) return true;
   if (salvage === null || others.some(isRunning)) return false;
   return (
-    (source === null && salvage.committed >= floor.index) || others.every((other) => reachOf(other) < salvage.committed)
+    (source === null && salvage.committed >= floor.index) ||
+    others.every((other) => highestHeldIndex(other) < salvage.committed)
   );
 }
 
@@ -113,15 +114,21 @@ export function describeResort({ last, salvage }: LastResort): string {
     : `the last resort: it is damaged, and can be rebuilt from ${salvageWords(salvage)}`;
 }
 
-export function lossOfResort(resort: LastResort, question: LossQuestion): LossReport {
-  return resort.salvage === null ? lossOfCut(resort, question) : lossOfSalvage(resort, resort.salvage, question);
+export function assessResortLoss(resort: LastResort, question: LossQuestion): LossReport {
+  return resort.salvage === null
+    ? assessSnapshotOnlyLoss(resort, question)
+    : assessSalvageLoss(resort, resort.salvage, question);
 }
 
 /**
  * Assesses the loss as if the member held only its intact part. The damage may hide a membership change, so nothing is
  * proven.
  */
-function lossOfSalvage({ label, last, why }: LastResort, salvage: SalvageReport, question: LossQuestion): LossReport {
+function assessSalvageLoss(
+  { label, last, why }: LastResort,
+  salvage: SalvageReport,
+  question: LossQuestion,
+): LossReport {
   const { member } = question.source;
   const kept = { ...member, last: member.last.index > last.index ? last : member.last, heldTo: last };
   const loss = assessLoss({
@@ -134,7 +141,10 @@ function lossOfSalvage({ label, last, why }: LastResort, salvage: SalvageReport,
 }
 
 /** Everything after the snapshot is given up, whether or not it is readable, so the loss is always certain. */
-function lossOfCut({ label, last: from, why }: LastResort, { source, ranking: { floor } }: LossQuestion): LossReport {
+function assessSnapshotOnlyLoss(
+  { label, last: from, why }: LastResort,
+  { source, ranking: { floor } }: LossQuestion,
+): LossReport {
   const { member } = source;
   const first = from.index + 1;
   const last = Math.max(member.last.index, member.end.index, floor.index);
@@ -145,7 +155,7 @@ function lossOfCut({ label, last: from, why }: LastResort, { source, ranking: { 
     verdict: 'certain',
     proof: 'certain-loss',
     statement: isKnown
-      ? lostWords('Entry', first, last, other)(reason)
+      ? describeLost('Entry', first, last, other)(reason)
       : `Everything written after entry ${from.index} is lost: ${reason}. ${other} may still hold it.`,
     why: `no disk can be started with its log, and this snapshot is the newest that is whole. ${label}: ${why}`,
     floor: floor.index,

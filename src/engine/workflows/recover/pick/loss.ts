@@ -49,7 +49,7 @@ export function assessLoss(question: LossQuestion): LossReport {
   // Nothing is proven while a member is running, because it may be acknowledging more writes right now.
   const proof: ProofReport['proof'] = running.length > 0 ? 'best-effort' : question.proof.proof;
   const floor = ranking.floor.index;
-  const reach = reachOf(source);
+  const reach = highestHeldIndex(source);
   const certain = certainLoss(source, ranking, facts);
   const safeTo = question.safeTo ?? Math.min(floor, reach);
   const last = Math.max(lastHeld(member).index, safeTo);
@@ -85,18 +85,18 @@ export function assessLoss(question: LossQuestion): LossReport {
  * Returns the highest index that a member holds. Entries that an intact state machine has applied count even if the log
  * ends earlier, and so do intact entries after damage that connect to them.
  */
-export function reachOf({ member }: Survey): LogIndex {
+export function highestHeldIndex({ member }: Survey): LogIndex {
   return Math.max(lastHeld(member).index, member.appliedIndex ?? 0);
 }
 
 function certainLoss(source: Survey, ranking: Ranking, facts: OperatorFacts): CertainLoss | null {
   const { member, evidence } = source;
-  const reach = reachOf(source);
+  const reach = highestHeldIndex(source);
   const { label } = member;
   const seen = facts.seenRevision;
   const end = evidence.report.revisionAtEnd;
   if (seen !== undefined && end !== null && seen > end) {
-    const lost = lostWords('Revision', end + 1, seen);
+    const lost = describeLost('Revision', end + 1, seen);
     return { from: reach + 1, to: null, statement: lost(`you saw ${seen}, and ${label}'s log ends at ${end}`) };
   }
   for (const position of facts.acked ?? []) {
@@ -116,14 +116,14 @@ function certainLoss(source: Survey, ranking: Ranking, facts: OperatorFacts): Ce
   const held = floor.index <= member.last.index ? termAt(member, floor.index) : null;
   if (floor.index <= reach && (held === null || floor.term === null || held === floor.term)) return null;
   const from = Math.min(reach + 1, floor.index);
-  const lost = lostWords('Entry', from, floor.index);
+  const lost = describeLost('Entry', from, floor.index);
   const by = floor.provenBy.length > 0 ? `${showList(floor.provenBy)} ${prove(floor.provenBy)}` : 'you saw';
   const has = reach < floor.index ? `ends at ${reach}` : 'holds another entry there';
   return { from, to: floor.index, statement: lost(`${by} ${floor.index} committed, and ${label} ${has}`) };
 }
 
 /** `Entries 71-92 are lost: <why>. Another disk may still hold them.` */
-export function lostWords(what: 'Entry' | 'Revision', from: number, to: number, other = 'Another disk') {
+export function describeLost(what: 'Entry' | 'Revision', from: number, to: number, other = 'Another disk') {
   const many = what === 'Entry' ? 'Entries' : 'Revisions';
   const [subject, it] = from === to ? [`${what} ${from} is`, 'it'] : [`${many} ${from}-${to} are`, 'them'];
   return (why: string): string => `${subject} lost: ${why}. ${other} may still hold ${it}.`;
@@ -243,7 +243,7 @@ function lossStatement(
   const { member, evidence } = question.source;
   const { label } = member;
   const { weakest, unopened, outvoted, unclear } = question.proof;
-  const doubt = doubtWords(evidence.doubt, base.inDoubt, question.showKey);
+  const doubt = describeDoubt(evidence.doubt, base.inDoubt, question.showKey);
   const hasOnlyNoops = isOnlyNoops(evidence.doubt, base.inDoubt);
   const noLoss = `No acknowledged write is missing from ${label}`;
   switch (proof) {
@@ -254,7 +254,7 @@ function lossStatement(
           `No write acknowledged since ${label} became the only voter is missing ` +
           'from it. Only the disks of the earlier voters show whether they held more.'
         );
-      if (doubt === null || keepsNoCommit(evidence) || hasOnlyNoops) return `${noLoss}.`;
+      if (doubt === null || lacksCommitIndex(evidence) || hasOnlyNoops) return `${noLoss}.`;
       return `${noLoss}; ${doubt} is kept, though it may never have been acknowledged.`;
     case 'conditional':
       if (unopened !== undefined)
@@ -269,8 +269,10 @@ function lossStatement(
       if (unclear !== undefined)
         return `All committed entries may be in ${label}, but the state it built from them may be wrong: ${unclear}.`;
       const safe =
-        base.safeTo === 0 ? 'No entry is known to be committed' : `${safeWords(evidence.doubt, base.safeTo)} is safe`;
-      const likely = keepsNoCommit(evidence) ? 'most of it was certainly committed' : 'may have been acknowledged';
+        base.safeTo === 0
+          ? 'No entry is known to be committed'
+          : `${describeSafeRange(evidence.doubt, base.safeTo)} is safe`;
+      const likely = lacksCommitIndex(evidence) ? 'most of it was certainly committed' : 'may have been acknowledged';
       const kept = doubt === null ? '' : `; ${doubt} is kept, and ${hasOnlyNoops ? 'holds no client data' : likely}`;
       if (isOnlyVoter(question))
         return `${safe}${kept}; anything ${label} wrote after that is lost, unless a copy turns up.`;
@@ -281,12 +283,12 @@ function lossStatement(
 }
 
 /** Whether the member records no commit index, so that most of the entries "in doubt" were in fact committed. */
-export function keepsNoCommit({ report }: Evidence): boolean {
+export function lacksCommitIndex({ report }: Evidence): boolean {
   return !storeNamed(report.store).traits.alwaysSavesCommitIndex && report.hardState.commitIndex === null;
 }
 
 /** `1-554 (revision 512)`. */
-export function safeWords(doubt: DoubtSummary | null, safeTo: LogIndex): string {
+export function describeSafeRange(doubt: DoubtSummary | null, safeTo: LogIndex): string {
   const revision =
     doubt?.revisions && doubt.from === safeTo + 1
       ? ` (revision ${doubt.revisions.exact ? '' : 'about '}${doubt.revisions.before})`
@@ -295,7 +297,7 @@ export function safeWords(doubt: DoubtSummary | null, safeTo: LogIndex): string 
 }
 
 /** `555 (put /seq/00334, 256 B)` or `466-665 (200 puts under /lostwrite/)`; null when nothing is in doubt. */
-export function doubtWords(
+export function describeDoubt(
   doubt: DoubtSummary | null,
   range: { from: LogIndex; to: LogIndex } | null,
   showKey: (key: string) => string,
@@ -303,7 +305,7 @@ export function doubtWords(
   if (!range) return null;
   const where = range.from === range.to ? `${range.from}` : `${range.from}-${range.to}`;
   const within = doubt && narrowSummary(doubt, range);
-  const what = within && contentWords(within, showKey);
+  const what = within && describeEntries(within, showKey);
   return what === null ? where : `${where} (${what})`;
 }
 
@@ -336,7 +338,7 @@ function narrowSummary(doubt: DoubtSummary, { from, to }: { from: LogIndex; to: 
 const SHOWN_OPERATIONS = 3;
 
 /** Describes a single entry in full, and several by their number for each operation and their key prefixes. */
-export function contentWords(doubt: DoubtSummary, showKey: (key: string) => string): string | null {
+export function describeEntries(doubt: DoubtSummary, showKey: (key: string) => string): string | null {
   const { single } = doubt;
   if (single) {
     const key = single.key === null ? '' : ` ${showKey(single.key)}`;

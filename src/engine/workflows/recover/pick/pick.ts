@@ -5,7 +5,7 @@ import type { CommittedHistory, LossReport, PickReport } from '../../../model/pi
 import { voteFindings } from '../../inspect/votes.ts';
 import { adviceFor } from './advice.ts';
 import { comparePairs, findPair, type PairComparison } from './divergence.ts';
-import { asServersSpell, type OperatorFacts, UUID } from './facts.ts';
+import { normalizeFacts, type OperatorFacts, UUID } from './facts.ts';
 import {
   noteForcedAlone,
   discountRestored,
@@ -13,15 +13,15 @@ import {
   isNameless,
   isRunning,
   labels,
-  surveyOf,
+  surveyMember,
   type Survey,
 } from './survey.ts';
 import { committedHistories, describeHistory } from './histories.ts';
 import { groupByLineage, isInOneCluster, rankEachCluster } from './lineage.ts';
 import type { PickOutcome } from './pick-outcome.ts';
-import { chooseLastResort, lossOfResort, rankResort } from './last-resort.ts';
+import { chooseLastResort, assessResortLoss, rankResort } from './last-resort.ts';
 import { assessLoss } from './loss.ts';
-import { factFindings } from './pick-facts.ts';
+import { factFindings } from './check-facts.ts';
 import { presentQuorum, isStateUnread } from './present-quorum.ts';
 import { type ProofReport, proveFrom } from './proof.ts';
 import { rankMembers, type Ranking, type SeenPosition } from './rank.ts';
@@ -49,10 +49,10 @@ export function examine(
   given: OperatorFacts = {},
   options: PickOptions = {},
 ): PickOutcome {
-  const facts = asServersSpell(given, evidences);
+  const facts = normalizeFacts(given, evidences);
   const lineage = groupByLineage(evidences, facts);
   const findings: Finding[] = [...evidences.flatMap((evidence) => evidence.findings), ...lineage.findings];
-  const surveyed = evidences.map((evidence) => surveyOf(evidence, facts, lineage.foreign));
+  const surveyed = evidences.map((evidence) => surveyMember(evidence, facts, lineage.foreign));
   findings.push(...surveyed.flatMap((disk) => disk.findings));
   const surveys = surveyed.map((disk) => disk.survey);
   findings.push(...countCopiesOnce(surveys, facts));
@@ -104,7 +104,7 @@ export function examine(
   const loss = !question
     ? lossWithoutSource(refused, ranking)
     : resort
-      ? lossOfResort(resort, question)
+      ? assessResortLoss(resort, question)
       : assessLoss(question);
   if (shown) findings.push(...lossFindings(shown, loss, facts));
   findings.push(...factFindings(inCluster, shown, facts));

@@ -38,7 +38,7 @@ export function hasCorruptAlarm({ evidence }: Survey): boolean {
 }
 
 /** Extracts from the evidence what the ranking and the proof need. `foreign` holds the members of other clusters. */
-export function surveyOf(
+export function surveyMember(
   evidence: Evidence,
   facts: OperatorFacts,
   foreign: ReadonlyMap<string, string>,

@@ -19,10 +19,10 @@ import { type DirectoryUser, findDirectoryUsers } from '../../../places/director
 import { findProduct, storeNamed } from '../../../products/index.ts';
 import { type MemberId, quorumOf } from '../../../raft/core/types.ts';
 import { findWorkArea } from '../apply/work-area.ts';
-import { asServersSpell, idSpeller } from '../pick/facts.ts';
+import { normalizeFacts, idNormalizer } from '../pick/facts.ts';
 import type { LastResort } from '../pick/last-resort.ts';
 import type { SurveyedDisk } from '../pick/open-survey.ts';
-import { checkDead } from '../pick/pick-facts.ts';
+import { checkDead } from '../pick/check-facts.ts';
 import type { PickOutcome } from '../pick/pick-outcome.ts';
 import { examine } from '../pick/pick.ts';
 import { isWhole } from '../pick/present-quorum.ts';
@@ -52,7 +52,7 @@ import {
 export async function makePlan(request: PlanRequest): Promise<RecoveryPlan> {
   const { report, disks } = request;
   const evidences = disks.map((disk) => disk.evidence);
-  const facts = asServersSpell({ ...request.facts, dead: request.dead }, evidences);
+  const facts = normalizeFacts({ ...request.facts, dead: request.dead }, evidences);
   const outcome = examine(evidences, facts);
   const kin = clusterSurveys(outcome);
   const used = new Set<string>();
@@ -235,7 +235,7 @@ export function addressesById(
   kin: readonly Survey[],
   members: readonly PlannedMember[],
 ): Record<MemberId, string> {
-  const spell = idSpeller(kin.map(({ evidence }) => evidence));
+  const spell = idNormalizer(kin.map(({ evidence }) => evidence));
   const voters = members.filter((member) => member.role === 'voter');
   const nameOf = (member: PlannedMember): string => member.name ?? member.id;
   const addresses: Record<MemberId, string> = {};

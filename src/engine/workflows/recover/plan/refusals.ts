@@ -4,9 +4,9 @@ import type { StoreName } from '../../../model/member-report.ts';
 import type { LossReport, PickReport, RankedMember } from '../../../model/pick-report.ts';
 import type { DirectoryUser } from '../../../places/directory-use.ts';
 import type { OVERRIDES } from '../../../rules/overrides.ts';
-import { ifMoved } from '../pick/advice.ts';
+import { adviceIfMoved } from '../pick/advice.ts';
 import type { OperatorFacts } from '../pick/facts.ts';
-import { assessLoss, reachOf } from '../pick/loss.ts';
+import { assessLoss, highestHeldIndex } from '../pick/loss.ts';
 import type { PickOutcome } from '../pick/pick-outcome.ts';
 import { proveFrom } from '../pick/proof.ts';
 import type { Survey } from '../pick/survey.ts';
@@ -121,7 +121,7 @@ export function refusePresentQuorum({ nothingToRecover }: PickReport, store: Sto
       ? 'Start it with its name and address, on another machine if need be. If its address changed: ' +
           '--self-address <address>. If that is impossible: --override quorum-present'
       : 'Start them with their names and addresses, on other machines if need be. ' +
-          `${ifMoved(store)}. If that is impossible: --override quorum-present`,
+          `${adviceIfMoved(store)}. If that is impossible: --override quorum-present`,
   );
 }
 
@@ -152,7 +152,7 @@ export function leftBehind(label: string, pick: string, outcome: PickOutcome): s
   // What a state machine that is ahead of its log has applied is not left behind.
   const from = Math.max(
     range?.from ?? 0,
-    source && reachOf(source) > source.member.last.index ? reachOf(source) + 1 : 0,
+    source && highestHeldIndex(source) > source.member.last.index ? highestHeldIndex(source) + 1 : 0,
   );
   return range === undefined || range === null || from > range.to
     ? null

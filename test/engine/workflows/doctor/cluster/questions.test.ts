@@ -176,7 +176,6 @@ describe('what doctor asks a cluster', () => {
       cutOff: ['628170c800dbcee'],
       openFiles: 19,
       maxFiles: 1_048_576,
-      leaderChanges: null,
     });
     assert.equal(productNamed('etcd').health.parseVitals?.('<html>not metrics</html>'), null);
   });

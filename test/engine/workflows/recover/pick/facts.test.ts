@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { asServersSpell } from '../../../../../src/engine/workflows/recover/pick/facts.ts';
+import { normalizeFacts } from '../../../../../src/engine/workflows/recover/pick/facts.ts';
 import { examine } from '../../../../../src/engine/workflows/recover/pick/pick.ts';
 import { disk } from '../build.ts';
 
@@ -28,16 +28,16 @@ describe('ids that an operator types', () => {
 
   for (const word of ['1A6368C5A81F29F2', '0x1a6368c5a81f29f2', '0X1A6368C5A81F29F2'])
     it(`are those of etcd as ${word}`, () => {
-      assert.deepEqual(asServersSpell({ dead: [word] }, evidences).dead, [IDS[1]]);
-      assert.deepEqual(asServersSpell({ ids: { a: word } }, evidences).ids, { a: IDS[1] });
+      assert.deepEqual(normalizeFacts({ dead: [word] }, evidences).dead, [IDS[1]]);
+      assert.deepEqual(normalizeFacts({ ids: { a: word } }, evidences).ids, { a: IDS[1] });
     });
 
   it('may have the zeros that etcd leaves out', () => {
-    assert.deepEqual(asServersSpell({ dead: ['000000000000CDA0'] }, evidences).dead, ['cda0']);
+    assert.deepEqual(normalizeFacts({ dead: ['000000000000CDA0'] }, evidences).dead, ['cda0']);
   });
 
   it('give way to the name of a member', () => {
-    assert.deepEqual(asServersSpell({ dead: ['CAFE', 'n2'] }, evidences).dead, ['CAFE', 'n2']);
+    assert.deepEqual(normalizeFacts({ dead: ['CAFE', 'n2'] }, evidences).dead, ['CAFE', 'n2']);
   });
 
   it('find the cluster that is meant', () => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import type { DoubtSummary } from '../../../../../src/engine/model/evidence.ts';
-import { contentWords, doubtWords, isOnlyNoops } from '../../../../../src/engine/workflows/recover/pick/loss.ts';
+import { describeEntries, describeDoubt, isOnlyNoops } from '../../../../../src/engine/workflows/recover/pick/loss.ts';
 
 const PUTS: DoubtSummary = {
   from: 830,
@@ -17,8 +17,8 @@ const asIs = (key: string): string => key;
 /** Another disk may prove a part of what one disk has in doubt: what is counted then has to be what is left. */
 describe('what is in doubt, in words', () => {
   it('counts the entries of the range that it names', () => {
-    assert.equal(doubtWords(PUTS, { from: 830, to: 831 }, asIs), '830-831 (2 puts under /app/)');
-    assert.equal(doubtWords(PUTS, { from: 831, to: 831 }, asIs), '831 (1 put under /app/)');
+    assert.equal(describeDoubt(PUTS, { from: 830, to: 831 }, asIs), '830-831 (2 puts under /app/)');
+    assert.equal(describeDoubt(PUTS, { from: 831, to: 831 }, asIs), '831 (1 put under /app/)');
   });
 
   it('counts nothing where the summary does not tell which entries are left', () => {
@@ -29,15 +29,15 @@ describe('what is in doubt, in words', () => {
         { op: 'txn', entries: 1 },
       ],
     };
-    assert.equal(doubtWords(mixed, { from: 831, to: 831 }, asIs), '831');
-    assert.equal(doubtWords(PUTS, { from: 831, to: 840 }, asIs), '831-840');
+    assert.equal(describeDoubt(mixed, { from: 831, to: 831 }, asIs), '831');
+    assert.equal(describeDoubt(PUTS, { from: 831, to: 840 }, asIs), '831-840');
   });
 
   it('names a lone write only where it is in the range', () => {
     const single = { index: 830, op: 'put', key: '/app/x', valueBytes: 9, detail: '' };
     const lone: DoubtSummary = { ...PUTS, ops: [{ op: 'noop', entries: 1 }], single };
-    assert.equal(doubtWords(lone, { from: 831, to: 831 }, asIs), '831');
-    assert.equal(doubtWords(lone, { from: 830, to: 830 }, asIs), '830 (put /app/x, 9 B)');
+    assert.equal(describeDoubt(lone, { from: 831, to: 831 }, asIs), '831');
+    assert.equal(describeDoubt(lone, { from: 830, to: 830 }, asIs), '830 (put /app/x, 9 B)');
   });
 
   it('tells empty entries of leaders from what clients wrote', () => {
@@ -52,6 +52,6 @@ describe('what is in doubt, in words', () => {
   it('adds up to the number of entries, however many operations there are', () => {
     const ops = ['put', 'txn', 'lease-grant', 'delete-range', 'compaction'].map((op, at) => ({ op, entries: 9 - at }));
     const many = { ...PUTS, entries: 35, ops, prefixes: [] };
-    assert.equal(contentWords(many, asIs), '9 puts, 8 txns, 7 lease-grants, 11 others');
+    assert.equal(describeEntries(many, asIs), '9 puts, 8 txns, 7 lease-grants, 11 others');
   });
 });

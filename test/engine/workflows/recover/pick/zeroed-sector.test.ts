@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { Evidence } from '../../../../../src/engine/model/evidence.ts';
 import { etcdReader } from '../../../../../src/engine/products/etcd/disk/reader.ts';
-import { faultInShort } from '../../../../../src/engine/workflows/recover/pick/advice.ts';
+import { describeStartFault } from '../../../../../src/engine/workflows/recover/pick/advice.ts';
 import { collectEvidence } from '../../../../../src/engine/workflows/recover/pick/collect.ts';
 import { examine } from '../../../../../src/engine/workflows/recover/pick/pick.ts';
 import type { Survey } from '../../../../../src/engine/workflows/recover/pick/survey.ts';
@@ -53,7 +53,7 @@ describe('a zeroed sector inside the log of etcd', () => {
     assert.equal(evidence.report.health, 'damaged');
     assert.ok(evidence.report.log.lastIndex < 1510, 'the log itself ends before the damage');
     const { report, surveys } = examine([evidence]);
-    assert.match(faultInShort(surveys[0] as Survey) ?? '', /^its log is damaged inside/);
+    assert.match(describeStartFault(surveys[0] as Survey) ?? '', /^its log is damaged inside/);
     assert.deepEqual(
       [report.source, report.loss.verdict, report.loss.safeTo, report.loss.inDoubt?.to],
       ['n1', 'unknown', 3791, LAST],
