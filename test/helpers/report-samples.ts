@@ -2,7 +2,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { DrillRecord } from '../../src/engine/model/drill-record.ts';
 import type { ReportPage } from '../../src/engine/model/report-page.ts';
-import { pageOfDrill } from '../../src/engine/report/drill-page.ts';
+import { pageOfDrill } from '../../src/engine/workflows/drill/page.ts';
 import { ROOT } from './cli.ts';
 
 /** `drill-real` is the record of a real run of three processes; the others are written by hand. */

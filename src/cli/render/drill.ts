@@ -1,7 +1,7 @@
 import * as history from '../../engine/workflows/drill/history.ts';
 import type { DrillComparison } from '../../engine/workflows/drill/history.ts';
 import { type DrillRecord, STARTED_AGAIN } from '../../engine/model/drill-record.ts';
-import { drillName, isSameDrill } from '../../engine/report/drill-page.ts';
+import { drillName, isSameDrill } from '../../engine/workflows/drill/page.ts';
 import { objectiveTitle, objectiveValue } from '../../engine/report/words.ts';
 import { showDuration } from '../measure.ts';
 import { capitals, checks, grid, head, paragraphs, table } from './screen.ts';

@@ -17,7 +17,7 @@ import {
 import { PRACTICE_ENGINE } from '../../engine/workflows/drill/engines.ts';
 import { EXIT } from '../../engine/errors.ts';
 import { finding } from '../../engine/model/finding.ts';
-import { drillName } from '../../engine/report/drill-page.ts';
+import { drillName } from '../../engine/workflows/drill/page.ts';
 import type { DrillRecord } from '../../engine/model/drill-record.ts';
 import { command, type Command, type CommandFlags, commandText } from '../../engine/model/command.ts';
 

@@ -37,7 +37,7 @@ HTML report is a single printable file without scripts, and includes the trend o
 
   protected async execute(): Promise<Answer<DrillRecord>> {
     const { args, flags } = await this.parse(DrillReport);
-    const { pageOfDrill } = await import('../../engine/report/drill-page.ts');
+    const { pageOfDrill } = await import('../../engine/workflows/drill/page.ts');
     const { renderHtml } = await import('../../engine/report/html.ts');
     const { renderJunit } = await import('../../engine/report/junit.ts');
     const { renderMarkdown } = await import('../../engine/report/markdown.ts');

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { pageOfDrill } from '../../../src/engine/report/drill-page.ts';
+import { pageOfDrill } from '../../../src/engine/workflows/drill/page.ts';
 import { linear, moments } from '../../../src/engine/report/chart.ts';
 import { capped } from '../../../src/engine/report/html-blocks.ts';
 import { changeWords, objectiveValue, offsetWords } from '../../../src/engine/report/words.ts';

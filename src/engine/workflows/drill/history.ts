@@ -4,7 +4,7 @@ import { UsageError, CorruptDataError, UnreadableError } from '../../errors.ts';
 import { writeNewFile } from '../recover/case/case-directory.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import { type DrillRecord, drillRecordSchema } from '../../model/drill-record.ts';
-import { isSameDrill } from '../../report/drill-page.ts';
+import { isSameDrill } from './page.ts';
 import { readTextFile } from '../../system/text-file.ts';
 
 /** Largest record that is read, in bytes. */

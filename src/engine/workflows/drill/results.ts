@@ -3,7 +3,7 @@ import path from 'node:path';
 import { UsageError } from '../../errors.ts';
 import type { DrillRecord } from '../../model/drill-record.ts';
 import { writeNewFile } from '../recover/case/case-directory.ts';
-import { pageOfDrill } from '../../report/drill-page.ts';
+import { pageOfDrill } from './page.ts';
 import { renderHtml } from '../../report/html.ts';
 import { renderJunit } from '../../report/junit.ts';
 import { renderMarkdown } from '../../report/markdown.ts';

@@ -1,6 +1,6 @@
-import type { DrillObjective, DrillRecord, FollowUp } from '../model/drill-record.ts';
-import type { ReportPage, ReportTile } from '../model/report-page.ts';
-import { changeWords, missedWords, NOT_MEASURED, objectiveTitle, objectiveValue } from './words.ts';
+import type { DrillObjective, DrillRecord, FollowUp } from '../../model/drill-record.ts';
+import type { ReportPage, ReportTile } from '../../model/report-page.ts';
+import { changeWords, missedWords, NOT_MEASURED, objectiveTitle, objectiveValue } from '../../report/words.ts';
 
 const VERDICTS = { pass: 'PASS', fail: 'FAIL', 'could-not-run': 'COULD NOT RUN' } as const;
 const DAY_MS = 86_400_000;
