@@ -148,8 +148,6 @@ const WORDING_READERS: Readonly<Record<string, number>> = {
   'engine/workflows/recover/plan/plan-file.ts': 1, // JSON.parse
   'engine/products/etcd/server.ts': 1,
   'engine/raft/adapters/lmdb-kv-store.ts': 1,
-  // These look for a value (a file, a member, a quotation) in a message, so that a screen does not show it twice.
-  'cli/render/drill.ts': 1,
 };
 
 function countWordingReads(text: string): number {

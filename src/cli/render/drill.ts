@@ -7,7 +7,13 @@ import { showDuration } from '../measure.ts';
 import { capitals, checks, grid, head, paragraphs, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { counted, listOf } from './words.ts';
-import { IN_DOUBT_CHECK, isGrowPhase, NO_REDUNDANCY, NO_SERVICE } from '../../engine/model/drill-names.ts';
+import {
+  FINISHED_CHECK,
+  IN_DOUBT_CHECK,
+  isGrowPhase,
+  NO_REDUNDANCY,
+  NO_SERVICE,
+} from '../../engine/model/drill-names.ts';
 import type { Hooks } from '../../engine/workflows/drill/staging/staging-journal.ts';
 import { writesKeys } from '../../engine/workflows/drill/engines.ts';
 import type { StagingPlan, StagingStep } from '../../engine/workflows/drill/staging/staging-plan.ts';
@@ -59,10 +65,10 @@ export function* drillScreen(record: DrillRecord, past: readonly DrillRecord[], 
   yield* bars(record, style);
   const isUnwritten = record.timeline.counts === 'requests';
   yield* paragraphs(style, [['writes', isUnwritten ? 'none were made, so lost ones were not counted' : null]]);
-  // One failed check has already been shown as the problem.
-  const isTold = ({ detail }: DrillRecord['checks'][number]): boolean =>
-    detail !== '' && record.problem?.endsWith(detail) === true;
-  const made = record.checks.filter((check) => style.verbose || (check.ok === false && !isTold(check)));
+  // The problem above is the check that ended the drill early, or else the first one that failed.
+  const failed = record.checks.filter(({ ok }) => ok === false);
+  const problem = failed.find(({ name }) => name === FINISHED_CHECK) ?? failed[0];
+  const made = style.verbose ? record.checks : failed.filter((check) => check !== problem);
   const named = made.map(({ ok, name, detail }) => ({ ok, detail: `${name}: ${detail}` }));
   yield* checks(style, named);
   const worse = history.findRegressions(record, past).map(regressionWords);

@@ -4,6 +4,7 @@
 export const NO_SERVICE = 'no service';
 export const NO_REDUNDANCY = 'no redundancy';
 export const IN_DOUBT_CHECK = 'writes in doubt are explained';
+export const FINISHED_CHECK = 'the drill ran to its end';
 
 const GROW = 'grow ';
 

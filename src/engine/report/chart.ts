@@ -1,6 +1,5 @@
 import type { DrillTimeline, LaneState } from '../model/drill-record.ts';
-import { capped } from './html-blocks.ts';
-import { type Markup, markup, round, when } from './markup.ts';
+import { capped, type Markup, markup, round, when } from './markup.ts';
 import { offsetWords, secondsWords, writesWords } from './words.ts';
 import { NO_SERVICE } from '../model/drill-names.ts';
 

@@ -44,6 +44,14 @@ export function clip(text: string, maxCharacters: number): string {
   return `${kept}… (+${text.length - kept.length} characters)`;
 }
 
+/** Returns at most `most` entries in their original order, preferring those that matter. */
+export function capped<T>(all: readonly T[], most: number, matters: (entry: T) => boolean = () => false): T[] {
+  if (all.length <= most) return [...all];
+  const first = all.filter(matters).slice(0, most);
+  const kept = new Set([...first, ...all.filter((entry) => !matters(entry)).slice(0, most - first.length)]);
+  return all.filter((entry) => kept.has(entry));
+}
+
 function fill(value: MarkupValue): string {
   if (value instanceof Markup) return value.text;
   if (typeof value === 'number') return String(value);

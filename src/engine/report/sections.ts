@@ -15,12 +15,12 @@ import {
 export interface Cell {
   text: string;
   tone?: Tone;
-  /** More about it, in smaller letters. */
+  /** Details, shown in smaller type. */
   note?: string;
   isCode?: boolean;
-  /** The step of this report that it leads to. */
+  /** The step of this report that the cell links to. */
   step?: number | null;
-  /** Part of a limit that was used, drawn as a bar. */
+  /** The fraction of a limit that was used, drawn as a bar. */
   ratio?: number | null;
 }
 
@@ -31,9 +31,9 @@ export interface Table {
   /** Which columns hold numbers. */
   numbers: number[];
   rows: (string | Cell)[][];
-  /** What a row is, for `and 12 more steps`. */
+  /** The plural noun for the rows, as in `and 12 more steps`. */
   of: string;
-  /** Rows that a page shows at most. */
+  /** The maximum number of rows on an HTML page. */
   most: number;
 }
 
@@ -43,7 +43,7 @@ export type Block =
   | { kind: 'facts'; facts: { name: string; value: string }[] }
   | { kind: 'lines'; title: string | null; text: string };
 
-/** A part of a report, the same for every format. */
+/** A section of a report, independent of the output format. */
 export interface Section {
   id: string;
   title: string;
@@ -54,10 +54,10 @@ const good = (text: string): Cell => ({ text, tone: 'good' });
 const bad = (text: string): Cell => ({ text, tone: 'bad' });
 const caution = (text: string): Cell => ({ text, tone: 'caution' });
 
-/** States of a member that are named in its row. */
+/** The maximum number of states that a member's row lists. */
 const MOST_SPANS = 10;
 
-/** All parts of a report that hold something, in the order in which they are read. */
+/** Returns the sections of a report that are not empty, in reading order. */
 export function buildSections(page: ReportPage): Section[] {
   const sections: Section[] = [
     { id: 'timeline', title: 'Timeline', blocks: page.timeline === null ? [] : timeline(page.timeline) },
@@ -211,7 +211,7 @@ function provenance({ provenance: facts, controls, artefacts, source }: ReportPa
   ];
 }
 
-/** Room to sign on paper. */
+/** Leaves room for signatures on paper. */
 function signOff({ kind }: ReportPage): Table {
   const head = [kind === 'drill' ? 'run by' : 'recovered by', 'reviewed by (another person)', 'date', 'remarks'];
   return table('sign-off', 'lines', head, [], [head.map(() => ' ')]);

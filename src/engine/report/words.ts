@@ -4,7 +4,7 @@ import { APPLIED, type ReportPage, type ReportTile } from '../model/report-page.
 
 export type Tone = 'good' | 'bad' | 'caution';
 
-/** What a verdict means for the eye. Colour never stands alone: the word is always there. */
+/** Returns the colour of a verdict. A page never uses colour without the word. */
 export function verdictTone(verdict: ReportPage['verdict']): Tone {
   return verdict === 'PASS' || verdict === 'RECOVERED'
     ? 'good'
@@ -13,10 +13,10 @@ export function verdictTone(verdict: ReportPage['verdict']): Tone {
       : 'bad';
 }
 
-/** What stands for a figure that could not be measured. */
+/** Shown in place of a figure that could not be measured. */
 export const NOT_MEASURED = '–';
 
-/** What is measured of a run: its name, its unit, and a sentence about a value that missed its limit. */
+/** The title and unit of each objective, and the sentence for a value that missed its limit. */
 const OBJECTIVES: Readonly<
   Record<DrillObjective['name'], { title: string; unit: 'ms' | '%' | 'count'; missed: (value: string) => string }>
 > = {
@@ -28,7 +28,7 @@ const OBJECTIVES: Readonly<
   replicaLag: { title: 'Lag at end', unit: 'count', missed: (value) => `The slowest member lagged ${value} entries` },
 };
 
-/** Whether a figure kept its limit, in a word; none without a limit. */
+/** Says in one word whether a figure kept its limit. Empty if it has no limit. */
 export function tileWord({ measured, ok }: ReportTile): string {
   if (measured === NOT_MEASURED) return 'not measured';
   return ok === null ? '' : ok ? 'met' : 'missed';
@@ -54,14 +54,14 @@ export function objectiveValue(name: DrillObjective['name'], value: number | nul
   return `${Number(value.toFixed(2))}${unit === '%' ? ' %' : ''}`;
 }
 
-/** A time as limits are spoken of: `412 ms`, `3.8 s`, `60 s`, `2 min 5 s`. */
+/** Formats a time in the style of a limit: `412 ms`, `3.8 s`, `60 s`, `2 min 5 s`. */
 function timeWords(ms: number): string {
   if (ms < 1000) return `${Math.round(ms)} ms`;
   if (ms < 120_000) return `${ms < 10_000 ? Number((ms / 1000).toFixed(1)) : Math.round(ms / 1000)} s`;
   return showDuration(ms);
 }
 
-/** How much more or less than the last time, in the unit of what was measured: `-0.6 s`, `+14 ms`, `±0`. */
+/** Formats the change since the last run in the unit of the measurement: `-0.6 s`, `+14 ms`, `±0`. */
 export function changeWords(name: DrillObjective['name'], measured: number, last: number): string {
   const difference = measured - last;
   if (difference === 0) return '±0';
@@ -71,13 +71,13 @@ export function changeWords(name: DrillObjective['name'], measured: number, last
   return `${sign}${inSeconds ? `${(size / 1000).toFixed(1)} s` : objectiveValue(name, size)}`;
 }
 
-/** A point of the time line for people, with its sign: `−1.2 s`, `0 s`, `+3.8 s`, `+2 min 5 s`. */
+/** Formats a point on the timeline with its sign: `−1.2 s`, `0 s`, `+3.8 s`, `+2 min 5 s`. */
 export function offsetWords(ms: number): string {
   if (Math.round(ms) === 0) return '0 s';
   return `${ms < 0 ? '−' : '+'}${secondsWords(Math.abs(ms))}`;
 }
 
-/** A length on the time line: seconds with one decimal below ten minutes, so that columns line up. */
+/** Formats a duration on the timeline. Below ten minutes it uses seconds with one decimal, so that columns line up. */
 export function secondsWords(ms: number): string {
   if (ms < 100) return `${Math.round(ms)} ms`;
   return ms < 600_000 ? `${(ms / 1000).toFixed(1)} s` : showDuration(ms);
@@ -87,18 +87,18 @@ export function counted(count: number, single: string, many = `${single}s`): str
   return `${count} ${count === 1 ? single : many}`;
 }
 
-/** What a report is about, in a line: date, id and whatever else identifies it. */
+/** Returns the facts that identify a report, beginning with its date and id. */
 export function headFacts(page: ReportPage): ReportPage['facts'] {
   return [{ name: 'date', value: page.date }, { name: page.kind, value: page.id }, ...page.facts];
 }
 
-/** The writes of a run in words, with the longest stretch without an acknowledged one; null where none were made. */
+/** Summarises the writes of a run, including the longest gap between acknowledgements. Null if there were none. */
 export function writesWords({ writes, bucketMs, counts }: DrillTimeline): string | null {
   if (writes.length === 0) return null;
   const acknowledged = writes.reduce((sum, bucket) => sum + bucket.acknowledged, 0);
   const failed = writes.reduce((sum, bucket) => sum + bucket.failed, 0);
   let [longest, run] = [0, 0];
-  // Before clients are let in, and once they have been sent away, nothing is missing.
+  // The time before the clients start and after they stop is not a gap.
   const isBusy = (bucket: (typeof writes)[number]): boolean => bucket.acknowledged + bucket.failed > 0;
   for (const bucket of writes.slice(writes.findIndex(isBusy), writes.findLastIndex(isBusy) + 1)) {
     run = bucket.acknowledged === 0 ? run + bucketMs : 0;

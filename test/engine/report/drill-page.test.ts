@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { pageOfDrill } from '../../../src/engine/workflows/drill/page.ts';
 import { linear, moments } from '../../../src/engine/report/chart.ts';
-import { capped } from '../../../src/engine/report/html-blocks.ts';
+import { capped } from '../../../src/engine/report/markup.ts';
 import { changeWords, objectiveValue, offsetWords } from '../../../src/engine/report/words.ts';
 import { pastDrills, samplePage, sampleRecord } from '../../helpers/report-samples.ts';
 

@@ -142,6 +142,7 @@ export function readHistory(directory: string): { records: DrillRecord[]; findin
       findings.push(
         finding('drill-record-unreadable', 'warn', (error as Error).message, {
           file,
+          namesPlace: true,
           fix: 'Move it away, or restore it from a backup',
         }),
       );

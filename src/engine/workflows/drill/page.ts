@@ -1,5 +1,6 @@
 import type { DrillObjective, DrillRecord, FollowUp } from '../../model/drill-record.ts';
 import type { ReportPage, ReportTile } from '../../model/report-page.ts';
+import { DEFAULT_KIND } from '../../products/index.ts';
 import { changeWords, missedWords, NOT_MEASURED, objectiveTitle, objectiveValue } from '../../report/words.ts';
 
 const VERDICTS = { pass: 'PASS', fail: 'FAIL', 'could-not-run': 'COULD NOT RUN' } as const;
@@ -142,7 +143,7 @@ export function isSameDrill(a: DrilledOn, b: DrilledOn): boolean {
 /** For example `quorum-loss-3`, `quorum-loss-3 (etcd)`, or `failover (etcd 51ae4641)` on the operator's cluster. */
 export function drillName({ scenario, engine, cluster }: Omit<DrilledOn, 'nodes'>): string {
   const id = cluster?.id.slice(0, 8);
-  const where = [engine === 'native' && id === undefined ? [] : engine, id ?? []].flat();
+  const where = [engine === DEFAULT_KIND && id === undefined ? [] : engine, id ?? []].flat();
   return where.length === 0 ? scenario : `${scenario} (${where.join(' ')})`;
 }
 

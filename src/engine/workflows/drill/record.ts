@@ -3,6 +3,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import type { DrillRecord, FollowUp, DrillObjective } from '../../model/drill-record.ts';
+import { FINISHED_CHECK } from '../../model/drill-names.ts';
 import { hideSecretsIn } from '../../model/secrets.ts';
 import type { DrillLimits } from './drill-file.ts';
 import type { Finish, Audit } from './finish.ts';
@@ -123,7 +124,7 @@ export function buildRecord({ text, scenario, stage, outcome, endMs, lastFollowU
     replicaLag: ended?.replicaLag ?? null,
   };
   const { kind, message: problem = null } = outcome.failure ?? {};
-  if (problem !== null) recorder.check('the drill ran to its end', kind === 'fail' ? false : null, problem);
+  if (problem !== null) recorder.check(FINISHED_CHECK, kind === 'fail' ? false : null, problem);
   const usual = limitsOn(file.engine, scenario, file.timing);
   const { electionMs, ...others }: DrillLimits = { ...usual, ...file.objectives };
   if (!stage.hasKeys) for (const name of ['rpoLost', 'rpoDuplicated'] as const) delete others[name];
