@@ -16,11 +16,11 @@ import { KV_MAX_VALUE_BYTES } from '../engine/raft/native/kv-command.ts';
 import type { Answer } from './answer.ts';
 import { BaseCommand } from './base-command.ts';
 import { durationFlag, sizeFlag, type Values } from './flags.ts';
-import { phaseLines, programOf } from './lab-frame.ts';
+import { phaseLines, toolProgram } from './lab-frame.ts';
 import { createProgressDisplay } from './progress.ts';
 import { benchLines } from './render/bench.ts';
 
-/** What every benchmark takes. */
+/** The flags of every benchmark. */
 export const benchFlags = {
   output: Flags.string({
     char: 'o',
@@ -57,7 +57,7 @@ export const againstFlag = Flags.string({
   summary: `Also measure ${RIVALS.map(({ title, variable }) => `${title}, from ${variable} or PATH`).join(', or ')}`,
 });
 
-/** What `bench write` and `bench read` take besides. */
+/** The flags of `bench write` and `bench read`. */
 export const loadFlags = {
   members: membersFlag(['1', '3', '5', '7'], '3'),
   size: sizeFlag({ summary: 'Size of a value (default 256 bytes)' }),
@@ -80,11 +80,11 @@ export const loadFlags = {
   ...benchFlags,
 };
 
-/** A cluster that falls behind its rate has not kept it. */
+/** The fraction of the requested rate that a cluster has to reach. */
 const KEPT_RATE = 0.95;
 
 /** The settings and limits that `loadFlags` give. */
-export function loadOf(flags: Values<typeof loadFlags>) {
+export function parseLoadFlags(flags: Values<typeof loadFlags>) {
   const { size: sizeBytes = 256, clients = 64, rate = null, duration: durationMs = 5000, runs = 5 } = flags;
   if (sizeBytes < 1 || sizeBytes > KV_MAX_VALUE_BYTES)
     throw new UsageError(`a value of ${sizeBytes} bytes cannot be written`, 'Use a --size from 1 to 1MiB');
@@ -124,7 +124,7 @@ export abstract class BenchCommand extends BaseCommand<BenchRecord> {
       tell(part);
     };
     const { root, version } = this.config;
-    const results = await runBench(settings, { program: programOf(root), version, scratch, against, onProgress });
+    const results = await runBench(settings, { program: toolProgram(root), version, scratch, against, onProgress });
     const record = judgeBench({ settings, machine, results }, limits);
     if (output !== undefined) keep(output, record);
     return {
@@ -137,7 +137,7 @@ export abstract class BenchCommand extends BaseCommand<BenchRecord> {
   }
 }
 
-/** Before minutes are spent on a result that cannot be kept. */
+/** Checks that the result can be saved, before minutes are spent on measuring it. */
 function checkNew(file: string): void {
   if (fs.existsSync(file)) throw cannotWrite(file, { code: 'EEXIST' });
   try {

@@ -11,7 +11,7 @@ import type { StagingJournal } from '../engine/workflows/drill/staging/staging-j
 import type { Answer } from './answer.ts';
 import { PartlyDoneError } from './change-command.ts';
 import { givenFlags } from './flags.ts';
-import { phaseLines, programOf, supervisorOf } from './lab-frame.ts';
+import { phaseLines, toolProgram, supervisorScript } from './lab-frame.ts';
 import { showDuration } from './measure.ts';
 import { writeError } from './output.ts';
 import { drillScreen, regressionWords } from './render/drill.ts';
@@ -111,7 +111,7 @@ export class DrillSession {
     const timer = timeoutMs === undefined ? undefined : setTimeout(giveUp, timeoutMs);
     try {
       return await runDrill(source, {
-        tool: { program: programOf(root), supervisor: supervisorOf(root), version },
+        tool: { program: toolProgram(root), supervisor: supervisorScript(root), version },
         signal: this.stop.signal,
         lastFollowUps: past.findLast(({ scenario }) => scenario === source.file.scenario)?.followUps,
         onPhase: phaseLines(isQuiet),

@@ -1,6 +1,6 @@
 import path from 'node:path';
 import { Flags } from '@oclif/core';
-import type { LabStatus } from '../engine/workflows/lab/orders.ts';
+import type { LabStatus, Order } from '../engine/workflows/lab/orders.ts';
 import type { Answer } from './answer.ts';
 import { showDuration } from './measure.ts';
 import { writeError } from './output.ts';
@@ -20,12 +20,12 @@ export const labDirFlag = Flags.string({
 export const LAB_LIFETIME_MS = 12 * 3_600_000;
 
 /** The command that runs this tool, for the processes that it starts. */
-export function programOf(root: string): [file: string, script: string] {
+export function toolProgram(root: string): [file: string, script: string] {
   return [process.execPath, path.join(root, 'bin', 'run.js')];
 }
 
 /** The script that a lab's supervisor runs. */
-export function supervisorOf(root: string): string {
+export function supervisorScript(root: string): string {
   return path.join(root, 'dist', 'cli', 'lab-supervisor.js');
 }
 
@@ -40,6 +40,12 @@ export function phaseLines(isQuiet: boolean): (part: string) => void {
 /** The directory as a flag of a suggested `lab` command, unless it is the default. */
 export function labFlags(dir: string) {
   return { dir: dir === './lab' ? undefined : dir };
+}
+
+/** Sends an order to the lab in `dir`. The status that it returns shows the directory as the operator typed it. */
+export async function orderLab(dir: string, order: Order, timeoutMs?: number): Promise<LabStatus> {
+  const { giveOrder } = await import('../engine/workflows/lab/control.ts');
+  return { ...(await giveOrder(path.resolve(dir), order, timeoutMs)), dir };
 }
 
 /** A lab as the answer of a command. */

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { programOf, supervisorOf } from '../../src/cli/lab-frame.ts';
+import { toolProgram, supervisorScript } from '../../src/cli/lab-frame.ts';
 import { drillSchema } from '../../src/engine/workflows/drill/drill-file.ts';
 import { finish } from '../../src/engine/workflows/drill/finish.ts';
 import { HistoryFile } from '../../src/engine/workflows/drill/traffic.ts';
@@ -32,7 +32,7 @@ export class Chaos {
     const stage = new LabStage({
       file: { ...drillSchema.parse({ scenario: 'faults', machine, load: LOAD }), nodes, timing: 'fast', seed: '1' },
       scratch,
-      tool: { program: programOf(ROOT), supervisor: supervisorOf(ROOT), version: 'test' },
+      tool: { program: toolProgram(ROOT), supervisor: supervisorScript(ROOT), version: 'test' },
       recorder,
       history: new HistoryFile(
         path.join(scratch, 'history'),

@@ -1,5 +1,10 @@
-import { operationsOf, type History, type Operation } from '../../src/engine/workflows/histories/history.ts';
-import { applyTo, type KeyState } from '../../src/engine/workflows/histories/sequential-model.ts';
+import {
+  pairOperations,
+  type History,
+  type Operation,
+  applyTo,
+  type KeyState,
+} from '../../src/engine/workflows/histories/history.ts';
 
 interface Write {
   readonly index: number;
@@ -13,7 +18,7 @@ interface Write {
  * those with a token not one before it.
  */
 export function checkLogOrder(history: History): readonly string[] {
-  const operations = operationsOf(history);
+  const operations = pairOperations(history);
   const complaints: string[] = [];
   const places = placesOf(history, operations, complaints);
   const states = replay(places, complaints);

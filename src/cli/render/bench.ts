@@ -13,12 +13,12 @@ export function* benchLines({ verdict, settings, machine, results, limits }: Ben
   };
   const count =
     settings.kind === 'election' ? counted(settings.runs, 'kill') : `median of ${counted(settings.runs, 'round')}`;
-  yield* head(style, capitals(verdict), subjectOf(settings), `${counted(settings.nodes, 'member')}, ${count}`);
+  yield* head(style, capitals(verdict), describeBenchmark(settings), `${counted(settings.nodes, 'member')}, ${count}`);
   const figures = (Object.keys(FIGURES) as Figure[]).filter((figure) => ours?.figures[figure] !== undefined);
   yield* table(style, figures, [
     { header: '', cell: (figure) => FIGURES[figure].title },
     ...results.map((result) => ({
-      header: result.engine === 'native' ? 'EMBEDDED' : result.software.toUpperCase(),
+      header: result === ours ? 'EMBEDDED' : result.software.toUpperCase(),
       align: 'right' as const,
       cell: (figure: Figure) => showFigure(figure, result.figures[figure]),
     })),
@@ -38,7 +38,7 @@ export function* benchLines({ verdict, settings, machine, results, limits }: Ben
   yield* hang(style, '  ', `${facts}. Members and client share this machine, over loopback`);
 }
 
-function subjectOf(settings: BenchSettings): string {
+function describeBenchmark(settings: BenchSettings): string {
   if (settings.kind === 'election') return 'leader killed to next write';
   if (settings.kind === 'snapshot') return `snapshot of ${showSize(settings.sizeBytes)}`;
   const what = settings.kind === 'read' ? `${settings.consistency} reads` : 'writes';

@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
-import { BenchCommand, loadFlags, loadOf } from '../../cli/bench-command.ts';
+import { BenchCommand, loadFlags, parseLoadFlags } from '../../cli/bench-command.ts';
 import type { BenchRecord } from '../../engine/model/bench-record.ts';
 
 export default class BenchRead extends BenchCommand {
@@ -20,7 +20,7 @@ client reads as fast as it can.`;
 
   protected async execute(): Promise<Answer<BenchRecord>> {
     const { flags } = await this.parse(BenchRead);
-    const { settings, limits } = loadOf(flags);
+    const { settings, limits } = parseLoadFlags(flags);
     return await this.measure({ kind: 'read', consistency: flags.consistency, ...settings }, limits, flags);
   }
 }

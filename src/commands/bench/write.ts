@@ -1,5 +1,5 @@
 import type { Answer } from '../../cli/answer.ts';
-import { BenchCommand, loadFlags, loadOf } from '../../cli/bench-command.ts';
+import { BenchCommand, loadFlags, parseLoadFlags } from '../../cli/bench-command.ts';
 import type { BenchRecord } from '../../engine/model/bench-record.ts';
 
 /** The load and latency that the embedded engine is designed for. */
@@ -22,7 +22,7 @@ each client writes as fast as it can.`;
   protected async execute(): Promise<Answer<BenchRecord>> {
     const { flags } = await this.parse(BenchWrite);
     const isDefault = flags.clients === undefined && flags.rate === undefined;
-    const { settings, limits } = loadOf(
+    const { settings, limits } = parseLoadFlags(
       isDefault ? { ...flags, rate: TARGET.rate, 'max-p99': flags['max-p99'] ?? TARGET.p99Ms } : flags,
     );
     return await this.measure({ kind: 'write', ...settings }, limits, flags);

@@ -26,7 +26,7 @@ export default class LabDown extends BaseCommand<LabDownReport> {
 
   protected async execute(): Promise<Answer<LabDownReport>> {
     const { flags } = await this.parse(LabDown);
-    const { labDown } = await import('../../engine/workflows/lab/down.ts');
+    const { labDown } = await import('../../engine/workflows/lab/control.ts');
     const { before, wasRunning, isPurged } = await labDown(path.resolve(flags.dir), flags.purge ? 'purge' : 'keep');
     const data = isPurged ? [] : before.members.map((member) => path.join(flags.dir, path.basename(member.dataDir)));
     const inspect = command('inspect timeline', data);

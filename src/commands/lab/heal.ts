@@ -1,7 +1,6 @@
-import path from 'node:path';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { hasFaults, labAnswer, labDirFlag, labFlags } from '../../cli/lab-frame.ts';
+import { hasFaults, labAnswer, labDirFlag, labFlags, orderLab } from '../../cli/lab-frame.ts';
 import type { LabStatus } from '../../engine/workflows/lab/orders.ts';
 import { command } from '../../engine/model/command.ts';
 
@@ -17,12 +16,10 @@ export default class LabHeal extends BaseCommand<LabHealReport> {
 
   protected async execute(): Promise<Answer<LabHealReport>> {
     const { flags } = await this.parse(LabHeal);
-    const dir = path.resolve(flags.dir);
-    const { giveOrder } = await import('../../engine/workflows/lab/control.ts');
-    const changed = hasFaults(await giveOrder(dir, { kind: 'status' }));
-    const status = await giveOrder(dir, { kind: 'heal' }, this.globals.timeout ?? 10_000);
+    const changed = hasFaults(await orderLab(flags.dir, { kind: 'status' }));
+    const status = await orderLab(flags.dir, { kind: 'heal' }, this.globals.timeout ?? 10_000);
     return labAnswer(
-      { ...status, dir: flags.dir, changed },
+      { ...status, changed },
       [command('lab status', [], labFlags(flags.dir))],
       changed ? 'HEALED' : 'NOTHING TO HEAL',
     );

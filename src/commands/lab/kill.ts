@@ -1,8 +1,7 @@
-import path from 'node:path';
 import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { labAnswer, labDirFlag, labFlags } from '../../cli/lab-frame.ts';
+import { labAnswer, labDirFlag, labFlags, orderLab } from '../../cli/lab-frame.ts';
 import { UsageError } from '../../engine/errors.ts';
 import type { LabStatus } from '../../engine/workflows/lab/orders.ts';
 import { command } from '../../engine/model/command.ts';
@@ -33,8 +32,6 @@ export default class LabKill extends BaseCommand<LabKillReport> {
 
   protected async execute(): Promise<Answer<LabKillReport>> {
     const { argv, flags } = await this.parse(LabKill);
-    const dir = path.resolve(flags.dir);
-    const { giveOrder } = await import('../../engine/workflows/lab/control.ts');
     const named = argv as string[];
     const isAll = Boolean(flags.all); // oclif omits flags that were not given
     if (isAll === named.length > 0)
@@ -42,15 +39,15 @@ export default class LabKill extends BaseCommand<LabKillReport> {
         isAll ? 'both --all and members given' : 'no member given',
         'Name the members, as in lab kill n1 n2, or add --all',
       );
-    const ids = isAll ? (await giveOrder(dir, { kind: 'status' })).members.map((member) => member.id) : named;
+    const ids = isAll ? (await orderLab(flags.dir, { kind: 'status' })).members.map((member) => member.id) : named;
     const signal = flags.stop ? 'SIGSTOP' : flags.cont ? 'SIGCONT' : 'SIGKILL';
-    const status = await giveOrder(dir, { kind: 'kill', ids, signal }, this.globals.timeout ?? 30_000);
+    const status = await orderLab(flags.dir, { kind: 'kill', ids, signal }, this.globals.timeout ?? 30_000);
     const word = { SIGKILL: 'KILLED', SIGSTOP: 'PAUSED', SIGCONT: 'RESUMED' }[signal];
     const lab = labFlags(flags.dir);
     const next =
       signal === 'SIGKILL'
         ? ids.slice(0, 2).map((id) => command('lab start', [id], lab))
         : [signal === 'SIGSTOP' ? command('lab kill', ids, { cont: true, ...lab }) : command('lab status', [], lab)];
-    return labAnswer({ ...status, dir: flags.dir, signal, affected: ids }, next, `${word}  ${ids.join(', ')}`);
+    return labAnswer({ ...status, signal, affected: ids }, next, `${word}  ${ids.join(', ')}`);
   }
 }

@@ -1,9 +1,8 @@
-import path from 'node:path';
 import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { durationFlag, REPEATABLE, sizeFlag } from '../../cli/flags.ts';
-import { labAnswer, labDirFlag, labFlags } from '../../cli/lab-frame.ts';
+import { labAnswer, labDirFlag, labFlags, orderLab } from '../../cli/lab-frame.ts';
 import { UsageError } from '../../engine/errors.ts';
 import type { LabStatus } from '../../engine/workflows/lab/orders.ts';
 import { command } from '../../engine/model/command.ts';
@@ -47,12 +46,8 @@ them all. Clients connect to members directly and are not affected.`;
 
   protected async execute(): Promise<Answer<LabPartitionReport>> {
     const { flags } = await this.parse(LabPartition);
-    const dir = path.resolve(flags.dir);
-    const [{ giveOrder }, { affectedLinks, parseGroups, parseOneWay }, { showFault }] = await Promise.all([
-      import('../../engine/workflows/lab/control.ts'),
-      import('../../engine/workflows/lab/partition.ts'),
-      import('../../engine/workflows/lab/faults.ts'),
-    ]);
+    const { affectedLinks, parseGroups, parseOneWay } = await import('../../engine/workflows/lab/partition.ts');
+    const { showFault } = await import('../../engine/workflows/lab/faults.ts');
     const isSlow = flags.delay !== undefined || flags.jitter !== undefined || flags.throttle !== undefined;
     const choice = {
       isolate: flags.isolate,
@@ -65,7 +60,7 @@ them all. Clients connect to members directly and are not affected.`;
         'no links given',
         'Add --isolate, --groups, --bridge or --one-way; --delay alone slows every link',
       );
-    const members = (await giveOrder(dir, { kind: 'status' })).members.map((member) => member.id);
+    const members = (await orderLab(flags.dir, { kind: 'status' })).members.map((member) => member.id);
     const links = affectedLinks(choice, members);
     const fault = {
       mode: flags.mode ?? (isSlow ? null : 'cut'),
@@ -74,9 +69,9 @@ them all. Clients connect to members directly and are not affected.`;
       jitterMs: flags.jitter ?? 0,
       bytesPerSecond: flags.throttle ?? null,
     };
-    const status = await giveOrder(dir, { kind: 'links', links, fault }, this.globals.timeout ?? 10_000);
+    const status = await orderLab(flags.dir, { kind: 'links', links, fault }, this.globals.timeout ?? 10_000);
     return labAnswer(
-      { ...status, dir: flags.dir, fault: showFault(fault), affected: links },
+      { ...status, fault: showFault(fault), affected: links },
       [command('lab status', [], labFlags(flags.dir)), command('lab heal', [], labFlags(flags.dir))],
       `IN FORCE  ${showFault(fault)} on ${links.length} of ${members.length * (members.length - 1)} links`,
     );

@@ -1,8 +1,7 @@
-import path from 'node:path';
 import { Args } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { labAnswer, labDirFlag, labFlags } from '../../cli/lab-frame.ts';
+import { labAnswer, labDirFlag, labFlags, orderLab } from '../../cli/lab-frame.ts';
 import type { LabStatus } from '../../engine/workflows/lab/orders.ts';
 import { command } from '../../engine/model/command.ts';
 
@@ -33,13 +32,11 @@ start the old members, you can see that they are refused.`;
 
   protected async execute(): Promise<Answer<LabStartReport>> {
     const { args, flags } = await this.parse(LabStart);
-    const dir = path.resolve(flags.dir);
-    const { giveOrder } = await import('../../engine/workflows/lab/control.ts');
-    const before = await giveOrder(dir, { kind: 'status' });
+    const before = await orderLab(flags.dir, { kind: 'status' });
     const known = before.members.find((member) => member.id === args.id);
     const changed = known?.pid === null || known === undefined || known.state === 'paused';
     const status = changed
-      ? await giveOrder(dir, { kind: 'start', id: args.id }, this.globals.timeout ?? 60_000)
+      ? await orderLab(flags.dir, { kind: 'start', id: args.id }, this.globals.timeout ?? 60_000)
       : before;
     const member =
       status.members.find((member) => member.id === args.id) ??
@@ -56,7 +53,7 @@ start the old members, you can see that they are refused.`;
           ? `CREATED AND STARTED  ${id}: not part of the cluster until member add`
           : `STARTED  ${id}`;
     return labAnswer(
-      { ...status, dir: flags.dir, started: id, isNew, isRecovered, changed },
+      { ...status, started: id, isNew, isRecovered, changed },
       isNew ? [add] : [command('lab status', [], labFlags(flags.dir))],
       headline,
     );

@@ -1,7 +1,7 @@
 import path from 'node:path';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { hasFaults, labAnswer, labDirFlag, labFlags } from '../../cli/lab-frame.ts';
+import { hasFaults, labAnswer, labDirFlag, labFlags, orderLab } from '../../cli/lab-frame.ts';
 import { EXIT } from '../../engine/errors.ts';
 import { finding } from '../../engine/model/finding.ts';
 import type { LabStatus } from '../../engine/workflows/lab/orders.ts';
@@ -17,12 +17,9 @@ and 0 if the practice cluster is stopped.`;
   protected async execute(): Promise<Answer<LabStatus>> {
     const { flags } = await this.parse(LabStatusCommand);
     const dir = path.resolve(flags.dir);
-    const [{ giveOrder }, { isLabRunning, stoppedStatus }] = await Promise.all([
-      import('../../engine/workflows/lab/control.ts'),
-      import('../../engine/workflows/lab/lab-file.ts'),
-    ]);
+    const { isLabRunning, stoppedStatus } = await import('../../engine/workflows/lab/lab-file.ts');
     const status = isLabRunning(dir)
-      ? await giveOrder(dir, { kind: 'status' }, this.globals.timeout ?? 10_000)
+      ? await orderLab(dir, { kind: 'status' }, this.globals.timeout ?? 10_000)
       : stoppedStatus(dir);
     const failed = status.members.filter((member) => member.state === 'failed');
     return {

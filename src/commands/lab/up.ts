@@ -9,8 +9,8 @@ import {
   labDirFlag,
   labFlags,
   phaseLines,
-  programOf,
-  supervisorOf,
+  toolProgram,
+  supervisorScript,
 } from '../../cli/lab-frame.ts';
 import { showDuration } from '../../cli/measure.ts';
 import { MACHINE_NAMES } from '../../engine/raft/native/machine-names.ts';
@@ -59,8 +59,8 @@ restarted with its data. All processes stop automatically after --lifetime.`;
     const { labUp } = await import('../../engine/workflows/lab/up.ts');
     const { outcome, readyMs, status } = await labUp({
       dir: path.resolve(flags.dir),
-      program: programOf(this.config.root),
-      supervisor: supervisorOf(this.config.root),
+      program: toolProgram(this.config.root),
+      supervisor: supervisorScript(this.config.root),
       lifetimeMs: flags.lifetime ?? LAB_LIFETIME_MS,
       timeoutMs: this.globals.timeout ?? TIMEOUT_MS,
       onProgress: phaseLines(this.globals.quiet),

@@ -3,7 +3,7 @@ import type { Answer } from '../../cli/answer.ts';
 import { ChangeCommand } from '../../cli/change-command.ts';
 import { changeFlags } from '../../cli/consent.ts';
 import { REPEATABLE } from '../../cli/flags.ts';
-import { programOf } from '../../cli/lab-frame.ts';
+import { toolProgram } from '../../cli/lab-frame.ts';
 import { runbookLines } from '../../cli/render/runbook.ts';
 import { openRunbook, type OpenedRunbook } from '../../cli/runbook-file.ts';
 import { answersOf, askPerson, checkSteps, pathWith, talkOf } from '../../cli/runbook-talk.ts';
@@ -102,7 +102,7 @@ recorded in the journal.`;
         ...talkOf(runbook, this.globals.quiet, () => this.clearProgress()),
         journal,
         values,
-        env: { PATH: pathWith(programOf(this.config.root), journal.directory) },
+        env: { PATH: pathWith(toolProgram(this.config.root), journal.directory) },
         directory: opened.directory,
         oneStep: flags.step === true,
         skip,

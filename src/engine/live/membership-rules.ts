@@ -23,6 +23,8 @@ export interface MembershipRules {
   readonly joinsByItself: boolean;
   /** True if a new member must be running when it is added. Otherwise it is added first. */
   readonly startsBeforeAdd: boolean;
+  /** True if a member whose data was wiped joins again under its old id. Otherwise an old id means old data. */
+  readonly rejoinsWithOldId: boolean;
   /** True if members address each other by URL, and false for `host:port`. */
   readonly hasPeerUrls: boolean;
   /** The usual time from the start of a stopped member until it has caught up. */

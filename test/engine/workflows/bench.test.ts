@@ -4,7 +4,7 @@ import path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { type BenchSettings, judgeBench } from '../../../src/engine/model/bench-record.ts';
 import { baselineLimits, thisMachine } from '../../../src/engine/workflows/bench/baseline.ts';
-import { drive, percentile } from '../../../src/engine/workflows/bench/load.ts';
+import { drive, percentile } from '../../../src/engine/workflows/bench/measures.ts';
 import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 
 describe('benchmark: load and judgement', () => {

@@ -1,5 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { UnreachableError } from '../../errors.ts';
+import fs from 'node:fs';
+import path from 'node:path';
+import { UnreachableError, UsageError } from '../../errors.ts';
 import { run } from '../../system/process.ts';
 import { waitUntil } from '../../system/wait.ts';
 
@@ -141,5 +143,31 @@ export class ChildServer {
 
   private lastLines(): string {
     return this.outputTail().trim().split('\n').slice(-3).join(' | ').slice(-1000) || 'it printed nothing';
+  }
+}
+
+/**
+ * Runs `work` in a new directory below `parent`, which is the value of `--scratch`. The directory is removed afterwards,
+ * or when the process exits.
+ */
+export async function withScratch<T>(
+  parent: string,
+  purpose: string,
+  work: (directory: string) => Promise<T>,
+): Promise<T> {
+  let directory: string;
+  try {
+    directory = fs.mkdtempSync(path.resolve(parent, `raft-inspector-${purpose}-`));
+  } catch (cause) {
+    const problem = `cannot create a directory in ${parent} (${(cause as NodeJS.ErrnoException).code})`;
+    throw new UsageError(problem, 'Name a directory that exists and can be written with --scratch', { cause });
+  }
+  const remove = (): void => fs.rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
+  process.once('exit', remove);
+  try {
+    return await work(directory);
+  } finally {
+    process.off('exit', remove);
+    remove();
   }
 }

@@ -6,7 +6,7 @@ import {
   type ReadConsistency,
   START_MS,
   type StartBench,
-} from '../../live/servers/bench-cluster.ts';
+} from '../../live/servers/driver.ts';
 import type { ChildServer, Tool } from '../../live/servers/child-server.ts';
 import { issueClient, type IssuedCertificate, issueMember, makeAuthority } from '../../raft/adapters/certificates.ts';
 import { freePorts } from '../../raft/adapters/free-ports.ts';

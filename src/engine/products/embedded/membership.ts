@@ -11,6 +11,7 @@ export const membership: MembershipRules = {
   joinsByItself: false,
   // The leader contacts a new member before it accepts it.
   startsBeforeAdd: true,
+  rejoinsWithOldId: false,
   hasPeerUrls: false,
   rejoinMs: 3000,
   beforeRemoval: null,

@@ -5,7 +5,7 @@ import {
   type ReadConsistency,
   START_MS,
   type StartBench,
-} from '../../live/servers/bench-cluster.ts';
+} from '../../live/servers/driver.ts';
 import type { FoundProgram } from '../../live/servers/child-server.ts';
 import { freePorts } from '../../raft/adapters/free-ports.ts';
 import { LeanGrpc } from './lean-grpc.ts';

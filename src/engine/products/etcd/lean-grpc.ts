@@ -11,7 +11,7 @@ const HEAD_BYTES = 9;
 const MAX_FRAME_BYTES = 16_384;
 const DEFAULT_WINDOW = 65_535;
 const OWN_WINDOW = 2 ** 30;
-/** What gRPC puts before a message. */
+/** The length of the prefix that gRPC puts before a message. */
 const PREFIX_BYTES = 5;
 
 interface Call {
@@ -19,14 +19,14 @@ interface Call {
   unsent: Buffer;
   window: number;
   readonly received: Buffer[];
-  /** Null: it ended without an answer. */
+  /** Receives null if the call ended without an answer. */
   readonly end: (answer: Buffer | null) => void;
 }
 
 /**
- * Unary gRPC calls in plain text, for load on a server that the benchmark has started itself. The gRPC library, and even
- * Node's HTTP/2 alone, take more processor time for a call than etcd needs to answer it; on shared cores a benchmark
- * would measure them. Headers of answers are not decoded: a call that fails has no message.
+ * Makes unary gRPC calls without TLS to a server that the benchmark has started. The gRPC library, and even Node's
+ * HTTP/2 alone, use more CPU per call than etcd needs to answer it, so on shared cores a benchmark would mostly measure
+ * them. Response headers are not decoded, so a failed call has no message.
  */
 export class LeanGrpc {
   private connection: Connection | null = null;
@@ -88,7 +88,7 @@ class Connection {
     this.nextId += 2;
     this.calls.set(call.id, call);
     this.sending.add(call);
-    const headers = this.headers.get(path) ?? headersOf(path);
+    const headers = this.headers.get(path) ?? encodeHeaders(path);
     this.headers.set(path, headers);
     this.send(FRAME.headers, FLAG.endHeaders, call.id, headers);
     this.sendBodies();
@@ -151,7 +151,7 @@ class Connection {
     this.send(FRAME.settings, FLAG.ack, 0, Buffer.alloc(0));
   }
 
-  /** As far as the server's windows allow. */
+  /** Sends as much as the server's flow-control windows allow. */
   private sendBodies(): void {
     for (const call of this.sending) {
       if (this.window <= 0) return;
@@ -166,7 +166,7 @@ class Connection {
     }
   }
 
-  /** The frames of one turn of the event loop leave in one write. */
+  /** All frames of one turn of the event loop are sent in one write. */
   private send(type: number, flags: number, id: number, payload: Buffer): void {
     const head = Buffer.allocUnsafe(HEAD_BYTES);
     head.writeUInt32BE(id, head.writeUInt8(flags, head.writeUInt8(type, head.writeUIntBE(payload.length, 0, 3))));
@@ -181,7 +181,7 @@ class Connection {
 }
 
 /** HPACK literals without indexing (RFC 7541, section 6.2.2); every text is shorter than 127 bytes. */
-function headersOf(path: string): Buffer {
+function encodeHeaders(path: string): Buffer {
   const headers = { ':method': 'POST', ':scheme': 'http', ':path': path, ':authority': 'localhost' };
   const literal = (text: string): string => String.fromCharCode(text.length) + text;
   const fields = Object.entries({ ...headers, 'content-type': 'application/grpc', te: 'trailers' });

@@ -7,6 +7,7 @@ export const membership: MembershipRules = {
   joinsByItself: false,
   // etcd rejects a server that has not been added.
   startsBeforeAdd: false,
+  rejoinsWithOldId: false,
   hasPeerUrls: true,
   rejoinMs: 5000,
   beforeRemoval: null,

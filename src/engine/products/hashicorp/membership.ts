@@ -7,6 +7,7 @@ const AUTOPILOT = {
   assignsIds: true,
   joinsByItself: true,
   startsBeforeAdd: false,
+  rejoinsWithOldId: false,
   hasPeerUrls: false,
   rejoinMs: 12_000,
 };
@@ -17,6 +18,8 @@ export const membership: Readonly<Record<HashicorpKind, MembershipRules>> = {
   nomad: gossipRules('nomad', 'Stop its agent first'),
   vault: {
     ...AUTOPILOT,
+    // Vault takes its id from its configuration, and only a node without data can join.
+    rejoinsWithOldId: true,
     beforeRemoval: null,
     joinSettings: (list, { address }, reached) => [
       vaultJoinCommand(otherHosts(list, address)[0] ?? 'localhost', reached),

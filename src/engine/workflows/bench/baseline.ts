@@ -11,7 +11,7 @@ import {
 } from '../../model/bench-record.ts';
 
 const MAX_FILE_BYTES = 4 * 1024 * 1024;
-/** Steady enough to judge by. A maximum is one sample. */
+/** The figures that are stable enough to compare. A maximum is only a single sample. */
 const COMPARED: readonly Figure[] = ['perSecond', 'p50Ms', 'p99Ms', 'totalMs'];
 
 const recordSchema = z.object({
@@ -32,8 +32,8 @@ export function thisMachine(): BenchMachine {
 }
 
 /**
- * The limits that an earlier run sets: its figures, and `tolerance` percent worse.
- * @throws {UsageError} When it measured something else, or on another kind of machine.
+ * Derives limits from an earlier run, allowing each figure to be `tolerance` percent worse.
+ * @throws {UsageError} When that run had other settings, or ran on another kind of machine.
  */
 export function baselineLimits(
   file: string,

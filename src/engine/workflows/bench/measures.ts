@@ -1,29 +1,117 @@
 import { randomBytes } from 'node:crypto';
-import { setTimeout } from 'node:timers/promises';
+import { createHistogram } from 'node:perf_hooks';
 import { UnreachableError } from '../../errors.ts';
 import type { Figures } from '../../model/bench-record.ts';
-import { type BenchCluster, CALL_MS, type ReadConsistency, START_MS } from '../../live/servers/bench-cluster.ts';
-import { drive, type Load, percentile, repeat } from './load.ts';
-import { largestMemoryBytes, processorUs } from './process-use.ts';
+import { type BenchCluster, CALL_MS, type ReadConsistency, START_MS } from '../../live/servers/driver.ts';
+import { sleep, waitUntil } from '../../system/wait.ts';
+import { numberAfter, readProcFile } from '../../system/proc.ts';
 
-/** Keys are used in turn, so that the state has a bound whatever the speed. */
+/** A timer fires about a millisecond late, which must not count against the cluster. */
+const TIMER_MS = 2;
+
+export interface Load {
+  /** The maximum number of concurrent calls. */
+  readonly clients: number;
+  /** Calls per second, or null for as many as the clients can make. */
+  readonly rate: number | null;
+  readonly durationMs: number;
+}
+
+export interface LoadResult {
+  readonly done: number;
+  readonly failed: number;
+  readonly elapsedMs: number;
+  /** The latency of the successful calls. `share` ranges from 0 to 100. */
+  percentileMs(share: number): number;
+}
+
+/**
+ * Makes calls for `durationMs`. With a rate, a call that has to wait for a free client is timed from when it was due.
+ * Otherwise a cluster that stalls would look better, because fewer calls are made during the stall.
+ */
+export async function drive(call: () => Promise<unknown>, { clients, rate, durationMs }: Load): Promise<LoadResult> {
+  const microseconds = createHistogram();
+  const startedAt = performance.now();
+  const endsAt = startedAt + durationMs;
+  let [begun, failed] = [0, 0];
+  const client = async (): Promise<void> => {
+    for (let now = startedAt; now < endsAt; now = performance.now()) {
+      const dueAt = rate === null ? now : startedAt + (1000 * begun++) / rate;
+      if (dueAt >= endsAt) return;
+      if (dueAt > now) await sleep(Math.ceil(dueAt - now));
+      const from = Math.min(performance.now(), dueAt + TIMER_MS);
+      try {
+        await call();
+        microseconds.record(Math.max(1, Math.round(1000 * (performance.now() - from))));
+      } catch {
+        failed += 1;
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: clients }, client));
+  return {
+    done: microseconds.count,
+    failed,
+    elapsedMs: Math.max(durationMs, performance.now() - startedAt),
+    percentileMs: (share) => microseconds.percentile(share) / 1000,
+  };
+}
+
+/** Makes `count` calls, `clients` at a time, and stops at the first failure. */
+async function repeat(count: number, clients: number, call: (number: number) => Promise<unknown>): Promise<void> {
+  let next = 0;
+  const client = async (): Promise<void> => {
+    while (next < count) await call(next++);
+  };
+  await Promise.all(Array.from({ length: clients }, client)).finally(() => (next = count));
+}
+
+/** Uses the nearest-rank method. `share` ranges from 0 to 100. */
+export function percentile(values: readonly number[], share: number): number {
+  return values.toSorted((a, b) => a - b)[Math.max(0, Math.ceil((share * values.length) / 100) - 1)] ?? 0;
+}
+
+/** USER_HZ is 100 on every Linux that Node runs on. */
+const TICK_US = 10_000;
+
+/** The total CPU time of these processes and all their threads, or null without /proc. */
+function processorUs(pids: readonly number[]): number | null {
+  const ticks = readForAll(pids, 'stat')?.map((text) => {
+    const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
+    return Number(fields[11]) + Number(fields[12]);
+  });
+  return ticks === undefined ? null : TICK_US * ticks.reduce((sum, own) => sum + own, 0);
+}
+
+/** The resident memory of the largest process, including mapped files, or null without /proc. */
+function largestMemoryBytes(pids: readonly number[]): number | null {
+  const sizes = readForAll(pids, 'status')?.map((text) => numberAfter(text, 'VmRSS:') ?? 0);
+  return sizes === undefined ? null : 1024 * Math.max(...sizes);
+}
+
+function readForAll(pids: readonly number[], file: string): string[] | null {
+  const texts = pids.map((pid) => readProcFile('/proc', String(pid), file));
+  return texts.every((text) => text !== null) ? texts : null;
+}
+
+/** Keys are reused, so that the size of the state is bounded at any speed. */
 const MAX_WRITTEN_BYTES = 256 * 1024 * 1024;
 const MAX_WRITTEN_KEYS = 100_000;
 const READ_KEYS = 1000;
 const MAX_WARM_UP_MS = 4000;
-/** While there is no leader, a write is begun this often. */
+/** The interval between writes while there is no leader. */
 const PROBE_MS = 10;
 const PROBE_TIMEOUT_MS = 200;
 const SNAPSHOT_VALUE_BYTES = 16 * 1024;
 const SNAPSHOT_MS = 30 * 60_000;
 
-const keyOf = (number: number): Buffer => Buffer.from(`bench/${String(number).padStart(10, '0')}`);
+const benchKey = (number: number): Buffer => Buffer.from(`bench/${String(number).padStart(10, '0')}`);
 
 export async function measureWrites(cluster: BenchCluster, valueBytes: number, load: Load): Promise<Figures> {
   const value = randomBytes(valueBytes);
   const keys = Math.min(MAX_WRITTEN_KEYS, Math.ceil(MAX_WRITTEN_BYTES / valueBytes));
   let next = 0;
-  return await underLoad(cluster, load, () => cluster.put(keyOf(next++ % keys), value, CALL_MS));
+  return await underLoad(cluster, load, () => cluster.put(benchKey(next++ % keys), value, CALL_MS));
 }
 
 /** A read that does not return the whole value counts as failed. */
@@ -37,11 +125,11 @@ export async function measureReads(
   await fill(cluster, keys, valueBytes);
   let next = 0;
   return await underLoad(cluster, load, async () => {
-    if ((await cluster.get(keyOf(next++ % keys), consistency)) !== valueBytes) throw new RangeError('another value');
+    if ((await cluster.get(benchKey(next++ % keys), consistency)) !== valueBytes) throw new RangeError('another value');
   });
 }
 
-/** From the SIGKILL of the leader to the next acknowledged write, `kills` times. */
+/** Kills the leader `kills` times, and measures the time to the next acknowledged write. */
 export async function measureElections(
   cluster: BenchCluster,
   kills: number,
@@ -50,7 +138,7 @@ export async function measureElections(
   const gaps: number[] = [];
   while (gaps.length < kills) {
     await fill(cluster, 10, 1);
-    const leader = await settled(cluster);
+    const leader = await waitUntilSettled(cluster);
     onKill(gaps.length + 1);
     const killedAt = performance.now();
     await cluster.kill(leader);
@@ -61,8 +149,8 @@ export async function measureElections(
 }
 
 /**
- * The leader saves its state and trims its log. A log is trimmed only up to the older of two snapshots, so the second
- * one is timed. The stall is the longest time that the leader took to answer meanwhile.
+ * Measures how long the leader takes to save its state. A log is trimmed only up to the older of two snapshots, so the
+ * second one is timed. The stall is the leader's longest response time during that snapshot.
  */
 export async function measureSnapshot(cluster: BenchCluster, stateBytes: number): Promise<Figures> {
   const client = cluster.snapshotClient;
@@ -87,13 +175,13 @@ async function longestAnswer(client: NonNullable<BenchCluster['snapshotClient']>
     const askedAt = performance.now();
     await client.status({ timeoutMs: START_MS });
     longestMs = Math.max(longestMs, performance.now() - askedAt);
-    await setTimeout(PROBE_MS);
+    await sleep(PROBE_MS);
   }
   return longestMs;
 }
 
 async function underLoad(cluster: BenchCluster, load: Load, call: () => Promise<unknown>): Promise<Figures> {
-  await settled(cluster);
+  await waitUntilSettled(cluster);
   await drive(call, { clients: 64, rate: null, durationMs: Math.min(MAX_WARM_UP_MS, load.durationMs) });
   const [membersBefore, clientBefore] = [processorUs(cluster.pids), process.cpuUsage()];
   const driven = await drive(call, load);
@@ -120,26 +208,26 @@ async function underLoad(cluster: BenchCluster, load: Load, call: () => Promise<
 
 async function fill(cluster: BenchCluster, keys: number, valueBytes: number): Promise<void> {
   const value = randomBytes(valueBytes);
-  await settled(cluster);
-  // A write whose leader changed may be made again here: it puts the same value.
+  await waitUntilSettled(cluster);
+  // It is safe to repeat a write after a change of leader, because it puts the same value.
   await repeat(keys, 32, (number) =>
-    patiently('takes no write', () =>
-      cluster.put(keyOf(number), value, CALL_MS).then(
+    waitForCluster('takes no write', () =>
+      cluster.put(benchKey(number), value, CALL_MS).then(
         () => true,
         () => null,
       ),
     ),
   );
-  await settled(cluster);
+  await waitUntilSettled(cluster);
 }
 
-/** When a write was first acknowledged. Attempts overlap, so that no client's pause is taken for the cluster's. */
+/** Returns the time of the first acknowledgement. Attempts overlap, so that a client's own pauses are not measured. */
 async function firstWrite(cluster: BenchCluster): Promise<number> {
   let writtenAt: number | null = null;
   const attempts: Promise<unknown>[] = [];
-  const at = await patiently('elected no leader', () => {
+  const at = await waitForCluster('elected no leader', () => {
     attempts.push(
-      cluster.put(keyOf(0), Uint8Array.of(0), PROBE_TIMEOUT_MS).then(
+      cluster.put(benchKey(0), Uint8Array.of(0), PROBE_TIMEOUT_MS).then(
         () => (writtenAt ??= performance.now()),
         () => null,
       ),
@@ -150,18 +238,14 @@ async function firstWrite(cluster: BenchCluster): Promise<number> {
   return at;
 }
 
-function settled(cluster: BenchCluster): Promise<number> {
-  return patiently('has not settled on a leader', () => cluster.settledLeader());
+function waitUntilSettled(cluster: BenchCluster): Promise<number> {
+  return waitForCluster('has not settled on a leader', () => cluster.settledLeader());
 }
 
-/** @throws {UnreachableError} When `look` gives null for too long. */
-async function patiently<T>(what: string, look: () => Promise<T | null>): Promise<T> {
-  const endsAt = performance.now() + START_MS;
-  while (performance.now() < endsAt) {
-    const found = await look();
-    if (found !== null) return found;
-    await setTimeout(PROBE_MS);
-  }
+/** @throws {UnreachableError} When `check` still returns null after the timeout. */
+async function waitForCluster<T>(what: string, check: () => Promise<T | null>): Promise<T> {
+  const found = await waitUntil(check, { timeoutMs: START_MS, intervalMs: PROBE_MS });
+  if (found !== null) return found;
   throw new UnreachableError(
     `the cluster ${what} after ${START_MS / 1000} s`,
     'Run it on a quieter machine, or with fewer --members',

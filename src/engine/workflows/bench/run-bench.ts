@@ -2,13 +2,12 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { RefusedError, UsageError } from '../../errors.ts';
-import type { BenchCluster, StartBench } from '../../live/servers/bench-cluster.ts';
-import type { Tool } from '../../live/servers/child-server.ts';
+import type { BenchCluster, StartBench } from '../../live/servers/driver.ts';
+import { type Tool, withScratch } from '../../live/servers/child-server.ts';
 import type { BenchResult, BenchSettings, Figure, Figures } from '../../model/bench-record.ts';
 import { showSize } from '../../model/measure-words.ts';
 import { productNamed } from '../../products/index.ts';
-import { percentile } from './load.ts';
-import { measureElections, measureReads, measureSnapshot, measureWrites } from './measures.ts';
+import { percentile, measureElections, measureReads, measureSnapshot, measureWrites } from './measures.ts';
 
 export interface BenchOptions extends Tool {
   /** The data directories are created below this one, so its disk is the one that is measured. */
@@ -42,7 +41,7 @@ export async function runBench(settings: BenchSettings, options: BenchOptions): 
         const onKill = (number: number): void => options.onProgress(`${engine}: kill ${number} of ${runs}`);
         const figures = await measure(cluster, settings, onKill).finally(() => cluster.close());
         const rounds = [...(results.get(engine)?.rounds ?? []), figures];
-        results.set(engine, { engine, software: cluster.software, figures: summaryOf(rounds), rounds });
+        results.set(engine, { engine, software: cluster.software, figures: summarize(rounds), rounds });
       });
     }
   return [...results.values()];
@@ -68,8 +67,8 @@ function measure(cluster: BenchCluster, settings: BenchSettings, onKill: (number
   }
 }
 
-/** Medians; failed calls are added up, since a median would hide them. */
-function summaryOf(rounds: readonly Figures[]): Figures {
+/** Takes the median of each figure. Failed calls are summed instead, because a median would hide them. */
+function summarize(rounds: readonly Figures[]): Figures {
   const summary = (figure: Figure): number | null => {
     const values = rounds.flatMap((round) => round[figure] ?? []);
     if (values.length === 0) return null;
@@ -79,23 +78,10 @@ function summaryOf(rounds: readonly Figures[]): Figures {
 }
 
 async function inScratch(parent: string, use: (directory: string) => Promise<void>): Promise<void> {
-  let directory: string;
-  try {
-    directory = fs.mkdtempSync(path.resolve(parent, 'raft-inspector-bench-'));
-  } catch (cause) {
-    const problem = `no data directory can be made in ${parent} (${(cause as NodeJS.ErrnoException).code})`;
-    throw new UsageError(problem, 'Name a directory that exists and can be written with --scratch', { cause });
-  }
-  const remove = (): void => fs.rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
-  // Both signals end the process through `exit`, where its servers are killed too.
-  const leave = (signal: NodeJS.Signals): never => process.exit(128 + os.constants.signals[signal]);
-  process.once('exit', remove).once('SIGTERM', leave).once('SIGHUP', leave);
-  try {
-    await use(directory);
-  } finally {
-    process.off('exit', remove).off('SIGTERM', leave).off('SIGHUP', leave);
-    remove();
-  }
+  // These signals end the process through `exit`, which also kills the servers and removes the directory.
+  const exit = (signal: NodeJS.Signals): never => process.exit(128 + os.constants.signals[signal]);
+  process.once('SIGTERM', exit).once('SIGHUP', exit);
+  await withScratch(parent, 'bench', use).finally(() => process.off('SIGTERM', exit).off('SIGHUP', exit));
 }
 
 function checkRoom(directory: string, neededBytes: number): void {

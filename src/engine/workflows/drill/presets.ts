@@ -1,6 +1,5 @@
-import type { DrillFile, DrillLoad } from './drill-file.ts';
+import { type DrillFile, type DrillLoad, FieldError } from './drill-file.ts';
 import { type Fault, faultSchema } from './fault.ts';
-import { FieldError } from './field-error.ts';
 import { NOTHING_LOST, type Scenario } from './scenario.ts';
 
 /** A named fault, or a named sequence of faults. */

@@ -12,44 +12,35 @@ export interface HistoryHeader {
 export type HistoryOp = 'put' | 'get' | 'cas' | 'append' | 'delete';
 export type HistoryLevel = 'linearizable' | 'follower' | 'stale';
 
-/** One line. `fail`: certainly never took effect; `info`: unknown for ever, and its process is never used again. */
+/** The fields that the start and the end of an operation share. */
+interface OperationLine {
+  /** The line number, and the time in nanoseconds. */
+  readonly i: number;
+  readonly ts: number;
+  /** The client process. */
+  readonly p: number;
+  readonly op: HistoryOp;
+  readonly k: string;
+  readonly id: string;
+}
+
+/** `fail` means that an operation never took effect. `info` means that this is unknown, and retires its process. */
 export type HistoryLine =
-  | {
-      readonly i: number;
+  | (OperationLine & {
       readonly t: 'invoke';
-      readonly ts: number;
-      readonly p: number;
-      readonly op: HistoryOp;
-      readonly k: string;
       readonly x?: string | readonly [string | null, string];
-      readonly id: string;
       readonly node: string;
       readonly level?: HistoryLevel;
-    }
-  | {
-      readonly i: number;
+    })
+  | (OperationLine & {
       readonly t: 'ok';
-      readonly ts: number;
-      readonly p: number;
-      readonly op: HistoryOp;
-      readonly k: string;
       readonly r: string | boolean | null;
-      readonly id: string;
       readonly term?: number;
       readonly index: number;
       readonly level?: HistoryLevel;
       readonly token?: number;
-    }
-  | {
-      readonly i: number;
-      readonly t: 'fail' | 'info';
-      readonly ts: number;
-      readonly p: number;
-      readonly op: HistoryOp;
-      readonly k: string;
-      readonly id: string;
-      readonly err: string;
-    }
+    })
+  | (OperationLine & { readonly t: 'fail' | 'info'; readonly err: string })
   | {
       readonly i: number;
       readonly t: 'fault';
@@ -58,7 +49,7 @@ export type HistoryLine =
       readonly detail: unknown;
       readonly phase: 'start' | 'end';
     }
-  /** Ground truth, written at the end: an entry of the log that an operation made. An outside checker may ignore it. */
+  /** The log entry that an operation produced, written at the end of a run. An external checker may ignore it. */
   | { readonly i: number; readonly t: 'applied'; readonly index: number; readonly id: string };
 
 export interface History {
@@ -66,7 +57,7 @@ export interface History {
   readonly lines: readonly HistoryLine[];
 }
 
-/** @throws {RangeError} Naming the line that is none, or out of order. */
+/** @throws {RangeError} When a line is invalid or out of order. The message names the line. */
 export function parseHistory(text: string): History {
   const rows = text.split('\n').filter((row) => row.trim() !== '');
   const values = rows.map((row, at): Record<string, unknown> => {
@@ -92,7 +83,7 @@ export function parseHistory(text: string): History {
   return { header: header as unknown as HistoryHeader, lines: lines as unknown as HistoryLine[] };
 }
 
-/** An operation with both its ends. Times are line numbers: they order as time does, and never tie. */
+/** An operation with its start and end. Times are line numbers, which have the same order as time but never tie. */
 export interface Operation {
   readonly id: string;
   readonly p: number;
@@ -101,7 +92,7 @@ export interface Operation {
   readonly x: string | readonly [string | null, string] | undefined;
   readonly level: HistoryLevel;
   readonly invoked: number;
-  /** Null: never answered, or answered with `info`. */
+  /** Null if it was never answered, or answered with `info`. */
   readonly ended: number | null;
   readonly outcome: 'ok' | 'fail' | 'info';
   readonly r: string | boolean | null | undefined;
@@ -110,10 +101,10 @@ export interface Operation {
 }
 
 /**
- * Pairs invocations with their ends.
- * @throws {RangeError} When an end has no beginning, or a process does two things at once.
+ * Pairs each invocation with its end.
+ * @throws {RangeError} When an end has no start, or a process runs two operations at once.
  */
-export function operationsOf({ lines }: History): Operation[] {
+export function pairOperations({ lines }: History): Operation[] {
   const open = new Map<number, Operation>();
   const lost = new Set<number>();
   const done: Operation[] = [];
@@ -150,4 +141,30 @@ export function operationsOf({ lines }: History): Operation[] {
     else done.push({ ...begun, ended: line.t === 'fail' ? line.i : null, outcome: line.t });
   }
   return [...done, ...open.values()].sort((a, b) => a.invoked - b.invoked);
+}
+
+/** The value of one key, or null if it does not exist. */
+export type KeyState = string | null;
+
+export interface StepResult {
+  readonly state: KeyState;
+  readonly r: string | boolean | null;
+}
+
+/** Applies one operation to one key. Both checkers use this as the sequential specification. */
+export function applyTo(state: KeyState, { op, x }: Pick<Operation, 'op' | 'x'>): StepResult {
+  switch (op) {
+    case 'get':
+      return { state, r: state };
+    case 'put':
+      return { state: String(x), r: null };
+    case 'append':
+      return { state: (state ?? '') + String(x), r: null };
+    case 'delete':
+      return { state: null, r: state !== null };
+    case 'cas': {
+      const [expected, next] = x as readonly [string | null, string];
+      return expected === state ? { state: next, r: true } : { state, r: false };
+    }
+  }
 }

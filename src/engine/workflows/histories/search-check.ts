@@ -1,9 +1,8 @@
-import { operationsOf, type History, type Operation } from './history.ts';
-import { applyTo, type KeyState } from './sequential-model.ts';
+import { pairOperations, type History, type Operation, applyTo, type KeyState } from './history.ts';
 
 /**
- * Operations of one key up to which the search is tried (C.8 of porcupine's papers: it is exponential in what
- * overlaps).
+ * Keys with more operations are not searched, because the search is exponential in the number of overlapping operations
+ * (C.8 of porcupine's papers).
  */
 export const MAX_OPERATIONS_PER_KEY = 2_000;
 const MAX_STEPS = 2_000_000;
@@ -17,15 +16,16 @@ interface Moment {
 }
 
 /**
- * The black-box check (Wing and Gong 1993, Lowe 2017): is there an order of the operations, key by key, that respects
- * real time and explains every result? Sets of linearized operations with the state they lead to are remembered, so no
- * branch is tried twice. Looks at nothing but calls and answers. Unknown operations may take effect at any later
- * moment, or never. Reads of other levels than `linearizable` promise less and are not looked at. Empty: it is fine.
+ * The black-box check of Wing and Gong (1993) and Lowe (2017). For each key, it searches for an order of the operations
+ * that respects real time and explains every result, using only the calls and their answers. Each set of linearized
+ * operations is remembered with its state, so no branch is tried twice. An operation with an unknown outcome may take
+ * effect at any later time, or never. Reads below the level `linearizable` promise less and are ignored. An empty
+ * result means that no violation was found.
  */
 export function checkBySearch(history: History): readonly SearchComplaint[] {
   const byKey = new Map<string, Operation[]>();
   const applied = appliedIndexes(history);
-  for (const operation of operationsOf(history)) {
+  for (const operation of pairOperations(history)) {
     if (
       operation.outcome === 'fail' ||
       (operation.op === 'get' && (operation.outcome !== 'ok' || operation.level !== 'linearizable'))
@@ -36,8 +36,7 @@ export function checkBySearch(history: History): readonly SearchComplaint[] {
   const complaints: SearchComplaint[] = [];
   for (const [key, operations] of byKey) {
     if (operations.length > MAX_OPERATIONS_PER_KEY) continue;
-    // The log's own order is tried first where there is one: an order found so is an order (it is checked like any
-    // other), found fast.
+    // The order of the log is tried first, if it is known. That is fast, and the order is checked like any other.
     const chosen = operations.filter((operation) => operation.outcome === 'ok' || applied?.has(operation.id) === true);
     const byLog = (operation: Operation): number =>
       2 * (operation.index ?? applied?.get(operation.id) ?? Number.MAX_SAFE_INTEGER / 2) +
@@ -73,7 +72,7 @@ function appliedIndexes({ lines }: History): ReadonlyMap<string, number> | null 
 }
 
 /** Calls and returns in order of time; unknown operations return after everything. */
-function momentsOf(operations: readonly Operation[]): Moment {
+function linkMoments(operations: readonly Operation[]): Moment {
   const rows: { at: number; operation: number; isCall: boolean }[] = [];
   for (const [at, operation] of operations.entries()) {
     rows.push({ at: operation.invoked, operation: at, isCall: true });
@@ -101,15 +100,15 @@ interface Level {
 }
 
 /**
- * Depth first; at each level those operations may come next that began before the first answer still unexplained.
- * `rank`: which to try first. It decides how fast a witness is found and nothing else.
+ * Searches depth first. The candidates at each level are the operations that began before the first unexplained answer.
+ * `rank` selects which to try first, and affects only how fast an order is found.
  */
 function search(
   operations: readonly Operation[],
   maxSteps: number,
   rank: (operation: Operation) => number,
 ): 'yes' | 'no' | 'gave-up' {
-  const head = momentsOf(operations);
+  const head = linkMoments(operations);
   const ranks = operations.map(rank);
   const seen = new Set<string>();
   const bits = new Uint32Array(Math.ceil(operations.length / 32));
@@ -120,7 +119,7 @@ function search(
     const level = levels.at(-1);
     if (level === undefined) return 'no';
     if (level.taken !== null) {
-      // What followed from this choice failed: take it back.
+      // This choice led to a dead end, so undo it.
       flip(bits, level.taken.operation);
       unlift(level.taken);
       if (operations[level.taken.operation]?.outcome === 'ok') known += 1;

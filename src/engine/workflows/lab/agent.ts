@@ -1,8 +1,320 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { EXIT, InspectorError, RefusedError } from '../../errors.ts';
 import type { NodeStatus } from '../../raft/ports/node-api.ts';
-import { LabDecorators } from './decorators.ts';
 import type { FromMember, MemberError, MemberSelfReport, ToMember } from './orders.ts';
 import { commandText, placeholder } from '../../model/command.ts';
+import type { Decorators } from '../../raft/node/decorators.ts';
+import type { Clock, Timer } from '../../raft/ports/clock.ts';
+import type { Disk, DiskFile, OpenMode } from '../../raft/ports/disk.ts';
+import type { KvStore, KvOperation, KvRange, KvView } from '../../raft/ports/kv-store.ts';
+import type { StateMachine } from '../../raft/ports/state-machine.ts';
+import type { Transport, Envelope } from '../../raft/ports/transport.ts';
+import { type DiskFault, type MemberFaults, NO_MEMBER_FAULTS, type MessageFault } from './faults.ts';
+import { StorageFailedError } from '../../raft/ports/damage.ts';
+
+/**
+ * A clock that runs too fast or too slow, and whose wall clock can be offset. It stays monotonic when its rate changes.
+ */
+class DriftingClock implements Clock {
+  private rate = 1;
+  private wallOffsetMs = 0;
+  /** The time of the last change of rate, by the true clock and by this one. */
+  private anchor: { trueMs: number; ownMs: number };
+
+  constructor(private readonly inner: Clock) {
+    const now = inner.nowMs();
+    this.anchor = { trueMs: now, ownMs: now };
+  }
+
+  /** Pending timers keep the rate at which they were set. */
+  set(rate: number, wallOffsetMs: number): void {
+    this.anchor = { trueMs: this.inner.nowMs(), ownMs: this.nowMs() };
+    this.rate = rate;
+    this.wallOffsetMs = wallOffsetMs;
+  }
+
+  nowMs(): number {
+    return this.anchor.ownMs + (this.inner.nowMs() - this.anchor.trueMs) * this.rate;
+  }
+
+  wallClockMs(): number {
+    return this.inner.wallClockMs() + this.wallOffsetMs;
+  }
+
+  after(ms: number, run: () => void): Timer {
+    return this.inner.after(ms / this.rate, run);
+  }
+
+  soon(run: () => void): void {
+    this.inner.soon(run);
+  }
+}
+
+const MAX_HELD = 10_000;
+/** How many later messages to the same peer may overtake one. */
+const OVERTAKERS = 3;
+
+/** Drops, repeats, reorders and holds the messages that a member sends. The links cannot, since they see only TLS. */
+class FaultyTransport implements Transport {
+  private faults: readonly MessageFault[] = [];
+  private held: Envelope[] = [];
+  /** Messages that wait for later ones to overtake them, by recipient. */
+  private readonly aside = new Map<string, { envelope: Envelope; countdown: number }[]>();
+
+  constructor(
+    private readonly inner: Transport,
+    private readonly chance: () => number = Math.random,
+  ) {}
+
+  /** Sends the held messages whose fault has ended. */
+  setFaults(faults: readonly MessageFault[]): void {
+    this.faults = faults;
+    const held = this.held;
+    this.held = [];
+    for (const envelope of held) this.send(envelope);
+    if (faults.every((fault) => fault.action !== 'reorder')) {
+      for (const [, list] of this.aside) for (const { envelope } of list) this.inner.send(envelope);
+      this.aside.clear();
+    }
+  }
+
+  start(...listeners: Parameters<Transport['start']>): Promise<void> {
+    return this.inner.start(...listeners);
+  }
+
+  send(envelope: Envelope): void {
+    const fault = this.faults.find(
+      (fault) => hits(fault, envelope) && (fault.chance === 1 || this.chance() < fault.chance),
+    );
+    switch (fault?.action) {
+      case undefined:
+        return this.pass(envelope);
+      case 'drop':
+        return undefined;
+      case 'duplicate':
+        this.pass(envelope);
+        return this.pass(envelope);
+      case 'hold':
+        // The queue is bounded. Further messages are dropped, as in a full network queue.
+        if (this.held.length < MAX_HELD) this.held.push(envelope);
+        return undefined;
+      case 'reorder': {
+        const list = this.aside.get(envelope.to) ?? [];
+        this.aside.set(envelope.to, [...list, { envelope, countdown: 1 + Math.floor(this.chance() * OVERTAKERS) }]);
+        return undefined;
+      }
+    }
+  }
+
+  setPeers(peers: Parameters<Transport['setPeers']>[0]): void {
+    this.inner.setPeers(peers);
+  }
+
+  stop(): Promise<void> {
+    this.held = [];
+    this.aside.clear();
+    return this.inner.stop();
+  }
+
+  private pass(envelope: Envelope): void {
+    this.inner.send(envelope);
+    const list = this.aside.get(envelope.to);
+    if (list === undefined) return;
+    const due = list.filter((aside) => (aside.countdown -= 1) <= 0);
+    this.aside.set(
+      envelope.to,
+      list.filter((aside) => aside.countdown > 0),
+    );
+    for (const message of due) this.inner.send(message.envelope);
+  }
+}
+
+function hits(fault: MessageFault, envelope: Envelope): boolean {
+  return (
+    (fault.kinds === null || fault.kinds.includes(envelope.body.kind)) &&
+    (fault.to === null || fault.to.includes(envelope.to))
+  );
+}
+
+/** Returns the current fault of one part of a member's disk. */
+export type CurrentFault = () => DiskFault | undefined;
+
+/** The error that a real member's store reports for a failed commit. */
+function commitError(code: 'ENOSPC' | 'EIO'): StorageFailedError {
+  const cause = diskError(code, 'fdatasync');
+  return new StorageFailedError(code === 'ENOSPC' ? 'full' : 'io', `commit failed: ${cause.message}`, { cause });
+}
+
+/** The error that the operating system reports for a real disk. */
+function diskError(code: 'ENOSPC' | 'EIO', doing: string): NodeJS.ErrnoException {
+  const words = code === 'ENOSPC' ? 'no space left on device' : 'i/o error';
+  return Object.assign(new Error(`${code}: ${words}, ${doing}`), { code, syscall: doing });
+}
+
+/** A store whose commits are slow or fail. Reads are not affected. */
+class FaultyKvStore implements KvStore {
+  constructor(
+    private readonly inner: KvStore,
+    private readonly fault: CurrentFault,
+  ) {}
+
+  async transact(operations: readonly KvOperation[]): Promise<void> {
+    const fault = this.fault();
+    if (fault === undefined) return this.inner.transact(operations);
+    if (fault.fails !== null && !fault.lands) throw commitError(fault.fails);
+    await this.inner.transact(operations);
+    if (fault.delayMs > 0) await sleep(fault.delayMs);
+    if (fault.fails !== null) throw commitError(fault.fails);
+  }
+
+  get(database: string, key: Uint8Array): Uint8Array | undefined {
+    return this.inner.get(database, key);
+  }
+
+  range(database: string, range?: KvRange): Iterable<readonly [key: Uint8Array, value: Uint8Array]> {
+    return this.inner.range(database, range);
+  }
+
+  databases(): string[] {
+    return this.inner.databases();
+  }
+
+  view(): KvView {
+    return this.inner.view();
+  }
+
+  close(): Promise<void> {
+    return this.inner.close();
+  }
+}
+
+/** Files whose writes and fsyncs are slow or fail. */
+class FaultyDisk implements Disk {
+  constructor(
+    private readonly inner: Disk,
+    private readonly fault: CurrentFault,
+  ) {}
+
+  async open(path: string, mode: OpenMode): Promise<DiskFile> {
+    if (mode !== 'read') this.check('open');
+    return new FaultyFile(await this.inner.open(path, mode), (doing) => this.check(doing), this.fault);
+  }
+
+  async rename(from: string, to: string): Promise<void> {
+    this.check('rename');
+    return this.inner.rename(from, to);
+  }
+
+  remove(path: string): Promise<void> {
+    return this.inner.remove(path);
+  }
+
+  list(directory: string): Promise<string[]> {
+    return this.inner.list(directory);
+  }
+
+  async makeDirectory(path: string): Promise<void> {
+    this.check('mkdir');
+    return this.inner.makeDirectory(path);
+  }
+
+  async syncDirectory(path: string): Promise<void> {
+    this.check('fsync');
+    return this.inner.syncDirectory(path);
+  }
+
+  private check(doing: string): void {
+    const fails = this.fault()?.fails ?? null;
+    if (fails !== null) throw diskError(fails, doing);
+  }
+}
+
+class FaultyFile implements DiskFile {
+  constructor(
+    private readonly inner: DiskFile,
+    private readonly check: (doing: string) => void,
+    private readonly fault: CurrentFault,
+  ) {}
+
+  read(position: number, length: number): Promise<Uint8Array> {
+    return this.inner.read(position, length);
+  }
+
+  async write(position: number, bytes: Uint8Array): Promise<void> {
+    this.check('write');
+    return this.inner.write(position, bytes);
+  }
+
+  async truncate(bytes: number): Promise<void> {
+    this.check('ftruncate');
+    return this.inner.truncate(bytes);
+  }
+
+  async sync(): Promise<void> {
+    this.check('fsync');
+    await this.inner.sync();
+    const delayMs = this.fault()?.delayMs ?? 0;
+    if (delayMs > 0) await sleep(delayMs);
+  }
+
+  size(): Promise<number> {
+    return this.inner.size();
+  }
+
+  close(): Promise<void> {
+    return this.inner.close();
+  }
+}
+
+/** Injects faults into the transport, disk, clock and state machine of one member. `set` changes them while it runs. */
+export class LabDecorators implements Decorators {
+  private faults: MemberFaults = NO_MEMBER_FAULTS;
+  private transports: FaultyTransport[] = [];
+  private clocks: DriftingClock[] = [];
+  private faultsChanged = (): void => undefined;
+
+  set(faults: MemberFaults): void {
+    this.faults = faults;
+    this.faultsChanged();
+    for (const transport of this.transports) transport.setFaults(faults.messages);
+    for (const clock of this.clocks) clock.set(faults.clock.rate, faults.clock.wallOffsetMs);
+  }
+
+  transport(inner: Transport): Transport {
+    const faulty = new FaultyTransport(inner);
+    faulty.setFaults(this.faults.messages);
+    this.transports.push(faulty);
+    return faulty;
+  }
+
+  kvStore(inner: KvStore, role: 'raft' | 'state'): KvStore {
+    return new FaultyKvStore(inner, () => this.diskFault(role));
+  }
+
+  disk(inner: Disk): Disk {
+    return new FaultyDisk(inner, () => this.diskFault('snapshots'));
+  }
+
+  clock(inner: Clock): Clock {
+    const drifting = new DriftingClock(inner);
+    drifting.set(this.faults.clock.rate, this.faults.clock.wallOffsetMs);
+    this.clocks.push(drifting);
+    return drifting;
+  }
+
+  machine(inner: StateMachine): StateMachine {
+    const apply = inner.apply.bind(inner);
+    inner.apply = async (commands, upTo) => {
+      while (this.faults.holdsApplying === true) await new Promise<void>((resolve) => (this.faultsChanged = resolve));
+      return await apply(commands, upTo);
+    };
+    return inner;
+  }
+
+  private diskFault(part: DiskFault['part']): DiskFault | undefined {
+    return this.faults.disk.find((fault) => fault.part === part);
+  }
+}
 
 const SETTINGS_TIMEOUT_MS = 5000;
 

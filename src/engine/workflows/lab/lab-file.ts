@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { RefusedError, UnreadableError, UsageError } from '../../errors.ts';
 import { thisHost } from '../../raft/adapters/host-facts.ts';
 import { commandText, placeholder } from '../../model/command.ts';
+import { readTextFile } from '../../system/text-file.ts';
 import type { LabStatus } from './orders.ts';
 
 const LAB_FILE = 'lab.json';
@@ -119,29 +120,12 @@ export function readLabFile(dir: string): LabFile {
   const file = labPaths.file(dir);
   let text: string;
   try {
-    if (fs.statSync(file).size > MAX_FILE_BYTES)
-      throw new UnreadableError(
-        file,
-        `larger than ${MAX_FILE_BYTES} bytes`,
-        'This is not the file of a practice cluster',
-      );
-    text = fs.readFileSync(file, 'utf8');
-  } catch (error) {
-    if (error instanceof UnreadableError) throw error;
-    const { code } = error as NodeJS.ErrnoException;
-    if (code === 'ENOENT' || code === 'ENOTDIR') {
-      throw new UsageError(
-        `${dir} is not a practice cluster (no ${LAB_FILE})`,
-        `Make one: ${commandText('lab up', [], { dir: placeholder('new directory') })}`,
-        { cause: error },
-      );
-    }
-    throw new UnreadableError(
-      file,
-      `cannot be read (${code ?? 'unknown error'})`,
-      'Check the path and its permissions',
-      { cause: error },
-    );
+    text = readTextFile(file, MAX_FILE_BYTES);
+  } catch (cause) {
+    const code = ((cause as Error).cause as NodeJS.ErrnoException | undefined)?.code;
+    if (code !== 'ENOENT' && code !== 'ENOTDIR') throw cause;
+    const create = commandText('lab up', [], { dir: placeholder('new directory') });
+    throw new UsageError(`${dir} is not a practice cluster (no ${LAB_FILE})`, `Make one: ${create}`, { cause });
   }
   const parsed = labFileSchema.safeParse(parseJson(file, text));
   if (parsed.success) return parsed.data;

@@ -4,9 +4,8 @@ import { InspectorError, RefusedError, UnreachableError, UsageError } from '../.
 import type { Tool } from '../../live/servers/child-server.ts';
 import { startDetached } from '../../system/process.ts';
 import { waitUntil } from '../../system/wait.ts';
-import { giveOrder } from './control.ts';
+import { giveOrder, labDown, leftovers } from './control.ts';
 import { createLab, type LabPlan } from './create.ts';
-import { labDown, leftovers } from './down.ts';
 import { isLab, isLabRunning, labConnection, labPaths, readLabFile, type LabConnection } from './lab-file.ts';
 import type { LabStatus } from './orders.ts';
 import { commandText } from '../../model/command.ts';

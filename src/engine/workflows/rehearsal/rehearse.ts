@@ -1,8 +1,8 @@
-import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { DriftError, InspectorError, RefusedError, UnreachableError, UsageError } from '../../errors.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
+import { withScratch } from '../../live/servers/child-server.ts';
 import type { NotRehearsable, RecoveredCopy, Rehearsable, RehearsalServerOptions } from '../../live/servers/driver.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import { showSize } from '../../model/measure-words.ts';
@@ -48,15 +48,9 @@ const SPARE_BYTES = 128 * 1024 * 1024;
  */
 export async function rehearse(plan: RecoveryPlan, options: RehearseOptions): Promise<RehearsalReport> {
   const source = findPlanWorkArea(plan, options).dataDir;
-  const root = makeScratch(options.scratch ?? os.tmpdir());
-  const remove = (): void => fs.rmSync(root, { recursive: true, force: true, maxRetries: 2 });
-  process.once('exit', remove);
-  try {
-    return await new Rehearsal(plan, source, root, options).run();
-  } finally {
-    process.off('exit', remove);
-    remove();
-  }
+  return withScratch(options.scratch ?? os.tmpdir(), 'rehearsal', (root) =>
+    new Rehearsal(plan, source, root, options).run(),
+  );
 }
 
 /** Asks the product's driver whether it can start a server on the copy. */
@@ -195,18 +189,6 @@ class Rehearsal {
       ...(compactRevision === null ? {} : { compactRevision }),
       durationMs: Math.round(performance.now() - this.startedAt),
     };
-  }
-}
-
-function makeScratch(parent: string): string {
-  try {
-    return fs.mkdtempSync(path.join(parent, 'raft-inspector-rehearsal-'));
-  } catch (cause) {
-    throw new UsageError(
-      `no copy can be made in ${parent} (${(cause as NodeJS.ErrnoException).code ?? String(cause)})`,
-      'Name a directory that exists and can be written with --scratch',
-      { cause },
-    );
   }
 }
 

@@ -8,12 +8,12 @@ import type { RecoveryPlan } from '../../model/plan.ts';
 export interface RehearsedState {
   readonly stateHash: number | string | null;
   readonly revision: number | null;
-  /** How far history had been removed then; left out or null: not known. */
+  /** The revision up to which history had been compacted, if it is known. */
   readonly compactRevision?: number | null;
 }
 
-/** What was found of the state, and the state itself. */
-export interface StateLook {
+/** The result of the check, and the state that was found. */
+export interface CheckedState {
   readonly check: CheckLine;
   readonly hash: number | string | null;
   readonly revision: number | null;
@@ -23,37 +23,28 @@ export interface StateLook {
 const NAME = 'state hash';
 
 /** Compares the state of the members with what was planned or rehearsed, and with each other. */
-export async function lookAtState(
+export async function checkState(
   plan: RecoveryPlan,
   cluster: LiveCluster,
   list: MemberList,
   rehearsed: RehearsedState | null,
   left: () => CallOptions,
-): Promise<StateLook> {
+): Promise<CheckedState> {
   const isRehearsed = rehearsed?.stateHash != null;
   const expected = isRehearsed ? rehearsed.stateHash : plan.outcome.stateHash;
   const revision = isRehearsed ? rehearsed.revision : plan.outcome.revision;
-  const without = (ok: boolean | null, detail: string): StateLook => ({
-    check: { name: NAME, ok, detail },
+  const without = (ok: boolean | null, detail: string, more?: { isUnread: true }): CheckedState => ({
+    check: { name: NAME, ok, detail, ...more },
     hash: null,
     revision: null,
     compactRevision: null,
   });
-  const unread = (detail: string): StateLook => ({
-    ...without(null, detail),
-    check: { name: NAME, ok: null, detail, isUnread: true },
-  });
-  if (cluster.stateHashes === undefined || list.leader === null)
-    return without(
-      null,
-      list.leader === null
-        ? 'state hash: not compared without a leader'
-        : `state hash: ${cluster.kind} clusters do not report one`,
-    );
+  const unread = (detail: string): CheckedState => without(null, detail, { isUnread: true });
+  if (list.leader === null) return without(null, 'state hash: not compared without a leader');
+  if (cluster.stateHashes === undefined) return without(null, `state hash: ${cluster.kind} clusters do not report one`);
   let hashes: StateHash[];
   try {
-    // Answered only when all that was committed before is applied: a state that is still being made has no hash worth
-    // comparing.
+    // The probe returns only after all committed entries are applied. Before that, the hash is not worth comparing.
     await cluster.probe(left());
     hashes = (await cluster.stateHashes(expected === null ? null : revision, left())).map((state) => ({
       ...state,
@@ -71,35 +62,31 @@ export async function lookAtState(
   }
   const [first] = hashes;
   if (first === undefined) return unread('state hash: no member reported one');
-  const compactRevision = first.compactRevision ?? null;
+  const compacted = (isRehearsed ? rehearsed : plan.outcome).compactRevision ?? null;
   return {
-    check: {
-      name: NAME,
-      ...judged(plan, hashes, first, {
-        expected,
-        compacted: (isRehearsed ? rehearsed.compactRevision : plan.outcome.compactRevision) ?? null,
-        isRehearsed,
-      }),
-    },
+    check: { name: NAME, ...compareHashes(plan, hashes, first, { expected, compacted, isRehearsed }) },
     hash: first.hash,
     revision: first.revision,
-    compactRevision,
+    compactRevision: first.compactRevision ?? null,
   };
 }
 
-function judged(
+interface Expectation {
+  readonly expected: number | string | null;
+  /** The revision up to which history had been compacted when the expected hash was computed. */
+  readonly compacted: number | null;
+  readonly isRehearsed: boolean;
+}
+
+function compareHashes(
   plan: RecoveryPlan,
   hashes: readonly StateHash[],
   first: StateHash,
-  {
-    expected,
-    compacted,
-    isRehearsed,
-  }: { expected: number | string | null; compacted: number | null; isRehearsed: boolean },
+  { expected, compacted, isRehearsed }: Expectation,
 ): { ok: boolean | null; detail: string } {
   const at = first.revision === null ? '' : ` at revision ${first.revision}`;
   const shown = `state hash ${showHash(first.hash)}${at}`;
-  // Members remove history each at its own pace, and a hash leaves out what is removed.
+  // Each member compacts at its own pace, and a hash does not cover compacted history.
   const comparable = hashes.filter(
     (hash) => hash.index === first.index && hash.compactRevision === first.compactRevision,
   );
@@ -112,23 +99,18 @@ function judged(
         ...differing.map((hash) => `${hash.member} ${hash.hash}`),
       ].join(', '),
     };
-  if (expected === null)
-    return {
-      ok: comparable.length > 1 ? true : null,
-      detail:
-        comparable.length > 1
-          ? `${shown}, equal on ${comparable.length} members`
-          : `${shown}; nothing to compare it with`,
-    };
+  if (expected === null && comparable.length > 1)
+    return { ok: true, detail: `${shown}, equal on ${comparable.length} members` };
+  if (expected === null) return { ok: null, detail: `${shown}; nothing to compare it with` };
   const from = isRehearsed ? 'rehearsed' : 'planned';
   if (String(first.hash) === String(expected)) return { ok: true, detail: `${shown}, as ${from}` };
-  // Without revisions the state moves on with every write.
+  // Without revisions, the hash changes with every write.
   if (hasWrites(plan, first))
     return {
       ok: null,
       detail: `state hash ${showHash(first.hash)} at entry ${first.index}: it has taken writes since`,
     };
-  // Where nothing was removed it is 0 or -1. A plan of an earlier version does not say how far it was.
+  // Without compaction the value is 0 or -1. Plans of earlier versions do not record it.
   const now = Math.max(0, first.compactRevision ?? 0);
   if (compacted === null ? now > 0 : now !== Math.max(0, compacted))
     return {
@@ -142,8 +124,7 @@ function judged(
 }
 
 /**
- * The first entry behind the planned ones is the new leader's own, which changes nothing; any more are clients' or
- * another leader's.
+ * The first entry after the planned ones is the new leader's empty entry. Any further entry may have changed the state.
  */
 function hasWrites(plan: RecoveryPlan, { index }: StateHash): boolean {
   return index !== null && index > plan.outcome.lastEntry.index + 1;

@@ -5,47 +5,115 @@ import { InspectorError, RefusedError, UnreachableError, UsageError } from '../.
 import type { CallOptions, KvAccess, LiveCluster } from '../../live/cluster.ts';
 import { type MemberList, toleranceOf } from '../../live/member-list.ts';
 import type { CheckLine } from '../../model/check-line.ts';
-import { bumpedRevision, type RecoveryPlan, shortPlanId } from '../../model/plan.ts';
+import { bumpedRevision, type RecoveryPlan, shortPlanId, type Join } from '../../model/plan.ts';
 import type { VerifyReport } from '../../model/verify-report.ts';
-import { checkEndpoints } from './endpoint-check.ts';
-import { operatorCheck } from './operator-check.ts';
-import { lookAtState, type RehearsedState } from './state-check.ts';
+import { productNamed } from '../../products/index.ts';
+import { type Clock, REAL_CLOCK, waitUntil } from '../../system/wait.ts';
+import { checkState, type RehearsedState } from './state-check.ts';
+import { isPortOpen } from '../../live/probes.ts';
+import { unreadChecks } from '../../live/unread-endpoints.ts';
+import { hideSecrets } from '../../model/secrets.ts';
+import { runShell } from '../../system/process.ts';
 
-/** Keys of the write that is read back; each is deleted again. */
-export const VERIFY_PREFIX = 'raft-inspector/verify/';
+const CONNECT_MS = 1000;
 
-export interface VerifyOptions {
-  /** For the whole of it, the operator's own checks apart. */
+/**
+ * Checks the named endpoints that could not be read. After a recovery, the list often still includes former members,
+ * which are expected to be down. A server that listens but cannot be read may be the old cluster.
+ */
+async function checkEndpoints(
+  { cluster, outcome }: RecoveryPlan,
+  { unreadEndpoints = [] }: MemberList,
+): Promise<CheckLine[]> {
+  const former = cluster.members.filter(({ id }) => !outcome.voters.includes(id));
+  const formerHosts = former.flatMap(({ addresses }) => addresses.map(hostName));
+  const isStopped = await Promise.all(
+    unreadEndpoints.map(
+      async ({ endpoint }) =>
+        formerHosts.includes(hostName(endpoint)) &&
+        !(await isPortOpen(withoutScheme(endpoint), AbortSignal.timeout(CONNECT_MS))),
+    ),
+  );
+  const unexpected = unreadEndpoints.filter((_, at) => isStopped[at] !== true);
+  if (unexpected.length > 0 || unreadEndpoints.length === 0) return unreadChecks({ unreadEndpoints: unexpected });
+  const stopped = unreadEndpoints.map(({ endpoint }) => endpoint).join(', ');
+  return [{ name: 'endpoints', ok: true, detail: `the former members do not answer, as planned: ${stopped}` }];
+}
+
+function withoutScheme(address: string): string {
+  return address.replace(/^https?:\/\/|\/$/gi, '');
+}
+
+function hostName(address: string): string {
+  return withoutScheme(address).replace(/:\d+$/, '').toLowerCase();
+}
+
+const SHOWN_CHARS = 300;
+
+export interface OperatorCheckOptions {
   readonly timeoutMs: number;
+  /** Passed to the command in RAFT_INSPECTOR_ENDPOINTS. */
   readonly endpoints: readonly string[];
-  /** What the rehearsal found, where there was one: it knows more than the plan could. */
+  /** Additional environment variables. */
+  readonly env?: Readonly<Record<string, string>>;
+}
+
+/** Runs an operator's own check in a shell. It passes if the command exits with 0 before the timeout. */
+export async function operatorCheck(
+  command: string,
+  { timeoutMs, endpoints, env }: OperatorCheckOptions,
+): Promise<CheckLine> {
+  const result = (ok: boolean, outcome: string): CheckLine => ({
+    name: 'check',
+    ok,
+    detail: `--check ${hideSecrets(command)}: ${outcome}`,
+  });
+  const variables = { ...env, RAFT_INSPECTOR_ENDPOINTS: endpoints.join(',') };
+  const ended = await runShell(command, { timeoutMs, env: variables }).catch((error: Error) => error);
+  if (ended instanceof Error) return result(false, ended.message);
+  const { code, signal, timedOut, output } = ended;
+  if (code === 0) return result(true, 'exit 0');
+  const outcome = timedOut ? `not done after ${Math.round(timeoutMs / 1000)} s, ended` : (signal ?? `exit ${code}`);
+  const tail = output.trim().slice(-SHOWN_CHARS);
+  return result(false, tail === '' ? outcome : `${outcome}: ${hideSecrets(tail)}`);
+}
+
+/** The prefix of the key that is written, read back and deleted again. */
+const VERIFY_PREFIX = 'raft-inspector/verify/';
+
+interface CheckOptions {
+  readonly endpoints: readonly string[];
+  /** The operator's own commands, in addition to those in the plan. */
+  readonly checks?: readonly string[] | undefined;
+  readonly checkTimeoutMs?: number | undefined;
+}
+
+export interface VerifyOptions extends CheckOptions {
+  /** The timeout for all checks together, except the operator's own. */
+  readonly timeoutMs: number;
+  /** The state after the rehearsal, if there was one. It is more exact than the plan's prediction. */
   readonly rehearsed?: RehearsedState | null;
-  /** Commands of the operator's own, besides those of the plan. */
-  readonly checks?: readonly string[];
-  readonly checkTimeoutMs?: number;
-  /** Where its data lies on this machine, for the free space; null: not here. */
+  /** The data directory, if it is on this machine, for reporting the free space. */
   readonly dataDir?: string | null;
   /** True for a server that no member can have joined, so that any member beyond the planned voters is a failure. */
   readonly isIsolated?: boolean;
-  readonly nowMs?: () => number;
-  readonly pause?: (ms: number) => Promise<void>;
+  readonly clock?: Clock;
 }
 
-/** A verification, and the state that was compared. */
+/** The report, and the state that was compared. */
 export interface Verification extends VerifyReport {
   readonly stateHash: number | string | null;
   readonly revision: number | null;
   readonly compactRevision: number | null;
 }
 
-const POLL_MS = 100;
-const ASK_MS = 5000;
+const CALL_MS = 5000;
 const CHECK_MS = 60_000;
 const GIB = 1024 ** 3;
 
 /**
- * Looks whether what runs is what was planned, and works: the checks of the plan, in an order in which nothing is
- * written before the state was compared.
+ * Checks that the running cluster is the planned one, and that it works. Nothing is written until the state has been
+ * compared.
  * @throws {UnreachableError} When no member answers in time.
  */
 export async function verifyRecovery(
@@ -53,13 +121,14 @@ export async function verifyRecovery(
   cluster: LiveCluster,
   options: VerifyOptions,
 ): Promise<Verification> {
-  const nowMs = options.nowMs ?? (() => performance.now());
-  const startedAt = nowMs();
-  const endsAt = startedAt + options.timeoutMs;
-  const left = (): CallOptions => ({ timeoutMs: Math.max(1, Math.min(ASK_MS, endsAt - nowMs())) });
-  const list = await untilLed(plan, cluster, endsAt, nowMs, options.pause ?? realPause);
+  const { timeoutMs, clock = REAL_CLOCK } = options;
+  const startedAt = clock.nowMs();
+  const left = (): CallOptions => ({
+    timeoutMs: Math.max(1, Math.min(CALL_MS, startedAt + timeoutMs - clock.nowMs())),
+  });
+  const list = await waitForLeader(plan, cluster, timeoutMs, clock);
   const leader = leaderCheck(plan, list);
-  const state = await lookAtState(plan, cluster, list, options.rehearsed ?? null, left);
+  const state = await checkState(plan, cluster, list, options.rehearsed ?? null, left);
   const checks: CheckLine[] = [
     leader,
     votersCheck(plan, list, options.isIsolated === true),
@@ -74,50 +143,38 @@ export async function verifyRecovery(
     await guarded('fences', () => fencesCheck(plan, list, cluster, left)),
     await guarded('alarms', () => alarmsCheck(cluster, options.dataDir ?? null, left)),
     ...(await checkEndpoints(plan, list)),
+    ...(await runOperatorChecks(plan, options)),
   ];
-  for (const command of [...plan.checks, ...(options.checks ?? [])])
-    checks.push(
-      await operatorCheck(command, { timeoutMs: options.checkTimeoutMs ?? CHECK_MS, endpoints: options.endpoints }),
-    );
   const { voters, failuresTolerated } = toleranceOf(list.members);
   return {
     planId: plan.planId,
-    verdict: verdictOf(checks),
+    verdict: decideVerdict(checks),
     endpoints: [...options.endpoints],
     leader: list.leader,
     term: list.term,
     checks,
     voters,
     failuresTolerated,
-    durationMs: Math.round(nowMs() - startedAt),
+    durationMs: Math.round(clock.nowMs() - startedAt),
     stateHash: state.hash,
     revision: state.revision,
     compactRevision: state.compactRevision,
   };
 }
 
-function verdictOf(checks: readonly CheckLine[]): VerifyReport['verdict'] {
+function decideVerdict(checks: readonly CheckLine[]): VerifyReport['verdict'] {
   if (checks.some(({ ok }) => ok === false)) return 'failed';
   return checks.some(({ isUnread }) => isUnread === true) ? 'unverifiable' : 'verified';
 }
 
-/** What can be said of a running cluster that this tool cannot query: whether the operator's own checks pass. */
-export async function verifyByChecks(
-  plan: RecoveryPlan,
-  {
-    checks: commands,
-    endpoints,
-    checkTimeoutMs = CHECK_MS,
-  }: Pick<VerifyOptions, 'checks' | 'endpoints' | 'checkTimeoutMs'>,
-): Promise<VerifyReport> {
+/** Runs only the operator's own checks, for a cluster that this tool cannot query. */
+export async function verifyByChecks(plan: RecoveryPlan, options: CheckOptions): Promise<VerifyReport> {
   const startedAt = performance.now();
-  const checks: CheckLine[] = [];
-  for (const command of [...plan.checks, ...(commands ?? [])])
-    checks.push(await operatorCheck(command, { timeoutMs: checkTimeoutMs, endpoints }));
+  const checks = await runOperatorChecks(plan, options);
   return {
     planId: plan.planId,
     verdict: checks.every((check) => check.ok === true) ? 'verified' : 'failed',
-    endpoints: [...endpoints],
+    endpoints: [...options.endpoints],
     leader: null,
     term: null,
     checks,
@@ -127,33 +184,26 @@ export async function verifyByChecks(
   };
 }
 
-/** A server that was just started elects first, and then commits what it holds: both are waited for. */
-async function untilLed(
-  plan: RecoveryPlan,
-  cluster: LiveCluster,
-  endsAt: number,
-  nowMs: () => number,
-  pause: (ms: number) => Promise<void>,
-): Promise<MemberList> {
-  let last: MemberList | null = null;
-  for (;;) {
-    try {
-      last = await cluster.memberList({ timeoutMs: Math.max(1, Math.min(ASK_MS, endsAt - nowMs())) });
-      // Another cluster never gets there: that is reported at once.
-      if (
-        last.leader !== null &&
-        (last.commitIndex >= plan.outcome.lastEntry.index || leaderCheck(plan, last).ok === false)
-      )
-        return last;
-    } catch (error) {
-      if (!(error instanceof UnreachableError) || nowMs() + POLL_MS >= endsAt) throw error;
-    }
-    if (nowMs() + POLL_MS >= endsAt) {
-      if (last !== null) return last;
-      throw new UnreachableError('no member answered in time', 'Check that the server was started, and read its log');
-    }
-    await pause(POLL_MS);
-  }
+async function runOperatorChecks(plan: RecoveryPlan, options: CheckOptions): Promise<CheckLine[]> {
+  const { endpoints, checks = [], checkTimeoutMs: timeoutMs = CHECK_MS } = options;
+  const results: CheckLine[] = [];
+  for (const command of [...plan.checks, ...checks])
+    results.push(await operatorCheck(command, { timeoutMs, endpoints }));
+  return results;
+}
+
+/** Waits until a leader has been elected and has committed the planned entries, or until the timeout. */
+async function waitForLeader(plan: RecoveryPlan, cluster: LiveCluster, timeoutMs: number, clock: Clock) {
+  let last!: MemberList;
+  const isReady = async (leftMs: number): Promise<boolean> => {
+    last = await cluster.memberList({ timeoutMs: Math.min(CALL_MS, leftMs) });
+    if (last.leader === null) return false;
+    // Another cluster may never reach the planned entry, so it is reported at once.
+    return last.commitIndex >= plan.outcome.lastEntry.index || leaderCheck(plan, last).ok === false;
+  };
+  const retryOn = (error: unknown): boolean => error instanceof UnreachableError;
+  await waitUntil(isReady, { timeoutMs, intervalMs: 100, clock, endsEarly: true, retryOn });
+  return last;
 }
 
 function leaderCheck({ outcome }: RecoveryPlan, list: MemberList): CheckLine {
@@ -217,7 +267,7 @@ function votersCheck({ outcome }: RecoveryPlan, { members }: MemberList, isIsola
   };
 }
 
-/** No old member is a member any more, and none is let in under its old id: tried where that can be tried from here. */
+/** Checks that no old member is still in the cluster and, where that can be tested, that their ids are refused. */
 async function fencesCheck(
   { fences, outcome }: RecoveryPlan,
   list: MemberList,
@@ -231,28 +281,18 @@ async function fencesCheck(
     .toSorted()
     .join(', ');
   const back = fences.filter((fence) => fence.id !== null && list.members.some((member) => member.id === fence.id));
-  // Vault takes its id from its configuration, and only a node without data can join.
-  const follows = ({ id }: (typeof fences)[number]): boolean =>
-    list.members.some((member) => member.id === id && member.healthy);
-  if (cluster.kind === 'vault' && back.length > 0 && back.every(follows))
-    return {
-      name,
-      ok: true,
-      detail: `${back.map(({ member }) => member).join(', ')} joined again with the same node_id`,
-    };
-  if (back.length > 0)
-    return {
-      name,
-      ok: false,
-      detail: [
-        `${back.map((fence) => fence.member).join(', ')} of the old cluster`,
-        back.length === 1 ? 'is a member under the old id' : 'are members under their old ids',
-      ].join(' '),
-    };
+  if (back.length > 0) {
+    const names = back.map(({ member }) => member).join(', ');
+    const areHealthy = back.every(({ id }) => list.members.some((member) => member.id === id && member.healthy));
+    if (areHealthy && productNamed(cluster.kind).membership.rejoinsWithOldId)
+      return { name, ok: true, detail: `${names} joined again with the same node_id` };
+    const are = back.length === 1 ? 'is a member under the old id' : 'are members under their old ids';
+    return { name, ok: false, detail: `${names} of the old cluster ${are}` };
+  }
   if (fences.some((fence) => fence.id === null))
     return { name, ok: null, detail: `${old}: their old ids are not known` };
   const none = `${old} ${fences.length === 1 ? 'is not a member' : 'are not members'}`;
-  // Every request of another generation is refused by its members; that this one runs was looked at before.
+  // Members refuse all requests from another generation. The leader check has confirmed that this generation runs.
   if (outcome.generation !== null && list.generation === outcome.generation)
     return { name, ok: true, detail: `${none}, generation ${outcome.generation} refuses them` };
   const tried = await Promise.all(
@@ -277,7 +317,7 @@ async function fencesCheck(
   };
 }
 
-/** A key of its own is written, read back and deleted. */
+/** Writes a new key, reads it back and deletes it. */
 async function writeCheck(plan: RecoveryPlan, cluster: LiveCluster, left: () => CallOptions): Promise<CheckLine> {
   const name = 'write';
   const key = Buffer.from(`${VERIFY_PREFIX}${shortPlanId(plan)}-${crypto.randomBytes(4).toString('hex')}`);
@@ -321,8 +361,8 @@ function freeBytes(dataDir: string | null): number | null {
 }
 
 /**
- * A check that could not be made because the cluster did not answer, or refused, has failed: it is what clients would
- * see. Where it asks who is there, nothing is wrong with it: the check could not be made.
+ * A check fails if the cluster does not answer or refuses it, because clients would see the same. If the cluster only
+ * asks for credentials, nothing is wrong with it, and the check is reported as not made.
  */
 async function guarded(name: string, check: () => Promise<CheckLine>): Promise<CheckLine> {
   try {
@@ -340,6 +380,30 @@ async function guarded(name: string, check: () => Promise<CheckLine>): Promise<C
   }
 }
 
-function realPause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
+/**
+ * The next member to add on the way back to the planned size. Returns null if all have been added, or while one is
+ * still a learner, because members are added one at a time.
+ */
+export function nextJoin(plan: RecoveryPlan, list: MemberList): { member: string; address: string } | null {
+  if (list.members.some((member) => member.role === 'learner')) return null;
+  for (const join of plan.joins) {
+    const { member } = join;
+    const address = join.address ?? oldAddress(plan, join);
+    if (address === undefined) continue;
+    const isThere = list.members.some(
+      (liveMember) => liveMember.id === member || liveMember.name === member || liveMember.addresses.includes(address),
+    );
+    if (!isThere) return { member, address };
+  }
+  return null;
+}
+
+/**
+ * Plans of earlier versions have no address for a join, so the old member's address is used. With the embedded engine,
+ * the new id is the old one with another generation suffix.
+ */
+function oldAddress({ cluster }: RecoveryPlan, { member }: Join): string | undefined {
+  const base = (id: string): string => id.replace(/-g\d+(-\d+)?$/, '');
+  return cluster.members.find((old) => [old.name, old.id].includes(member) || base(old.id) === base(member))
+    ?.addresses[0];
 }

@@ -13,7 +13,7 @@ import {
   findRegressions,
   summarizeHistory,
 } from '../../../../src/engine/workflows/drill/history.ts';
-import { findSplitPart } from '../../../../src/engine/workflows/drill/fault-board.ts';
+import { findSplitPart } from '../../../../src/engine/workflows/drill/scenarios/faults.ts';
 import {
   carryFollowUps,
   calculateFailureRate,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { type Fault, faultSchema } from '../../../../src/engine/workflows/drill/fault.ts';
-import { checkLeadership } from '../../../../src/engine/workflows/drill/fault-board.ts';
+import { checkLeadership } from '../../../../src/engine/workflows/drill/scenarios/faults.ts';
 import { Recorder } from '../../../../src/engine/workflows/drill/recorder.ts';
 import type { LaneState } from '../../../../src/engine/model/drill-record.ts';
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import type { Clock } from '../../../../src/engine/raft/ports/clock.ts';
 import type { KvStore } from '../../../../src/engine/raft/ports/kv-store.ts';
 import type { Envelope, PeerBody, Transport } from '../../../../src/engine/raft/ports/transport.ts';
-import { LabDecorators } from '../../../../src/engine/workflows/lab/decorators.ts';
+import { LabDecorators } from '../../../../src/engine/workflows/lab/agent.ts';
 import { type MemberFaults, memberFaultsSchema } from '../../../../src/engine/workflows/lab/faults.ts';
 
 const faults = (some: unknown): MemberFaults => memberFaultsSchema.parse(some);

@@ -10,9 +10,8 @@ import { NO_JOURNAL } from '../../../../src/engine/workflows/membership/step-jou
 import type { RecoveryPlan } from '../../../../src/engine/model/plan.ts';
 import { applyPlan } from '../../../../src/engine/workflows/recover/apply/apply.ts';
 import { OFFLINE_WORLD } from '../../../../src/engine/workflows/recover/apply/world.ts';
-import { nextJoin } from '../../../../src/engine/workflows/rehearsal/next-join.ts';
+import { nextJoin, verifyRecovery } from '../../../../src/engine/workflows/rehearsal/verify.ts';
 import { rehearse } from '../../../../src/engine/workflows/rehearsal/rehearse.ts';
-import { verifyRecovery } from '../../../../src/engine/workflows/rehearsal/verify.ts';
 import { type StartedEtcd, startEtcd } from '../../../../src/engine/products/etcd/server.ts';
 import { freePorts } from '../../../../src/engine/raft/adapters/free-ports.ts';
 import { EtcdCluster, etcdMissing } from '../../../helpers/etcd-server.ts';

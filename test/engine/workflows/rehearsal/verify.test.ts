@@ -52,7 +52,7 @@ describe('recover verify: what is asked of the running result', () => {
   const result = (more: Partial<MemberList> = {}): Running =>
     new Running(listOf([member('a1')], { clusterId: '8c6d8b45601ffaf2', term: 3, commitIndex: 12, ...more }));
   const verify = (cluster: Running, timeoutMs = 30_000): Promise<Verification> =>
-    verifyRecovery(plan, cluster, { timeoutMs, endpoints: ['127.0.0.1:1'], ...cluster.time });
+    verifyRecovery(plan, cluster, { timeoutMs, endpoints: ['127.0.0.1:1'], clock: cluster.time });
   const wrong = ({ checks }: Verification): string[] =>
     checks.filter((check) => check.ok === false).map((check) => check.name);
 
@@ -70,7 +70,7 @@ describe('recover verify: what is asked of the running result', () => {
       const former = { id: 'b2', name: 'n2', addresses: [`http://${formerHost}:2380`], role: 'voter' as const };
       const cluster = result({ unreadEndpoints: [{ endpoint, problem: 'no answer' }] });
       const moved = { ...plan, cluster: { ...plan.cluster, members: [former] } };
-      return (await verifyRecovery(moved, cluster, { timeoutMs: 30_000, endpoints: [endpoint], ...cluster.time }))
+      return (await verifyRecovery(moved, cluster, { timeoutMs: 30_000, endpoints: [endpoint], clock: cluster.time }))
         .verdict;
     };
     const whileListening = await verdict('127.0.0.1');
@@ -173,7 +173,7 @@ describe('recover verify: what is asked of the running result', () => {
         const { checks } = await verifyRecovery(planned, cluster, {
           timeoutMs: 30_000,
           endpoints: [],
-          ...cluster.time,
+          clock: cluster.time,
         });
         const line = checks.find((check) => check.name === 'state hash');
         assert.equal(line?.ok, ok, line?.detail);
@@ -186,7 +186,7 @@ describe('recover verify: what is asked of the running result', () => {
           timeoutMs: 30_000,
           endpoints: [],
           rehearsed,
-          ...cluster.time,
+          clock: cluster.time,
         });
         const line = checks.find((check) => check.name === 'state hash');
         assert.equal(line?.ok, ok, line?.detail);

@@ -1,7 +1,7 @@
 import { UsageError } from '../../../errors.ts';
 import type { ClusterKind } from '../../../live/cluster.ts';
 import { ENGINES, PRACTICE_ENGINE } from '../engines.ts';
-import { FieldError } from '../field-error.ts';
+import { FieldError } from '../drill-file.ts';
 import { PRESETS, findPreset } from '../presets.ts';
 import type { Scenario } from '../scenario.ts';
 import { confChangeKill, confChangePartition } from './conf-change.ts';
