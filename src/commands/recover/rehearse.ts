@@ -4,7 +4,7 @@ import type { Answer } from '../../cli/answer.ts';
 import { CaseCommand, caseFlags, planArg } from '../../cli/case-command.ts';
 import { escapeControl } from '../../cli/escape.ts';
 import { clientEnvironment } from '../../cli/client-environment.ts';
-import { programOf } from '../../cli/lab-frame.ts';
+import { toolProgram } from '../../cli/lab-frame.ts';
 import { overridesOf } from '../../cli/live-command.ts';
 import { writeError } from '../../cli/output.ts';
 import { rehearseLines } from '../../cli/render/apply.ts';
@@ -60,7 +60,7 @@ offline checks passed but no server is available to run the copy.`;
     const { plan, caseDir, name } = await this.openPlan(args.plan, flags.case, flags.data);
     const problem = await this.beginCase(flags.data);
     const report = await rehearse(plan, {
-      program: programOf(this.config.root),
+      program: toolProgram(this.config.root),
       dataDir: flags.data,
       scratch: flags.scratch === undefined ? undefined : path.resolve(flags.scratch),
       binary: flags.binary,
