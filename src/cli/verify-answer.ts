@@ -26,7 +26,7 @@ interface VerifyFlags extends LiveFlagValues {
 
 /** Verifies the running cluster against a plan, stores the result in the case, and suggests the next step. */
 export async function verifyAnswer(
-  { plan, caseDir, name }: { readonly plan: RecoveryPlan; readonly caseDir: string | null; readonly name: PlanName },
+  { plan, caseDir, name }: { readonly plan: RecoveryPlan; readonly caseDir: string; readonly name: PlanName },
   flags: VerifyFlags,
   timeoutMs = 30_000,
 ): Promise<Answer<VerifyReport>> {
