@@ -19,6 +19,7 @@ export const product: Product = {
     assignsIds: false,
     joinsByItself: true,
     startsBeforeAdd: true,
+    rejoinsWithOldId: false,
     hasPeerUrls: false,
     rejoinMs: 1000,
     beforeRemoval: null,
