@@ -3,7 +3,7 @@ import type { Finding } from '../engine/model/finding.ts';
 import { checkAgreement, type Agreement } from '../engine/workflows/recover/pick/agreement.ts';
 import { compareDisks, surveyDisks } from '../engine/workflows/recover/pick/open-survey.ts';
 
-/** Compares the places that were opened. One place alone is not read again. */
+/** Compares the places that were opened. A single place is not read again. */
 export async function compareOpened(opened: readonly OpenedMember[], tool: string): Promise<Agreement> {
   const readable = opened.filter((member) => member.kind !== 'unreadable');
   const disks = readable.length < 2 ? [] : await surveyDisks(readable, { tool });
@@ -13,7 +13,7 @@ export async function compareOpened(opened: readonly OpenedMember[], tool: strin
   );
 }
 
-/** For the commands that only show members: it is no error to look at two clusters at once. */
+/** For the commands that only show members: it is not an error to inspect two clusters at once. */
 export function findingsToShow({ strangers, conflicts }: Agreement): Finding[] {
   return [...conflicts, ...strangers.map((found): Finding => ({ ...found, severity: 'warn', member: null, fix: '' }))];
 }

@@ -31,12 +31,12 @@ export interface Globals {
   redact: Redaction;
 }
 
-/** Why a run is ended before it has an answer. */
+/** Why a run was ended before it had an answer. */
 export type EarlyEnd = 'interrupt' | 'timeout';
 
 /**
- * The frame around every command: it alone turns answers and errors into screens, envelopes and exit codes. A subclass
- * parses its flags and asks the engine inside `execute`, and returns what is to be shown; it prints nothing itself.
+ * The base class of all commands. It turns answers and errors into screens, envelopes and exit codes. In `execute`, a
+ * subclass parses its flags, calls the engine and returns an answer. It does not print the answer itself.
  */
 export abstract class BaseCommand<T> extends Command {
   static override baseFlags = globalFlags;
@@ -57,7 +57,7 @@ export abstract class BaseCommand<T> extends Command {
   private runLog = RunLog.none();
   private readonly startedAt = new Date();
   private liftTimeout: (() => void) | undefined;
-  /** False for a command that keeps to `--timeout` by itself, because it must not be ended from outside. */
+  /** False for a command that must not be ended from outside, and so handles `--timeout` itself. */
   protected readonly isEndedByTimeout: boolean = true;
 
   protected abstract execute(): Promise<Answer<T>>;
@@ -80,14 +80,14 @@ export abstract class BaseCommand<T> extends Command {
     return { command: (this.id ?? '').replaceAll(':', ' '), version: this.config.version, startedAt: this.startedAt };
   }
 
-  /** Progress for slow reads; also where `--timeout` is noticed. */
+  /** Reports the progress of a slow read, and throws when `--timeout` has passed. */
   protected get progress(): ProgressDisplay['report'] {
     const { quiet, timeout } = this.globals;
     this.display ??= createProgressDisplay(timeout === undefined ? { quiet } : { quiet, timeoutMs: timeout });
     return this.display.report;
   }
 
-  /** Shows the steps of a change as rows while they run; the answer is told of each. */
+  /** Shows the steps of a change as rows while they run. Call the returned function for each step. */
   protected showSteps(names: readonly string[]): ReturnType<ProgressDisplay['steps']> {
     void this.progress;
     return this.display?.steps(names) ?? (() => {});
@@ -98,7 +98,7 @@ export abstract class BaseCommand<T> extends Command {
     this.display?.clear();
   }
 
-  // The framework's own signature: its constraints are spelled with `any`.
+  // This is oclif's signature, whose constraints use `any`.
   protected override async parse<
     F extends Interfaces.OutputFlags<any>,
     B extends Interfaces.OutputFlags<any>,
@@ -147,7 +147,7 @@ export abstract class BaseCommand<T> extends Command {
     process.exitCode = exit;
   }
 
-  /** Installs the answer to Ctrl-C, and returns the function that removes it. */
+  /** Installs the handler for Ctrl-C, and returns the function that removes it. */
   protected answerInterrupts(): () => void {
     const onInterrupt = (): void => this.endEarly('interrupt');
     process.on('SIGINT', onInterrupt);
@@ -159,7 +159,7 @@ export abstract class BaseCommand<T> extends Command {
     this.endEarly('timeout');
   }
 
-  /** The error for a run that is ended from outside. Commands that change something say how far they came. */
+  /** The error for a run that is ended from outside. Commands that change something report their progress. */
   protected earlyError(reason: EarlyEnd): InspectorError {
     return reason === 'interrupt'
       ? new DeclinedError('interrupted; nothing was changed', '')

@@ -1,6 +1,6 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { Args, Flags } from '@oclif/core';
+import { Args } from '@oclif/core';
 import type { Answer } from './answer.ts';
 import { InspectorError, UsageError } from '../engine/errors.ts';
 import { type RecoveryPlan, shortPlanId } from '../engine/model/plan.ts';
@@ -28,13 +28,11 @@ import { withoutSecrets } from './recorded-words.ts';
 import type { PlanName } from '../engine/workflows/recover/commands.ts';
 import { formatCommand, PROGRAM, shellCommand } from '../engine/model/command.ts';
 import { shellQuote } from '../engine/model/shell-quote.ts';
+import { textFlag } from './flags.ts';
 
 /** `--case`, of every command that belongs to a recovery. */
 export const caseFlags = {
-  case: Flags.string({
-    helpValue: '<dir>',
-    summary: 'Case directory (default: ./case-<first 8 characters of the cluster id>)',
-  }),
+  case: textFlag('<dir>', 'Case directory (default: ./case-<first 8 characters of the cluster id>)'),
 };
 
 /** The optional plan of `recover show`, `apply` and the like. */
@@ -44,10 +42,10 @@ export const planArg = Args.string({
 
 /** `--backup-dir`, of every command that applies a plan. */
 export const backupFlags = {
-  'backup-dir': Flags.string({
-    helpValue: '<dir>',
-    summary: 'Where the backup goes (default: <data directory>.ri, or .raft-inspector inside a mount point)',
-  }),
+  'backup-dir': textFlag(
+    '<dir>',
+    'Where the backup goes (default: <data directory>.ri, or .raft-inspector inside a mount point)',
+  ),
 };
 
 /** An opened plan and its case. */
@@ -60,14 +58,14 @@ export interface OpenedPlan {
   readonly name: PlanName;
 }
 
-/** A command on a case: it opens the requested plan, and each run adds a line to the transcript of the case. */
+/** A command that belongs to a recovery. It opens the requested plan, and records each run in the case's transcript. */
 export abstract class CaseCommand<T> extends ChangeCommand<T> {
   private caseDir: string | null = null;
   private data: readonly string[] = [];
   private isGiven = false;
   private opened: OpenedPlan | null = null;
 
-  /** From now on the run belongs to this case, or to none; nothing is ever written to `data`, the directories read. */
+  /** Sets the case in which this run is recorded. Nothing is ever written to the data directories in `data`. */
   protected keepIn(caseDir: string | null, data: readonly string[] = []): void {
     this.caseDir = caseDir;
     this.data = data;
@@ -96,10 +94,10 @@ export abstract class CaseCommand<T> extends ChangeCommand<T> {
   }
 
   /**
-   * Makes sure that the opened plan lies in a case before results are written: one from elsewhere is copied to the case
-   * of its cluster, where its results, its transcript and a plain `recover undo` find it. Failure does not stop a
-   * recovery: returns null, or why nothing can be kept.
-   * @param dataDir Where the data lies, if not where the plan says.
+   * Makes sure that the opened plan is in a case directory before results are written. A plan from elsewhere is copied
+   * to its cluster's case, so that its results, its transcript and a plain `recover undo` find it. A failure must not
+   * stop a recovery, so this returns the reason why nothing can be stored, or null on success.
+   * @param dataDir The data directory, if it differs from the one in the plan.
    * @throws {UsageError} When `--case` names a place inside the data.
    */
   protected async beginCase(dataDir?: string): Promise<string | null> {
@@ -211,13 +209,13 @@ function idOf(file: string): string {
   }
 }
 
-/** A command that only looks at plans: one for each of its arguments, or the case's only one. */
+/** A command that only reads plans: one for each argument, or the only plan of the case. */
 export abstract class PlanCommand<T> extends CaseCommand<T> {
-  /** What there is to say of them. `data`: where the data lies, if the command line says so. */
+  /** Returns the answer for these plans. `data` is the value of `--data`. */
   protected abstract about(plans: readonly OpenedPlan[], data: string | undefined): Answer<T> | Promise<Answer<T>>;
 
   protected override async execute(): Promise<Answer<T>> {
-    // Named one by one: what a class has from the one above it is lost when the framework copies it.
+    // These are passed separately, because inherited static fields are lost when oclif copies the class.
     const { args: known, flags: knownFlags, baseFlags } = this.ctor;
     const { args, flags } = await this.parse({ args: known, flags: knownFlags, baseFlags });
     const { case: given, data } = flags as { case?: string; data?: string };

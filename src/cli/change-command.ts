@@ -3,13 +3,15 @@ import { BaseCommand, type EarlyEnd } from './base-command.ts';
 import { telling } from './failure.ts';
 import type { Command } from '../engine/model/command.ts';
 
-/** A run that was cut off after its first change. */
+/** A run that was interrupted after its first change. */
 export class PartlyDoneError extends InspectorError {
   readonly code = 'PARTLY_DONE';
   readonly exitCode = EXIT.partial;
 }
 
-/** A command that changes a cluster. After its first change, Ctrl-C and `--timeout` end it with exit 8 and a command. */
+/**
+ * A command that changes a cluster. After its first change, Ctrl-C and `--timeout` end it with exit 8 and a command.
+ */
 export abstract class ChangeCommand<T> extends BaseCommand<T> {
   private underWay: Command | null = null;
   private soFar: () => unknown = () => null;

@@ -1,8 +1,8 @@
-/** What it takes to find the command among the words of a command line. */
+/** The information needed to find the command in a command line. */
 export interface Catalogue {
   /** Ids of the commands, words separated by colons. */
   readonly ids: readonly string[];
-  /** Every flag there is, as typed, and whether a value follows it. */
+  /** All flags, with their dashes, and whether each takes a value. */
   readonly flags: Readonly<Record<string, boolean>>;
 }
 
@@ -20,7 +20,7 @@ export interface CommandLine {
 
 /**
  * Finds the command that the words name. Flags may come before it. A first word with a slash or a dot in it is a place,
- * and means `inspect member`. Nothing is ever guessed and run: a near miss is only suggested.
+ * and means `inspect member`. A misspelled command is never run; the correction is only suggested.
  */
 export function readCommandLine(words: readonly string[], catalogue: Catalogue): CommandLine {
   const isHelpFlag = (word: string): boolean => word === '--help' || word === '-h';
@@ -49,7 +49,7 @@ function find(words: readonly string[], { ids, flags }: Catalogue): Asked {
   const asked = isTopic ? `${first} ${second}` : first;
   return { kind: 'unknown', words: asked, suggestion: nearestCommand(named.slice(0, 2).join(' '), asked, ids) };
 
-  /** A flag with a slip in it is read as the one that was meant, so that its value is not taken for the command. */
+  /** A misspelled flag is treated like the nearest real one, so that its value is not mistaken for the command. */
   function takesValue(flag: string): boolean {
     const name = flag in flags ? flag : nearest(flag, Object.keys(flags));
     return name !== undefined && flags[name] === true && !flag.includes('=');
@@ -58,7 +58,7 @@ function find(words: readonly string[], { ids, flags }: Catalogue): Asked {
 
 function nearestCommand(two: string, asked: string, ids: readonly string[]): string | undefined {
   const names = ids.map((id) => id.replaceAll(':', ' '));
-  // A bare verb (`pick`) is the commonest slip: the topic was left out.
+  // A bare verb (`pick`) is the most common mistake: the topic is missing.
   const verb = names.find((name) => name.endsWith(` ${asked}`));
   const topics = names.filter((name) => name.includes(' ')).map((name) => name.split(' ')[0] ?? '');
   return verb ?? nearest(two, names) ?? nearest(asked, [...new Set(topics), ...names]);
@@ -70,19 +70,19 @@ export function wordsBeforeData(words: readonly string[]): readonly string[] {
   return end === -1 ? words : words.slice(0, end);
 }
 
-/** What stands behind a flag, or after its equals sign. */
+/** The value of a flag, given as the next word or after an equals sign. */
 export function valueIn(words: readonly string[], flag: string): string | undefined {
   const at = words.findLastIndex((word) => word === flag || word.startsWith(`${flag}=`));
   return words[at] === flag ? words[at + 1] : words[at]?.slice(flag.length + 1);
 }
 
-/** The word that was probably meant; undefined when none is near. */
+/** The word that was probably meant, or undefined if none is similar enough. */
 export function nearest(asked: string, words: readonly string[]): string | undefined {
   const [best] = words.map((word) => ({ word, cost: editDistance(asked, word) })).sort((a, b) => a.cost - b.cost);
   return best !== undefined && best.cost <= Math.max(1, Math.floor(best.word.length / 3)) ? best.word : undefined;
 }
 
-/** Insertions, deletions and substitutions between two short words; words beyond 64 characters are no typing slip. */
+/** The Levenshtein distance. Words longer than 64 characters are not treated as typing mistakes. */
 export function editDistance(a: string, b: string): number {
   if (a.length > 64 || b.length > 64) return Number.POSITIVE_INFINITY;
   let row = Array.from({ length: b.length + 1 }, (_, at) => at);

@@ -20,20 +20,20 @@ export const changeFlags = {
   }),
 };
 
-/** A change that somebody wants done. */
+/** A change that the operator has requested. */
 export interface ConsentRequest {
   readonly execute: boolean;
   readonly confirm: string | undefined;
   readonly clusterId: string;
-  /** A practice cluster: nothing there has to be confirmed. */
+  /** Changes to a practice cluster need no confirmation. */
   readonly isLab: boolean;
-  /** Why it has to be confirmed; null when it has not. */
+  /** Why the change must be confirmed, or null if it need not be. */
   readonly severe: string | null;
-  /** What would be done: shown before the question. */
+  /** The preview, which is shown before the question. */
   readonly preview: (style: Style) => Iterable<string>;
 }
 
-/** Asks on a terminal; a test puts its own in place. */
+/** Asks the operator on a terminal. Tests supply their own. */
 export interface Prompter {
   readonly isInteractive: boolean;
   show(preview: ConsentRequest['preview']): void;
@@ -41,8 +41,8 @@ export interface Prompter {
 }
 
 /**
- * Whether to act. A change previews unless `--execute` was given; one that leaves no margin, or lifts a rule, needs the
- * cluster's id as well: `--confirm`, or typed at a terminal. `--yes` never confirms.
+ * Decides whether to act. Without `--execute`, a change is only previewed. A change that leaves no failure tolerance or
+ * overrides a rule also needs the cluster id, from `--confirm` or typed at a terminal. `--yes` never confirms.
  * @throws {UsageError} Off a terminal without `--confirm`, or with too short a one. @throws {RefusedError}
  * `confirm-mismatch`.
  * @throws {DeclinedError} When something else was typed.
@@ -84,14 +84,14 @@ function checkConfirmation(confirm: string, clusterId: string): void {
     throw new RefusedError(
       'confirm-mismatch',
       `--confirm ${confirm} names another cluster: this one is ${clusterId}`,
-      'Nothing was changed. Check that the endpoint, or the plan, is that of the cluster you mean',
+      'Nothing was changed. Check that the endpoint or the plan belongs to the cluster that you mean',
     );
   }
 }
 
 const TERMINAL: Prompter = {
-  // The prompt library waits for ever on a closed stdin, and takes a piped answer for a typed one: it is reached on a
-  // terminal only.
+  // The prompt library waits forever on a closed stdin and accepts a piped answer as if it were typed, so it is used
+  // only on a terminal.
   get isInteractive() {
     return isTerminal(0) && isTerminal(2);
   },

@@ -9,7 +9,7 @@ import { isLabMember, refusalFindings } from './after-apply.ts';
 import { consentTo, executeFlags } from './consent.ts';
 import { telling } from './failure.ts';
 import type { Style } from './render/style.ts';
-import { type Command, type ToolCommand, withFlags, commandText, placeholder } from '../engine/model/command.ts';
+import { type Command, commandText, placeholder, type ToolCommand, withFlags } from '../engine/model/command.ts';
 import { findWorkArea } from '../engine/workflows/recover/apply/work-area.ts';
 import { plansPerMember } from '../engine/workflows/recover/plan/copies.ts';
 import type { OpenedPlan } from './case-command.ts';
@@ -32,13 +32,15 @@ interface Verb<Report> {
   /** The state of a report with nothing left to do. */
   readonly already: string;
   lines(disk: Disk<Report>, style: Style): Iterable<string>;
-  /** What a run that was cut off left behind, besides its steps. */
+  /** Further fields for the report of an interrupted run. */
   left?(disk: Disk<Report>): Partial<Report>;
   /** The next command, if running it again does not help and the error names none. */
   wayOn(error: InspectorError, disk: Disk<Report>): Command[];
 }
 
-/** The command's own part: what precedes the first change, the rows of the steps, and the answer to an interrupt. */
+/**
+ * The command's hooks: preparation before the first change, the display of steps, and the result after an interrupt.
+ */
 interface Frame<Report> {
   begin?(): Promise<unknown>;
   showSteps(names: readonly string[]): OnStep;
@@ -161,7 +163,7 @@ export class DiskChanges<Report extends ApplyReport | UndoReport> {
     return error.exitCode === EXIT.partial ? [this.goesOn] : this.verb.wayOn(error, disk);
   }
 
-  /** A refusal changed nothing and has no answer; other errors carry what was found or done. */
+  /** Attaches the partial result to an error. A refusal changed nothing and gets none. */
   private told(error: InspectorError, data: Report, next: Command[]): InspectorError {
     const isAnswered = [EXIT.drift, EXIT.partial, EXIT.findings].some((exit) => exit === error.exitCode);
     return isAnswered ? telling(error, { data, next }) : error;
@@ -211,7 +213,7 @@ export function disksOf(
   };
 }
 
-/** A run that was cut off may have moved the directory away; its journal is still there. */
+/** An interrupted run may have moved the directory away, but its journal is still there. */
 function isHere({ dataDir }: RecoveryPlan): boolean {
   return dataDir !== null && [dataDir, findWorkArea(dataDir).journal].some((text) => fs.existsSync(text));
 }

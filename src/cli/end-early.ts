@@ -5,8 +5,8 @@ import { isTerminal, writeError } from './output.ts';
 import { presentFailure } from './present.ts';
 
 /**
- * Ends a run that did not end by itself. `hasWritten`: part of the answer is on stdout already, so that no envelope may
- * follow.
+ * Reports a run that was interrupted, timed out or crashed. If `hasWritten` is set, part of the answer is already on
+ * stdout and no envelope is printed.
  */
 export async function endEarly(
   reason: 'interrupt' | 'timeout' | 'crash',

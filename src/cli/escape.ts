@@ -10,8 +10,8 @@ export function escapeControl(text: string): string {
 }
 
 /**
- * A colour sequence carries a number that only this run knows until the line is printed: a name that holds the same
- * sequence is told from it. As parameters of a sequence it takes no room on a line.
+ * Until a line is printed, our colour sequences carry a random number, so that they can be told apart from sequences in
+ * the data. The number is part of the sequence's parameters and takes no width.
  */
 const SEAL = `;${randomInt(1000, 10_000)};${randomInt(1000, 10_000)}`;
 const SEALED = new RegExp(`(\\u001b\\[\\d+${SEAL}m)`);
@@ -21,7 +21,7 @@ export function colourSequence(code: number): string {
   return `\u001b[${code}${SEAL}m`;
 }
 
-/** A part of a line: this tool's own colours stay, everything else unsafe is spelled out. */
+/** Escapes part of a line. Our own colour sequences are kept, and all other unsafe characters are spelled out. */
 export function escapePart(text: string): string {
   if (text.search(UNSAFE_CHARACTERS) === -1) return text; // nearly always, and listings have millions of cells
   return text
@@ -36,14 +36,14 @@ export function escapeLine(line: string, mode: 'plain' | 'coloured'): string {
 }
 
 /**
- * JSON text with what JSON leaves raw (DEL, C1, direction overrides) as `\u` escapes: the same document, safe to look
- * at.
+ * Escapes the unsafe characters that JSON leaves raw (DEL, C1, direction overrides). The document keeps its meaning and
+ * is safe to print on a terminal.
  */
 export function escapeJson(json: string): string {
   return json.replace(UNSAFE_JSON, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
-/** Whether a text holds what JSON and YAML leave raw. */
+/** Whether a text contains unsafe characters that JSON and YAML do not escape. */
 export function hasRawMarks(text: string): boolean {
   return text.search(UNSAFE_JSON) !== -1;
 }

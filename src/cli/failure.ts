@@ -14,7 +14,7 @@ import { formatNext } from './answer.ts';
 import { type Command, type CommandId, helpCommand } from '../engine/model/command.ts';
 import type { Finding } from '../engine/model/finding.ts';
 
-/** Any thrown thing as what to print and the code to end with. */
+/** A thrown error, as the text to print and the exit code. */
 export interface Failure {
   exit: ExitCode;
   body: ErrorBody;
@@ -22,13 +22,13 @@ export interface Failure {
   lines?: readonly string[] | undefined;
   /** Only for failures of the tool itself, and only shown with `--verbose`. */
   stack?: string;
-  /** The answer as far as the command had got, where there is one. */
+  /** The command's partial result, if it has one. */
   data?: unknown;
   /** Commands to type next. */
   next: readonly string[];
 }
 
-/** What an error comes with where a command had got somewhere: its answer so far, and the commands to type next. */
+/** The partial result of a command that failed, and the commands to run next. */
 export interface Told {
   readonly data: unknown;
   readonly next: readonly Command[];
@@ -36,15 +36,15 @@ export interface Told {
 
 const TOLD = new WeakMap<Error, Told>();
 
-/** The same error, which now brings an answer with it. */
+/** Attaches a partial result to an error, and returns the error. */
 export function telling<E extends Error>(error: E, answer: Told): E {
   TOLD.set(error, answer);
   return error;
 }
 
 /**
- * Sorts errors: ours as they are, the framework's complaints about arguments as wrong usage, everything else as a
- * failure of the tool itself.
+ * Classifies an error. Our own errors are used as they are, oclif's parse errors become usage errors, and anything else
+ * is a bug.
  */
 export function toFailure(thrown: unknown, command: string): Failure {
   if (thrown instanceof InspectorError) {
@@ -71,15 +71,14 @@ export function toFailure(thrown: unknown, command: string): Failure {
 }
 
 /**
- * The framework wraps what the parser of a flag throws: `Parsing --timeout`, a line break, the words, and a reference
- * to the help.
+ * oclif wraps the error from a flag's parser in `Parsing --timeout` and a reference to the help. This unwraps it.
  */
 function plainBody(body: ErrorBody): ErrorBody {
   const wrapped = /^Parsing (--\S+)\s+([\s\S]*?)\s*See more help with --help\s*$/.exec(body.message);
   return wrapped === null ? body : { ...body, message: `${wrapped[1]}: ${wrapped[2]}` };
 }
 
-/** What the framework says about arguments: marked with the exit code 2, and some carry what they are about. */
+/** An error from oclif's parser. It has the exit code 2, and may name the flags or arguments concerned. */
 interface Complaint extends Error {
   /** Flags that do not exist. */
   readonly flags?: readonly string[];
@@ -108,7 +107,7 @@ function usageError({ message, flags, args, parse }: Complaint, command: string)
   return new UsageError(arg === undefined ? tidy(message) : `no ${arg.name} given`, hint, { next });
 }
 
-/** Without the framework's head and foot, on one line. */
+/** Puts oclif's message on one line, without its introduction and its reference to the help. */
 function tidy(message: string): string {
   return message
     .replace(/\s*See more help with --help\s*$/, '')
@@ -129,7 +128,7 @@ export interface Envelope<T> {
   durationMs: number;
   exit: { code: ExitCode; name: string };
   data: T | null;
-  findings: Finding[];
+  findings: readonly Finding[];
   next: string[];
   error?: ErrorBody;
 }
@@ -174,7 +173,7 @@ export function errorEnvelope(run: Run, exit: ExitCode, error: ErrorBody): Envel
   return { ...envelopeHead(run), ...envelopeEnd(run, exit), data: null, findings: [], next: [], error };
 }
 
-/** The JSON face of an error; a stack is never part of it. */
+/** An error as it appears in JSON. It never includes a stack trace. */
 function errorBody(error: InspectorError): ErrorBody {
   const body: ErrorBody = { code: error.code, message: error.message, hint: error.hint };
   if (error instanceof RefusedError || error instanceof DriftError) body.rule = error.rule;

@@ -17,6 +17,15 @@ export const sizeFlag = Flags.custom<number>({ helpValue: '<size>', parse: async
 /** Spread into a flag that may be given several times: takes one value each time, so it never consumes arguments. */
 export const REPEATABLE = { multiple: true, multipleNonGreedy: true } as const;
 
+/** A flag with a text value. `helpValue` names the value in the help, as in `<file>`. */
+export const textFlag = (helpValue: string, summary: string) => Flags.string({ helpValue, summary });
+
+/** A flag with a text value that may be repeated. */
+export const textsFlag = (helpValue: string, summary: string) => Flags.string({ ...REPEATABLE, helpValue, summary });
+
+/** `--output`, also spelled `-o`. */
+export const outputFlag = (helpValue: string, summary: string) => Flags.string({ char: 'o', helpValue, summary });
+
 /** Shorthands for declaring the flags of one section of a command's help. */
 export function flagsIn(helpGroup: string) {
   const text = (helpValue: string, summary: string) => Flags.string({ helpGroup, helpValue, summary });

@@ -25,9 +25,9 @@ const PATH_ARGUMENTS = [
   'directory',
 ];
 
-/** What is written here and can be copied afterwards. */
+/** Outputs, which can be written locally and copied afterwards. */
 const OUTPUTS = ['--output', '--log-file'];
-/** What the command has to find, or change, on the host itself. */
+/** Paths that the command must read or change on the host itself. */
 const ON_HOST = [
   '--into',
   '--data',
@@ -59,7 +59,7 @@ export function parseHostPath(word: string): { host: string; path: string } | nu
   return fs.existsSync(first.endsWith(':') ? word : first) ? null : { host, path };
 }
 
-/** What a command declares, and what was parsed. */
+/** A command's flag definitions and its parsed command line. */
 interface CommandLine {
   readonly declared: Readonly<Record<string, { readonly type: string; readonly helpValue?: unknown }>>;
   readonly flags: Readonly<Record<string, unknown>>;
@@ -69,7 +69,7 @@ interface CommandLine {
 }
 
 /**
- * Keeps a `[user@]host:path` from being taken for a local name, in every flag and argument that is not read over ssh.
+ * Prevents a `[user@]host:path` from being used as a local name, in every flag and argument that is not read over ssh.
  * @throws {UsageError} Before anything is read or created.
  */
 export function refuseHostPaths({ declared, flags, args, argv }: CommandLine): void {

@@ -13,7 +13,7 @@ export function toJson(value: unknown, indent?: number): string {
   return escapeJson(JSON.stringify(value, replacer, indent) ?? 'null');
 }
 
-/** A list that is made while it is read: any iterable except arrays, maps, sets, text and bytes. */
+/** A list that is produced while it is read: any iterable except arrays, maps, sets, text and bytes. */
 function isLazy(value: unknown): value is Iterable<unknown> {
   if (typeof value !== 'object' || value === null || !(Symbol.iterator in value)) return false;
   return !Array.isArray(value) && !(value instanceof Map) && !(value instanceof Set) && !ArrayBuffer.isView(value);
@@ -27,7 +27,7 @@ export function holdsLazy(data: unknown): boolean {
 
 /**
  * The pieces of one indented JSON document, with lists up to the second level written element by element: memory stays
- * flat however long a log is. An error inside a list closes it and goes to `onError`, so that the document stays one.
+ * flat however long a log is. An error inside a list closes it and goes to `onError`, so that the JSON stays valid.
  */
 export function* jsonPieces(value: unknown, onError: (error: unknown) => void, depth = 0): Generator<string> {
   const inner = '  '.repeat(depth + 1);
@@ -70,8 +70,10 @@ function nested(value: unknown, depth: number): string {
 }
 
 /**
- * A value as YAML, safe to look at. js-yaml leaves direction marks and invisible characters raw, which turn the rest of
- * a line around on a terminal: a text that holds one is written as a JSON string, which is a quoted string in YAML too.
+ * Formats a value as YAML that is safe to print. js-yaml does not escape direction marks and invisible characters,
+ * which
+ * can reverse the rest of a line on a terminal. Text that contains one is written as a JSON string, which is valid
+ * YAML.
  * `folds`: long lines are wrapped; commands are easier to copy when they are not.
  */
 export async function toYaml(value: unknown, { folds = true } = {}): Promise<string> {

@@ -4,11 +4,11 @@ import { UsageError, UnreadableError } from '../engine/errors.ts';
 import { isTerminal } from './output.ts';
 import { commandText } from '../engine/model/command.ts';
 
-/** Longest value a command line hands over, in bytes: the limit of the kv service. */
+/** The maximum size of a value in bytes: the limit of the kv service. */
 export const MAX_VALUE_BYTES = 1536 * 1024;
 
 /**
- * A value as the command line gives it: as it stands, `-` for stdin, `@file` for a file's bytes.
+ * Reads a value from the command line: the word itself, `-` for stdin, `@file` for a file's bytes.
  * @throws {UsageError} When it is too long, or stdin is a terminal. @throws {UnreadableError} When the file cannot be
  * read.
  */
@@ -18,10 +18,10 @@ export async function valueFrom(word: string, mode: 'styled' | 'literal'): Promi
   return bounded(Buffer.from(word, 'utf8'), 'the value');
 }
 
-/** A value as JSON tells it: text where the bytes are UTF-8, else base64. */
+/** A value in JSON output: text if the bytes are UTF-8, otherwise base64. */
 export interface ShownValue {
   value: string | null;
-  /** How `value` has to be read; null where there is none. */
+  /** The encoding of `value`. Null if there is no value. */
   encoding: 'utf8' | 'base64' | null;
 }
 

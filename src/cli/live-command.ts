@@ -16,6 +16,11 @@ export async function withCluster<T>(
   return work(opened).finally(() => opened.cluster.close());
 }
 
+/** `withCluster` for a command that changes nothing. Without an endpoint, it uses the server on this host. */
+export function readCluster<T>(flags: LiveFlagValues, work: (opened: OpenedCluster) => Promise<T>): Promise<T> {
+  return withCluster(flags, work, { looks: true });
+}
+
 /** The same for an answer that goes on after it was given: the cluster is closed when the stream has ended. */
 export async function withStream<T>(
   flags: LiveFlagValues,

@@ -9,7 +9,7 @@ import { ClosedPipe, terminalWidth, writeAll } from './output.ts';
 import { presentFailure } from './present.ts';
 import { helpCommand, PROGRAM } from '../engine/model/command.ts';
 
-/** Commands of a program that carries them itself, instead of reading them from the package's directory. */
+/** Commands that are bundled into the program, instead of being read from the package's directory. */
 export interface Carried {
   plugins: NonNullable<Interfaces.Options['plugins']>;
 }
@@ -44,12 +44,12 @@ function catalogueOf(commands: readonly Command.Loadable[]): Catalogue {
   const flags: Record<string, boolean> = {};
   for (const { name, char, aliases = [], type } of commands.flatMap((command) => Object.values(command.flags)))
     for (const word of [...[name, ...aliases].map((long) => `--${long}`), ...(char === undefined ? [] : [`-${char}`])])
-      // What is a switch anywhere takes no value before the command is known.
+      // Until the command is known, a flag that is a switch in any command takes no value.
       flags[word] = type === 'option' && flags[word] !== false;
   return { ids: commands.map(({ id }) => id), flags };
 }
 
-/** @throws {UsageError} For what no command answers, with the nearest thing there is. */
+/** @throws {UsageError} If there is no such command. The hint names the closest one. */
 function refuseUnknown(asked: Asked): asserts asked is Exclude<Asked, { kind: 'unknown' }> {
   const next = [helpCommand()];
   const hint = 'See the list of commands';
@@ -68,7 +68,7 @@ function isGlobal(flag: string): boolean {
   return (flag.split('=')[0] ?? '').slice(2) in globalFlags;
 }
 
-/** What a program knows of its package when its commands are inside it. */
+/** The package information of a program that has its commands bundled in. */
 export interface Cargo {
   readonly root: string;
   readonly pjson: Interfaces.PJSON;
@@ -76,7 +76,7 @@ export interface Cargo {
   load(id: string): Promise<{ default: unknown }>;
 }
 
-/** The commands in the form in which the framework reads them from a package. */
+/** Presents the bundled commands to oclif as a plugin. */
 export async function carriedCommands(cargo: Cargo): Promise<Carried> {
   const { root, pjson, manifest } = cargo;
   const { commands: _directory, ...oclif } = pjson.oclif;

@@ -3,7 +3,7 @@ import { FORMATS, type Format } from './flags.ts';
 import { isTerminal, terminalWidth } from './output.ts';
 import { createStyle, type Style, wantsColour } from './render/style.ts';
 
-/** How this run talks. */
+/** The output format and styles of this run. */
 export interface Manner {
   format: Format;
   quiet: boolean;
@@ -17,8 +17,9 @@ export interface Manner {
 }
 
 /**
- * Taken from the raw words of this process and from its terminal: errors have to be printed the right way before, or
- * because, parsing fails.
+ * Reads the output options from the raw arguments and the terminal. It cannot use the parsed flags, because parse
+ * errors
+ * must be printed in the right format too.
  */
 export function manner(argv: readonly string[] = process.argv.slice(2), env: NodeJS.ProcessEnv = process.env): Manner {
   const words = wordsBeforeData(argv);

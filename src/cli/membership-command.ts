@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { Flags, type Interfaces } from '@oclif/core';
+import { type Interfaces } from '@oclif/core';
 import { EXIT, InspectorError, RefusedError } from '../engine/errors.ts';
 import { parseHost, isLoopback } from '../engine/workflows/doctor/cluster/host-commands.ts';
 import { waitForMember, runMembership, type RunReport, type StepReport } from '../engine/workflows/membership/run.ts';
@@ -32,15 +32,16 @@ import {
   type Command,
   commandText,
   commandWords,
+  type ConnectionFlags,
   placeholder,
   type ToolCommand,
   withFlags,
-  type ConnectionFlags,
 } from '../engine/model/command.ts';
 import { joinCaution, type ManualStep, retireWords } from '../engine/model/old-members.ts';
 import { planFiles } from '../engine/workflows/recover/case/case-files.ts';
 import { manualLines } from './render/screen.ts';
 import type { Lines, Style } from './render/style.ts';
+import { textFlag } from './flags.ts';
 
 /** The only settings of an etcd member that have to change when its host joins again. */
 const INITIAL_CLUSTER = /^--initial-cluster(-state)? /;
@@ -93,7 +94,7 @@ function thirdVoterCommands({ before, after, clusterId }: MembershipPlan, connec
     : [command('member add', ['<name>', '<address>'], connection)];
 }
 
-/** What `member add|promote|remove|replace` answer; `after` is in a preview what it would be. */
+/** The report that `member add|promote|remove|replace` return.  In a preview, `after` is the expected result. */
 export interface MembershipChangeReport extends Omit<MembershipPlan, 'steps' | 'configurationIndex'> {
   state: ChangeState;
   /** Whether this run changed anything. */
@@ -110,17 +111,17 @@ export interface MembershipChangeReport extends Omit<MembershipPlan, 'steps' | '
 
 export const membershipFlags = { ...changeFlags, ...liveFlags };
 
-export const caseFlag = Flags.string({
-  helpValue: '<dir>',
-  summary: 'Directory for the journal (default: ./case-<first 8 characters of the cluster id>)',
-});
+export const caseFlag = textFlag(
+  '<dir>',
+  'Directory for the journal (default: ./case-<first 8 characters of the cluster id>)',
+);
 
 type FlagValues = Interfaces.InferredFlags<typeof membershipFlags> & { case?: string | undefined };
 
-/** How one command uses the frame. */
+/** What a command passes to `MembershipCommand.change`. */
 export interface MembershipUse {
   readonly request: (kind: ClusterKind) => MembershipRequest;
-  /** The members as this command takes them. Throws what speaks against the change as they are now. */
+  /** Lets the command adjust the member list, or throw a refusal because of it. */
   readonly look?: (list: MemberList) => MemberList;
   /** The command as it was given, without the flags for the connection and the confirmation. */
   readonly command: ToolCommand<`member ${MembershipRequest['kind']}`>;
@@ -144,8 +145,8 @@ interface Planned {
 }
 
 /**
- * The frame of every change of membership: look, plan, show; and with consent act, watch the effect, and say what came
- * of it.
+ * The base class of the commands that change the membership. It reads the members, plans the change and shows it. With
+ * consent, it makes the change, waits for the effect and reports the result.
  */
 export abstract class MembershipCommand extends ChangeCommand<MembershipChangeReport> {
   protected async change(flags: FlagValues, use: MembershipUse): Promise<Answer<MembershipChangeReport>> {
@@ -179,7 +180,8 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
       const preview = answerOf(planned, 'preview', [again]);
       if (pendingChange !== null) {
         const what = `another membership change (entry ${pendingChange.index}) is not committed yet`;
-        preview.findings.push(finding('change-pending', 'warn', what, { fix: 'Wait for it: one change at a time' }));
+        const fix = 'Wait for it: only one change can run at a time';
+        preview.findings = [...(preview.findings ?? []), finding('change-pending', 'warn', what, { fix })];
       }
       const { execute, confirm } = flags;
       const consent = await consentTo({
@@ -229,8 +231,10 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
     const resume = run.failure === null ? command('member wait', [use.awaits ?? ''], opened.connection) : again;
     const answer = answerOf(planned, 'partial', [resume], whole, journal?.file);
     const fix = failure instanceof InspectorError ? failure.hint : '';
-    answer.findings.push(finding(ruleOf(failure), 'error', failure.message, { fix }));
-    return answer;
+    return {
+      ...answer,
+      findings: [...(answer.findings ?? []), finding(ruleOf(failure), 'error', failure.message, { fix })],
+    };
   }
 }
 
@@ -282,7 +286,7 @@ function answerOf(
   const hasStarted =
     (state === 'already' && productNamed(kind).membership.joinsByItself) ||
     (run?.steps.some((step, at) => step.status === 'done' && planned[at]?.kind === 'wait') ?? false);
-  // It is called as the operator did; its id names the files of its start command.
+  // The new member has the name that the operator gave. Its start command uses that for its file names.
   const newcomer = planned.find((step) => step.kind === 'add-learner')?.target ?? 'new';
   const start = hasStarted ? [] : startCommand(kind, settings, newcomer, machine);
   const needsConfirm = state === 'preview' && plan.severe !== null && !opened.isLab && !isAsked;
@@ -300,7 +304,9 @@ function answerOf(
   };
 }
 
-/** A newcomer on another host finds nobody at an address that leads to its own, as after a restore on one host. */
+/**
+ * Warns if a member has a loopback address, as after a restore, because a new member on another host cannot reach it.
+ */
 function unreachedFrom({ members }: MembershipPlan): Finding[] {
   const isLocal = ({ addresses }: MemberDiff): boolean => addresses.some((address) => isLoopback(parseHost(address)));
   const joining = members.find(({ sign }) => sign === '+');
@@ -311,12 +317,12 @@ function unreachedFrom({ members }: MembershipPlan): Finding[] {
   return [finding('local-address', 'warn', what, { fix })];
 }
 
-/** Whether one of the plan's changes was taken; waiting is none. */
+/** Whether any change of the plan was made. Waiting does not count as a change. */
 function hasChanged(plan: MembershipPlan, steps: readonly StepReport[]): boolean {
   return steps.some((step, at) => step.status === 'done' && (plan.steps[at]?.change ?? null) !== null);
 }
 
-/** What the newcomer of a request is started with; nothing where none joins. */
+/** The settings for starting the new member. Empty if no member joins. */
 export function settingsFor(
   request: MembershipRequest,
   list: MemberList,
@@ -333,8 +339,8 @@ export function settingsFor(
 }
 
 /**
- * Where the cluster gives ids, the newcomer is waited for by the operator, who starts it first; and it is named by its
- * id until it has told its name.
+ * If the cluster assigns ids, the operator starts the new member and then waits for it. Commands name it by its id,
+ * because the cluster learns its name only when it starts.
  */
 function nextCommands(
   { awaits }: MembershipUse,

@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import tty from 'node:tty';
 
-/** The reader of a pipe went away (`| head`): nothing left to do, and nothing to complain about. */
+/** The reader of a pipe went away (`| head`): the command stops, and that is not an error. */
 export class ClosedPipe extends Error {}
 
 const CHUNK_CHARS = 64 * 1024;
@@ -9,13 +9,13 @@ const pause = new Int32Array(new SharedArrayBuffer(4));
 
 let stage: Int32Array | undefined;
 
-/** Lets the thread that watches this one know when the answer has begun. */
+/** Shares a flag with the supervising thread, which is set when the first output is written. */
 export function shareStage(shared: Int32Array): void {
   stage = shared;
 }
 
 /**
- * Writes to a file descriptor before it returns. A slow reader then slows us down instead of filling memory, and
+ * Writes to a file descriptor synchronously. A slow reader then slows us down instead of filling memory, and
  * nothing is lost when the process ends. Retries while a non-blocking pipe is full.
  */
 export function writeAll(fd: number, text: string): void {
@@ -33,12 +33,12 @@ export function writeAll(fd: number, text: string): void {
   }
 }
 
-/** Talk: progress, hints, errors. A closed stderr is no reason to fail. */
+/** Writes progress, hints and errors. A closed stderr is ignored. */
 export function writeError(text: string): void {
   try {
     writeAll(2, text);
   } catch {
-    // Nobody is left to tell.
+    // There is nowhere left to report this.
   }
 }
 

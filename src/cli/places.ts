@@ -1,6 +1,5 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { Flags } from '@oclif/core';
 import {
   EXIT,
   type ExitCode,
@@ -15,7 +14,7 @@ import type { MemberReading, Progress } from '../engine/model/reading.ts';
 import { type OpenedMember, type OpenOptions, openPlaces } from '../engine/places/open.ts';
 import { unreadableFinding } from '../engine/places/unreadable.ts';
 import { encryptionFlags, type EncryptionFlagValues, keysFrom } from './encryption-flags.ts';
-import { walDirFlag } from './flags.ts';
+import { textFlag, walDirFlag } from './flags.ts';
 import { isNotData } from '../engine/system/not-data.ts';
 import { isBackupFile } from '../engine/workflows/snapshot/backups.ts';
 import { command, type Command } from '../engine/model/command.ts';
@@ -24,7 +23,7 @@ import { loadReaders, type Readers } from '../engine/products/index.ts';
 const MAX_ENTRIES = 1000;
 
 /**
- * Places without Raft data that are next to the right ones: their errors then name those, and the one command to type.
+ * Improves the error for a place that is a snapshot or the parent of data directories, by suggesting the right command.
  * @param id The command to suggest with the right directories.
  */
 async function withWaysOut(
@@ -72,25 +71,22 @@ function membersIn(directory: string, { detectReader }: Readers): string[] {
       .map((entry) => path.join(directory, entry.name))
       .sort();
   } catch {
-    return []; // a file, or not ours to read: the first error says so
+    return []; // It is a file or is not readable, which the original error already says.
   }
 }
 
 /** The flags of every command that takes places. */
 export const placeFlags = {
   'wal-dir': walDirFlag,
-  from: Flags.string({
-    helpValue: '<file>',
-    summary: 'Read the data directory from a static pod manifest, systemd unit or server configuration',
-  }),
+  from: textFlag('<file>', 'Read the data directory from a static pod manifest, systemd unit or server configuration'),
   ...encryptionFlags,
 };
 
 export type PlaceFlagValues = EncryptionFlagValues & { 'wal-dir'?: string | undefined; from?: string | undefined };
 
 /**
- * Opens what the command line names; `command` is the one to type with the members of a directory above them. @throws
- * {UsageError} When it names nothing.
+ * Opens the places on the command line. If one is the parent of data directories, its error suggests `command`.
+ * @throws {UsageError} If no place is given.
  */
 export async function openNamed(
   words: string[],
@@ -113,8 +109,8 @@ export async function openNamed(
 }
 
 /**
- * For commands that judge members against each other: a disk that this user may not read may be the best of them, so
- * nothing is said without it.
+ * For commands that rank members. The data that this user may not read could be the best, so no result is given
+ * without it.
  * @throws {PermissionError} With the command to type.
  */
 export function refuseUnpermitted(opened: readonly OpenedMember[]): void {
@@ -122,13 +118,13 @@ export function refuseUnpermitted(opened: readonly OpenedMember[]): void {
     if (member.kind === 'unreadable' && member.error instanceof PermissionError) throw member.error;
 }
 
-/** Why nothing at all could be read; null when something was. */
+/** The errors, if no place could be read. Otherwise null. */
 export function nothingRead(opened: readonly OpenedMember[]): InspectorError[] | null {
   const errors = opened.flatMap((member) => (member.kind === 'unreadable' ? [member.error] : []));
   return errors.length === opened.length ? errors : null;
 }
 
-/** The same where no place holds a member's data at all, damaged or not: the wrong places were named. */
+/** The errors, if no place contains a member's data, not even damaged data. The operator then gave the wrong paths. */
 export function wrongPlaces(opened: readonly OpenedMember[]): InspectorError[] | null {
   const errors = nothingRead(opened);
   const isWrong = (error: InspectorError): boolean =>
@@ -136,7 +132,7 @@ export function wrongPlaces(opened: readonly OpenedMember[]): InspectorError[] |
   return errors?.every(isWrong) === true ? errors : null;
 }
 
-/** The one member whose log is to be walked: evidence holds no entries. */
+/** The single member whose log a command reads. An evidence file is refused, because it has no entries. */
 export function oneReading(opened: readonly OpenedMember[]): MemberReading {
   const [only] = opened;
   if (only === undefined || opened.length > 1)
@@ -150,12 +146,12 @@ export function oneReading(opened: readonly OpenedMember[]): MemberReading {
   return only.reading;
 }
 
-/** The directories that were read where they lie: nothing may be written into them. */
+/** The directories that were read in place. Nothing may be written into them. */
 export function originals(opened: readonly OpenedMember[]): string[] {
   return opened.flatMap((member) => (member.kind === 'reading' && member.isOriginal ? [member.directory] : []));
 }
 
-/** What the places themselves have to say: readers' findings, and why a place could not be read. */
+/** The readers' findings, and one finding for each place that could not be read. */
 export function placeFindings(opened: readonly OpenedMember[]): Finding[] {
   return opened.flatMap((member) =>
     member.kind === 'reading'

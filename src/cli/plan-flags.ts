@@ -12,7 +12,7 @@ const { choice, count, text, texts } = flagsIn(helpGroup);
 export const BUMP_SUMMARY =
   'etcd: raise the revision by this much, so that watchers start over (default: 1000000000 for Kubernetes data; 0: never)';
 
-/** What the operator decides about a plan: the same for `recover plan` and `recover bootstrap`. */
+/** The operator's choices for a plan. They are the same for `recover plan` and `recover bootstrap`. */
 export const planFlags = {
   source: text('<label>', 'Recover from this member instead of the best one (needs --override other-source)'),
   'in-doubt': choice(['keep', 'drop'], 'What to do with entries that may or may not be committed'),
@@ -39,7 +39,7 @@ export const planFlags = {
 
 const result = flagsIn('CONNECTION, FOR recover verify');
 
-/** How the running result will be reached; kept in the plan for verify. Places of files only, never a secret. */
+/** How to reach the recovered member. The plan stores these for `recover verify`: only file paths, never a secret. */
 export const connectionFlags = {
   endpoint: result.texts('<host:port>', 'Client address of the recovered member (default: taken from --from)'),
   ...result.certificates,
@@ -68,7 +68,7 @@ export async function decisionsOf(flags: PlanFlagValues & Values<typeof connecti
   };
 }
 
-/** @throws {UsageError} On a word that is no `<member>=<host:port>`, and beside `--self-address`. */
+/** @throws {UsageError} If a value is not `<member>=<host:port>`, or `--self-address` is given too. */
 function newAddressesOf(flags: PlanFlagValues): Record<string, string> | null {
   const words = flags['new-address'] ?? [];
   if (words.length === 0) return null;
@@ -79,7 +79,7 @@ function newAddressesOf(flags: PlanFlagValues): Record<string, string> | null {
     );
   const addresses: Record<string, string> = {};
   for (const word of words) {
-    // An id may be an address, and hold anything but the sign that ends it.
+    // An id may be an address and contain any character, so the last equals sign separates the two.
     const at = word.lastIndexOf('=');
     if (at < 1 || !/^(\[[0-9a-fA-F:.%]+\]|[^\s:/]+):\d{1,5}$/.test(word.slice(at + 1)))
       throw new UsageError(
@@ -94,7 +94,7 @@ function newAddressesOf(flags: PlanFlagValues): Record<string, string> | null {
   return addresses;
 }
 
-/** The flags win over what the server's own configuration says; null when nothing tells. */
+/** Flags take precedence over the server's configuration. Null if neither gives a connection. */
 function connectionOf(
   flags: Values<typeof connectionFlags>,
   known: RecoveryPlan['connection'],
@@ -113,8 +113,7 @@ async function configured({ from }: Source) {
 }
 
 /**
- * The address in the server's configuration may have moved on from the one in its data; only the latter counts when
- * members join.
+ * The peer address in the server's configuration may differ from the one in its data. Joining members use the latter.
  */
 export async function addressFindings(
   plan: RecoveryPlan,

@@ -20,13 +20,13 @@ import { PROGRAM } from '../engine/model/command.ts';
 
 const SHOWN_NEXT = 3;
 const FULL_WIDTH = 100;
-/** Refusals that nothing lifts: two programs on the same files. */
+/** Refusals that can never be overridden, because two programs would use the same files. */
 const NEVER_LIFTED: readonly string[] = ['process-running', 'apply-running', 'others-alive'];
 
-/** The code an answer ends with; only valid once its lazy parts were read, since they may still add findings. */
+/** The exit code of an answer. Call it after the lazy parts have been read, because they may add findings. */
 export function exitOf(answer: Answer<unknown>): ExitCode {
   const codes: ExitCode[] = [...(answer.exits ?? [])];
-  if (answer.findingsDecide !== false && answer.findings.some((finding) => finding.severity === 'error'))
+  if (answer.findingsDecide !== false && answer.findings?.some((finding) => finding.severity === 'error') === true)
     codes.push(EXIT.findings);
   return strongestExit(codes);
 }
@@ -39,7 +39,7 @@ export async function present<T>(answer: Answer<T>, run: Run, manner: Manner): P
     failure = await print(answer, run, manner, output);
     output.flush();
   } catch (error) {
-    // The reader of a pipe had enough: what was read so far decides the code, without a message.
+    // The reader closed the pipe. Exit silently, with the code for what has been read so far.
     if (error instanceof ClosedPipe) return exitOf(answer);
     throw error;
   }
@@ -60,7 +60,7 @@ async function print<T>(answer: Answer<T>, run: Run, manner: Manner, output: Out
     ...envelopeHead(run),
     ...envelopeEnd(run, exitOf(answer)),
     data: answer.data,
-    findings: answer.findings,
+    findings: answer.findings ?? [],
     next: formatNext(answer.next),
   });
   if (answer.live !== undefined) return printLive(answer.live, run, manner);
@@ -88,7 +88,7 @@ async function print<T>(answer: Answer<T>, run: Run, manner: Manner, output: Out
   return failure;
 }
 
-/** Writes each row or frame when it comes: people and scripts wait for it. An error becomes the last row. */
+/** Writes each row or frame immediately, because someone is waiting for it. An error becomes the last row. */
 async function printLive(live: LiveAnswer, run: Run, manner: Manner): Promise<Failure | undefined> {
   const isScreen = manner.format === 'table' && manner.style.terminal;
   try {
@@ -114,7 +114,7 @@ async function printFrames(live: LiveAnswer, manner: Manner): Promise<void> {
     },
   };
   for await (const frame of live.frames(style)) {
-    // A terminal that was resized has wrapped the last frame anew, and nobody knows how many lines that made.
+    // After a resize the terminal has rewrapped the last frame, so its number of lines is unknown.
     const over = width === terminalWidth() ? `\r\u001b[${shown}A\u001b[J` : '\u001b[H\u001b[2J';
     const back = live.mode === 'redraw' && shown > 0 ? over : '';
     writeAll(1, back + frame.map((line) => `${escapeLine(line, manner.colour)}\n`).join(''));
@@ -122,7 +122,7 @@ async function printFrames(live: LiveAnswer, manner: Manner): Promise<void> {
   }
 }
 
-/** The envelope of a streamed answer: data first, and what only its end can tell after it. */
+/** The envelope of a streamed answer: the data first, then the fields that are known only at the end. */
 function* lazyDocument(
   answer: Answer<unknown>,
   run: Run,
@@ -135,7 +135,7 @@ function* lazyDocument(
   const failure = failed();
   const exit = failure ? strongestExit([failure.exit, exitOf(answer)]) : exitOf(answer);
   const rest: Partial<Envelope<never>> & { error?: ErrorBody } = {
-    findings: answer.findings,
+    findings: answer.findings ?? [],
     next: formatNext(answer.next),
     ...envelopeEnd(run, exit),
   };
@@ -149,20 +149,21 @@ function* markdown(answer: Answer<unknown>, run: Run, manner: Manner): Generator
   yield '```text';
   for (const line of answer.screen(manner.style)) yield escapeLine(line, 'plain').replaceAll('```', "'''");
   yield '```';
-  if (answer.findings.length > 0) {
+  const { findings = [] } = answer;
+  if (findings.length > 0) {
     const cell = (value: string | number | null): string =>
       value === null ? '-' : escapeControl(String(value)).replaceAll('|', '\\|');
     yield '';
     yield '| severity | rule | member | file | byte | message |';
     yield '|---|---|---|---|---|---|';
-    for (const finding of answer.findings)
+    for (const finding of findings)
       yield `| ${[finding.severity, finding.rule, finding.member, finding.file, finding.byteOffset, finding.message].map(cell).join(' | ')} |`;
   }
   yield '';
   yield `Exit ${exitOf(answer)}, ${exitName(exitOf(answer))}.`;
 }
 
-/** The last lines: what to type next, and the name of a code that is not 0. */
+/** The last lines of the output: the next commands, and the exit code unless it is 0. */
 export function closing(
   next: readonly string[],
   exit: ExitCode,
@@ -184,7 +185,7 @@ export function closing(
   return lines.map((line) => `${escapeLine(line, manner.errorColour)}\n`).join('');
 }
 
-/** An error on stderr: what, where, and what to type. Into a file each sentence stays on its line. */
+/** Prints an error and its hint on stderr. Lines are wrapped only on a terminal. */
 export function showFailure(failure: Failure, { errorStyle, errorColour, verbose }: Manner): void {
   const { body, exit, stack } = failure;
   const { terminal, width, bad, dim } = errorStyle;
@@ -201,8 +202,7 @@ export function showFailure(failure: Failure, { errorStyle, errorColour, verbose
 }
 
 /**
- * Ends a run that has no answer, or not the whole of it: the envelope on stdout where one was asked for, words on
- * stderr, and the code.
+ * Prints a failure on stderr, and also its envelope on stdout if the format has one. Returns the exit code.
  */
 export async function presentFailure(failure: Failure, run: Run, manner: Manner): Promise<ExitCode> {
   if (manner.format === 'json' || manner.format === 'ndjson' || manner.format === 'yaml') {

@@ -15,7 +15,9 @@ interface Row {
 
 const NAME_WIDTH = 9;
 
-/** The steps of a change while they run: what is done and how long it took, what runs, what is still to come. */
+/**
+ * The steps of a change while they run: finished ones with their duration, the running one, and those still to come.
+ */
 class StepRows {
   private readonly rows: Row[];
 
@@ -35,7 +37,7 @@ class StepRows {
     else [row.tookMs, row.isFailed] = [at - (row.startedAt ?? at), status === 'failed'];
   }
 
-  /** One line a step; `bar` stands in that of the one that runs. */
+  /** One line per step. `bar` is shown in the line of the running step. */
   lines(bar: string): string[] {
     return this.rows.map(({ name, startedAt, tookMs, isFailed }, at) => {
       const state =
@@ -60,7 +62,7 @@ export interface ProgressOptions {
   quiet?: boolean;
   timeoutMs?: number;
   terminal?: boolean;
-  /** Of the terminal: a row that wrapped could not be painted over. */
+  /** The width of the terminal. Rows are cut to it, because a wrapped row cannot be repainted. */
   columns?: number;
   now?: () => number;
   write?: (text: string) => void;
@@ -69,8 +71,8 @@ export interface ProgressOptions {
 export interface ProgressDisplay {
   report: Progress;
   /**
-   * From now on the steps of a change stand as rows, with the bar in the row of the one that runs. The function is told
-   * of each.
+   * Shows the steps of a change as rows, with the bar in the row of the running step. Call the returned function when a
+   * step starts or ends.
    */
   steps(names: readonly string[]): (id: string, status: StepStatus) => void;
   /** Takes a painted bar off the screen, before anything else is printed. */
@@ -78,9 +80,9 @@ export interface ProgressDisplay {
 }
 
 /**
- * Progress on stderr: a bar that repaints after a second on a terminal, a line every ten seconds off it. Painting is
- * synchronous because readers are: while they work, no timer of ours would ever fire. For the same reason `--timeout`
- * is watched here.
+ * Progress on stderr: on a terminal a bar that appears after a second, otherwise a line every ten seconds. Painting is
+ * synchronous, because readers are synchronous and no timer fires while they work. `--timeout` is checked here for the
+ * same reason.
  * @throws {UnreachableError} From `report`, once the time is up.
  */
 export function createProgressDisplay(options: ProgressOptions = {}): ProgressDisplay {
@@ -99,7 +101,7 @@ export function createProgressDisplay(options: ProgressOptions = {}): ProgressDi
     painted = 0;
   }
 
-  /** To the first of the painted rows, and from there. */
+  /** Moves the cursor to the first painted row, and writes the text there. */
   function over(text: string): string {
     return `\r${painted > 1 ? `\u001b[${painted - 1}A` : ''}${text}`;
   }
@@ -125,7 +127,7 @@ export function createProgressDisplay(options: ProgressOptions = {}): ProgressDi
     if (options.timeoutMs !== undefined && at - startedAt > options.timeoutMs) {
       throw new UnreachableError(
         `not done within ${showDuration(options.timeoutMs)}: ${escapeControl(what)}`,
-        'Give it longer: --timeout 10m',
+        'Allow more time: --timeout 10m',
       );
     }
     if (options.quiet || at - paintedAt < (terminal ? REPAINT_MS : LINE_EVERY_MS)) return;

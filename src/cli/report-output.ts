@@ -1,6 +1,6 @@
 import { UsageError } from '../engine/errors.ts';
 
-/** How a report is written; `table` stands for nothing asked for. */
+/** The file formats of a report. */
 export type ReportFormat = 'md' | 'html' | 'json' | 'junit';
 
 const BY_ENDING: Readonly<Record<string, ReportFormat>> = {
@@ -13,8 +13,8 @@ const BY_ENDING: Readonly<Record<string, ReportFormat>> = {
 };
 
 /**
- * The format that `--format` asks for, else the one that the file's ending means, else Markdown.
- * @throws {UsageError} When the command has no such format, or flag and ending disagree.
+ * The format that `--format` asks for, otherwise the one for the file extension, otherwise Markdown.
+ * @throws {UsageError} When the command has no such format, or the flag and the extension disagree.
  */
 export function reportFormat(
   asked: string | undefined,
@@ -27,7 +27,7 @@ export function reportFormat(
   if (ending !== undefined && asked !== undefined && ending !== format)
     throw new UsageError(
       `--format ${asked} does not fit the file name ${file}`,
-      'Leave out --format: the ending of the file name decides',
+      'Leave out --format: the file extension sets the format',
     );
   if (!offered.includes(format))
     throw new UsageError(

@@ -3,7 +3,7 @@ import { UsageError } from '../engine/errors.ts';
 import { hideSecretsIn } from '../engine/model/secrets.ts';
 import { toJson } from './json-stream.ts';
 
-/** Appends what a run did to a file, a JSON document a line, for `--log-file`. */
+/** Appends what a run did to a file, one JSON document per line, for `--log-file`. */
 export class RunLog {
   private constructor(private readonly fd: number | undefined) {}
 

@@ -24,7 +24,7 @@ import { type LiveFlagValues, liveFlags, type OpenedCluster } from './live-flags
 import { addressOf, checkMemberId } from './member-args.ts';
 import { settingsFor } from './membership-command.ts';
 import { readUpgradePlan } from './upgrade-file.ts';
-import { command, commandText, type ConnectionFlags, unquoted, placeholder } from '../engine/model/command.ts';
+import { command, commandText, type ConnectionFlags, placeholder, unquoted } from '../engine/model/command.ts';
 import { givenFlags } from './flags.ts';
 import type { PlanName } from '../engine/workflows/recover/commands.ts';
 import { plainText } from '../engine/model/markdown-text.ts';
@@ -42,14 +42,14 @@ const BY_ENDING: Readonly<Record<string, RunbookFormat>> = {
   yml: 'yaml',
 };
 
-/** The format that `--format` asks for, else the one that the file's ending means, else Markdown. */
+/** The format that `--format` asks for, otherwise the one for the file extension, otherwise Markdown. */
 export function runbookFormat(asked: string | undefined, file: string | undefined): RunbookFormat {
   const ending = BY_ENDING[/\.([a-z]+)$/i.exec(file ?? '')?.[1]?.toLowerCase() ?? ''];
   const format = asked === 'md' || asked === 'sh' || asked === 'yaml' ? asked : undefined;
   if (format !== undefined && ending !== undefined && format !== ending)
     throw new UsageError(
       `--format ${format} does not fit the file name ${file ?? ''}`,
-      'Leave out --format: the ending of the file name decides',
+      'Leave out --format: the file extension sets the format',
     );
   return format ?? ending ?? 'md';
 }

@@ -1,6 +1,6 @@
 import { BaseCommand } from './base-command.ts';
 
-/** A command that shows things as they happen until it is told to stop: Ctrl-C ends it well. */
+/** A command that streams output until it is stopped. Ctrl-C is its normal end. */
 export abstract class StreamCommand<T> extends BaseCommand<T> {
   private readonly stopping = new AbortController();
 
@@ -29,7 +29,7 @@ export abstract class StreamCommand<T> extends BaseCommand<T> {
     let times = 0;
     const onInterrupt = (): void => {
       times += 1;
-      // Somebody who presses it twice does not want to wait for a call that hangs.
+      // A second Ctrl-C exits without waiting for a call that hangs.
       if (times > 1) process.exit(0);
       this.stop();
     };

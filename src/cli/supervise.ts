@@ -36,7 +36,7 @@ export interface ThreadData {
 }
 
 /**
- * Runs one command line. Readers are synchronous, so a command that looks runs in a thread of its own: the main thread
+ * Runs one command line. Readers are synchronous, so a read-only command runs in a worker thread: the main thread
  * stays free to answer Ctrl-C (exit 5) and to keep `--timeout` (exit 6) at once, however large or hostile the file is.
  */
 export async function run(words: string[], root: URL): Promise<void> {
@@ -60,7 +60,7 @@ export function looksOnly(words: readonly string[]): boolean {
   return asked.kind === 'command' && !isHelp;
 }
 
-/** Runs a command that looks in a thread; `entry` is the script that the thread begins with. */
+/** Runs a read-only command in a worker thread that starts with the script `entry`. */
 export function supervise(words: string[], root: URL, entry = new URL('./thread.cjs', import.meta.url)): Promise<void> {
   const { asked } = readCommandLine(words, READING);
   const command = asked.kind === 'command' ? asked.id.replaceAll(':', ' ') : '';
@@ -70,7 +70,7 @@ export function supervise(words: string[], root: URL, entry = new URL('./thread.
   const env: NodeJS.ProcessEnv = { ...process.env, ...(scratch === undefined ? {} : { TMPDIR: scratch }) };
   // A thread cannot ask the terminal for its size.
   env['COLUMNS'] ??= String(terminalWidth());
-  // Opening it makes a pipe non-blocking: a thread stuck in a write to a reader that sleeps could never be stopped.
+  // Opening it makes a pipe non-blocking: a thread blocked in a write to an idle reader could not be stopped.
   void process.stdout;
   const worker = new Worker(entry, { workerData: data, env, argv: words });
   return new Promise((resolve) => {
@@ -121,7 +121,7 @@ function scratchRoot(): string | undefined {
   return directory;
 }
 
-/** `--timeout` in milliseconds; a wrong one is the command's to complain about. */
+/** `--timeout` in milliseconds; an invalid value is ignored here, and the command reports it. */
 function deadlineOf(words: readonly string[]): number | undefined {
   const text = valueIn(wordsBeforeData(words), '--timeout');
   try {

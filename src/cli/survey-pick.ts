@@ -20,7 +20,7 @@ import {
 } from '../engine/workflows/recover/pick/advice.ts';
 import { whichCluster } from '../engine/workflows/recover/pick/lineage.ts';
 import { UNVERIFIED } from '../engine/workflows/recover/restore/restore.ts';
-import { command, type Command, type ToolCommand, withFlags, shellCommand } from '../engine/model/command.ts';
+import { command, type Command, shellCommand, type ToolCommand, withFlags } from '../engine/model/command.ts';
 
 const { count, text, texts, toggle } = flagsIn('WHAT YOU KNOW');
 
@@ -90,7 +90,7 @@ function known(label: string, flag: string, labels: readonly string[]): string {
   throw new UsageError(`${flag} ${label}: no member here has that name`, `Names here: ${labels.join(', ')}`);
 }
 
-/** Every disk that was named, and what they say together. */
+/** The members that were read, and the result of ranking them. */
 export interface SurveyedPick {
   opened: OpenedMember[];
   disks: SurveyedDisk[];
@@ -100,7 +100,7 @@ export interface SurveyedPick {
 
 /**
  * Reads the places and picks a source: the first half of every command that ends in a plan.
- * @param options.need `records` where the files themselves are needed later, not what evidence says of them.
+ * @param options.need `records` if the files themselves are needed later, so that evidence is not enough.
  */
 export async function surveyAndPick(
   words: string[],
@@ -190,8 +190,9 @@ export function refuseWithoutSource(outcome: PickOutcome, pick: ToolCommand<'rec
 }
 
 /**
- * What moves a `peers.json` out of the way of the source, beside its old place: no plan is made while one waits, and
- * many a server does not start on a wrong one. Empty where there is none on this machine.
+ * The command that renames a `peers.json` in the source. No plan is made while that file exists, and many servers do
+ * not
+ * start with a wrong one. Empty if there is no such file on this machine.
  */
 export function movePeersFile({ report, surveys, findings }: PickOutcome): Command[] {
   const place = surveys.find(({ member }) => member.label === report.source)?.evidence.report.path;
@@ -199,7 +200,7 @@ export function movePeersFile({ report, surveys, findings }: PickOutcome): Comma
     ({ member, file }) => member === report.source && file !== null && path.posix.basename(file) === 'peers.json',
   );
   if (place === undefined || found?.file == null) return [];
-  // Files are named from the data directory, whose Raft directory is a place as well.
+  // File names are relative to the data directory, but the operator may have given its Raft subdirectory.
   const file = [place, path.dirname(place)]
     .map((at) => path.join(at, found.file ?? ''))
     .find((text) => fs.existsSync(text));

@@ -7,7 +7,7 @@ const GRACE_MS = 5000;
 const LONGEST_TIMER_MS = 2 ** 31 - 1;
 
 /**
- * Holds a whole command to `--timeout`: calls `onOverdue` if it is still running shortly after that time.
+ * Enforces `--timeout` for a whole command: calls `onOverdue` if it is still running shortly after that time.
  * @returns The function that lifts the limit again.
  */
 export function enforceTimeout(timeoutMs: number, onOverdue: () => void): () => void {

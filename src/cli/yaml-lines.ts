@@ -2,12 +2,14 @@ import type { Event } from 'js-yaml';
 
 type Path = readonly PropertyKey[];
 
-/** Where a field stands in a YAML text, for messages: the line of its key, or of the nearest thing around it that is there. */
+/**
+ * Returns a function that finds the line of a field in a YAML text. For a missing field, it finds the nearest parent.
+ */
 export async function yamlLines(text: string): Promise<(at: Path) => number> {
   const { EVENT_ID, getScalarValue, parseEvents } = await import('js-yaml');
   const events = parseEvents(text, {});
 
-  /** The event behind a node that begins with this one. */
+  /** The index of the first event after the node that starts at this index. */
   const behind = (index: number): number => {
     let depth = 0;
     for (let at = index; at < events.length; at += 1) {

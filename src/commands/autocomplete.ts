@@ -34,6 +34,6 @@ It does not run this tool, so completion is fast.`;
     const drills = catalogue().map(({ name }) => name);
     const commands = this.config.commands as unknown as ManifestCommand[];
     const lines = completionScript(shell, vocabularyOf(commands, { 'drill:run': drills, 'drill:init': drills }));
-    return { data: { shell, script: `${lines.join('\n')}\n` }, findings: [], next: [], screen: () => lines };
+    return { data: { shell, script: `${lines.join('\n')}\n` }, screen: () => lines };
   }
 }

@@ -27,8 +27,6 @@ export default class Version extends BaseCommand<VersionData> {
     };
     return {
       data,
-      findings: [],
-      next: [],
       screen: () => [this.config.userAgent],
     };
   }

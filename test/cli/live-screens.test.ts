@@ -133,8 +133,7 @@ describe('the screen of a membership change', () => {
       '     n2  voter  127.0.0.1:7002  up',
       '  -  n3  voter  127.0.0.1:7003  leaves',
       '  voters      3 -> 2    quorum 2    may fail 1 -> none',
-      '  confirm     with 2 voters, the cluster stops if either one fails. To continue: --confirm',
-      '              55c00990',
+      '  confirm     with 2 voters, the cluster stops if either one fails. To continue: --confirm 55c00990',
     ]);
   });
 

@@ -132,7 +132,7 @@ describe('the tool as shipped', function () {
     const ids = Object.keys(manifest());
     const topics = [...new Set(ids.filter((id) => id.includes(':')).map((id) => id.split(':')[0] ?? ''))];
     const named = new RegExp(`\\b(${topics.join('|')}) ([a-z]+)`, 'g');
-    const [above = '', below = ''] = help.stdout.split('\n\nLooking');
+    const [above = '', below = ''] = help.stdout.split('\n\nInspecting');
     for (const [, topic, verb] of above.matchAll(named))
       assert.ok(ids.includes(`${topic}:${verb}`), `${topic} ${verb}`);
     for (const topic of topics) assert.match(below, new RegExp(`\\b${topic}\\b`));

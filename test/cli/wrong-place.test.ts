@@ -30,7 +30,7 @@ describe('a place next to the right one', function () {
       .join(' ');
     const picked = await answerOf(RecoverPick, [above]);
     assert.deepEqual(
-      [picked.exit, picked.answer?.next.map(formatCommand)],
+      [picked.exit, picked.answer?.next?.map(formatCommand)],
       [9, [`raft-inspector recover pick ${members}`]],
     );
     assert.match(
@@ -44,7 +44,7 @@ describe('a place next to the right one', function () {
     );
     const looked = await answerOf(InspectMember, [above]);
     assert.deepEqual(
-      [looked.exit, looked.answer?.next.map(formatCommand)],
+      [looked.exit, looked.answer?.next?.map(formatCommand)],
       [3, [`raft-inspector inspect member ${members}`]],
     );
   });
@@ -54,7 +54,7 @@ describe('a place next to the right one', function () {
     const file = path.join(directory, 'backup.snap');
     fs.copyFileSync(path.join(unpackCase('consul/snapshot-archives-187'), 'good.snap'), file);
     const { answer } = await answerOf(RecoverPick, [file]);
-    assert.deepEqual(answer?.next.map(formatCommand), [`raft-inspector snapshot inspect ${file}`]);
+    assert.deepEqual(answer?.next?.map(formatCommand), [`raft-inspector snapshot inspect ${file}`]);
     fs.rmSync(directory, { recursive: true });
   });
 

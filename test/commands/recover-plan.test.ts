@@ -320,7 +320,7 @@ describe('recover plan', function () {
     const again = recover('fence', work, ['nat/n2']);
     assert.match(
       again.stdout,
-      /^ALREADY FENCED [^]*\/nat\/n2\/FENCED exists, so node start refuses to run; --lift removes it\n$/,
+      /^ALREADY FENCED [^]*\/nat\/n2\/FENCED exists, so node\s+start\s+refuses\s+to\s+run;\s+--lift\s+removes\s+it\n$/,
     );
     const named = recover('fence', work, ['nat/n3', '--plan', 'case-8c6d8b45/plan.json']);
     assert.deepEqual([named.code, /other-cluster/.test(named.stderr)], [4, true]);

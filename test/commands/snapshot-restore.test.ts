@@ -24,7 +24,7 @@ describe('snapshot restore, as typed', function () {
     const words = ['good.db', '--into', 'new', '--name', 'n1', '--address', 'http://127.0.0.1:2380'];
     const preview = run(...words);
     assert.equal(preview.code, 0, preview.stderr);
-    assert.match(preview.stdout, /^PREVIEW {2}.*new, nothing made {2,}etcd-db {2}last entry 1215/);
+    assert.match(preview.stdout, /^PREVIEW {2}.*new, nothing created {2,}etcd-db {2}last entry 1215/);
     assert.match(preview.stdout, /\n {2}member {6}n1 \(a new id\), alone, in a new cluster/);
     assert.equal(
       preview.stderr,

@@ -37,7 +37,8 @@ export interface CommandWords {
 }
 
 /**
- * What can be typed, read once from the manifest: completion scripts are static and never start the tool.
+ * The commands and flags to complete, read once from the manifest: completion scripts are static and never start the
+ * tool.
  * @param names Names that the first argument of a command may be besides a file, by the command's id.
  */
 export function vocabularyOf(

@@ -16,7 +16,7 @@ const OTHER_FLAGS: readonly Row[] = [
   ['-v, --version', 'The version, without a command'],
 ];
 
-/** The help for what was asked, in lines that fit `width`. */
+/** The help for a command, a topic or the whole tool, in lines that fit `width`. */
 export function help(subject: Subject, all: readonly Command.Loadable[], width: number): string[] {
   const commands = new Map(all.filter((command) => !command.hidden).map((command) => [command.id, command]));
   if (subject.kind === 'root') return ROOT_HELP.split('\n');
@@ -29,7 +29,7 @@ export function help(subject: Subject, all: readonly Command.Loadable[], width: 
   return ['Every command takes these flags:', '', ...rows(flags, width)];
 }
 
-/** A topic's commands in the order in which they are used; steps that lead from one to the next are numbered. */
+/** A topic's commands in the order in which they are used; consecutive steps are numbered. */
 function topicHelp(topic: string, commands: ReadonlyMap<string, Command.Loadable>, width: number): string[] {
   const { intro = '', order = '', steps = 0 } = TOPICS[topic] ?? {};
   const named = order.split(' ').map((verb) => (verb.includes(':') ? verb : `${topic}:${verb}`));
@@ -100,7 +100,7 @@ function rows(list: readonly Row[], width: number): string[] {
   });
 }
 
-/** Text as it stands in the source: a line break is a blank, an empty line begins a paragraph, indented lines stay. */
+/** Wraps help text. A line break counts as a space, an empty line starts a paragraph, and indented lines are kept. */
 function paragraphs(text: string, indent: string, width: number): string[] {
   return text
     .trim()

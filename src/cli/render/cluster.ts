@@ -21,7 +21,7 @@ import { counted } from './words.ts';
 
 const CELLS = 20;
 const MOST_EVENTS = 6;
-/** From this lag on, in entries, a cell shows the sign. */
+/** The character that a cell shows for a lag of at least this many entries. */
 const SIGNS: readonly (readonly [number, string])[] = [
   [100_000, '#'],
   [10_000, '*'],
@@ -32,7 +32,7 @@ const SIGNS: readonly (readonly [number, string])[] = [
   [0, '.'],
 ];
 
-/** What `member list --watch` remembers from one look to the next. */
+/** What `member list --watch` remembers between refreshes. */
 export class WatchMemory {
   private readonly cells = new Map<string, string>();
   private readonly log: string[] = [];
@@ -40,7 +40,7 @@ export class WatchMemory {
 
   constructor(private readonly intervalMs: number) {}
 
-  /** Takes a look, or null when no member answered. */
+  /** Records a refresh. `list` is null if no member answered. */
   add(list: MemberList | null, clock: string): void {
     for (const id of new Set([...this.cells.keys(), ...(list?.members ?? []).map((member) => member.id)])) {
       const member = list === null ? undefined : memberOf(list, id);
@@ -74,7 +74,7 @@ function signOf(member: { healthy: boolean; lag: number | null } | undefined): s
   return lag === null ? '?' : (SIGNS.find(([from]) => lag >= from)?.[1] ?? '.');
 }
 
-/** What became different, in words: members that came and went, the leader. */
+/** Describes the changes of leader, members and health between two refreshes. */
 export function changesBetween(before: MemberList, after: MemberList): string[] {
   const changes: string[] = [];
   const name = (id: string | null): string =>

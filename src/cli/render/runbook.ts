@@ -4,7 +4,7 @@ import type { RunbookReport, StepReport } from '../../engine/workflows/runbook/r
 import { capitals, findingLines, hang, head, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 
-/** `runbook run`: every step and how far it is; in full the one that comes next, or all of them with `--verbose`. */
+/** `runbook run`: the status of every step, and the details of the next one (of all, with `--verbose`). */
 export function* runbookLines(
   standing: RunbookReport,
   steps: readonly FileStep[],
@@ -46,7 +46,7 @@ export function* stepLines(step: FileStep, n: number, of: number, style: Style):
     ...(wait === undefined ? [] : [['until', wait]]),
     ...after.map((command) => ['check', command]),
   ];
-  // Whole, so that they can be copied.
+  // Commands are not wrapped, so that they can be copied.
   for (const [what = '', command = ''] of commands)
     for (const [at, line] of command.split('\n').entries())
       yield `  ${(at === 0 ? what : '').padEnd(7)} ${style.command(line)}`;
@@ -55,10 +55,10 @@ export function* stepLines(step: FileStep, n: number, of: number, style: Style):
   if (ask !== undefined) yield* hang(style, '  answer  ', ask);
 }
 
-/** What a step is about, as it begins. */
+/** The title and text of a step. */
 export function* stepHead({ id, title = id, text = '' }: FileStep, n: number, of: number, style: Style): Lines {
   yield style.strong(`${n}/${of}  ${title}`);
-  // Commands in the text stay whole.
+  // Commands in the text are not wrapped.
   for (const line of text === '' ? [] : text.split('\n'))
     if (line.startsWith('    ')) yield `  ${line}`;
     else yield* line.startsWith('- ') ? hang(style, '  - ', line.slice(2)) : hang(style, '  ', line);

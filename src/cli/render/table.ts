@@ -20,8 +20,8 @@ const CHARS = { ...Object.fromEntries(EDGES.split(' ').map((name) => [name, ''])
 const PLAIN = { 'padding-left': 0, 'padding-right': 0, head: [], border: [] };
 
 /**
- * Rows as aligned columns without borders, two spaces apart, never wrapped. Lists of any length are not held: the first
- * `sample` rows decide the widths, others may stick out.
+ * Rows as aligned columns without borders, two spaces apart, never wrapped. The rows are streamed: the first
+ * `sample` rows decide the widths, and later ones may be wider.
  */
 export function* columns<Row>(
   rows: Iterable<Row>,
@@ -39,7 +39,7 @@ export function* columns<Row>(
   const table = new Table({ chars: CHARS, style: PLAIN, colAligns: laid.map((column) => column.align) });
   if (headers) table.push(laid.map((column) => column.header));
   table.push(...first.map((_, at) => laid.map((column) => column.cells[at] ?? '')));
-  // It ends colours that ours have ended already.
+  // cli-table3 adds colour resets that the cells already have.
   const drawn = table.length === 0 ? [] : table.toString().replaceAll('\u001b[39m', '').split('\n');
   for (const line of drawn) yield `  ${line}`.trimEnd();
   for (; !next.done; next = iterator.next()) {

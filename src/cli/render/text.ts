@@ -13,8 +13,7 @@ export function padTo(text: string, width: number, align: 'left' | 'right' = 'le
 }
 
 /**
- * Text behind `before`, broken at blanks to fit; the lines after the first begin where the text does. A longer word
- * stays whole.
+ * Wraps the text after `before` at spaces, with a hanging indent. A word that is too long is not split.
  */
 export function wrapAfter(before: string, text: string, width: number): string[] {
   const lead = escapePart(before);

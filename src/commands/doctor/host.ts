@@ -2,7 +2,7 @@ import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { checkExits, checkFindings, publicReport, hostLines } from '../../cli/render/doctor.ts';
-import { flagsIn } from '../../cli/flags.ts';
+import { flagsIn, textFlag } from '../../cli/flags.ts';
 import { examineHost, type HostReport } from '../../engine/workflows/doctor/host/examine-host.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { command } from '../../engine/model/command.ts';
@@ -29,10 +29,10 @@ directory. It always removes the file and changes nothing else. Use --no-write t
     directory: Args.string({ description: 'Data directory of the member (default: that of the server on this host)' }),
   };
   static override flags = {
-    from: Flags.string({
-      helpValue: '<file>',
-      summary: 'Static pod manifest, systemd unit or configuration file to read ports and certificates from',
-    }),
+    from: textFlag(
+      '<file>',
+      'Static pod manifest, systemd unit or configuration file to read ports and certificates from',
+    ),
     'no-write': Flags.boolean({ summary: 'Skip the disk latency check, so that nothing is written' }),
     cacert: { ...cacert, summary: 'CA certificate that must have signed --cert (PEM)' },
     cert: { ...cert, summary: 'The member certificate to check, if the configuration does not name one (PEM)' },

@@ -35,7 +35,6 @@ anything that is more than 50% worse. Runs of different drills are shown without
       findings: worse.map((measure) =>
         finding('drill-worse', 'warn', `${measure.measure}: ${measure.a} -> ${measure.b}`),
       ),
-      next: [],
       screen: (style) => drillComparisonScreen(compared, style),
     };
   }

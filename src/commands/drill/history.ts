@@ -3,7 +3,7 @@ import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { historyFlag } from '../../cli/drill-session.ts';
-import { durationFlag, givenFlags } from '../../cli/flags.ts';
+import { durationFlag, givenFlags, textFlag } from '../../cli/flags.ts';
 import { drillHistoryScreen } from '../../cli/render/drill.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import {
@@ -59,7 +59,7 @@ limit.`;
   ];
   static override flags = {
     history: historyFlag(),
-    scenario: Flags.string({ helpValue: '<name>', summary: 'Show only this drill' }),
+    scenario: textFlag('<name>', 'Show only this drill'),
     due: Flags.boolean({ summary: 'Exit 10 if a drill is due (for cron or a systemd timer)' }),
     'max-age': durationFlag({ summary: `Age at which a drill is due again (default ${DUE_AFTER_DAYS}d)` }),
   };

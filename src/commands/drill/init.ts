@@ -4,6 +4,7 @@ import { BaseCommand } from '../../cli/base-command.ts';
 import { ENGINES, PRACTICE_ENGINE } from '../../engine/workflows/drill/engines.ts';
 import { columns } from '../../cli/render/table.ts';
 import { command } from '../../engine/model/command.ts';
+import { outputFlag } from '../../cli/flags.ts';
 
 interface DrillInitReport {
   /** The drill file; null when the catalogue was shown. */
@@ -35,7 +36,7 @@ file that explains every field, or writes it to the file given with -o.`;
   ];
   static override args = { scenario: Args.string({ description: 'Name of a drill' }) };
   static override flags = {
-    output: Flags.string({ char: 'o', helpValue: '<file>', summary: 'File to create' }),
+    output: outputFlag('<file>', 'File to create'),
     'cluster-kind': Flags.option({
       aliases: ['engine'],
       options: ENGINES,
@@ -64,7 +65,6 @@ file that explains every field, or writes it to the file given with -o.`;
     if (args.scenario === undefined) {
       return {
         data: { text: null, file: null, scenarios },
-        findings: [],
         next: [
           command('drill run', ['quorum-loss-3'], { output: 'results' }),
           command('drill init', ['quorum-loss-3'], { o: 'drills/quorum-loss.yaml' }),
@@ -93,7 +93,6 @@ file that explains every field, or writes it to the file given with -o.`;
       (await import('../../engine/workflows/recover/case/case-directory.ts')).writeNewFile(flags.output, text);
     return {
       data: { text, file: flags.output ?? null, scenarios },
-      findings: [],
       next: [command('drill run', [flags.output ?? args.scenario], { output: 'results' })],
       screen: (style) =>
         flags.output === undefined ? text.trimEnd().split('\n') : [`${style.good('WRITTEN')}  ${flags.output}`],

@@ -8,6 +8,7 @@ import { UsageError } from '../../engine/errors.ts';
 import { locateRecord, readHistory, readRecord, runsBefore } from '../../engine/workflows/drill/history.ts';
 import type { DrillRecord } from '../../engine/model/drill-record.ts';
 import { shellCommand } from '../../engine/model/command.ts';
+import { outputFlag } from '../../cli/flags.ts';
 
 const FORMATS = ['table', 'md', 'html', 'json', 'junit', 'yaml'] as const;
 
@@ -31,7 +32,7 @@ HTML report is a single printable file without scripts, and includes the trend o
       helpValue: FORMATS.join('|'),
       summary: 'Output format (default table, or from the file name)',
     }),
-    output: Flags.string({ char: 'o', helpValue: '<file>', summary: 'File to create' }),
+    output: outputFlag('<file>', 'File to create'),
     history: historyFlag('Directory of past runs, for the trend'),
   };
 
@@ -74,7 +75,6 @@ HTML report is a single printable file without scripts, and includes the trend o
     return {
       data: record,
       findings,
-      next: [],
       screen: (style) => (text === undefined ? drillScreen(record, runsBefore(record, records), style) : lines()),
       markdown: lines,
     };

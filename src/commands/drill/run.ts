@@ -3,7 +3,7 @@ import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { changeFlags } from '../../cli/consent.ts';
 import { DrillSession, historyFlag } from '../../cli/drill-session.ts';
-import { givenFlags } from '../../cli/flags.ts';
+import { givenFlags, textFlag } from '../../cli/flags.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { command, helpCommand } from '../../engine/model/command.ts';
@@ -58,7 +58,7 @@ and 11 if the drill could not run.`;
       summary: 'Directory for the record and the report (HTML, Markdown, JUnit)',
     }),
     history: historyFlag('Directory of past runs, to which this run is added'),
-    seed: Flags.string({ helpValue: '<word>', summary: 'Random seed; runs with the same seed break the same members' }),
+    seed: textFlag('<word>', 'Random seed; runs with the same seed break the same members'),
     ...hookFlags,
     ...liveFlags,
     confirm: changeFlags.confirm,

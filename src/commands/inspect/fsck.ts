@@ -2,7 +2,7 @@ import { Flags } from '@oclif/core';
 import { compareOpened } from '../../cli/agreement.ts';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { givenFlags, placeArg } from '../../cli/flags.ts';
+import { givenFlags, placeArg, textFlag } from '../../cli/flags.ts';
 import { lockedExits, openNamed, placeFindings, placeFlags } from '../../cli/places.ts';
 import { fsckLines } from '../../cli/render/agreement.ts';
 import { contextOf } from '../../cli/render/words.ts';
@@ -31,10 +31,7 @@ warning when you use --fail-on warn.`;
     'fail-on': Flags.option({ options: ['warn', 'error'] as const, default: 'error' as const })({
       summary: 'Lowest severity that causes exit 3',
     }),
-    decode: Flags.string({
-      helpValue: '<name or command>',
-      summary: 'Decoder for entries (default: chosen by the store)',
-    }),
+    decode: textFlag('<name or command>', 'Decoder for entries (default: chosen by the store)'),
   };
 
   protected async execute(): Promise<Answer<FsckReport>> {

@@ -1,7 +1,7 @@
 import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { givenFlags, placeArg } from '../../cli/flags.ts';
+import { givenFlags, placeArg, textFlag } from '../../cli/flags.ts';
 import { oneReading, openNamed, placeFlags } from '../../cli/places.ts';
 import { decodedFields, logLines, type LogRow } from '../../cli/render/log.ts';
 import { head } from '../../cli/render/screen.ts';
@@ -38,15 +38,14 @@ store, unless you add --decode. Memory use does not grow with the size of the lo
     term: Flags.integer({ ...counter, helpValue: '<n>', summary: 'Show only entries of this term' }),
     kind: Flags.string({ options: ['command', 'noop', 'conf-change'], summary: 'Show only entries of this kind' }),
     tail: Flags.integer({ min: 1, helpValue: '<n>', summary: 'Show only the last n entries' }),
-    decode: Flags.string({
-      helpValue: '<name or command>',
-      summary: 'Decoder: etcd, consul, sider, or a program that reads an entry and prints a line of JSON',
-    }),
-    from: Flags.string({
-      helpValue: '<index|file>',
-      summary:
-        'Read the data directory from a static pod manifest, systemd unit or server configuration; a number means --from-index',
-    }),
+    decode: textFlag(
+      '<name or command>',
+      'Decoder: etcd, consul, sider, or a program that reads an entry and prints a line of JSON',
+    ),
+    from: textFlag(
+      '<index|file>',
+      'Read the data directory from a static pod manifest, systemd unit or server configuration; a number means --from-index',
+    ),
   };
 
   protected async execute(): Promise<Answer<{ label: string; entries: Iterable<LogRow> }>> {

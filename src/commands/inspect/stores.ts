@@ -21,8 +21,6 @@ identify it.`;
     }));
     return {
       data: { stores },
-      findings: [],
-      next: [],
       *screen(style) {
         yield `${style.strong('STORES')}  ${stores.length} can be read`;
         for (const store of stores) {

@@ -18,6 +18,7 @@ import { kvWrittenLine } from '../../cli/render/cluster.ts';
 import { EXIT, UsageError } from '../../engine/errors.ts';
 import type { KvExpectation } from '../../engine/raft/native/kv-command.ts';
 import { command } from '../../engine/model/command.ts';
+import { textFlag } from '../../cli/flags.ts';
 
 interface KvCasReport {
   key: string;
@@ -40,10 +41,7 @@ export default class KvCas extends BaseCommand<KvCasReport> {
   ];
   static override args = { key: keyArg, value: valueArg };
   static override flags = {
-    'value-is': Flags.string({
-      helpValue: '<value>',
-      summary: 'Expect this value; - reads it from stdin, @file from a file',
-    }),
+    'value-is': textFlag('<value>', 'Expect this value; - reads it from stdin, @file from a file'),
     'revision-is': Flags.integer({
       min: 1,
       helpValue: '<n>',
@@ -76,7 +74,6 @@ export default class KvCas extends BaseCommand<KvCasReport> {
       const retry = command('kv cas', [], { ...connection, 'revision-is': found?.revision, literal: flags.literal });
       return {
         data: { key: args.key, swapped: outcome.swapped, revision: outcome.swapped ? outcome.revision : null, found },
-        findings: [],
         exits: outcome.swapped ? [] : [EXIT.findings],
         next: found === null ? [] : [{ ...retry, data: [args.key, args.value] }],
         screen: function* (style) {

@@ -29,8 +29,6 @@ the command exits 0, and the JSON has "deleted": false.`;
         .delete(key, { timeoutMs: this.globals.timeout ?? KV_TIMEOUT_MS });
       return {
         data: { key: args.key, deleted: existed, revision },
-        findings: [],
-        next: [],
         screen: (style) => [kvWrittenLine('delete', key, revision, existed ? '' : 'there was no such key', style)],
       };
     });

@@ -4,7 +4,7 @@ import { BaseCommand } from '../../cli/base-command.ts';
 import { escapeControl } from '../../cli/escape.ts';
 import { durationFlag } from '../../cli/flags.ts';
 import { KV_TIMEOUT_MS, keyArg, keyBytes, jsonValue } from '../../cli/kv-args.ts';
-import { withCluster } from '../../cli/live-command.ts';
+import { readCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { writeError } from '../../cli/output.ts';
 import { kvGetLines } from '../../cli/render/cluster.ts';
@@ -62,33 +62,28 @@ base64.`;
     const { args, flags } = await this.parse(KvGet);
     const key = keyBytes(args.key);
     const level = levelFrom(flags.consistency, flags['max-staleness']);
-    return withCluster(
-      flags,
-      async ({ cluster }) => {
-        const timeoutMs = this.globals.timeout ?? KV_TIMEOUT_MS;
-        const read = await cluster.kv().get(key, { level, timeoutMs });
-        const { found, index, leaderContactMs } = read;
-        const isMissing = found === null && flags['must-exist'];
-        return {
-          data: {
-            key: args.key,
-            ...jsonValue(found?.value ?? null),
-            revision: found?.revision ?? null,
-            consistency: level.kind,
-            index,
-            leaderContactMs,
-          },
-          findings: isMissing ? [finding('no-such-key', 'error', `key ${args.key} does not exist`)] : [],
-          next: [],
-          screen: (style) => {
-            // This goes to stderr, because a pipe must get only the value.
-            if (isMissing) writeError(`key ${escapeControl(args.key)} does not exist\n`);
-            return kvGetLines(read, level.kind, style);
-          },
-        };
-      },
-      { looks: true },
-    );
+    return readCluster(flags, async ({ cluster }) => {
+      const timeoutMs = this.globals.timeout ?? KV_TIMEOUT_MS;
+      const read = await cluster.kv().get(key, { level, timeoutMs });
+      const { found, index, leaderContactMs } = read;
+      const isMissing = found === null && flags['must-exist'];
+      return {
+        data: {
+          key: args.key,
+          ...jsonValue(found?.value ?? null),
+          revision: found?.revision ?? null,
+          consistency: level.kind,
+          index,
+          leaderContactMs,
+        },
+        findings: isMissing ? [finding('no-such-key', 'error', `key ${args.key} does not exist`)] : [],
+        screen: (style) => {
+          // This goes to stderr, because a pipe must get only the value.
+          if (isMissing) writeError(`key ${escapeControl(args.key)} does not exist\n`);
+          return kvGetLines(read, level.kind, style);
+        },
+      };
+    });
   }
 }
 

@@ -38,7 +38,6 @@ the write took effect.`;
         .put(key, value, { timeoutMs: this.globals.timeout ?? KV_TIMEOUT_MS });
       return {
         data: { key: args.key, revision, existed, bytes: value.length },
-        findings: [],
         next: [{ ...command('kv get', [], connection), data: [args.key] }],
         screen: (style) => [
           kvWrittenLine('put', key, revision, existed === null ? '' : existed ? 'replaced' : 'new key', style),

@@ -60,8 +60,6 @@ encoding, revision}. Exits 4 (compacted) if --from-revision is older than the hi
       };
       return {
         data: null,
-        findings: [],
-        next: [],
         screen: () => [],
         live: {
           mode: 'append',

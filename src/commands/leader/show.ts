@@ -1,6 +1,6 @@
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { withCluster } from '../../cli/live-command.ts';
+import { readCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { leaderLines } from '../../cli/render/cluster.ts';
 import { EXIT } from '../../engine/errors.ts';
@@ -21,20 +21,15 @@ no leader.`;
 
   protected async execute(): Promise<Answer<LeaderView>> {
     const { flags } = await this.parse(LeaderShow);
-    return withCluster(
-      flags,
-      async ({ cluster, connection }) => {
-        const view = await cluster.leader({ timeoutMs: this.globals.timeout ?? TIMEOUT_MS });
-        const { leader } = view;
-        return {
-          data: view,
-          findings: [],
-          exits: leader === null ? [EXIT.unreachable] : [],
-          next: leader === null ? [command('member list', [], connection)] : [],
-          screen: (style) => leaderLines(view, cluster.kind, Date.now(), style),
-        };
-      },
-      { looks: true },
-    );
+    return readCluster(flags, async ({ cluster, connection }) => {
+      const view = await cluster.leader({ timeoutMs: this.globals.timeout ?? TIMEOUT_MS });
+      const { leader } = view;
+      return {
+        data: view,
+        exits: leader === null ? [EXIT.unreachable] : [],
+        next: leader === null ? [command('member list', [], connection)] : [],
+        screen: (style) => leaderLines(view, cluster.kind, Date.now(), style),
+      };
+    });
   }
 }

@@ -11,6 +11,7 @@ import { memberNamed, nameOf } from '../../engine/live/member-list.ts';
 import { chooseTarget, stepDown, type StepdownReport } from '../../engine/live/leader-gap.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { command, commandText, withFlags } from '../../engine/model/command.ts';
+import { textFlag } from '../../cli/flags.ts';
 
 interface StepdownData {
   state: 'preview' | 'done' | 'already';
@@ -41,7 +42,7 @@ no-leader.`;
     '<%= config.bin %> <%= command.id %> --to n2 --execute --lab ./lab --json',
   ];
   static override flags = {
-    to: Flags.string({ helpValue: '<id>', summary: 'The member that should become leader' }),
+    to: textFlag('<id>', 'The member that should become leader'),
     'max-lag': Flags.integer({
       min: 0,
       default: MAX_LAG_ENTRIES,
@@ -85,8 +86,6 @@ no-leader.`;
       if (target === list.leader) {
         return {
           data: { state: 'already', before, after: before, gapMs: 0, target, overrides: [] },
-          findings: [],
-          next: [],
           screen,
         };
       }
@@ -101,7 +100,6 @@ no-leader.`;
       if (consent === 'preview') {
         return {
           data: { state: 'preview', before, after: null, gapMs: null, target, overrides: [...overrides] },
-          findings: [],
           next: [withFlags(again, executeFlags(list.clusterId, severe !== null && !isLab))],
           screen,
         };
@@ -117,7 +115,6 @@ no-leader.`;
           target,
           overrides: [...overrides],
         },
-        findings: [],
         next: [command('member list', [], connection)],
         screen: (style) => screen(style, done),
       };

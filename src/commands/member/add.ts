@@ -4,6 +4,7 @@ import { addressArg, addressOf, checkNewMember, memberIdArg } from '../../cli/me
 import { type MembershipChangeReport, MembershipCommand, membershipFlags } from '../../cli/membership-command.ts';
 import { checkPeerAddress, refuseUsedDirectory } from '../../engine/workflows/membership/join-settings.ts';
 import { command } from '../../engine/model/command.ts';
+import { textFlag } from '../../cli/flags.ts';
 
 const TIMEOUT_MS = 60_000;
 
@@ -24,11 +25,11 @@ name-in-use, address-in-use, not-empty, too-many-learners, change-pending.`;
   ];
   static override args = { id: memberIdArg, address: addressArg };
   static override flags = {
-    data: Flags.string({
-      helpValue: '<dir>',
-      summary: 'Data directory of the new member, if on this machine; it must be empty or not exist (not-empty)',
-    }),
-    name: Flags.string({ helpValue: '<name>', summary: 'Name of the new member (default: its id)' }),
+    data: textFlag(
+      '<dir>',
+      'Data directory of the new member, if on this machine; it must be empty or not exist (not-empty)',
+    ),
+    name: textFlag('<name>', 'Name of the new member (default: its id)'),
     'no-wait': Flags.boolean({ summary: 'Return as soon as the change is committed, without waiting for the member' }),
     ...membershipFlags,
   };

@@ -1,7 +1,7 @@
 import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { FORMATS } from '../../cli/flags.ts';
-import { withCluster, withStream } from '../../cli/live-command.ts';
+import { readCluster, withStream } from '../../cli/live-command.ts';
 import { liveFlags, type OpenedCluster } from '../../cli/live-flags.ts';
 import { parseDuration } from '../../cli/measure.ts';
 import { WatchMemory, memberListLines, prometheusLines } from '../../cli/render/cluster.ts';
@@ -63,21 +63,17 @@ not be read.`;
       this.stopAtTimeout();
       return withStream(flags, async (opened) => this.watching(opened, everyMs, timeoutMs));
     }
-    return withCluster(
-      flags,
-      async ({ cluster, connection }) => {
-        const list = await cluster.memberList({ timeoutMs });
-        return {
-          data: list,
-          findings: findingsOf(list),
-          exits: exitsOf(list),
-          next: nextAfter(list, cluster.kind, connection),
-          screen: (style) =>
-            flags.format === 'prom' ? prometheusLines(list, cluster.kind) : memberListLines(list, cluster.kind, style),
-        };
-      },
-      { looks: true },
-    );
+    return readCluster(flags, async ({ cluster, connection }) => {
+      const list = await cluster.memberList({ timeoutMs });
+      return {
+        data: list,
+        findings: findingsOf(list),
+        exits: exitsOf(list),
+        next: nextAfter(list, cluster.kind, connection),
+        screen: (style) =>
+          flags.format === 'prom' ? prometheusLines(list, cluster.kind) : memberListLines(list, cluster.kind, style),
+      };
+    });
   }
 
   /** `--watch=500ms`: oclif has no flags with an optional value. */
@@ -117,9 +113,7 @@ not be read.`;
     const watchKeys = (): (() => void) => onKey(() => this.stop());
     return {
       data: EMPTY,
-      findings: [],
       exits,
-      next: [],
       screen: () => [],
       live: {
         mode: 'redraw',

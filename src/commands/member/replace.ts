@@ -1,4 +1,4 @@
-import { Args, Flags } from '@oclif/core';
+import { Args } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { addressArg, addressOf, checkNewMember } from '../../cli/member-args.ts';
 import {
@@ -9,6 +9,7 @@ import {
 } from '../../cli/membership-command.ts';
 import { checkPeerAddress, refuseUsedDirectory } from '../../engine/workflows/membership/join-settings.ts';
 import { command } from '../../engine/model/command.ts';
+import { textFlag } from '../../cli/flags.ts';
 
 const TIMEOUT_MS = 5 * 60_000;
 
@@ -28,11 +29,11 @@ After an interruption (exit 8), run the same command again. It continues where i
     address: addressArg,
   };
   static override flags = {
-    data: Flags.string({
-      helpValue: '<dir>',
-      summary: 'Data directory of the new member, if on this machine; it must be empty or not exist (not-empty)',
-    }),
-    name: Flags.string({ helpValue: '<name>', summary: 'Name of the new member (default: its id)' }),
+    data: textFlag(
+      '<dir>',
+      'Data directory of the new member, if on this machine; it must be empty or not exist (not-empty)',
+    ),
+    name: textFlag('<name>', 'Name of the new member (default: its id)'),
     case: caseFlag,
     ...membershipFlags,
   };

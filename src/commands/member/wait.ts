@@ -1,6 +1,6 @@
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { REAL_TIME, withCluster } from '../../cli/live-command.ts';
+import { readCluster, REAL_TIME } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { showDuration } from '../../cli/measure.ts';
 import { memberIdArg } from '../../cli/member-args.ts';
@@ -30,29 +30,24 @@ started. Exits 6 if that takes longer than --timeout (default 1m), and 4 if the 
 
   protected async execute(): Promise<Answer<MemberWaitReport>> {
     const { args, flags } = await this.parse(MemberWait);
-    return withCluster(
-      flags,
-      async ({ cluster, connection }) => {
-        const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
-        const id = productNamed(cluster.kind).membership.assignsIds
-          ? (memberNamed(await cluster.memberList({ timeoutMs }), args.id)?.id ?? args.id)
-          : args.id;
-        const { list, member, waitedMs } = await waitForMember(cluster, id, { timeoutMs, ...REAL_TIME });
-        const name = productNamed(cluster.kind).membership.assignsIds ? nameOf(list, member.id) : member.id;
-        return {
-          data: { member, waitedMs },
-          findings: [],
-          next:
-            member.role === 'learner' && !productNamed(cluster.kind).membership.joinsByItself
-              ? [command('member promote', [name], connection)]
-              : [],
-          screen: (style) => [
-            `${style.good('OK')}  ${escapeControl(name)} is healthy and caught up, entry ${member.matchIndex}` +
-              style.dim(`  after ${showDuration(waitedMs)}`),
-          ],
-        };
-      },
-      { looks: true },
-    );
+    return readCluster(flags, async ({ cluster, connection }) => {
+      const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
+      const id = productNamed(cluster.kind).membership.assignsIds
+        ? (memberNamed(await cluster.memberList({ timeoutMs }), args.id)?.id ?? args.id)
+        : args.id;
+      const { list, member, waitedMs } = await waitForMember(cluster, id, { timeoutMs, ...REAL_TIME });
+      const name = productNamed(cluster.kind).membership.assignsIds ? nameOf(list, member.id) : member.id;
+      return {
+        data: { member, waitedMs },
+        next:
+          member.role === 'learner' && !productNamed(cluster.kind).membership.joinsByItself
+            ? [command('member promote', [name], connection)]
+            : [],
+        screen: (style) => [
+          `${style.good('OK')}  ${escapeControl(name)} is healthy and caught up, entry ${member.matchIndex}` +
+            style.dim(`  after ${showDuration(waitedMs)}`),
+        ],
+      };
+    });
   }
 }

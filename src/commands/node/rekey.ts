@@ -37,7 +37,6 @@ again.`;
     const retired = from.filter((id) => id !== to && id !== NO_KEY);
     return {
       data,
-      findings: [],
       next: [command('node start', [], { config: flags.config })],
       *screen(style) {
         const now = to === NO_KEY ? 'not encrypted' : `encrypted with key ${to}`;

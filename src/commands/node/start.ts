@@ -3,6 +3,7 @@ import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { buildVersion } from '../../cli/build-version.ts';
 import { isTerminal } from '../../cli/output.ts';
+import { textFlag } from '../../cli/flags.ts';
 
 export interface NodeStartReport {
   memberId: string;
@@ -24,10 +25,7 @@ member-mismatch, not-initialised, fenced, address-in-use.`;
   ];
   static override flags = {
     config: Flags.string({ required: true, helpValue: '<file>', summary: 'Configuration of the member (YAML)' }),
-    'ready-file': Flags.string({
-      helpValue: '<file>',
-      summary: 'File to create while the member is serving, for process supervisors',
-    }),
+    'ready-file': textFlag('<file>', 'File to create while the member is serving, for process supervisors'),
   };
 
   /** A member runs until it is stopped. */
@@ -54,8 +52,6 @@ member-mismatch, not-initialised, fenced, address-in-use.`;
     }
     return {
       data: { memberId: end.memberId, reason: end.reason, ranMs: Date.now() - startedAt },
-      findings: [],
-      next: [],
       screen: () => [],
     };
   }

@@ -1,5 +1,4 @@
 import path from 'node:path';
-import { Flags } from '@oclif/core';
 import {
   afterApplyLines,
   resultFindings,
@@ -23,7 +22,7 @@ import { type RecoveryPlan } from '../../engine/model/plan.ts';
 import { prepareApply } from '../../engine/workflows/recover/apply/apply.ts';
 import { recoveryStatus } from '../../engine/workflows/recover/apply/status.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
-import { givenFlags } from '../../cli/flags.ts';
+import { givenFlags, textFlag } from '../../cli/flags.ts';
 import { undoCommand } from '../../engine/workflows/recover/commands.ts';
 import { command, type Command, formatCommand, withFlags } from '../../engine/model/command.ts';
 
@@ -47,14 +46,11 @@ original data.`;
   ];
   static override args = { plan: planArg };
   static override flags = {
-    data: Flags.string({
-      helpValue: '<dir>',
-      summary: 'Data directory of this member, if it differs from the one in the plan',
-    }),
-    into: Flags.string({
-      helpValue: '<dir|.tgz>',
-      summary: 'Build the result in a new or empty directory, or a new archive, and leave the source unchanged',
-    }),
+    data: textFlag('<dir>', 'Data directory of this member, if it differs from the one in the plan'),
+    into: textFlag(
+      '<dir|.tgz>',
+      'Build the result in a new or empty directory, or a new archive, and leave the source unchanged',
+    ),
     ...backupFlags,
     ...caseFlags,
     ...othersFlags,
@@ -106,7 +102,7 @@ original data.`;
       const warnings = resultFindings(plan).filter(({ severity }) => severity !== 'info');
       return {
         ...preview,
-        findings: [...preview.findings, ...warnings],
+        findings: [...(preview.findings ?? []), ...warnings],
         screen: (style) => [...preview.screen(style), ...warningLines(warnings, style)],
       };
     }

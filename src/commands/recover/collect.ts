@@ -4,7 +4,7 @@ import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { CaseCommand, caseFlags } from '../../cli/case-command.ts';
 import { escapeJson, hashKey } from '../../cli/escape.ts';
-import { placeArg } from '../../cli/flags.ts';
+import { outputFlag, placeArg } from '../../cli/flags.ts';
 import { showSize } from '../../cli/measure.ts';
 import { openNamed, originals, placeFlags } from '../../cli/places.ts';
 import { hang } from '../../cli/render/screen.ts';
@@ -47,11 +47,7 @@ doubt. It is not written next to the data unless you ask for that with -o.`;
   static override strict = false;
   static override args = { place: placeArg() };
   static override flags = {
-    output: Flags.string({
-      char: 'o',
-      helpValue: '<file or dir>',
-      summary: 'File to write, or a directory for several members; - for stdout',
-    }),
+    output: outputFlag('<file or dir>', 'File to write, or a directory for several members; - for stdout'),
     ...caseFlags,
     'hash-state': Flags.boolean({
       hidden: true,
@@ -140,7 +136,6 @@ doubt. It is not written next to the data unless you ask for that with -o.`;
     return {
       data: { files: [{ label, path: '-', bytes: Buffer.byteLength(text), digest: only.digest, health, lastEntry }] },
       findings: only.findings,
-      next: [],
       findingsDecide: false,
       screen: () => escapeJson(text).trimEnd().split('\n'),
     };

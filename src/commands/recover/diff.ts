@@ -30,8 +30,6 @@ differ.`;
     const differences = diffPlans(a, b);
     return {
       data: { a: a.planId, b: b.planId, equal: differences.length === 0, differences },
-      findings: [],
-      next: [],
       screen: (style) => planDiffScreen([a, b], differences, style),
     };
   }

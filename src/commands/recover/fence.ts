@@ -6,8 +6,9 @@ import { fenceLines } from '../../cli/render/apply.ts';
 import type { RecoveryPlan } from '../../engine/model/plan.ts';
 import { fence, type FenceReport } from '../../engine/workflows/recover/apply/fence.ts';
 import { caseDirectories, planFiles } from '../../engine/workflows/recover/case/case-files.ts';
-import { givenFlags } from '../../cli/flags.ts';
+import { givenFlags, textFlag } from '../../cli/flags.ts';
 import { command } from '../../engine/model/command.ts';
+import { changeFlags } from '../../cli/consent.ts';
 
 export default class RecoverFence extends CaseCommand<FenceReport> {
   static override summary = 'Keep an old member from starting again';
@@ -28,13 +29,13 @@ It refuses to fence a directory that a running server is using, or the data that
     dir: Args.string({ required: true, description: 'Data directory of the member that must not start again' }),
   };
   static override flags = {
-    plan: Flags.string({
-      helpValue: '<plan>',
-      summary: 'The recovery plan: a file, or the start of its id (default: the only plan of the case, if any)',
-    }),
+    plan: textFlag(
+      '<plan>',
+      'The recovery plan: a file, or the start of its id (default: the only plan of the case, if any)',
+    ),
     lift: Flags.boolean({ summary: 'Remove the fence' }),
     ...caseFlags,
-    execute: Flags.boolean({ helpGroup: 'CHANGE', summary: 'Make the change; without this flag, only preview it' }),
+    execute: changeFlags.execute,
   };
 
   protected async execute(): Promise<Answer<FenceReport>> {
@@ -51,7 +52,6 @@ It refuses to fence a directory that a running server is using, or the data that
     if (plan !== null && report.planId === null) this.keepIn(null);
     return {
       data: report,
-      findings: [],
       next: report.state === 'preview' ? [again] : [],
       screen: (style) => fenceLines(report, lift, style),
     };

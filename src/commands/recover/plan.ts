@@ -1,11 +1,10 @@
 import fs from 'node:fs';
-import { Flags } from '@oclif/core';
 import { resultFindings } from '../../cli/after-apply.ts';
 import type { Answer } from '../../cli/answer.ts';
 import { CaseCommand, shortestPlanName, caseFlags } from '../../cli/case-command.ts';
 import { escapeJson } from '../../cli/escape.ts';
 import { factFlags, refuseWithoutSource, surveyAndPick } from '../../cli/survey-pick.ts';
-import { givenFlags, placeArg } from '../../cli/flags.ts';
+import { givenFlags, outputFlag, placeArg } from '../../cli/flags.ts';
 import { overridesOf } from '../../cli/live-command.ts';
 import { originals, placeFlags } from '../../cli/places.ts';
 import { addressFindings, connectionFlags, decisionsOf, planFlags } from '../../cli/plan-flags.ts';
@@ -32,16 +31,17 @@ import { planCommand, type PlanName, undoCommand } from '../../engine/workflows/
 import { command, type Command, flagWords, formatCommand, withFlags } from '../../engine/model/command.ts';
 
 export default class RecoverPlan extends CaseCommand<RecoveryPlan> {
-  static override summary = 'Write the plan of a recovery; changes no data';
-  static override description = `Picks the source as recover pick does, and works out every change to its files. Do not
-edit the plan: apply rejects a changed file. Create a new one instead.
+  static override summary = 'Write a recovery plan, without changing any data';
+  static override description = `Picks the source in the same way as recover pick, and works out every change to its
+files. Do not edit the plan, because recover apply rejects a modified file. Create a new plan instead.
 
-Entries in doubt are kept, unless you say --in-doubt drop. Entries known to be committed are never cut.
+Entries in doubt are kept unless you add --in-doubt drop. Entries that are known to be committed are never dropped.
 
-Kubernetes data gets a revision bump unless it is proven that no write is lost. --bump-revision 0 turns that off.
+For Kubernetes data, the revision is bumped unless it is proven that no write is lost. Use --bump-revision 0 to turn
+that off.
 
-A refusal names its rule (exit 4). certain-loss, other-source and quorum-present can be lifted with --override, one at
-a time.`;
+A refusal (exit 4) names its rule. You can lift certain-loss, other-source and quorum-present, each with its own
+--override.`;
   static override examples = [
     '<%= config.bin %> recover plan n1',
     '<%= config.bin %> recover plan n1 n2.tgz case-8c6d8b45/evidence/n3.json --dead n4,n5',
@@ -51,11 +51,7 @@ a time.`;
   static override args = { place: placeArg() };
   static override flags = {
     ...planFlags,
-    output: Flags.string({
-      char: 'o',
-      helpValue: '<file>',
-      summary: 'Where to write the plan (default: the case directory); - for stdout',
-    }),
+    output: outputFlag('<file>', 'Where to write the plan (default: the case directory); - for stdout'),
     ...caseFlags,
     ...placeFlags,
     ...connectionFlags,
@@ -133,9 +129,7 @@ a time.`;
   private toStdout(plan: RecoveryPlan): Answer<RecoveryPlan> {
     return {
       data: plan,
-      findings: [],
       findingsDecide: false,
-      next: [],
       screen: () => escapeJson(planText(plan)).trimEnd().split('\n'),
     };
   }

@@ -23,6 +23,7 @@ import { renderHtml } from '../../engine/report/html.ts';
 import { renderMarkdown } from '../../engine/report/markdown.ts';
 import { planCommand, type PlanName, undoCommand } from '../../engine/workflows/recover/commands.ts';
 import { type Command, formatCommand, withFlags } from '../../engine/model/command.ts';
+import { outputFlag } from '../../cli/flags.ts';
 
 export interface RecoverReport {
   page: ReportPage;
@@ -34,10 +35,11 @@ const FORMATS: readonly ReportFormat[] = ['md', 'html', 'json'];
 
 export default class RecoverReportCommand extends CaseCommand<RecoverReport> {
   static override summary = 'Write a report of the recovery';
-  static override description = `What broke, what was done, what is proven and what is not, with every command, check
-and digest in the case directory. An unfinished recovery can be reported too, and is marked as such.
+  static override description = `The report says what failed, what was done, and what is and is not proven. It lists
+every command, check and digest in the case directory. You can also report on an unfinished recovery, which is marked as
+unfinished.
 
-HTML is one file without scripts, for screen and paper.`;
+The HTML report is a single printable file without scripts.`;
   static override examples = [
     '<%= config.bin %> recover report',
     '<%= config.bin %> recover report -o report.html',
@@ -50,7 +52,7 @@ HTML is one file without scripts, for screen and paper.`;
       helpValue: FORMATS.join('|'),
       summary: 'Format (default: from the file name, else md)',
     }),
-    output: Flags.string({ char: 'o', helpValue: '<file>', summary: 'File to create (default: stdout)' }),
+    output: outputFlag('<file>', 'File to create (default: stdout)'),
     ...caseFlags,
   };
 
@@ -72,7 +74,7 @@ HTML is one file without scripts, for screen and paper.`;
     if (flags.output === undefined || flags.output === '-') {
       if (this.globals.json && flags.output === '-')
         throw new UsageError('--json and -o - both want stdout', 'Leave one of them out');
-      return { data: { page, output: null }, findings: [], next, screen: lines, markdown: lines };
+      return { data: { page, output: null }, next, screen: lines, markdown: lines };
     }
     writeNewFile(flags.output, text);
     const output = {
@@ -83,7 +85,6 @@ HTML is one file without scripts, for screen and paper.`;
     };
     return {
       data: { page, output },
-      findings: [],
       next,
       markdown: () => [`${page.verdict}: report written to ${escapeControl(output.path)}`],
       screen: (style) => [

@@ -1,5 +1,4 @@
 import fs from 'node:fs';
-import { Flags } from '@oclif/core';
 import { pickAgain, verifyCommand, isLabMember } from '../../cli/after-apply.ts';
 import type { Answer } from '../../cli/answer.ts';
 import { type OpenedPlan, caseFlags, planArg, PlanCommand } from '../../cli/case-command.ts';
@@ -18,21 +17,19 @@ import { findWorkArea } from '../../engine/workflows/recover/apply/work-area.ts'
 import { readResult, VERIFICATION_FILE } from '../../engine/workflows/recover/case/case-results.ts';
 import { planCommand, undoCommand } from '../../engine/workflows/recover/commands.ts';
 import { withFlags } from '../../engine/model/command.ts';
+import { textFlag } from '../../cli/flags.ts';
 
 /** The most urgent first. */
 const ORDER: readonly RecoveryStatus['state'][] = ['undoing', 'applying', 'planned', 'applied', 'undone'];
 
 export default class RecoverStatus extends PlanCommand<RecoveryStatus> {
-  static override summary = 'Show how far a recovery has got, and what is next';
-  static override description = `Reads the journal that is kept with the data, which is written before and after each
-step. Exit 8 when a step was started and not finished.`;
+  static override summary = 'Show the progress of a recovery and the next step';
+  static override description = `Reads the journal, which is stored with the data and written before and after each
+step. Exits 8 if a step was started but not finished.`;
   static override examples = ['<%= config.bin %> recover status', '<%= config.bin %> recover status 5c2e91 --json'];
   static override args = { plan: planArg };
   static override flags = {
-    data: Flags.string({
-      helpValue: '<dir>',
-      summary: 'Data directory, if the plan was applied to another one than it names',
-    }),
+    data: textFlag('<dir>', 'Data directory, if it differs from the one in the plan'),
     ...caseFlags,
   };
 
@@ -74,7 +71,6 @@ step. Exit 8 when a step was started and not finished.`;
     }[status.state];
     return {
       data: status,
-      findings: [],
       exits: status.state === 'applying' || status.state === 'undoing' ? [EXIT.partial] : [],
       next,
       *screen(style) {

@@ -1,5 +1,4 @@
 import path from 'node:path';
-import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { CaseCommand, type OpenedPlan, caseFlags, planArg } from '../../cli/case-command.ts';
 import { changeFlags } from '../../cli/consent.ts';
@@ -24,6 +23,7 @@ import { findCase } from '../../engine/workflows/recover/case/case-files.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { planCommand, undoCommand } from '../../engine/workflows/recover/commands.ts';
 import { command, type ToolCommand, withFlags } from '../../engine/model/command.ts';
+import { textFlag } from '../../cli/flags.ts';
 
 /** Without a plan: what can be undone. */
 interface UndoList {
@@ -35,13 +35,14 @@ type Asked = { plan: RecoveryPlan; given: ToolCommand<'recover undo'>; caseDir: 
 
 export default class RecoverUndo extends CaseCommand<UndoReport | UndoList> {
   static override summary = 'Restore the data as it was before apply';
-  static override description = `Without a plan, lists what can be undone. The backup is verified first, restored in the
-work directory and swapped in by rename: names, content, modes, owners and times are as before.
+  static override description = `Without a plan, lists the plans that can be undone. The backup is verified, restored in
+the work directory, and then renamed into place. File names, contents, modes, owners and times are all restored.
 
-Refuses when a server may have accepted writes since the apply (exit 7), because they would be lost. With --override
-${MOVED_ON} it restores the original anyway, and keeps the present data in the work directory.
+If a server may have accepted writes since the plan was applied, the command refuses (exit 7), because those writes
+would be lost. With --override ${MOVED_ON}, it restores the original anyway and keeps the current data in the work
+directory.
 
-If the disk was moved or mounted elsewhere since the apply, name the data directory with --data.`;
+If the disk has been moved or mounted elsewhere since, give the data directory with --data.`;
   static override examples = [
     '<%= config.bin %> recover undo',
     '<%= config.bin %> recover undo 5c2e91 --execute',
@@ -49,11 +50,10 @@ If the disk was moved or mounted elsewhere since the apply, name the data direct
   ];
   static override args = { plan: planArg };
   static override flags = {
-    data: Flags.string({
-      helpValue: '<dir>',
-      summary:
-        'Data directory, if the plan was applied to another one than it names; without a plan: undo the last one there',
-    }),
+    data: textFlag(
+      '<dir>',
+      'Data directory, if it differs from the one in the plan; without a plan, undoes the last one applied there',
+    ),
     ...caseFlags,
     ...changeFlags,
   };
@@ -89,7 +89,6 @@ If the disk was moved or mounted elsewhere since the apply, name the data direct
     if (preview !== null) return preview;
     return {
       data: changes.answer,
-      findings: [],
       next: [
         command(
           'inspect member',

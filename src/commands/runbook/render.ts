@@ -17,6 +17,7 @@ import { writeNewFile } from '../../engine/workflows/recover/case/case-directory
 import type { Runbook } from '../../engine/workflows/runbook/runbook.ts';
 import { command, type Command, commandText, placeholder, shellCommand } from '../../engine/model/command.ts';
 import { planCommand } from '../../engine/workflows/recover/commands.ts';
+import { outputFlag, textFlag } from '../../cli/flags.ts';
 
 export interface RunbookReport {
   /** Null for the replacement of a member, which has no plan file. */
@@ -63,11 +64,8 @@ you to start the members.`;
       helpValue: 'md|sh|yaml',
       summary: 'Format (default: from the file extension, else md)',
     }),
-    output: Flags.string({ char: 'o', helpValue: '<file>', summary: 'File to create (default: stdout)' }),
-    replace: Flags.string({
-      helpValue: '<member>',
-      summary: 'Write the steps for replacing this member of a running cluster',
-    }),
+    output: outputFlag('<file>', 'File to create (default: stdout)'),
+    replace: textFlag('<member>', 'Write the steps for replacing this member of a running cluster'),
     by: Flags.string({
       helpValue: '<name>',
       summary: 'Name of the new member (default: the old name, if the cluster allows that)',
@@ -78,7 +76,7 @@ you to start the members.`;
       summary: 'Where the other members reach the new one; for etcd its peer URL (default: the old address)',
       dependsOn: ['replace'],
     }),
-    'hook-start': Flags.string({ helpValue: '<command>', summary: 'Command that starts a member' }),
+    'hook-start': textFlag('<command>', 'Command that starts a member'),
     ...caseFlags,
     ...liveFlags,
   };
@@ -92,13 +90,12 @@ you to start the members.`;
     const file = flags.output === '-' ? undefined : flags.output;
     if (file !== undefined) writeNewFile(file, text);
     const data: RunbookReport = { planId, format, text, path: file ?? null };
-    if (file === undefined) return { data, findings: [], next: [first], screen: lines, markdown: lines, yaml: lines };
+    if (file === undefined) return { data, next: [first], screen: lines, markdown: lines, yaml: lines };
     const what = planId === null ? 'runbook' : `runbook of plan ${planId.slice(0, 6)}`;
     const written = [`Runbook written to ${escapeControl(file)}`];
     const next = { md: first, sh: shellCommand('sh', file), yaml: command('runbook run', [file]) }[format];
     return {
       data,
-      findings: [],
       next: [next],
       markdown: () => written,
       yaml: () => written.map((line) => `# ${line}`),

@@ -38,6 +38,6 @@ Vault re-encrypts a value on every write, so for Vault "changed" only means that
     const { args, flags } = await this.parse(SnapshotDiffCommand);
     const options = { maxChanges: flags.limit, progress: this.progress, makeRoom: scratchRoom, ...keysFrom(flags) };
     const { findings, ...data } = await diffSnapshots(args.older, args.newer, options);
-    return { data, findings: [...findings], next: [], screen: (style) => diffScreen(data, style) };
+    return { data, findings: [...findings], screen: (style) => diffScreen(data, style) };
   }
 }

@@ -16,8 +16,9 @@ import {
 } from '../../engine/workflows/recover/restore/restore.ts';
 import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
-import { givenFlags } from '../../cli/flags.ts';
+import { givenFlags, textFlag, textsFlag } from '../../cli/flags.ts';
 import { command, type Command, withFlags } from '../../engine/model/command.ts';
+import { changeFlags } from '../../cli/consent.ts';
 
 export default class SnapshotRestore extends ChangeCommand<RestoreReport> {
   static override summary = 'Restore a snapshot into a new data directory';
@@ -43,17 +44,12 @@ hosts.`;
       helpValue: '<new dir>',
       summary: 'Directory to create, or an empty one to fill, such as a mount point',
     }),
-    name: Flags.string({ helpValue: '<name>', summary: "etcd: the member's name (default: default)" }),
-    id: Flags.string({ helpValue: '<id>', summary: "Consul: the server's id; embedded engine: the new member's id" }),
-    address: Flags.string({
-      multiple: true,
-      multipleNonGreedy: true,
-      helpValue: '<address>',
-      summary: 'Where other members reach it: host:port, or a peer URL for etcd; may be repeated',
-    }),
+    name: textFlag('<name>', "etcd: the member's name (default: default)"),
+    id: textFlag('<id>', "Consul: the server's id; embedded engine: the new member's id"),
+    address: textsFlag('<address>', 'Where other members reach it: host:port, or a peer URL for etcd; may be repeated'),
     'bump-revision': Flags.integer({ min: 0, helpValue: '<n>', summary: BUMP_SUMMARY }),
     ...encryptionFlags,
-    execute: Flags.boolean({ helpGroup: 'CHANGE', summary: 'Make the change; without this flag, only preview it' }),
+    execute: changeFlags.execute,
   };
 
   protected async execute(): Promise<Answer<RestoreReport>> {

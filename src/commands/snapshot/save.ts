@@ -1,9 +1,8 @@
 import path from 'node:path';
-import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { escapeControl } from '../../cli/escape.ts';
-import { withCluster } from '../../cli/live-command.ts';
+import { readCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { showSize } from '../../cli/measure.ts';
 import { CorruptDataError, UsageError } from '../../engine/errors.ts';
@@ -11,6 +10,7 @@ import { saveStream, withTime } from '../../engine/workflows/snapshot/save.ts';
 import { verifySnapshotPath } from '../../engine/workflows/snapshot/index.ts';
 import { isWholeCopy } from '../../engine/disk/snapshots/check-list.ts';
 import { command, commandText } from '../../engine/model/command.ts';
+import { outputFlag } from '../../cli/flags.ts';
 
 interface SnapshotSaveReport {
   path: string;
@@ -40,7 +40,7 @@ is copied.`;
       '--cacert ca.crt --cert me.crt --key me.key',
   ];
   static override flags = {
-    output: Flags.string({ char: 'o', helpValue: '<file>', summary: 'File to create' }),
+    output: outputFlag('<file>', 'File to create'),
     ...liveFlags,
   };
 
@@ -57,32 +57,27 @@ is copied.`;
         'Name a new file with -o',
       );
     const file = path.normalize(flags.output);
-    return withCluster(
-      flags,
-      async ({ cluster }) => {
-        const offer = await cluster.takeSnapshot({ timeoutMs: this.globals.timeout ?? TIMEOUT_MS });
-        const { id, member, memberName = member } = offer;
-        let covered: { index: number | null; term: number | null } = offer;
-        const taken = async (aside: string): Promise<void> => {
-          covered = await check(aside, file, offer);
-        };
-        const saved = await saveStream(file, await withTime(offer.chunks(), new Date()), taken, (bytes) =>
-          this.progress(0, 0, `${showSize(bytes)} of snapshot ${id}`),
-        );
-        const { index, term } = covered;
-        const content = index === null ? id : `last entry ${term === null ? '' : `${term}/`}${index}`;
-        return {
-          data: { ...saved, id, member, index, term },
-          findings: [],
-          next: [command('snapshot verify', [file])],
-          screen: (style) => [
-            `${style.good('SAVED')}  ${escapeControl(file)}  ${content}  ${showSize(saved.bytes)}`,
-            `  taken by ${escapeControl(memberName)}, verified after writing  ${style.dim(`sha256 ${saved.sha256}`)}`,
-          ],
-        };
-      },
-      { looks: true },
-    );
+    return readCluster(flags, async ({ cluster }) => {
+      const offer = await cluster.takeSnapshot({ timeoutMs: this.globals.timeout ?? TIMEOUT_MS });
+      const { id, member, memberName = member } = offer;
+      let covered: { index: number | null; term: number | null } = offer;
+      const taken = async (aside: string): Promise<void> => {
+        covered = await check(aside, file, offer);
+      };
+      const saved = await saveStream(file, await withTime(offer.chunks(), new Date()), taken, (bytes) =>
+        this.progress(0, 0, `${showSize(bytes)} of snapshot ${id}`),
+      );
+      const { index, term } = covered;
+      const content = index === null ? id : `last entry ${term === null ? '' : `${term}/`}${index}`;
+      return {
+        data: { ...saved, id, member, index, term },
+        next: [command('snapshot verify', [file])],
+        screen: (style) => [
+          `${style.good('SAVED')}  ${escapeControl(file)}  ${content}  ${showSize(saved.bytes)}`,
+          `  taken by ${escapeControl(memberName)}, verified after writing  ${style.dim(`sha256 ${saved.sha256}`)}`,
+        ],
+      };
+    });
   }
 }
 

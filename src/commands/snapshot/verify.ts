@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { durationFlag, givenFlags } from '../../cli/flags.ts';
+import { durationFlag, givenFlags, textFlag } from '../../cli/flags.ts';
 import { verifyScreen } from '../../cli/render/snapshots.ts';
 import { EXIT, type ExitCode, UsageError } from '../../engine/errors.ts';
 import type { SnapshotFileReport } from '../../engine/model/snapshot-file.ts';
@@ -43,10 +43,7 @@ encryption key is missing, or if you gave --max-age and its age is not known.`;
   };
   static override flags = {
     'max-age': durationFlag({ summary: 'Exit 10 when the newest good snapshot is older than this' }),
-    against: Flags.string({
-      helpValue: '<place>',
-      summary: 'Also check that it has the same cluster and history as this member',
-    }),
+    against: textFlag('<place>', 'Also check that it has the same cluster and history as this member'),
     'trial-restore': Flags.boolean({ summary: 'Also decode the whole content, as a restore would' }),
     ...encryptionFlags,
   };

@@ -43,7 +43,6 @@ version if that is still possible.`;
       const report = upgradeReport(plan, list, UpgradeJournal.read(args.plan, plan.planId));
       return {
         data: report,
-        findings: [],
         next: flags.execute
           ? backFrom(plan, report, connection)
           : [command('upgrade abort', [args.plan], { execute: true })],

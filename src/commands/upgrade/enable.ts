@@ -51,8 +51,6 @@ old-member if a member does not support the new features.`;
           featureLevel: level === null ? null : state === 'done' ? level.supported : level.current,
           nextLevel: state === 'preview' && level !== null ? level.supported : null,
         },
-        findings: [],
-        next: [],
         screen: screenOf(state, text),
       });
       const screenOf =

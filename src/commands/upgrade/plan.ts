@@ -2,7 +2,7 @@ import crypto from 'node:crypto';
 import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { overridesOf, withCluster } from '../../cli/live-command.ts';
+import { overridesOf, readCluster } from '../../cli/live-command.ts';
 import { lastingEndpoints, lastingFlags } from '../../cli/lasting-connection.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { upgradePlanLines } from '../../cli/render/upgrade.ts';
@@ -21,7 +21,7 @@ import {
 } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import { FULL_VERSION } from '../../engine/model/version.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
-import { givenFlags } from '../../cli/flags.ts';
+import { givenFlags, outputFlag, textFlag } from '../../cli/flags.ts';
 import { command } from '../../engine/model/command.ts';
 
 interface UpgradePlanReport extends Plan {
@@ -54,13 +54,12 @@ written without it and the command exits 11.`;
   ];
   static override flags = {
     to: Flags.string({ required: true, helpValue: '<version>', summary: 'Version to upgrade to' }),
-    'hook-restart': Flags.string({ helpValue: '<command>', summary: 'Command that upgrades and restarts one member' }),
-    snapshot: Flags.string({ helpValue: '<file>', summary: 'Snapshot from before the upgrade, to record in the plan' }),
-    output: Flags.string({
-      char: 'o',
-      helpValue: '<file>',
-      summary: 'File to create: YAML, or JSON if the name ends in .json (default: upgrade-<version>.yaml)',
-    }),
+    'hook-restart': textFlag('<command>', 'Command that upgrades and restarts one member'),
+    snapshot: textFlag('<file>', 'Snapshot from before the upgrade, to record in the plan'),
+    output: outputFlag(
+      '<file>',
+      'File to create: YAML, or JSON if the name ends in .json (default: upgrade-<version>.yaml)',
+    ),
     ...liveFlags,
   };
 
@@ -71,64 +70,57 @@ written without it and the command exits 11.`;
     if (!FULL_VERSION.test(asked))
       throw new UsageError(`--to "${flags.to}" is not a version`, 'Write all three numbers: 3.5.16');
     const file = flags.output ?? `upgrade-${asked}.yaml`;
-    return withCluster(
-      flags,
-      async ({ cluster, endpoints, connection, through }) => {
-        const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
-        const list = await cluster.memberList({ timeoutMs });
-        const to = wantedVersion(list, asked);
-        const [fit, data] = [
-          await preflight(cluster, list, to, timeoutMs),
-          await compareData(cluster, list, timeoutMs),
-        ];
-        const looked = {
-          checks: [...fit.checks, ...data.checks, ...unreadChecks(list)],
-          obstacles: [...fit.obstacles, ...data.obstacles],
-        };
-        const obstacle = looked.obstacles.find(({ rule, canLift }) => !canLift || !overrides.includes(rule));
-        if (obstacle !== undefined) {
-          const lift = obstacle.canLift ? `. To do it anyway: --override ${obstacle.rule}` : '';
-          throw new RefusedError(obstacle.rule, obstacle.message, `${obstacle.hint}${lift}`);
-        }
-        const saved =
-          flags.snapshot === undefined ? null : await snapshotOfPlan(flags.snapshot, { cluster, list, timeoutMs });
-        const snapshot = saved?.snapshot ?? null;
-        if (saved !== null) looked.checks.push(saved.check);
-        const lasting = flags.lab === undefined ? lastingFlags(flags, cluster.kind) : flags;
-        const given = givenFlags(liveFlags, lasting) as Plan['connection'];
-        const answering = await withOtherEndpoints(endpoints, list, through);
-        const stays = lastingEndpoints(list, cluster.kind, answering);
-        const plan = planUpgrade(list, {
-          planId: crypto.randomUUID(),
-          createdAt: new Date().toISOString(),
-          tool: this.config.version,
-          kind: cluster.kind,
-          to,
-          hookRestart: flags['hook-restart'] ?? null,
-          snapshot,
-          overrides,
-          // Settings from the environment are stored too, because the upgrade may continue in another shell.
-          connection:
-            flags.lab === undefined
-              ? { ...given, endpoint: stays.length === 0 ? [...endpoints] : stays, 'cluster-kind': cluster.kind }
-              : given,
-        });
-        await writeUpgradePlan(file, plan);
-        return {
-          data: { ...plan, file, checks: looked.checks },
-          findings: unreadFindings(list),
-          exits: list.unreadEndpoints !== undefined ? [EXIT.unverifiable] : [],
-          next: [
-            ...(snapshot === null && plan.from !== plan.to
-              ? [command('snapshot save', [], { o: `before-${to}.snap`, ...connection })]
-              : []),
-            command('upgrade run', [file]),
-            command('upgrade run', [file], { execute: true }),
-          ],
-          screen: (style) => upgradePlanLines(plan, looked, style),
-        };
-      },
-      { looks: true },
-    );
+    return readCluster(flags, async ({ cluster, endpoints, connection, through }) => {
+      const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
+      const list = await cluster.memberList({ timeoutMs });
+      const to = wantedVersion(list, asked);
+      const [fit, data] = [await preflight(cluster, list, to, timeoutMs), await compareData(cluster, list, timeoutMs)];
+      const looked = {
+        checks: [...fit.checks, ...data.checks, ...unreadChecks(list)],
+        obstacles: [...fit.obstacles, ...data.obstacles],
+      };
+      const obstacle = looked.obstacles.find(({ rule, canLift }) => !canLift || !overrides.includes(rule));
+      if (obstacle !== undefined) {
+        const lift = obstacle.canLift ? `. To do it anyway: --override ${obstacle.rule}` : '';
+        throw new RefusedError(obstacle.rule, obstacle.message, `${obstacle.hint}${lift}`);
+      }
+      const saved =
+        flags.snapshot === undefined ? null : await snapshotOfPlan(flags.snapshot, { cluster, list, timeoutMs });
+      const snapshot = saved?.snapshot ?? null;
+      if (saved !== null) looked.checks.push(saved.check);
+      const lasting = flags.lab === undefined ? lastingFlags(flags, cluster.kind) : flags;
+      const given = givenFlags(liveFlags, lasting) as Plan['connection'];
+      const answering = await withOtherEndpoints(endpoints, list, through);
+      const stays = lastingEndpoints(list, cluster.kind, answering);
+      const plan = planUpgrade(list, {
+        planId: crypto.randomUUID(),
+        createdAt: new Date().toISOString(),
+        tool: this.config.version,
+        kind: cluster.kind,
+        to,
+        hookRestart: flags['hook-restart'] ?? null,
+        snapshot,
+        overrides,
+        // Settings from the environment are stored too, because the upgrade may continue in another shell.
+        connection:
+          flags.lab === undefined
+            ? { ...given, endpoint: stays.length === 0 ? [...endpoints] : stays, 'cluster-kind': cluster.kind }
+            : given,
+      });
+      await writeUpgradePlan(file, plan);
+      return {
+        data: { ...plan, file, checks: looked.checks },
+        findings: unreadFindings(list),
+        exits: list.unreadEndpoints !== undefined ? [EXIT.unverifiable] : [],
+        next: [
+          ...(snapshot === null && plan.from !== plan.to
+            ? [command('snapshot save', [], { o: `before-${to}.snap`, ...connection })]
+            : []),
+          command('upgrade run', [file]),
+          command('upgrade run', [file], { execute: true }),
+        ],
+        screen: (style) => upgradePlanLines(plan, looked, style),
+      };
+    });
   }
 }

@@ -30,14 +30,14 @@ describe('report: the page of a recovery', () => {
     assert.deepEqual([report.verdict, report.id, report.failure], ['RECOVERED', '5c2e91', null]);
     assert.deepEqual(
       report.tiles.map(({ name, measured }) => `${name} ${measured}`),
-      ['Recovered in 5 min 1 s', 'Data changed in 2.0 s', 'Loss unknown', 'May fail now none'],
+      ['Recovered in 5 min 1 s', 'Apply took 2.0 s', 'Loss unknown', 'Failures tolerated 0'],
     );
     assert.deepEqual(report.statement, [
       'n2 and n3 were lost permanently, which stopped the cluster. It was rebuilt from n1.',
       'n1 was made a cluster of one in 2.0 s, after a verified backup (plan 5c2e91). The cluster id stays the same.',
       'Loss unknown (best effort): 1-554 is safe; what n2 and n3 agreed on beyond that cannot be known. ' +
         'The running cluster passed 1 of 2 checks; 1 could not be made. The rehearsal on a copy passed.',
-      'Writes from entry 556 on are missing if only the 2 voters whose disks were not read held them. ' +
+      'Entry 556 and later entries may have existed only on the 2 voters whose disks were not read. If so, those writes are lost. ' +
         '' +
         'Entry 555 may or may not have been confirmed to a client, and was kept. ' +
         'Application owners still have to check their own data.',
@@ -66,7 +66,7 @@ describe('report: the page of a recovery', () => {
       ],
     );
     assert.ok(
-      report.decision.includes('  Said      --seen-revision 513') && report.decision.includes('  Lifted    no rule'),
+      report.decision.includes('  Facts     --seen-revision 513') && report.decision.includes('  Overrides none'),
     );
     assert.deepEqual(
       report.followUps.map((row) => row.id),

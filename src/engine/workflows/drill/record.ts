@@ -241,7 +241,7 @@ function writeStatement({ result, judged, checks, objectives, audit, stage, ackn
   const doubt =
     doubtful === 0
       ? ''
-      : ` ${counted(doubtful, 'write')} of unknown outcome ${doubtful === 1 ? 'is' : 'are all'} explained.`;
+      : ` ${counted(doubtful, 'write')} got no answer; reading back showed whether ${doubtful === 1 ? 'it' : 'each'} had been applied.`;
   // A missed limit does not affect what the checks have proven.
   const proven = checks.some((check) => check.ok === false)
     ? `Not all of it held: ${judged.problem ?? 'a check failed'}.`

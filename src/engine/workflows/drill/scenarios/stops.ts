@@ -88,7 +88,7 @@ async function run(stage: ClusterStage, order: readonly Stopped[]): Promise<Scen
       },
     }),
     broken: `${words.join(', then ')} stopped in good order, under load.`,
-    done: `Each was away for ${AWAY_MS / 1000} s and more, was started again, and had caught up before the drill went on.`,
+    done: `Each was down for at least ${AWAY_MS / 1000} s, was restarted, and had caught up before the drill continued.`,
     proven: [
       hasLostAll ? 'The members serve again once they are started' : 'The others went on, and every member came back',
       stage.hasKeys ? '; nothing that was acknowledged is lost.' : '.',

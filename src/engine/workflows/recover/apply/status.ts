@@ -14,6 +14,7 @@ import { swapState } from './swap.ts';
 import { THIS_MACHINE } from './volumes.ts';
 import { type ApplyOptions, findWorkArea } from './work-area.ts';
 import { type LocatedPlan, locatePlan } from './world.ts';
+import { commandText, placeholder } from '../../../model/command.ts';
 
 /** Where a plan stands on its data directory, from its journal. Only reads. */
 export function recoveryStatus(
@@ -167,6 +168,6 @@ export async function planBeside(dataDir: string): Promise<RecoveryPlan> {
   throw new RefusedError(
     'nothing-to-undo',
     `the backup of plan ${begun.plan.slice(0, 6)} holds no plan: it was cut off, and nothing was changed`,
-    'Name the plan file: raft-inspector recover undo <plan.json>',
+    `Name the plan file: ${commandText('recover undo', [placeholder('plan.json')])}`,
   );
 }

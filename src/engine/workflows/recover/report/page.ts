@@ -38,7 +38,7 @@ export function buildRecoveryPage(
             ? (plan.cluster.clusterId ?? 'no id in this store')
             : `${plan.cluster.clusterId ?? 'no id'} → ${plan.newClusterId}`,
       },
-      { name: 'target', value: plan.target },
+      { name: 'method', value: plan.target },
       { name: 'data', value: dataDirectory(record) ?? 'an archive' },
     ],
     failure,
@@ -109,13 +109,13 @@ function buildTiles({ plan, verification }: CaseRecord, moments: Milestones): Re
   const mayFail = isBack ? null : (verification?.failuresTolerated ?? null);
   return [
     tile('Recovered in', verifiedMs === null ? '–' : showDuration(verifiedMs - beganMs), null),
-    tile('Data changed in', applyMs === null || appliedMs === null ? '–' : showDuration(appliedMs - applyMs), null),
+    tile('Apply took', applyMs === null || appliedMs === null ? '–' : showDuration(appliedMs - applyMs), null),
     isBack
       ? tile('Loss', '–', null)
       : tile('Loss', loss.verdict, loss.verdict === 'none' ? true : loss.verdict === 'certain' ? false : null),
     tile(
-      'May fail now',
-      mayFail === null ? '–' : mayFail === 0 ? 'none' : String(mayFail),
+      'Failures tolerated',
+      mayFail === null ? '–' : String(mayFail),
       mayFail === null ? null : mayFail > 0 ? true : null,
     ),
   ];
@@ -142,11 +142,11 @@ function describeDecision(plan: RecoveryPlan): string[] {
   return [
     `SOURCE ${plan.source}  LOSS ${loss.verdict.toUpperCase()} (${loss.proof.replaceAll('-', ' ')})  ${voters}`,
     ...rows,
-    `  Means     ${loss.statement}`,
+    `  Meaning   ${loss.statement}`,
     `  Why       ${loss.why}`,
-    `  Kept to   ${plan.keepTo}${doubtWords(plan)}`,
-    `  Said      ${plan.facts.length === 0 ? 'nothing: the disks alone decided' : plan.facts.join(' ')}`,
-    `  Lifted    ${lifted.length === 0 ? 'no rule' : lifted.join('; ')}`,
+    `  Log kept  up to entry ${plan.keepTo}${doubtWords(plan)}`,
+    `  Facts     ${plan.facts.length === 0 ? 'none given by the operator' : plan.facts.join(' ')}`,
+    `  Overrides ${lifted.length === 0 ? 'none' : lifted.join('; ')}`,
     ...(plan.madeBy === undefined ? [] : [`  Made by   ${plan.madeBy} at ${plan.createdAt}`]),
     ...plan.notes.map((note, at) => `  ${at === 0 ? 'Notes   ' : '        '}  ${note}`),
   ];
@@ -317,7 +317,9 @@ function whatIsNotProven({ plan, rehearsal }: CaseRecord, moments: Milestones): 
   if (loss.verdict !== 'none' && missing !== null) {
     const unread = quorum.voters - quorum.surveyed;
     const who = unread === 1 ? 'the voter whose disk was not read' : `the ${unread} voters whose disks were not read`;
-    parts.push(`Writes from entry ${missing.from} on are missing if only ${who} held them.`);
+    parts.push(
+      `Entry ${missing.from} and later entries may have existed only on ${who}. If so, those writes are lost.`,
+    );
   }
   if (inDoubt !== null) {
     const which = inDoubt.entries === 1 ? `Entry ${inDoubt.from}` : `Entries ${inDoubt.from} to ${inDoubt.to}`;
