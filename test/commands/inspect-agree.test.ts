@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
 import type { FsckReport } from '../../src/engine/workflows/inspect/fsck.ts';
-import { openIn } from '../../src/engine/workflows/inspect/open-in.ts';
+import { describeOpeningProcess } from '../../src/engine/workflows/inspect/open-in.ts';
 import { runCli, runJson, ROOT } from '../helpers/cli.ts';
 import { unpackMember } from '../helpers/corpus.ts';
 import { copyOf, READ_CASES, readCase } from '../helpers/read-cases.ts';
@@ -75,8 +75,8 @@ describe('inspect member names the process that has the files open', function ()
   });
 
   it('says so where the kernel does not name it', () => {
-    assert.equal(openIn({ running: null }), null);
-    assert.match(openIn({ running: { pid: null } }) ?? '', /a process/);
-    assert.equal(openIn({ running: { pid: 7 } }, '/nowhere'), 'pid 7');
+    assert.equal(describeOpeningProcess({ running: null }), null);
+    assert.match(describeOpeningProcess({ running: { pid: null } }) ?? '', /a process/);
+    assert.equal(describeOpeningProcess({ running: { pid: 7 } }, '/nowhere'), 'pid 7');
   });
 });

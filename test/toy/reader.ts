@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { toChanges, toConfState } from '../../src/engine/disk/configurations.ts';
-import { lastEntryOf, memberReport } from '../../src/engine/disk/member-report.ts';
+import { latestPosition, memberReport } from '../../src/engine/disk/member-report.ts';
 import type { EntryDecoders } from '../../src/engine/disk/store.ts';
 import { UnreadableError } from '../../src/engine/errors.ts';
 import { countEntry, emptyLog, type MemberInfo } from '../../src/engine/model/member-report.ts';
@@ -93,7 +93,7 @@ export const toyReader: StoreReader = {
       hardState: { currentTerm: term, votedFor: null, commitIndex: commit },
       log,
       snapshots: [],
-      lastEntry: lastEntryOf(log, null),
+      lastEntry: latestPosition(log, null),
       commitFloor: commit,
       confState: newest === undefined ? null : toConfState(newest, commit),
       checked: 'structure',

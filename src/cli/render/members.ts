@@ -1,5 +1,5 @@
 import { holdsRange, readableSpans, showSpans } from '../../engine/workflows/inspect/coverage.ts';
-import { faultOf } from '../../engine/workflows/inspect/verdict.ts';
+import { findFault } from '../../engine/workflows/inspect/verdict.ts';
 import type { UnreadableMember } from '../../engine/places/unreadable.ts';
 import type { Finding } from '../../engine/model/finding.ts';
 import type { MemberReport } from '../../engine/model/member-report.ts';
@@ -62,7 +62,7 @@ export function* memberLines(
 /** Whether something is wrong with the data of a member, or it could not be read. */
 export function isSick(member: ShownMember, findings: readonly Finding[]): boolean {
   const own = findings.filter((finding) => finding.member === member.label);
-  return member.store === null || faultOf(member, own) !== null;
+  return member.store === null || findFault(member, own) !== null;
 }
 
 function verdictOf(members: readonly ShownMember[], findings: readonly Finding[]): [verdict: string, object: string] {

@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { ageOf, leastAgeOf } from '../../engine/workflows/snapshot/age.ts';
+import { snapshotAge, minimumAge } from '../../engine/workflows/snapshot/age.ts';
 import type { SnapshotRow } from '../../engine/workflows/snapshot/cadence.ts';
 import type { SnapshotFileReport } from '../../engine/model/snapshot-file.ts';
 import { showDuration, showSize } from '../measure.ts';
@@ -63,16 +63,16 @@ function* judgedLines<Row extends Judged>(
 }
 
 function showAge(snapshot: Pick<Judged, 'takenAt' | 'fileTime'>): string | null {
-  const ageMs = ageOf(snapshot, Date.now());
+  const ageMs = snapshotAge(snapshot, Date.now());
   if (ageMs !== null) return showDuration(ageMs);
   if (snapshot.takenAt !== null) return 'in the future';
-  return snapshot.fileTime === undefined ? null : `at least ${showDuration(leastAgeOf(snapshot, Date.now()))}`;
+  return snapshot.fileTime === undefined ? null : `at least ${showDuration(minimumAge(snapshot, Date.now()))}`;
 }
 
 function showTaken(report: SnapshotFileReport): string {
   const { takenAt, fileTime } = report;
   if (takenAt === null) return `not known${fileTime === undefined ? '' : `; the file was written at ${fileTime}`}`;
-  return `${takenAt}, ${showAge(report) ?? ''}${ageOf(report, Date.now()) === null ? '' : ' ago'}`;
+  return `${takenAt}, ${showAge(report) ?? ''}${snapshotAge(report, Date.now()) === null ? '' : ' ago'}`;
 }
 
 /** `snapshot verify`: one row each, and under a row that is not good, why. */

@@ -12,7 +12,7 @@ import {
 } from '../../cli/places.ts';
 import { isSick, memberLines, type ShownMember } from '../../cli/render/members.ts';
 import { fitFindings } from '../../engine/workflows/inspect/fsck-member.ts';
-import { openIn } from '../../engine/workflows/inspect/open-in.ts';
+import { describeOpeningProcess } from '../../engine/workflows/inspect/open-in.ts';
 import type { Evidence } from '../../engine/model/evidence.ts';
 import type { OpenedMember } from '../../engine/places/open.ts';
 import { unreadableMember } from '../../engine/places/unreadable.ts';
@@ -48,7 +48,7 @@ if anything is damaged.`;
     const findings = [...placeFindings(opened), ...fits, ...findingsToShow(agreement)];
     const usedBy = (label: string): string | null => {
       const member = opened.find((member) => member.label === label);
-      return member?.kind === 'reading' && member.isOriginal ? openIn(member.reading.report) : null;
+      return member?.kind === 'reading' && member.isOriginal ? describeOpeningProcess(member.reading.report) : null;
     };
     return {
       data: { members },

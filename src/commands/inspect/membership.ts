@@ -6,7 +6,7 @@ import { oneReading, openNamed, placeFlags } from '../../cli/places.ts';
 import { contextOf } from '../../cli/render/words.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { membershipLines } from '../../cli/render/agreement.ts';
-import { membershipOf, type MembershipView } from '../../engine/workflows/inspect/membership.ts';
+import { describeMembership, type MembershipView } from '../../engine/workflows/inspect/membership.ts';
 import { command } from '../../engine/model/command.ts';
 
 export default class InspectMembership extends BaseCommand<MembershipView> {
@@ -21,7 +21,7 @@ difference is reported as a finding.`;
     const { args, flags } = await this.parse(InspectMembership);
     const place = args.place === undefined ? [] : [args.place];
     const reading = oneReading(await openNamed(place, flags, { progress: this.progress }));
-    const data = membershipOf(reading.report, reading.configurations);
+    const data = describeMembership(reading.report, reading.configurations);
     return {
       data,
       findings: reading.findings,

@@ -6,7 +6,7 @@ import { openNamed, placeFindings, placeFlags } from '../../cli/places.ts';
 import { contextOf } from '../../cli/render/words.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { timelineLines } from '../../cli/render/timeline.ts';
-import { type Timeline, type TimelineSource, timelineOf } from '../../engine/workflows/inspect/timeline.ts';
+import { type Timeline, type TimelineSource, buildTimeline } from '../../engine/workflows/inspect/timeline.ts';
 import { command } from '../../engine/model/command.ts';
 
 export default class InspectTimeline extends BaseCommand<Timeline> {
@@ -42,7 +42,7 @@ logs diverge. Membership changes and damage are marked too.`;
         },
       ];
     });
-    const data = timelineOf(sources);
+    const data = buildTimeline(sources);
     const across = findingsToShow(await compareOpened(opened, this.config.version));
     return {
       data,

@@ -9,18 +9,18 @@ export type StoredConfiguration = Pick<ConfigurationChange, 'index' | 'term' | '
 
 /** The configuration in force is the newest one in the log or a snapshot, committed or not (Ongaro thesis 4.1). */
 export function toConfState({ index, members }: StoredConfiguration, commitFloor: LogIndex): ConfState {
-  return { ...votesOf(members), index, pending: index > commitFloor, members };
+  return { ...idsByRole(members), index, pending: index > commitFloor, members };
 }
 
 /** Describes each configuration by its difference from the previous one. */
 export function toChanges(history: readonly StoredConfiguration[]): ConfigurationChange[] {
   return history.map(({ index, term, source, effective, members }, at) => {
     const change = describeChange(history[at - 1]?.members ?? null, members);
-    return { index, term, source, change, ...votesOf(members), effective };
+    return { index, term, source, change, ...idsByRole(members), effective };
   });
 }
 
-function votesOf(members: readonly MemberInfo[]): Pick<ConfState, 'voters' | 'learners'> {
+function idsByRole(members: readonly MemberInfo[]): Pick<ConfState, 'voters' | 'learners'> {
   const idsOf = (role: MemberInfo['role']) => members.filter((member) => member.role === role).map(({ id }) => id);
   return { voters: idsOf('voter'), learners: idsOf('learner') };
 }

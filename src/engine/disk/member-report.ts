@@ -55,7 +55,7 @@ export function memberReport({ place, mtimes, whyNotStartable, ...facts }: Repor
 }
 
 /** The last entry of the log, or of the newest usable snapshot if the log is empty or older. */
-export function lastEntryOf({ entries, lastTerm, lastIndex }: LogReport, snapshot: LogPosition | null): LogPosition {
+export function latestPosition({ entries, lastTerm, lastIndex }: LogReport, snapshot: LogPosition | null): LogPosition {
   const last = entries > 0 ? { term: lastTerm, index: lastIndex } : { term: 0, index: 0 };
   if (snapshot === null || comparePositions(snapshot, last) <= 0) return last;
   return { term: snapshot.term, index: snapshot.index };

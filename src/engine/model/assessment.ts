@@ -58,10 +58,11 @@ export function assess(report: MemberReport, reported: readonly Finding[], store
   const findings = reported
     .filter(({ severity }) => severity !== 'info')
     .map((finding): JudgedFinding => ({ ...finding, ...effects[finding.rule] }));
-  const end = endOf(report);
+  const end = findLogEnd(report);
   const { whyNotWhole, whatHelps } = reasonNotWhole(report, findings);
-  const missing = uncounted(report, findings, end);
-  const judged = missing === null ? standingOf(report, end) : { standing: 'missing' as const, whyNotCounted: missing };
+  const missing = reasonNotCounted(report, findings, end);
+  const judged =
+    missing === null ? judgeStanding(report, end) : { standing: 'missing' as const, whyNotCounted: missing };
   const isStateLost = findings.some((finding) => finding.isStateLost === true);
   const last = findings.find((finding) => finding.severity === 'error' && finding.namesWayOut === true);
   const wayOut = report.startable.ok ? null : (last?.fix ?? null);
@@ -91,7 +92,11 @@ function whyNoStart({ serverSays, startable }: MemberReport, fault: Finding | un
 }
 
 /** Why the member may lack the entries that it acknowledged last. */
-function uncounted(report: MemberReport, findings: readonly JudgedFinding[], end: LogPosition | null): string | null {
+function reasonNotCounted(
+  report: MemberReport,
+  findings: readonly JudgedFinding[],
+  end: LogPosition | null,
+): string | null {
   if (report.running) return 'it is running, so its files change while they are read';
   if (report.health === 'unreadable') return `it is ${report.health}`;
   // The descriptors after a damaged place show where the log ended, so unreadable entries were not cut off.
@@ -101,7 +106,7 @@ function uncounted(report: MemberReport, findings: readonly JudgedFinding[], end
   return findings.flatMap((finding) => finding.whyNotCounted ?? [])[0] ?? null;
 }
 
-function standingOf(report: MemberReport, end: LogPosition | null): Pick<Assessment, 'standing' | 'whyNotCounted'> {
+function judgeStanding(report: MemberReport, end: LogPosition | null): Pick<Assessment, 'standing' | 'whyNotCounted'> {
   // Even without its key, a member shows how far its log goes, and every checksum is verified.
   if (report.startable.ok && ['ok', 'encrypted'].includes(report.health) && report.damage.length === 0)
     return { standing: 'intact', whyNotCounted: null };
@@ -117,7 +122,7 @@ function isLogFile(file: string): boolean {
   return !/(^|\/)(snap|snapshots)\//.test(file);
 }
 
-function endOf(report: MemberReport): LogPosition | null {
+function findLogEnd(report: MemberReport): LogPosition | null {
   let end = report.lastEntry;
   const inLog = report.damage.filter((range) => isLogFile(range.file));
   if (inLog.some((report) => report.tail === null)) return null;

@@ -10,12 +10,12 @@ const HEX_NAME_BYTES = 32;
  */
 export function fileNameFor(identifier: string): string {
   const plain = identifier.replaceAll(/[^A-Za-z0-9._-]/g, '-').slice(0, MAX_NAME_CHARS);
-  return plain === identifier ? plain : `${plain}-${digestOf(identifier)}`;
+  return plain === identifier ? plain : `${plain}-${shortDigest(identifier)}`;
 }
 
 /** A member id in hex, for the name of a journal. A digest is added to an id of 32 bytes or more. */
 export function hexNameFor(id: string): string {
-  return Buffer.byteLength(id) < HEX_NAME_BYTES ? cutHexNameFor(id) : `${cutHexNameFor(id)}-${digestOf(id)}`;
+  return Buffer.byteLength(id) < HEX_NAME_BYTES ? cutHexNameFor(id) : `${cutHexNameFor(id)}-${shortDigest(id)}`;
 }
 
 /** The name that earlier versions used. It is the same for ids with the same first 32 bytes. */
@@ -23,6 +23,6 @@ export function cutHexNameFor(id: string): string {
   return Buffer.from(id).subarray(0, HEX_NAME_BYTES).toString('hex');
 }
 
-function digestOf(text: string): string {
+function shortDigest(text: string): string {
   return createHash('sha256').update(text).digest('hex').slice(0, DIGEST_CHARS);
 }

@@ -50,12 +50,12 @@ export class CheckList {
   }
 
   verdict(): SnapshotFileReport['verdict'] {
-    return verdictOf(this.checks);
+    return verdictFromChecks(this.checks);
   }
 }
 
 /** A snapshot is bad if any check failed, and unverifiable if any check could not be made. */
-export function verdictOf(checks: readonly CheckLine[]): SnapshotFileReport['verdict'] {
+export function verdictFromChecks(checks: readonly CheckLine[]): SnapshotFileReport['verdict'] {
   if (checks.some((check) => check.ok === false)) return 'bad';
   return checks.length === 0 || checks.some(({ name, ok }) => ok === null && name !== SEALED_CHECK)
     ? 'unverifiable'

@@ -38,11 +38,11 @@ export function commandDecoder(command: string, hint = 'Name a program'): EntryD
     const wasStopped = done.startError !== null || done.exceeded !== null;
     if (done.code !== 0)
       return undecoded(entry, wasStopped ? 'the decoder was stopped' : `the decoder ended with ${done.code}`);
-    return answered(entry, done.stdout);
+    return parseDecoderOutput(entry, done.stdout);
   };
 }
 
-function answered(entry: LogEntry, text: string): DecodedEntry {
+function parseDecoderOutput(entry: LogEntry, text: string): DecodedEntry {
   let raw: unknown;
   try {
     raw = JSON.parse(text.split('\n')[0] ?? '');

@@ -16,7 +16,7 @@ export interface Check {
 const LISTED_UNDECODABLE = 20;
 
 /** Checks the entries of one member as they are read. */
-export class LogWatch {
+export class LogChecker {
   readonly findings: Finding[] = [];
   entries = 0;
   damaged = 0;
@@ -133,20 +133,20 @@ export function fitFindings(reading: Pick<MemberReading, 'report' | 'findings'>)
       !reading.findings.some(
         (known) =>
           known.severity === 'error' &&
-          (known.rule === finding.rule || SAID_BY_READERS[finding.rule]?.includes(known.rule) === true),
+          (known.rule === finding.rule || READER_EQUIVALENTS[finding.rule]?.includes(known.rule) === true),
       ),
   );
 }
 
 /** Findings of a reader that mean the same as one of those above. The reader knows more, so its finding is kept. */
-const SAID_BY_READERS: Readonly<Record<string, readonly string[]>> = {
+const READER_EQUIVALENTS: Readonly<Record<string, readonly string[]>> = {
   'applied-beyond-log': ['db-ahead-of-log'],
 };
 
 /** One row of the screen for each check. */
-export function checksOf(
+export function summariseChecks(
   reading: MemberReading,
-  watch: LogWatch,
+  watch: LogChecker,
   findings: readonly Finding[],
   decoded: boolean,
 ): Check[] {

@@ -1,8 +1,8 @@
 import type { LogIndex } from '../../raft/core/types.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import type { EntryDecoder, LogEntry, MemberReading } from '../../model/reading.ts';
-import { type Check, checksOf, fitFindings, LogWatch } from './fsck-member.ts';
-import { faultOf } from './verdict.ts';
+import { type Check, summariseChecks, fitFindings, LogChecker } from './fsck-member.ts';
+import { findFault } from './verdict.ts';
 import { lineageKey, voteFindings } from './votes.ts';
 import { firstComparedIndex } from './coverage.ts';
 
@@ -40,7 +40,7 @@ export function fsck(
     return {
       reading,
       decode,
-      watch: new LogWatch(reading, decode),
+      watch: new LogChecker(reading, decode),
       records: reading.records(),
       current: null as LogEntry | null,
     };
@@ -57,7 +57,7 @@ export function fsck(
       return;
     }
   };
-  const across = new Across();
+  const across = new LogComparer();
   const start = firstComparedIndex(...readings.map((reading) => reading.report));
   for (const lane of lanes) advance(lane);
   for (;;) {
@@ -77,8 +77,8 @@ export function fsck(
       label: report.label,
       path: report.path,
       entries: watch.entries,
-      fault: faultOf(report, mine),
-      checks: checksOf(reading, watch, mine, decode !== null),
+      fault: findFault(report, mine),
+      checks: summariseChecks(reading, watch, mine, decode !== null),
     };
   });
   const notChecked = readings
@@ -87,19 +87,19 @@ export function fsck(
   return { report: { members, compared: across.compared, conflicts: across.conflicts, notChecked }, findings };
 }
 
-interface Placed {
+interface MemberEntry {
   reading: MemberReading;
   entry: LogEntry;
 }
 
 /** Entries with the same index and term must have the same content on every member (log matching, Raft §5.3). */
-class Across {
+class LogComparer {
   readonly findings: Finding[] = [];
   readonly conflicts: FsckReport['conflicts'] = [];
   compared = 0;
   private readonly withEqualChains = new Set<string>();
 
-  compare(here: readonly Placed[]): void {
+  compare(here: readonly MemberEntry[]): void {
     this.compared += 1;
     here.forEach((a, at) => {
       for (const b of here.slice(at + 1)) {
@@ -113,7 +113,7 @@ class Across {
    * Without the key, only chain hashes can be compared, and only up to their first difference. Chains that differ from
    * the start prove nothing, because they include the display names of the members.
    */
-  private differ(a: Placed, b: Placed): boolean {
+  private differ(a: MemberEntry, b: MemberEntry): boolean {
     const pair = `${a.reading.report.label}\0${b.reading.report.label}`;
     const haveMet = this.withEqualChains.has(pair);
     const [own, other] = [a.entry.extensions, b.entry.extensions];
@@ -124,7 +124,7 @@ class Across {
     return a.entry.kind !== b.entry.kind || Buffer.compare(a.entry.data, b.entry.data) !== 0;
   }
 
-  private conflict(a: Placed, b: Placed): void {
+  private conflict(a: MemberEntry, b: MemberEntry): void {
     const { index, term } = a.entry;
     const members = [a.reading.report.label, b.reading.report.label];
     if (sameServers(a.reading, b.reading, index)) {

@@ -14,8 +14,8 @@ export interface LogSelection {
   tail?: number;
 }
 
-const BESIDE = 2;
-const AFTER = 1;
+const ENTRIES_BEFORE = 2;
+const ENTRIES_AFTER = 1;
 
 /** @throws {UsageError} When two selections exclude each other. */
 export function rangeOf(selection: LogSelection, reading: MemberReading): EntryRange {
@@ -31,7 +31,7 @@ export function rangeOf(selection: LogSelection, reading: MemberReading): EntryR
     (last, range) => Math.max(last, range.tail?.index ?? range.toIndex ?? 0),
     reading.report.log.lastIndex,
   );
-  if (around !== undefined) return { from: Math.max(1, around - BESIDE), to: around + AFTER };
+  if (around !== undefined) return { from: Math.max(1, around - ENTRIES_BEFORE), to: around + ENTRIES_AFTER };
   if (tail !== undefined) return { from: Math.max(1, whole - tail + 1) };
   return {
     ...(selection.from === undefined ? {} : { from: selection.from }),

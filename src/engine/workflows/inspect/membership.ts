@@ -19,7 +19,10 @@ export interface MembershipView {
   history: ConfigurationChange[];
 }
 
-export function membershipOf(report: MemberReport, configurations: readonly ConfigurationChange[]): MembershipView {
+export function describeMembership(
+  report: MemberReport,
+  configurations: readonly ConfigurationChange[],
+): MembershipView {
   const { confState } = report;
   const logged = configurations
     .filter((configuration) => configuration.source === 'log' && configuration.effective)

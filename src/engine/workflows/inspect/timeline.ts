@@ -50,27 +50,27 @@ export interface TimelineSource {
 }
 
 /** Lines up the logs of several members, with the most recent log first. */
-export function timelineOf(sources: readonly TimelineSource[]): Timeline {
+export function buildTimeline(sources: readonly TimelineSource[]): Timeline {
   const lanes = sources
-    .map(laneOf)
+    .map(buildLane)
     .sort((a, b) => (b.runs.at(-1)?.term ?? 0) - (a.runs.at(-1)?.term ?? 0) || b.last - a.last);
-  for (const lane of lanes) lane.alone = aloneIn(lane, lanes, sources);
+  for (const lane of lanes) lane.alone = unsharedEntries(lane, lanes, sources);
   const firsts = lanes.flatMap((lane) => lane.runs.slice(0, 1).map((run) => run.first));
-  const elections = electionsIn(lanes, sources);
+  const elections = findElections(lanes, sources);
   return {
     first: firsts.length > 0 ? Math.min(...firsts) : 1,
     last: Math.max(0, ...lanes.map((lane) => lane.last)),
     terms: new Set(lanes.flatMap((lane) => lane.runs.map((run) => run.term))).size,
     lanes,
-    splits: splitsOf(lanes),
+    splits: findSplits(lanes),
     elections,
-    electionsPerMinute: rateOf(elections),
+    electionsPerMinute: electionsPerMinute(elections),
   };
 }
 
-function laneOf(source: TimelineSource): Lane {
+function buildLane(source: TimelineSource): Lane {
   const { report, label } = source;
-  const runs = source.runs ?? runsOf(source);
+  const runs = source.runs ?? readTermRuns(source);
   const damage = report.damage.flatMap((range) =>
     range.fromIndex === null ? [] : [{ from: range.fromIndex, to: range.toIndex ?? range.fromIndex }],
   );
@@ -89,7 +89,7 @@ function laneOf(source: TimelineSource): Lane {
 }
 
 /** The report already has the runs of an undamaged log. A damaged log has to be read again. */
-function runsOf(source: TimelineSource): TermRun[] {
+function readTermRuns(source: TimelineSource): TermRun[] {
   const { report, reading } = source;
   const [span, ...others] = readableSpans(report);
   if (reading === undefined || (others.length === 0 && (span === undefined || span.from === report.log.firstIndex)))
@@ -118,7 +118,7 @@ export function termAt(runs: readonly TermRun[], index: LogIndex): Term | null {
   return runs.find((run) => run.first <= index && index <= run.last)?.term ?? null;
 }
 
-function aloneIn(lane: Lane, lanes: readonly Lane[], sources: readonly TimelineSource[]): Span[] {
+function unsharedEntries(lane: Lane, lanes: readonly Lane[], sources: readonly TimelineSource[]): Span[] {
   const others = lanes.filter((other) => other !== lane);
   if (others.length === 0) return [];
   const spans: Span[] = [];
@@ -139,7 +139,7 @@ function heldBy(other: Lane, term: Term, start: LogIndex, sources: readonly Time
   return covered > 0 ? [...held, { from: 1, to: covered }] : held;
 }
 
-function splitsOf(lanes: readonly Lane[]): Split[] {
+function findSplits(lanes: readonly Lane[]): Split[] {
   const indexes = new Set<LogIndex>();
   lanes.forEach((a, at) => {
     for (const b of lanes.slice(at + 1)) {
@@ -175,7 +175,7 @@ function firstDifference(a: readonly TermRun[], b: readonly TermRun[]): LogIndex
 }
 
 /** The first entry of a term is the no-op of its leader. */
-function electionsIn(lanes: readonly Lane[], sources: readonly TimelineSource[]): Election[] {
+function findElections(lanes: readonly Lane[], sources: readonly TimelineSource[]): Election[] {
   const starts = new Map<Term, Election>();
   for (const lane of lanes) {
     const reading = sources.find((source) => source.label === lane.label)?.reading;
@@ -184,19 +184,19 @@ function electionsIn(lanes: readonly Lane[], sources: readonly TimelineSource[])
       const known = starts.get(run.term);
       if (known !== undefined && (known.index < run.first || (known.index === run.first && known.at !== null)))
         continue;
-      starts.set(run.term, { term: run.term, index: run.first, at: timed ? timeOf(reading, run.first) : null });
+      starts.set(run.term, { term: run.term, index: run.first, at: timed ? readEntryTime(reading, run.first) : null });
     }
   }
   return [...starts.values()].sort((a, b) => a.term - b.term);
 }
 
-function timeOf(reading: MemberReading, index: LogIndex): string | null {
+function readEntryTime(reading: MemberReading, index: LogIndex): string | null {
   for (const record of reading.records({ from: index, to: index }))
     if (record.type === 'entry') return record.appendedAt ?? null;
   return null;
 }
 
-function rateOf(elections: readonly Election[]): number | null {
+function electionsPerMinute(elections: readonly Election[]): number | null {
   const times = elections
     .flatMap((election) => (election.at === null ? [] : [Date.parse(election.at)]))
     .filter(Number.isFinite);

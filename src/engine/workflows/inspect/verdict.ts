@@ -12,7 +12,7 @@ export function assessMember(report: MemberReport, findings: readonly Finding[])
  * What is wrong with a member, or null, as all read-only commands report it. A log or a database can also be inspected
  * on its own, so it is not a fault that a member cannot start from it. Warnings are not faults either.
  */
-export function faultOf(report: MemberReport, findings: readonly Finding[]): string | null {
+export function findFault(report: MemberReport, findings: readonly Finding[]): string | null {
   const isSound = ['ok', 'torn-tail', 'encrypted'].includes(report.health);
   if (isSound && report.serverStarts !== false && findings.every((finding) => finding.severity !== 'error'))
     return null;

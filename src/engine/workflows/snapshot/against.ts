@@ -32,7 +32,7 @@ export function checkAgainst(
   const name = 'against';
   if (index === null)
     return { name, ok: null, detail: `the snapshot names no index, so it cannot be compared with ${member.label}` };
-  const stranger = otherProgram(snapshot, member) ?? strangerTo(snapshot, origin, member);
+  const stranger = otherProgram(snapshot, member) ?? otherCluster(snapshot, origin, member);
   if (stranger !== null) return { name, ok: false, detail: stranger };
   const known = termAt(member, index);
   if (known !== null && term !== null && known !== term) {
@@ -120,7 +120,11 @@ function otherMembers(
     : `at index ${index} the members were ${other} in ${report.label}, but ${own} in the snapshot: another history`;
 }
 
-function strangerTo(snapshot: SnapshotFileReport, { clusterId }: SnapshotOrigin, member: MemberReport): string | null {
+function otherCluster(
+  snapshot: SnapshotFileReport,
+  { clusterId }: SnapshotOrigin,
+  member: MemberReport,
+): string | null {
   if (clusterId !== undefined && member.clusterId !== null && clusterId !== member.clusterId)
     return `the snapshot is of cluster ${clusterId}, and ${member.label} is of ${member.clusterId}: they belong to different clusters`;
   const [own, other] = [snapshot.confState, member.confState];

@@ -1,6 +1,6 @@
 import { finding, type Finding } from '../../model/finding.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
-import { verdictOf } from '../../disk/snapshots/check-list.ts';
+import { verdictFromChecks } from '../../disk/snapshots/check-list.ts';
 import { commandText } from '../../model/command.ts';
 
 /** How far the clock of a server may be ahead of the local one. */
@@ -14,13 +14,13 @@ export interface JudgedAge {
 }
 
 /** The age of a snapshot. Null if it does not record its time, or if that time is in the future. */
-export function ageOf({ takenAt }: Pick<SnapshotFileReport, 'takenAt'>, nowMs: number): number | null {
+export function snapshotAge({ takenAt }: Pick<SnapshotFileReport, 'takenAt'>, nowMs: number): number | null {
   const ageMs = nowMs - Date.parse(takenAt ?? '');
   return ageMs >= -CLOCKS_APART_MS ? Math.max(0, ageMs) : null;
 }
 
 /** A snapshot is at least as old as its file. */
-export function leastAgeOf({ fileTime }: Pick<SnapshotFileReport, 'fileTime'>, nowMs: number): number {
+export function minimumAge({ fileTime }: Pick<SnapshotFileReport, 'fileTime'>, nowMs: number): number {
   return fileTime === undefined ? 0 : Math.max(0, nowMs - Date.parse(fileTime));
 }
 
@@ -30,9 +30,11 @@ export function leastAgeOf({ fileTime }: Pick<SnapshotFileReport, 'fileTime'>, n
  */
 export function judgeAge(reports: SnapshotFileReport[], target: string, maxAgeMs: number, nowMs: number): JudgedAge {
   const usable = reports.filter(({ verdict }) => verdict !== 'bad');
-  if (usable.some((report) => (ageOf(report, nowMs) ?? Infinity) <= maxAgeMs))
+  if (usable.some((report) => (snapshotAge(report, nowMs) ?? Infinity) <= maxAgeMs))
     return { reports, findings: [], isTooOld: false };
-  const doubtful = usable.filter((report) => ageOf(report, nowMs) === null && leastAgeOf(report, nowMs) <= maxAgeMs);
+  const doubtful = usable.filter(
+    (report) => snapshotAge(report, nowMs) === null && minimumAge(report, nowMs) <= maxAgeMs,
+  );
   if (doubtful.length > 0)
     return {
       reports: reports.map((report) => (doubtful.includes(report) ? withUnknownAge(report) : report)),
@@ -48,13 +50,13 @@ export function judgeAge(reports: SnapshotFileReport[], target: string, maxAgeMs
       ),
       isTooOld: false,
     };
-  const ages = usable.map((report) => ageOf(report, nowMs) ?? leastAgeOf(report, nowMs));
+  const ages = usable.map((report) => snapshotAge(report, nowMs) ?? minimumAge(report, nowMs));
   const newest = usable[ages.indexOf(Math.min(...ages))];
   const seconds = (ms: number): string => `${Math.round(ms / 1000)} s`;
   const message =
     newest === undefined
       ? `${target}: no usable snapshot to measure`
-      : `${target}: the newest usable snapshot is ${ageOf(newest, nowMs) === null ? 'at least ' : ''}` +
+      : `${target}: the newest usable snapshot is ${snapshotAge(newest, nowMs) === null ? 'at least ' : ''}` +
         `${seconds(Math.min(...ages))} old, limit ${seconds(maxAgeMs)}`;
   const fix = 'Take a new snapshot, and find out why the scheduled one did not run';
   return { reports, findings: [finding(TOO_OLD, 'warn', message, { fix })], isTooOld: true };
@@ -62,7 +64,7 @@ export function judgeAge(reports: SnapshotFileReport[], target: string, maxAgeMs
 
 function withUnknownAge(report: SnapshotFileReport): SnapshotFileReport {
   const checks = [...report.checks, { name: 'age', ok: null, detail: whyUnknown(report) }];
-  return { ...report, checks, verdict: verdictOf(checks) };
+  return { ...report, checks, verdict: verdictFromChecks(checks) };
 }
 
 function whyUnknown({ takenAt }: SnapshotFileReport): string {

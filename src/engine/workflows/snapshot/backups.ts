@@ -4,7 +4,7 @@ import type { Finding } from '../../model/finding.ts';
 import type { MemberReport } from '../../model/member-report.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { FileSource, isFile } from '../../system/file-source.ts';
-import { ageOf } from './age.ts';
+import { snapshotAge } from './age.ts';
 import type { SnapshotRow } from './cadence.ts';
 import { verifySnapshotPath, type Verification } from './index.ts';
 import type { VerifyOptions } from '../../disk/snapshots/reader.ts';
@@ -59,11 +59,11 @@ export async function listBackups(
   const reports = verification.reports.toSorted(
     (a, b) => (isTimed ? 0 : (b.index ?? -1) - (a.index ?? -1)) || timeOf(b).localeCompare(timeOf(a)),
   );
-  const rows = reports.map((report, at) => rowOf(report, reports[at + 1], target, nowMs));
+  const rows = reports.map((report, at) => backupRow(report, reports[at + 1], target, nowMs));
   return { rows, findings: verification.findings };
 }
 
-function rowOf(
+function backupRow(
   report: SnapshotFileReport,
   before: SnapshotFileReport | undefined,
   target: string,
@@ -82,7 +82,7 @@ function rowOf(
     bytes,
     takenAt,
     ...(fileTime === undefined ? {} : { fileTime }),
-    ageMs: ageOf(report, nowMs),
+    ageMs: snapshotAge(report, nowMs),
     entriesPast,
     intervalEntries: index === null || before?.index == null ? null : index - before.index,
     intervalMs: ms === null || beforeMs === null ? null : ms - beforeMs,

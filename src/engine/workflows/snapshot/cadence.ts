@@ -3,7 +3,7 @@ import path from 'node:path';
 import { finding, type Finding } from '../../model/finding.ts';
 import type { MemberReport, SnapshotReport } from '../../model/member-report.ts';
 import { entriesPast } from './against.ts';
-import { ageOf } from './age.ts';
+import { snapshotAge } from './age.ts';
 import { storeNamed } from '../../products/index.ts';
 
 /** One snapshot of a member as `snapshot list` shows it. */
@@ -32,7 +32,7 @@ const LATE_FACTOR = 3;
 
 /** Lists the snapshots of a member, newest first. `root` is its directory if that is on this machine. */
 export function snapshotRows(member: MemberReport, root: string | null, nowMs: number): SnapshotRow[] {
-  const timed = member.snapshots.map((snapshot) => ({ snapshot, ...timesOf(member, snapshot, root) }));
+  const timed = member.snapshots.map((snapshot) => ({ snapshot, ...snapshotTimes(member, snapshot, root) }));
   return timed.map(({ snapshot, takenAt: taken, fileTime }, at): SnapshotRow => {
     const before = timed[at + 1];
     const ms = taken === null ? null : Date.parse(taken);
@@ -47,7 +47,7 @@ export function snapshotRows(member: MemberReport, root: string | null, nowMs: n
       bytes: snapshot.bytes,
       takenAt: taken,
       ...(fileTime === undefined ? {} : { fileTime }),
-      ageMs: ageOf({ takenAt: taken }, nowMs),
+      ageMs: snapshotAge({ takenAt: taken }, nowMs),
       entriesPast: entriesPast(snapshot.index, member),
       intervalEntries: before === undefined ? null : snapshot.index - before.snapshot.index,
       intervalMs: ms === null || beforeMs === null ? null : ms - beforeMs,
@@ -56,7 +56,7 @@ export function snapshotRows(member: MemberReport, root: string | null, nowMs: n
 }
 
 /** The time of a file is trusted only while the server that wrote it is running there. Otherwise it may be a copy. */
-function timesOf(
+function snapshotTimes(
   { store, running }: MemberReport,
   snapshot: SnapshotReport,
   root: string | null,

@@ -11,7 +11,7 @@ import { openInsideArchive } from '../../places/archive.ts';
 import { FileSource, isDirectory, isFile } from '../../system/file-source.ts';
 import { permissionError, readPermitted } from '../../system/permission.ts';
 import { SnapshotFinder } from './find.ts';
-import { describeStranger } from './stranger.ts';
+import { describeUnrecognised } from './stranger.ts';
 
 /** It is common for a backup to be packed by one program and again by another. More layers suggest a bomb. */
 export const MAX_LAYERS = 3;
@@ -137,7 +137,7 @@ async function verifyUnrecognised(
     return concluded(blankReport(file, 'unknown', source.size), list);
   }
   const named = context.finder.matchName(source.name);
-  const other = source.size === 0 ? null : describeStranger(source);
+  const other = source.size === 0 ? null : describeUnrecognised(source);
   if (source.size === 0) list.fail('format', 'is empty, 0 bytes: the backup wrote nothing', 0);
   else if (other?.isWrong === true) list.fail('format', other.detail, 0, { fix: other.fix });
   else if (other !== null) list.unknown('format', other.detail, other.fix);

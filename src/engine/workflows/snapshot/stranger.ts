@@ -2,13 +2,13 @@ import { printable } from '../../model/control-characters.ts';
 import type { FileSource } from '../../system/file-source.ts';
 
 /** Describes a file that is not a snapshot. If `isWrong` is false, it may be a good backup in an unsupported form. */
-export interface Stranger {
+export interface UnrecognisedFile {
   detail: string;
   isWrong: boolean;
   fix: string;
 }
 
-const LOOKED_AT_BYTES = 4096;
+const HEAD_BYTES = 4096;
 const QUOTED_CHARACTERS = 80;
 const SAVE_AGAIN =
   'The backup command saved an error message or an answer instead: run it by hand, and read its output';
@@ -28,8 +28,8 @@ const CIPHERS: readonly { begins: string; name: string }[] = [
 ];
 
 /** Tells from its first bytes what an unrecognised file is, and quotes it if it is text. Null if that is unclear. */
-export function describeStranger(source: FileSource): Stranger | null {
-  const head = source.read(0, LOOKED_AT_BYTES);
+export function describeUnrecognised(source: FileSource): UnrecognisedFile | null {
+  const head = source.read(0, HEAD_BYTES);
   const packer = PACKERS.find(({ magic }) => head.subarray(0, magic.length / 2).equals(Buffer.from(magic, 'hex')));
   if (packer !== undefined)
     return unread(
@@ -49,25 +49,25 @@ export function describeStranger(source: FileSource): Stranger | null {
       `begins with ${head.length} zero bytes: space was reserved, and nothing was written`,
       'Copy or save it again',
     );
-  const text = textOf(head);
+  const text = decodeText(head);
   if (text === null) return null;
-  return wrong(`is ${kindOf(text)}, not a snapshot: "${quoted(text)}"`, SAVE_AGAIN);
+  return wrong(`is ${describeText(text)}, not a snapshot: "${quoted(text)}"`, SAVE_AGAIN);
 }
 
-function unread(detail: string, fix: string): Stranger {
+function unread(detail: string, fix: string): UnrecognisedFile {
   return { detail, fix, isWrong: false };
 }
 
-function wrong(detail: string, fix: string): Stranger {
+function wrong(detail: string, fix: string): UnrecognisedFile {
   return { detail, fix, isWrong: true };
 }
 
 export function isText(head: Buffer): boolean {
-  return textOf(head) !== null;
+  return decodeText(head) !== null;
 }
 
 /** Decodes the bytes as text, or returns null if they are binary. An incomplete last character is ignored. */
-function textOf(head: Buffer): string | null {
+function decodeText(head: Buffer): string | null {
   const text = head
     .toString('utf8')
     .replace(/\ufffd+$/, '')
@@ -76,7 +76,7 @@ function textOf(head: Buffer): string | null {
   return text.trim() === '' || /[\u0000-\u0008\u000e-\u001a\u001c-\u001f\ufffd]/.test(text) ? null : text;
 }
 
-function kindOf(text: string): string {
+function describeText(text: string): string {
   const start = text.trimStart().slice(0, 200).toLowerCase();
   if (/^(?:<!--.*?-->\s*)?<(?:!doctype html|html|head|body)/s.test(start)) return 'an HTML page';
   if (start.startsWith('<?xml') || /^<error>/.test(start)) return 'an XML answer';

@@ -6,7 +6,7 @@ import type { MemberReading } from '../../model/reading.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { checkAgainst, type ComparedMember, entriesPast } from './against.ts';
 import { judgeAge } from './age.ts';
-import { verdictOf } from '../../disk/snapshots/check-list.ts';
+import { verdictFromChecks } from '../../disk/snapshots/check-list.ts';
 import { verifySnapshotPath, type Verification } from './index.ts';
 import type { SnapshotOrigin } from '../../disk/snapshots/origin.ts';
 import { commandText } from '../../model/command.ts';
@@ -39,8 +39,8 @@ export async function verifyAll(paths: readonly string[], options: VerifyAllOpti
     });
     const placed =
       against === undefined
-        ? await place(reports, target, findings)
-        : reports.map((report) => heldAgainst(report, origins?.get(report.path) ?? {}, against, findings));
+        ? await compareWithEnclosingMember(reports, target, findings)
+        : reports.map((report) => compareWithMember(report, origins?.get(report.path) ?? {}, against, findings));
     const aged = maxAgeMs === undefined ? null : judgeAge(placed, target, maxAgeMs, nowMs);
     all.reports.push(...(aged?.reports ?? placed));
     all.findings.push(...findings, ...(aged?.findings ?? []));
@@ -64,7 +64,7 @@ async function verifyOne(target: string, paths: number, options: VerifyAllOption
   }
 }
 
-async function place(
+async function compareWithEnclosingMember(
   reports: SnapshotFileReport[],
   target: string,
   findings: Finding[],
@@ -75,7 +75,7 @@ async function place(
   if (member === null) return reports;
   if (path.resolve(member.report.path) === path.resolve(target)) findings.push(...notWhole(member));
   return reports.map((report) => {
-    const judged = asMemberSays(report, member, findings);
+    const judged = applyMemberVerdict(report, member, findings);
     // The files of a running server are not copies.
     const takenAt = judged.takenAt ?? (member.report.running === null ? null : (judged.fileTime ?? null));
     return { ...judged, takenAt, entriesPast: entriesPast(report.index, member.report) };
@@ -92,7 +92,7 @@ function notWhole({ report, findings }: MemberReading): Finding[] {
 }
 
 /** An intact snapshot may still be unusable for its member, as the log shows. `snapshot list` reports the same. */
-function asMemberSays(
+function applyMemberVerdict(
   report: SnapshotFileReport,
   { report: member, findings: known }: MemberReading,
   findings: Finding[],
@@ -107,10 +107,10 @@ function asMemberSays(
     reported ?? finding('snapshot-member', 'error', `${own.file}: ${detail}`, { file: own.file, namesPlace: true }),
   );
   const checks = [...report.checks, { name: 'member', ok: false, detail }];
-  return { ...report, checks, verdict: verdictOf(checks) };
+  return { ...report, checks, verdict: verdictFromChecks(checks) };
 }
 
-function heldAgainst(
+function compareWithMember(
   report: SnapshotFileReport,
   origin: SnapshotOrigin,
   against: ComparedMember,
@@ -127,7 +127,7 @@ function heldAgainst(
       }),
     );
   }
-  return { ...report, checks, verdict: verdictOf(checks), entriesPast: entriesPast(report.index, member) };
+  return { ...report, checks, verdict: verdictFromChecks(checks), entriesPast: entriesPast(report.index, member) };
 }
 
 /** How far above a snapshot its data directory can be, as in `<data>/raft/snapshots/<id>`. */

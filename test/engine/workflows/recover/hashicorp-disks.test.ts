@@ -346,7 +346,7 @@ describe('picking among the disks of hashicorp/raft', () => {
         ['log-gap', 'not-startable'],
       );
       assert.match(errors[0]?.message ?? '', /does not hold entries 21\.\.29, and no usable snapshot covers them/);
-      assert.match(errors[1]?.message ?? '', /the server ends with "log not found"/);
+      assert.match(errors[1]?.message ?? '', /the server exits with "log not found"/);
     }
   });
 

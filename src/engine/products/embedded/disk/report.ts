@@ -8,7 +8,7 @@ import {
   type LineageReport,
 } from '../../../model/member-report.ts';
 import { toConfState, type StoredConfiguration } from '../../../disk/configurations.ts';
-import { damageReport, lastEntryOf, memberReport, startableFindings } from '../../../disk/member-report.ts';
+import { damageReport, latestPosition, memberReport, startableFindings } from '../../../disk/member-report.ts';
 import type { MemberReading } from '../../../model/reading.ts';
 import type { LogReading } from './log-reading.ts';
 import { placeIn } from './log-view.ts';
@@ -45,7 +45,7 @@ export function assemble(parts: MemberParts): Pick<MemberReading, 'report' | 'fi
   const hardState = hardStateOf(log);
   const newest = snapshots.find((snapshot) => isUsable(snapshot, areNamesKnown(log)))?.position ?? null;
   const run = log?.survey.log ?? emptyLog(1);
-  const lastEntry = lastEntryOf(run, newest);
+  const lastEntry = latestPosition(run, newest);
   const commitFloor = Math.max(hardState.commitIndex ?? 0, state.appliedIndex ?? 0, newest?.index ?? 0);
   const configuration = configurationsOf(parts).at(-1);
   const end = log && endOf(log);

@@ -23,7 +23,7 @@ export function memberFindings(
   const later = log.survey.confChanges.filter(({ index }) => index > settled);
   const unsettled = new Set(later.map(({ change }) => change?.id));
   const findings: Finding[] = [];
-  const isTruth = minorOf(db.clusterVersion) >= 6;
+  const isTruth = minorVersion(db.clusterVersion) >= 6;
   const where = { file };
   const inDb = new Map(db.members.map((member) => [member.id, member]));
   for (const { id, name, isLearner } of db.members.filter((member) => !unsettled.has(member.id))) {
@@ -70,7 +70,7 @@ export function memberFindings(
 }
 
 /** Returns 6 for `3.6.0`, and -1 if the version is unknown. */
-export function minorOf(version: string | null): number {
+export function minorVersion(version: string | null): number {
   const match = /^3\.(\d+)/.exec(version ?? '');
   return match ? Number(match[1]) : -1;
 }

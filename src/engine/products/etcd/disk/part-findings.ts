@@ -124,7 +124,7 @@ export function foreignParts(
   { isRestored, isComplete }: { isRestored: boolean; isComplete: boolean },
 ): ForeignParts {
   const { backend, directory, snaps } = parts;
-  const known = idsOf(parts, membership);
+  const known = everyMemberId(parts, membership);
   if (directory.segments.length === 0 || known.size === 0) return { db: null, findings: [] };
   const findings: Finding[] = [];
   const db = dbReason(parts, known, isRestored);
@@ -164,7 +164,10 @@ function dbReason(parts: MemberParts, known: ReadonlySet<string>, isRestored: bo
 }
 
 /** Every member that the log ever named, including this one. */
-function idsOf({ log: { survey }, usable }: MemberParts, { voters, learners, removed }: Membership): Set<string> {
+function everyMemberId(
+  { log: { survey }, usable }: MemberParts,
+  { voters, learners, removed }: Membership,
+): Set<string> {
   const logged = survey.confChanges.flatMap(({ change }) => (change ? [change.id] : []));
   const snapped = usable.flatMap(({ confState }) => [...(confState?.voters ?? []), ...(confState?.learners ?? [])]);
   const all = new Set([...logged, ...snapped, ...voters, ...learners, ...removed]);

@@ -3,7 +3,7 @@ import type { MemberReading, ReadOptions, StoreReader } from '../../../model/rea
 import { pendingBackend, readBackend } from './backend.ts';
 import { findDataDir } from './data-dir.ts';
 import { readAcross, readLog, readRecords } from './log-reading.ts';
-import { assemble, floorOf } from './report.ts';
+import { assemble, provenCommitIndex } from './report.ts';
 import type { MemberParts } from './member-parts.ts';
 import { readSnapDirectory, usableSnaps } from './snap-file.ts';
 import { readBroken } from './wal-broken.ts';
@@ -57,7 +57,7 @@ export function readParts(place: string, options: ReadOptions): MemberParts {
       backend.name === null ? 'holds neither a log nor a db' : (backend.problem ?? 'nothing in it can be read'),
     );
   }
-  const broken = readBroken(directory.segments, survey.run.termRuns, floorOf({ backend, usable, log }));
+  const broken = readBroken(directory.segments, survey.run.termRuns, provenCommitIndex({ backend, usable, log }));
   const isSound = backend.problem === null && backend.findings.every(({ severity }) => severity !== 'error');
   const across = readAcross(directory.segments, log, isSound ? backend.db : null);
   return { place, directory, backend, snaps, usable, log, across, broken };

@@ -8,7 +8,7 @@ import type { Backend } from './backend.ts';
 import type { EtcdDb } from './db/index.ts';
 import type { MemberParts } from './member-parts.ts';
 import { droppedFindings, logFindings } from './log-findings.ts';
-import { memberFindings, storeFindings, minorOf } from './member-findings.ts';
+import { memberFindings, storeFindings, minorVersion } from './member-findings.ts';
 import { followMembership, type Membership } from './membership.ts';
 import {
   fitFindings,
@@ -38,7 +38,7 @@ function holdsEverything(parts: MemberParts): boolean {
 }
 
 /** The highest index that the data proves to be committed. */
-export function floorOf({ backend, usable, log }: Pick<MemberParts, 'backend' | 'usable' | 'log'>): LogIndex {
+export function provenCommitIndex({ backend, usable, log }: Pick<MemberParts, 'backend' | 'usable' | 'log'>): LogIndex {
   return Math.max(log.survey.provenCommit, backend.db?.consistentIndex ?? 0, usable[0]?.position.index ?? 0);
 }
 
@@ -55,7 +55,7 @@ export function assemble(parts: MemberParts): Omit<MemberReading, 'records'> {
   const foreign = foreignParts(parts, membership, { isRestored: restored, isComplete });
   // A db from another cluster or history says nothing about this log.
   const [own, across] = foreign.db === null ? [backend.db, parts.across] : [null, null];
-  const commitFloor = floorOf({ ...parts, backend: { ...backend, db: own } });
+  const commitFloor = provenCommitIndex({ ...parts, backend: { ...backend, db: own } });
   const missing = missingSnap(directory, snaps, survey.snapshots, survey.provenCommit);
   // If the snapshots agree with a log that has every entry, only the db is foreign, and it can be rebuilt.
   const isDbForeign = foreign.db !== null && running === null && !(isComplete && usable[0]);
@@ -63,20 +63,20 @@ export function assemble(parts: MemberParts): Omit<MemberReading, 'records'> {
     place: parts.place,
     mtimes: [log.mtimeMs, backend.mtimeMs, ...snaps.map(({ mtimeMs }) => mtimeMs)],
     store: 'etcd',
-    software: { name: 'etcd', version: versionOf(membership, backend) },
+    software: { name: 'etcd', version: clusterVersion(membership, backend) },
     memberId: survey.memberId,
     clusterId: survey.clusterId,
-    hardState: hardStateOf(parts),
+    hardState: loadedHardState(parts),
     log: survey.run.report(emptyFirst(parts)),
     snapshots: [...snaps.map(toSnapshotReport), ...(missing ? [missing] : [])].sort(comparePositions).reverse(),
     lastEntry: lastPosition(parts),
     appliedIndex: own && (own.consistentIndex ?? 0),
     commitFloor,
-    confState: confStateOf(membership, backend, commitFloor),
-    state: own && stateOf(own, backend.bytes),
+    confState: currentConfState(membership, backend, commitFloor),
+    state: own && stateReport(own, backend.bytes),
     damage: survey.reports,
     checked: backend.name === null ? 'checksums' : 'structure',
-    name: (survey.memberId !== null && nameOf(survey.memberId, membership, backend)) || null,
+    name: (survey.memberId !== null && memberName(survey.memberId, membership, backend)) || null,
     revisionAtEnd: own?.revision == null ? null : own.revision + (across ?? survey).revisions,
     running,
     whyNotStartable: isDbForeign ? `its db ${foreign.db}` : whyNotStartable(parts, isComplete),
@@ -99,16 +99,16 @@ export function assemble(parts: MemberParts): Omit<MemberReading, 'records'> {
     ...fitFindings(report, parts).filter(({ rule }) => foreign.db === null || rule !== 'db-ahead-of-log'),
     ...foreign.findings,
     ...restoredFindings(report, parts),
-    ...alarmFindings(backend.db?.alarms ?? [], backend.name, (id) => nameOf(id, membership, backend)),
+    ...alarmFindings(backend.db?.alarms ?? [], backend.name, (id) => memberName(id, membership, backend)),
     ...storeFindings(membership),
     ...(own === null ? [] : memberFindings(own, parts, sources, membership)),
   ];
   const findings = refusal && running === null ? withRefusal(found, refusal, report) : found;
-  report.health = healthOf(parts, findings, { isRunning: running !== null, starts });
+  report.health = judgeHealth(parts, findings, { isRunning: running !== null, starts });
   return { report, findings, configurations };
 }
 
-function stateOf({ revision, liveKeys, hash, compactRevision }: EtcdDb, bytes: number | null): StateReport {
+function stateReport({ revision, liveKeys, hash, compactRevision }: EtcdDb, bytes: number | null): StateReport {
   return { revision, keys: liveKeys, hash, bytes, compactRevision };
 }
 
@@ -138,7 +138,7 @@ function emptyFirst({ usable, backend, directory }: MemberParts): number {
  * The hard state that etcd would load. If etcd refuses the log because of damage, the hard state from before the damage
  * is stale: its term is a lower bound, and the vote and the commit index are unknown.
  */
-function hardStateOf({ log: { survey }, directory }: MemberParts): MemberReport['hardState'] {
+function loadedHardState({ log: { survey }, directory }: MemberParts): MemberReport['hardState'] {
   if (directory.segments.length === 0) return { currentTerm: 0, votedFor: null, commitIndex: null };
   if (survey.isFatallyDamaged && survey.closedAt !== null)
     return { currentTerm: survey.provenTerm, votedFor: null, commitIndex: null };
@@ -150,7 +150,7 @@ function hardStateOf({ log: { survey }, directory }: MemberParts): MemberReport[
 const isDamage = (rule: string, starts: boolean | null): boolean =>
   rule === 'wal-metadata-conflict' || (rule === 'db-meta-bad' && starts !== true);
 
-function healthOf(
+function judgeHealth(
   { directory, backend, log: { survey } }: MemberParts,
   findings: readonly Finding[],
   { isRunning, starts }: { isRunning: boolean; starts: boolean | null },
@@ -163,12 +163,12 @@ function healthOf(
 }
 
 /** The newest configuration. `floor` is the last entry that is known to be committed. */
-function confStateOf(membership: Membership, backend: Backend, floor: number): ConfState | null {
+function currentConfState(membership: Membership, backend: Backend, floor: number): ConfState | null {
   const { voters, learners, index } = membership;
   if (voters.size === 0 && learners.size === 0) return null;
   const info = (role: 'voter' | 'learner') => (id: string) => {
     const known = membership.members.get(id) ?? backend.db?.members.find((member) => member.id === id);
-    return { id, name: nameOf(id, membership, backend), addresses: known?.peerUrls ?? [], role };
+    return { id, name: memberName(id, membership, backend), addresses: known?.peerUrls ?? [], role };
   };
   const [voterIds, learnerIds] = [[...voters].sort(), [...learners].sort()];
   return {
@@ -180,7 +180,7 @@ function confStateOf(membership: Membership, backend: Backend, floor: number): C
   };
 }
 
-function nameOf(id: string, { members }: Membership, { db }: Backend): string | null {
+function memberName(id: string, { members }: Membership, { db }: Backend): string | null {
   return members.get(id)?.name ?? db?.members.find((member) => member.id === id)?.name ?? null;
 }
 
@@ -199,11 +199,11 @@ function fromBackend(membership: Membership, { db }: Backend): void {
 }
 
 /** The highest cluster version in the db, the log and the snapshot, such as `3.5`. It only rises, and each may lag. */
-function versionOf(membership: Membership, { db }: Backend): string | null {
+function clusterVersion(membership: Membership, { db }: Backend): string | null {
   const minor = Math.max(
-    minorOf(membership.version),
-    minorOf(db?.clusterVersion ?? null),
-    minorOf(db?.storageVersion ?? null),
+    minorVersion(membership.version),
+    minorVersion(db?.clusterVersion ?? null),
+    minorVersion(db?.storageVersion ?? null),
   );
   return minor < 0 ? null : `3.${minor}`;
 }

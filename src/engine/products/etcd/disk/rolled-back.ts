@@ -1,6 +1,6 @@
 import type { LogIndex, Term } from '../../../raft/core/types.ts';
 import type { EtcdDb } from './db/index.ts';
-import { minorOf } from './member-findings.ts';
+import { minorVersion } from './member-findings.ts';
 import type { MemberParts } from './member-parts.ts';
 
 /**
@@ -8,7 +8,7 @@ import type { MemberParts } from './member-parts.ts';
  * go back to 3.4, which leaves both in the db and never updates them.
  */
 export function mayBeOutdated({ clusterVersion }: Pick<EtcdDb, 'clusterVersion'>): boolean {
-  return minorOf(clusterVersion) <= 4;
+  return minorVersion(clusterVersion) <= 4;
 }
 
 /** Whether 3.4 has written to the db after 3.5. The db then has an older term for its last entry than the log has. */

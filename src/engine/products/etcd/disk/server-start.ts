@@ -1,6 +1,6 @@
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
-import { minorOf } from './member-findings.ts';
+import { minorVersion } from './member-findings.ts';
 import type { MemberParts } from './member-parts.ts';
 import { followMembership } from './membership.ts';
 import { isRolledBack } from './rolled-back.ts';
@@ -49,7 +49,7 @@ export function serverStart(report: Known, parts: MemberParts): ServerStart {
 /** The cluster version is that of the oldest member. Fields that 3.5 adds to the db show that this one is newer. */
 export function serverMinor({ software }: Pick<Known, 'software'>, parts: MemberParts): number {
   const isNewer = parts.backend.db?.term != null && !isRolledBack(parts);
-  return Math.max(minorOf(software?.version ?? null), isNewer ? 5 : -1);
+  return Math.max(minorVersion(software?.version ?? null), isNewer ? 5 : -1);
 }
 
 /** The snapshot that etcd would load: the newest one within the commit index, after it has cut the log at damage. */
@@ -192,7 +192,7 @@ function dbRefusal({ backend }: MemberParts, minor: number): Judgement {
     const { problem: what, byteOffset } = fatal;
     return {
       why: `it looks at every page of the db first, and ${what}`,
-      says: panicOf(fatal, backend, minor),
+      says: panicMessage(fatal, backend, minor),
       file,
       byteOffset,
     };
@@ -211,7 +211,7 @@ const SCAN = 'freepages: failed to get all reachable pages';
  * The panic message of bbolt 1.3.6 (etcd up to 3.4), or of 1.3.7 and later. Null if it depends on the bytes that bbolt
  * would find at the wrong place.
  */
-function panicOf({ fault, page }: PageProblem, { db, brokenPage, bytes }: Backend, minor: number): string | null {
+function panicMessage({ fault, page }: PageProblem, { db, brokenPage, bytes }: Backend, minor: number): string | null {
   if (fault === 'shared') return SCAN;
   if (fault === 'outside') {
     const at = page * (db?.bolt.pageSize ?? 0);
@@ -248,9 +248,10 @@ function walRefusal({ log: { survey } }: MemberParts, minor: number): Judgement 
   let starts: boolean | null = oversized && hasLimit === null ? null : true;
   for (const damage of damages) {
     const { server, claimedBytes } = damage;
-    if (server === 'refuses') return refusalOf(damage);
+    if (server === 'refuses') return damageRefusal(damage);
     if (server !== null) continue;
-    if (claimedBytes >= SERVER_MAX_RECORD_BYTES && hasLimit === true) return { ...refusalOf(damage), says: TOO_LARGE };
+    if (claimedBytes >= SERVER_MAX_RECORD_BYTES && hasLimit === true)
+      return { ...damageRefusal(damage), says: TOO_LARGE };
     if (claimedBytes < SERVER_MAX_RECORD_BYTES || hasLimit === null) starts = null;
   }
   if (metadataConflict)
@@ -275,7 +276,7 @@ export function oversizedFindings({ log: { survey } }: MemberParts, minor: numbe
 
 const CHECKSUM = { record: 'walpb: crc mismatch', chain: 'wal: crc mismatch' } as const;
 
-function refusalOf({ reason, checksum, segment, byteOffset }: WalDamage): Refusal {
+function damageRefusal({ reason, checksum, segment, byteOffset }: WalDamage): Refusal {
   return { why: reason, says: checksum && CHECKSUM[checksum], file: segment.name, byteOffset };
 }
 

@@ -1,5 +1,5 @@
 import type { LogIndex, MemberId } from '../../../raft/core/types.ts';
-import { minorOf } from '../disk/member-findings.ts';
+import { minorVersion } from '../disk/member-findings.ts';
 import type { MemberParts } from '../disk/member-parts.ts';
 import { followMembership, type Membership } from '../disk/membership.ts';
 import { membershipSources } from '../disk/store-rules.ts';
@@ -80,7 +80,7 @@ export function minorAt(parts: MemberParts): number {
 }
 
 function newestMinor({ version }: Membership, { backend: { db } }: MemberParts): number {
-  return Math.max(...[version, db?.clusterVersion, db?.storageVersion].map((value) => minorOf(value ?? null)));
+  return Math.max(...[version, db?.clusterVersion, db?.storageVersion].map((value) => minorVersion(value ?? null)));
 }
 
 /** Finds the details of a removed member, in the log before its removal or in an older snapshot. */

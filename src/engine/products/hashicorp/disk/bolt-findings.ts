@@ -13,15 +13,15 @@ const MAX_PROBLEMS = 10;
 const HEADER_BYTES = 16;
 const FREELIST_FLAG = 0x10;
 const COUNT_IN_LIST = 0xffff;
-/** From this size on, a file of which less than a tenth is in use is worth a word. */
+/** A file of this size or more gets a warning if less than a tenth of it is in use. */
 const GROWN_BYTES = 64 << 20;
 const GROWN_SHARE = 0.9;
-/** Key, field names and numbers around the data of an entry. */
+/** The space that the key, the field names and the numbers add to the data of an entry. */
 const ENTRY_FRAME_BYTES = 160;
 
 /**
- * What a Bolt file of the family says about itself. One lost meta page may be an unfinished last commit (`torn`): the
- * other one holds the transaction before it, or the newest.
+ * Checks the structure of a Bolt file. One lost meta page may only be an unfinished last commit (`torn`). The other
+ * meta page then holds either the previous transaction or the newest one.
  */
 export function boltFindings(
   source: FileSource,
@@ -52,7 +52,7 @@ export function boltFindings(
   const damaged = problems.length > 0 || bolt.truncated !== null || freelist !== null;
   const behind = Math.max(0, source.size - bolt.highWater * bolt.pageSize);
   const freeBytes = bolt.current.freelistPage === null ? null : freeCount(source, bolt) * bolt.pageSize + behind;
-  // Pages in disorder may lie where the server never looks.
+  // The damaged pages may be ones that the server never reads.
   const unknown = damaged ? { starts: null, says: null } : null;
   const opening = freelist === null ? unknown : { ...freelist, isReported: isFreelistTold };
   return { torn: lost.length > 0, damaged, opening, freeBytes };
@@ -88,9 +88,9 @@ function freelistBroken(file: string, bolt: BoltFile, { starts, says }: ServerSt
 }
 
 /**
- * Entries are read without the freelist, but each commit of the server frees its page by the id that it carries: boltdb
- * and bbolt panic over a wrong one, at the latest when they open the store for writing (boltdb 1.3.1 freelist.go
- * `free`, page.go). Which kinds of damage newer versions notice already while they read it differs.
+ * Whether the server starts with this freelist. Entries can be read without it, but each commit frees the freelist's
+ * page by the id in its header. boltdb and bbolt panic on a wrong id, at the latest when they open the store for
+ * writing (boltdb 1.3.1 freelist.go `free`, page.go). Newer versions differ in which damage they notice earlier.
  */
 function freelistStart(source: FileSource, bolt: BoltFile): ServerStart | null {
   const page = bolt.current.freelistPage;
@@ -105,7 +105,7 @@ function freelistStart(source: FileSource, bolt: BoltFile): ServerStart | null {
 }
 
 /**
- * Free pages as the file lists them; a count that does not fit the header's two bytes is the first number of the list.
+ * The number of free pages. A count that is too large for the two bytes in the header is the first item of the list.
  */
 function freeCount(source: FileSource, { current, pageSize }: BoltFile): number {
   if (current.freelistPage === null) return 0;
@@ -116,8 +116,8 @@ function freeCount(source: FileSource, { current, pageSize }: BoltFile): number 
 }
 
 /**
- * Bolt never gives free pages back, so a log that was long once keeps its size forever. Where the free pages are not
- * listed (Vault's way), what the entries take tells it.
+ * Warns about a file that is mostly empty. Bolt never returns free pages, so a log that was once long keeps its size.
+ * If the file does not list its free pages, as with Vault, their size is estimated from the entries.
  */
 export function grownFinding(file: LogFile, { log, first }: ScannedLog, voters = 0): Finding[] {
   const isAllCounted = first === null || first.index === log.firstIndex;
@@ -128,7 +128,7 @@ export function grownFinding(file: LogFile, { log, first }: ScannedLog, voters =
   const compact =
     `On its host, stop the server and run in its data directory: bbolt compact -o compact.db ${file.name}. ` +
     'Set the original aside, and put the result in its place with the same owner';
-  // With fewer than three voters, the others have no majority to give the data back.
+  // With fewer than three voters, the others are not a majority and cannot replace this member.
   const fix =
     voters < 3 ? compact : `${compact}. Or, while all other voters are healthy: ${helpText('member replace')}`;
   return [finding('store-grown', 'warn', message, { file: file.name, namesPlace: true, fix })];

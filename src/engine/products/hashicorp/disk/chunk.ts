@@ -1,7 +1,7 @@
 import type { LogEntry } from '../../../model/reading.ts';
 import { ProtobufError, ProtobufReader, WIRE } from '../../../formats/protobuf.ts';
 
-/** Which part of a larger command an entry is. */
+/** The position of an entry within a command that was split into parts. */
 export interface Chunk {
   /** The same for all parts of one command. */
   operation: number;
@@ -11,9 +11,8 @@ export interface Chunk {
 }
 
 /**
- * Commands over 512 KiB go into the log in parts, each with a `ChunkInfo` in its extensions: 1 op_num, 2 sequence_num
- * from 0, 3 num_chunks (go-raftchunking types/types.proto). Null for a whole command, and for extensions of another
- * kind.
+ * A command over 512 KiB is logged in parts, each with a `ChunkInfo` in its extensions: 1 op_num, 2 sequence_num from
+ * 0, 3 num_chunks (go-raftchunking types/types.proto). Returns null for an unsplit command, and for other extensions.
  */
 export function chunkOf({ extensions }: Pick<LogEntry, 'extensions'>): Chunk | null {
   if (extensions === undefined) return null;

@@ -3,7 +3,7 @@ import type { EntryDecoders } from '../../../disk/store.ts';
 import type { DecodedEntry, EntryDecoder, LogEntry } from '../../../model/reading.ts';
 import { ProtobufError, ProtobufReader, WIRE } from '../../../formats/protobuf.ts';
 import { chunkOf } from './chunk.ts';
-import { decodeServers, learnersOf, votersOf } from './configuration.ts';
+import { decodeServers, learnerIds, voterIds } from './configuration.ts';
 
 const MAX_NESTED = 128;
 
@@ -21,10 +21,10 @@ function decodeOwnEntry(entry: { kind: string; data: Uint8Array }): DecodedEntry
   if (entry.kind !== 'confChange') return plain(entry.kind);
   const servers = decodeServers(entry.data);
   if (servers === null) return undecodable('configuration', 'not a configuration');
-  const learners = learnersOf(servers);
+  const learners = learnerIds(servers);
   return plain(
     'configuration',
-    `voters ${votersOf(servers).join(' ')}${learners.length > 0 ? `, learners ${learners.join(' ')}` : ''}`,
+    `voters ${voterIds(servers).join(' ')}${learners.length > 0 ? `, learners ${learners.join(' ')}` : ''}`,
   );
 }
 

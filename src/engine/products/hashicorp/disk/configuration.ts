@@ -13,7 +13,7 @@ export interface RaftServer {
   suffrage: Suffrage;
 }
 
-/** A configuration and where it stands. hashicorp/raft uses it from the moment it is appended (Ongaro thesis 4.1). */
+/** A configuration and its position. hashicorp/raft uses it as soon as it is appended (Ongaro thesis 4.1). */
 export interface PlacedConfiguration {
   index: LogIndex;
   term: Term;
@@ -34,7 +34,7 @@ const configurationSchema = z.object({
 });
 const peersSchema = z.array(rawText).max(MAX_SERVERS);
 
-/** The same in `meta.json`, where the texts are JSON strings. */
+/** The same structure in `meta.json`, with JSON strings. */
 export const jsonConfigurationSchema = z.object({
   Servers: z
     .array(z.object({ Suffrage: suffrage.default(0), ID: z.string(), Address: z.string() }))
@@ -43,9 +43,9 @@ export const jsonConfigurationSchema = z.object({
 });
 
 /**
- * The servers of a `LogConfiguration` entry (msgpack map with `Servers`), or of a legacy peer entry (msgpack array of
- * addresses: every one a voter whose ID is its address; raft protocol 1, hashicorp/raft configuration.go
- * `decodePeers`). Null when the bytes are neither.
+ * Decodes a `LogConfiguration` entry (a msgpack map with `Servers`), or a peer entry of raft protocol 1. The latter is
+ * a msgpack array of addresses, each of them a voter whose id is its address (hashicorp/raft configuration.go
+ * `decodePeers`). Returns null if the bytes are neither.
  */
 export function decodeServers(data: Uint8Array): RaftServer[] | null {
   if (data.length === 0 || data.length > MAX_BYTES) return null;
@@ -69,28 +69,28 @@ export function toServers(
   return (servers ?? []).map((s) => ({ id: s.ID, address: s.Address, suffrage: s.Suffrage }));
 }
 
-export function votersOf(servers: readonly RaftServer[]): string[] {
+export function voterIds(servers: readonly RaftServer[]): string[] {
   return servers.filter((s) => s.suffrage === 0).map((s) => s.id);
 }
 
-export function learnersOf(servers: readonly RaftServer[]): string[] {
+export function learnerIds(servers: readonly RaftServer[]): string[] {
   return servers.filter((s) => s.suffrage !== 0).map((s) => s.id);
 }
 
-/** Raft protocol 2 and older: a server's id is its address. */
+/** In raft protocol 2 and older, the id of a server is its address. */
 export function idsAreAddresses(servers: readonly RaftServer[]): boolean {
   return servers.length > 0 && servers.every(({ id, address }) => id === address);
 }
 
-/** Why raft would refuse the configuration (configuration.go `checkConfiguration`), null when it is sound. */
+/** Why raft would refuse the configuration (configuration.go `checkConfiguration`), or null if it is valid. */
 export function configurationProblem(servers: readonly RaftServer[]): string | null {
   if (servers.some((s) => s.id === '' || s.address === '')) return 'a server has no id or no address';
   if (new Set(servers.map((s) => s.id)).size < servers.length) return 'two servers share one id';
   if (new Set(servers.map((s) => s.address)).size < servers.length) return 'two servers share one address';
-  return votersOf(servers).length === 0 ? 'it has no voter' : null;
+  return voterIds(servers).length === 0 ? 'it has no voter' : null;
 }
 
-/** As the other stores have it. */
+/** Converts a configuration to the form that all stores share. */
 export function toStored({ index, term, source, servers }: PlacedConfiguration): StoredConfiguration {
   const members = servers.map(({ id, address, suffrage }): MemberInfo => {
     return { id, name: null, addresses: [address], role: suffrage === 0 ? 'voter' : 'learner' };

@@ -7,21 +7,21 @@ import type { SnapshotReport } from '../../../model/member-report.ts';
 import type { Progress } from '../../../model/reading.ts';
 import { Crc64 } from '../../../formats/crc64.ts';
 import { FileSource, isDirectory, listDirectory } from '../../../system/file-source.ts';
-import { decodeServers, learnersOf, toServers, votersOf, type RaftServer } from './configuration.ts';
-import { SNAPSHOT_NAME } from './program.ts';
+import { decodeServers, learnerIds, toServers, voterIds, type RaftServer } from './configuration.ts';
 import { rqliteState, type RqliteStyle } from './rqlite-snapshots.ts';
+import { SNAPSHOT_NAME } from '../snapshot/name.ts';
 
 const MAX_META_BYTES = 4 << 20;
 /**
- * More than any program keeps. Each is read in full for its checksum, so of a pile the search ends with the newest that
- * are whole.
+ * More snapshots than any program keeps. Each one is read in full for its checksum, so in a larger pile the search
+ * stops at the newest intact ones.
  */
 const MAX_READ = 32;
 const ENOUGH_OF_A_PILE = 2;
 
-/** A snapshot as found on disk. `status` is `bad` for one that raft lists and cannot restore. */
+/** A snapshot on disk. `status` is `bad` if raft lists it but cannot restore it. */
 export interface FileSnapshot {
-  /** Directory (or file) name: raft calls it the ID. */
+  /** The name of the directory or file, which raft calls the ID. */
   id: string;
   /** Path below the member's directory. */
   file: string;
@@ -32,21 +32,22 @@ export interface FileSnapshot {
   servers: RaftServer[] | null;
   configurationIndex: LogIndex;
   mtimeMs: number;
-  /** Whether raft counts it among its snapshots: it skips one without a meta.json that it can read. */
+  /** Whether raft lists it. Raft skips a snapshot without a readable meta.json. */
   isListed: boolean;
-  /** Only holds what came after an older snapshot (rqlite 10 and later). */
+  /** It holds only the changes since an older snapshot (rqlite 10 and later). */
   needsFull?: boolean;
 }
 
 /**
- * How a program keeps its snapshots: `state.bin` and its CRC; rqlite's own layouts; or `passing`, where the directory
- * holds nothing but what is on its way into the state file (Vault, which empties it at its next start).
+ * How a program keeps its snapshots. `checked` is `state.bin` with a CRC, and rqlite has its own layouts. With
+ * `passing`, the directory holds only snapshots on their way into the state file, and Vault empties it at its next
+ * start.
  */
 export type SnapshotStyle = 'checked' | RqliteStyle | 'passing';
 
 /**
- * The snapshots of `<base>/snapshots`, newest first as raft selects them: directories only, `.tmp` skipped, sorted by
- * (term, index, id) descending. Each `state.bin` is read once for its CRC-64; of very many only the newest by name.
+ * Reads the snapshots in a directory in raft's order: directories only, without `.tmp`, sorted by term, index and id,
+ * newest first. Each `state.bin` is read once for its CRC-64. If there are very many, only the newest are read.
  */
 export function readFileSnapshots(
   directory: string,
@@ -72,7 +73,7 @@ export function readFileSnapshots(
   return found;
 }
 
-/** By the position in the name `<term>-<index>-<ms>`; what is called otherwise comes last. */
+/** Sorts by the position in the name `<term>-<index>-<ms>`. Other names come last. */
 function newestFirst(names: readonly string[]): string[] {
   const keyed = names.map((id) => {
     const [, term = -1, index = -1] = SNAPSHOT_NAME.exec(id) ?? [];
@@ -110,7 +111,7 @@ function readOne(
   findings: Finding[],
   progress: Progress | undefined,
 ): FileSnapshot | null {
-  if (!isDirectory(directory)) return null; // sidecar files of a program, a stray copy: raft looks at directories only
+  if (!isDirectory(directory)) return null; // raft ignores files, such as a stray copy
   const meta = readMeta(path.join(directory, 'meta.json'), `${file}/meta.json`);
   if (typeof meta === 'string') return withoutMeta(id, file, meta, findings);
   if (meta.ID !== id && isDirectory(path.join(path.dirname(directory), meta.ID)) && SNAPSHOT_NAME.test(meta.ID)) {
@@ -125,7 +126,7 @@ function readOne(
     index: meta.Index,
     bytes: 0,
     status: 'bad',
-    servers: serversOf(meta),
+    servers: serversInMeta(meta),
     configurationIndex: meta.Version >= 1 ? meta.ConfigurationIndex : meta.Index,
     mtimeMs: 0,
     isListed: meta.Version <= 1,
@@ -135,7 +136,7 @@ function readOne(
   return snapshot;
 }
 
-/** Why a snapshot cannot be used, and the file of it that the finding points to. */
+/** Why a snapshot cannot be used, and which of its files the finding points to. */
 interface Flaw {
   readonly file: 'meta.json' | 'state.bin';
   readonly problem: string;
@@ -159,12 +160,12 @@ function badSnapshot(snapshot: FileSnapshot, { file, problem }: Flaw): Finding {
       byteOffset: 0,
       fix:
         'Take the state from another snapshot or another member; keep this directory ' +
-        'until the cluster is whole again',
+        'until the cluster is healthy again',
     },
   );
 }
 
-/** @returns What is wrong, as a string, when it cannot be read. */
+/** @returns A description of the problem if the file cannot be read. */
 function readMeta(file: string, name: string): SnapshotMeta | string {
   try {
     using source = FileSource.open(file, name);
@@ -178,7 +179,7 @@ function readMeta(file: string, name: string): SnapshotMeta | string {
   }
 }
 
-/** Raft skips a directory whose meta.json it cannot read; the name still tells what is lost. */
+/** Raft skips a directory whose meta.json it cannot read. The name still shows which snapshot is lost. */
 function withoutMeta(id: string, file: string, problem: string, findings: Finding[]): FileSnapshot | null {
   const [, term, index] = SNAPSHOT_NAME.exec(id) ?? [];
   if (term === undefined || index === undefined) {
@@ -208,12 +209,12 @@ function withoutMeta(id: string, file: string, problem: string, findings: Findin
   };
 }
 
-function serversOf(meta: SnapshotMeta): RaftServer[] | null {
+function serversInMeta(meta: SnapshotMeta): RaftServer[] | null {
   if (meta.Version >= 1 && meta.Configuration) return toServers(meta.Configuration.Servers);
   return meta.Peers ? decodeServers(Buffer.from(meta.Peers, 'base64')) : null;
 }
 
-/** Fills in size and status; returns why the snapshot is bad, null when it is not. */
+/** Fills in the size and the status. Returns why the snapshot is bad, or null. */
 function verify(
   directory: string,
   meta: SnapshotMeta,
@@ -235,7 +236,7 @@ function verify(
     into.mtimeMs = source.mtimeMs;
     if (!meta.CRC) return inMeta('meta.json has no CRC: a snapshot that was never finished');
     if (meta.Size !== source.size) return inState(`state.bin has ${source.size} bytes, meta.json says ${meta.Size}`);
-    if (!crcOf(source, progress).equals(Buffer.from(meta.CRC, 'base64')))
+    if (!computeCrc(source, progress).equals(Buffer.from(meta.CRC, 'base64')))
       return inState('the CRC of state.bin is not the one in meta.json');
   } catch (error) {
     if (error instanceof UnreadableError) return inState(`state.bin: ${error.problem}`);
@@ -246,8 +247,8 @@ function verify(
 }
 
 /**
- * rqlite 10 builds an incremental snapshot on the nearest older full one. Versions 8 and 9 move the database of the one
- * before to the newest when a crash came between the two (rqlite snapshot/store.go `check`, v9.4).
+ * rqlite 10 builds an incremental snapshot on the nearest older full one. After a crash between two snapshots, versions
+ * 8 and 9 move the database of the older one to the newer (rqlite snapshot/store.go `check`, v9.4).
  */
 function completeStates(found: readonly FileSnapshot[], style: RqliteStyle, findings: Finding[]): void {
   const [newest, before] = found;
@@ -269,7 +270,7 @@ function completeStates(found: readonly FileSnapshot[], style: RqliteStyle, find
   }
 }
 
-function crcOf(source: FileSource, progress: Progress | undefined): Buffer {
+function computeCrc(source: FileSource, progress: Progress | undefined): Buffer {
   const crc = new Crc64();
   let done = 0;
   for (const chunk of source.chunks()) {
@@ -280,25 +281,25 @@ function crcOf(source: FileSource, progress: Progress | undefined): Buffer {
   return crc.digest();
 }
 
-/** Whether raft can start from it (one without a checksum cannot be checked here and counts as usable). */
+/** Whether raft can start from a snapshot. One without a checksum cannot be checked, and counts as usable. */
 export function isUsable(snapshot: FileSnapshot): boolean {
   return snapshot.status !== 'bad';
 }
 
 /**
- * Whether a recovery made it: `RecoverCluster` writes ConfigurationIndex 1 whatever the log position (hashicorp/raft
- * api.go). A cluster bootstrapped with several servers carries 1 as well, so only a lone server is taken for a
- * recovery.
+ * Whether a recovery wrote the snapshot. `RecoverCluster` sets ConfigurationIndex to 1 whatever the log position is
+ * (hashicorp/raft api.go). A cluster that was bootstrapped with several servers also has 1, so this applies only to a
+ * configuration of one server.
  */
 export function isFromRecovery(snapshot: FileSnapshot): boolean {
   return snapshot.configurationIndex === 1 && snapshot.servers?.length === 1;
 }
 
 /**
- * Whether the log was begun anew behind such a snapshot: a recovery and a restore leave it empty, where a server keeps
- * the entries before its own snapshots (`TrailingLogs`).
+ * Whether the log starts after such a snapshot. A recovery or a restore empties the log, whereas a server keeps some
+ * entries from before its own snapshots (`TrailingLogs`).
  */
-export function isBegunAnew(snapshot: FileSnapshot, { first }: { first: LogPosition | null }): boolean {
+export function isLogRestarted(snapshot: FileSnapshot, { first }: { first: LogPosition | null }): boolean {
   return isFromRecovery(snapshot) && (first === null || first.index > snapshot.index);
 }
 
@@ -310,6 +311,6 @@ export function toSnapshotReport(snapshot: FileSnapshot): SnapshotReport {
     index,
     bytes,
     status,
-    confState: servers && { voters: votersOf(servers), learners: learnersOf(servers) },
+    confState: servers && { voters: voterIds(servers), learners: learnerIds(servers) },
   };
 }

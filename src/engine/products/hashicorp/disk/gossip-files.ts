@@ -9,7 +9,7 @@ import { PROGRAM_NAMES, type Program, type ServerStart } from './program.ts';
 
 const MAX_BYTES = 1 << 20;
 
-/** Below the directory that holds the raft directory, with what the program prints when it cannot read one. */
+/** The keyring files next to the raft directory, and what the program prints if it cannot read one. */
 const KEYRINGS: Readonly<Partial<Record<Program, { files: string[]; says: string }>>> = {
   consul: { files: ['serf/local.keyring', 'serf/remote.keyring'], says: 'Failed to configure keyring' },
   nomad: { files: ['serf.keyring'], says: 'failed to configure keyring' },
@@ -21,9 +21,9 @@ const keyringSchema = z
   .nonempty();
 
 /**
- * Consul ends over a gossip directory that is not one and over a keyring that it cannot read, whatever raft holds
- * (agent/agent.go `setupKeyrings`, agent/keyring.go `loadKeyringFile`, 1.8.7). Nomad 1.11 does the same with its keyring. A power failure leaves such a file
- * empty. The keys are never shown.
+ * Consul exits if its gossip directory is not a directory or if it cannot read a keyring, whatever the raft data is
+ * (agent/agent.go `setupKeyrings`, agent/keyring.go `loadKeyringFile`, 1.8.7). Nomad 1.11 does the same with its
+ * keyring. A power failure can leave such a file empty. The keys are never shown.
  */
 export function gossipFiles({ root, program, raft }: RaftLayout): { findings: Finding[]; start: ServerStart | null } {
   const keyrings = KEYRINGS[program];
@@ -50,7 +50,7 @@ function refused(name: string, file: string, how: string, says: string, fix: str
   };
 }
 
-/** One that this user may not read is not judged. */
+/** A file that this user may not read is assumed to be good. */
 function isKeyringBad(file: string): boolean {
   if (fileState(file) === 'missing') return false;
   if (isDirectory(file) || fileState(file) === 'empty') return true;

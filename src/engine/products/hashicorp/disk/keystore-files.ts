@@ -37,7 +37,7 @@ export function keystoreFiles({ root, program, raft }: RaftLayout): { findings: 
   return { findings, start: findings.length > 0 ? { starts: false, says: null } : null };
 }
 
-/** A file that this user may not read is not judged. */
+/** A file that this user may not read is assumed to be good. */
 function isKeyBad(file: string, id: string): boolean {
   try {
     using source = FileSource.open(file);

@@ -3,15 +3,8 @@ import { BoltFile } from '../../../formats/bbolt/file.ts';
 import { FileSource, isDirectory, isFile, listDirectory } from '../../../system/file-source.ts';
 import { META_FILE, parseSegmentFileName } from './raft-wal/meta.ts';
 import type { SnapshotStyle } from './file-snapshots.ts';
-import {
-  isRqlite,
-  isVault,
-  markedProgram,
-  rqliteSnapshots,
-  SNAPSHOT_NAME,
-  type Program,
-  holdsVaultLog,
-} from './program.ts';
+import { isRqlite, isVault, markedProgram, rqliteSnapshots, type Program, holdsVaultLog } from './program.ts';
+import { SNAPSHOT_NAME } from '../snapshot/name.ts';
 
 export type { Program } from './program.ts';
 

@@ -6,43 +6,43 @@ import { decodeServers, type PlacedConfiguration } from './configuration.ts';
 
 const MAX_KEPT = 1000;
 
-/** A range of indexes that the log does not hold, between two entries that it does. */
+/** A range of indexes that is missing between two entries of the log. */
 export interface Hole {
   from: LogIndex;
   to: LogIndex;
 }
 
-/** What one pass over the log tells. */
+/** The result of one pass over the log. */
 export interface ScannedLog {
-  /** The run that ends the log (`log` of a member report). */
+  /** The unbroken run of entries at the end of the log, as in the member report. */
   log: LogReport;
-  /** First entry stored, history before the run included; null for none. */
+  /** The first stored entry, which may come before that run. Null if the log is empty. */
   first: LogPosition | null;
-  /** Last entry stored, behind damage as well. */
+  /** The last stored entry, which may come after damage. */
   last: LogPosition | null;
   holes: Hole[];
   damage: (DamageReport & { reason: string })[];
   damagedPlaces: number;
-  /** Where the term falls: the entry that has the lower term. */
+  /** The entries whose term is lower than that of the previous entry. */
   termDrops: (LogPosition & { before: number })[];
   /** Configurations in the log up to the end of the run, oldest first. */
   configurations: PlacedConfiguration[];
   /** Configuration entries that do not decode. */
   badConfigurations: { index: LogIndex; file: string; byteOffset: number }[];
-  /** The last command that is a part of a larger one; 0 for none. */
+  /** The index of the last entry that is a part of a split command, or 0. */
   lastChunk: LogIndex;
-  /** Kinds no version of raft knows, by name. */
+  /** The entry kinds that no version of raft knows. */
   unknownKinds: Set<string>;
 }
 
 export interface ScanRules {
-  /** Index of the newest usable snapshot, 0 for none: what is damaged at or below it is history. */
+  /** The index of the newest usable snapshot, or 0. Damage up to this index does not affect the current log. */
   snapshotIndex: LogIndex;
-  /** The file that takes appends: damage in it ends the run, damage in an older one begins a new run behind it. */
+  /** The file that is appended to. Damage in it ends the run, whereas damage in an older file starts a new run. */
   newestFile: string;
 }
 
-/** Reads the log once and counts. */
+/** Reads the log once and summarises it. */
 export function scanLog(records: Iterable<LogRecord>, rules: ScanRules): ScannedLog {
   const scan = new Scan(rules);
   for (const record of records) {
@@ -56,7 +56,7 @@ class Scan {
   private run: LogReport | null = null;
   private ended = false;
   private broken = false;
-  /** How many of the damage reports have an entry behind them. */
+  /** The number of damaged places that are followed by an entry. */
   private tailed = 0;
   private readonly result: ScannedLog;
 
@@ -93,7 +93,7 @@ class Scan {
     else if (chunkOf(entry) !== null) result.lastChunk = entry.index;
   }
 
-  /** A hole begins a new run; where damage lies in it, the damage has said so already. */
+  /** A gap starts a new run. A gap that is caused by damage has already been reported. */
   private gap(from: LogIndex, to: LogIndex): void {
     if (!this.broken && !this.ended && this.result.holes.length < MAX_KEPT) this.result.holes.push({ from, to });
     this.broken = true;
@@ -132,8 +132,7 @@ class Scan {
   finish(): ScannedLog {
     const { result } = this;
     for (const damage of result.damage.slice(0, this.tailed)) damage.tail = result.last && { ...result.last };
-    // A break with nothing readable behind it leaves no run at the end of the log, only history; the last readable run
-    // ranks.
+    // If nothing readable follows the last break, the last readable run stands for the log.
     if (this.run !== null) result.log = this.run;
     return result;
   }

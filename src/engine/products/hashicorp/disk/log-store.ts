@@ -3,31 +3,31 @@ import type { EntryRange, LogRecord } from '../../../model/reading.ts';
 import type { ServerStart } from './program.ts';
 import { lostStableState, type StableState } from './stable-store.ts';
 
-/** How an opened log is walked; each walk opens the files anew, so nothing is held between walks. */
+/** Access to an opened log. Each walk opens the files again, so nothing stays open between walks. */
 export interface LogStore {
-  /** The file that takes appends, below the member's directory. */
+  /** The file that is appended to, relative to the member's directory. */
   newestFile: string;
   records(range: EntryRange, times: boolean): IterableIterator<LogRecord>;
 }
 
-/** What a store reader hands to the common report. */
+/** What the reader of one store passes to the shared report. */
 export interface StoreParts {
   /** Null when nothing of the log can be read. */
   log: LogStore | null;
   stable: StableState;
-  /** Why the program would refuse to open the store, as a sentence fragment; null when it would not. */
+  /** Why the program would refuse to open the store, as a sentence fragment. Null if it would open it. */
   refusal: string | null;
-  /** What the program makes of these files when it opens them; null when it opens them. */
+  /** How opening these files affects the start of the server. Null if it opens them. */
   opening: ServerStart | null;
-  /** There is no log file, or an empty one: the program makes a new one and goes on from its newest snapshot. */
+  /** The log file is missing or empty. The program creates a new one and continues from its newest snapshot. */
   isLogGone: boolean;
-  /** The Bolt file with the log; null where there is none, or it cannot be read. */
+  /** The Bolt file with the log. Null if there is none, or it cannot be read. */
   logFile: LogFile | null;
   /** An unfinished last write was found. */
   torn: boolean;
-  /** Something is lost that no log record tells (a header, an index array, the segment list, pages). */
+  /** Something other than a log record is lost: a header, an index array, the segment list or pages. */
   damaged: boolean;
-  /** Files read, for locks and times: inode and modification time. */
+  /** The files that were read, for finding locks and modification times. */
   files: StoreFile[];
 }
 
@@ -43,7 +43,7 @@ export interface StoreFile {
   mtimeMs: number;
 }
 
-/** Parts of which nothing is read yet. */
+/** The initial value, before anything is read. */
 export function unreadParts(): StoreParts {
   return {
     log: null,
@@ -58,22 +58,22 @@ export function unreadParts(): StoreParts {
   };
 }
 
-/** Notes what opening a file does to the start: that the server ends outweighs that it is not known. */
+/** Records how opening a file affects the start. A certain failure takes precedence over an unknown outcome. */
 export function noteOpening(parts: StoreParts, outcome: ServerStart | null): void {
   if (parts.opening?.starts !== false) parts.opening = outcome ?? parts.opening;
 }
 
-/** Where a link leads that leads to nothing, as one to a disk that is not mounted; null for no such link. */
+/** The target of a dangling link, for example one to a disk that is not mounted. Null for anything else. */
 export function danglingLink(file: string): string | null {
   if (fileState(file) !== 'missing') return null;
   try {
     return fs.readlinkSync(file);
   } catch {
-    return null; // no link
+    return null; // not a link
   }
 }
 
-/** Whether a server would find no file there, an empty one, or something else: content, or what it cannot open. */
+/** What a server would find at a path. `other` is a file with content, or something that it cannot open. */
 export function fileState(file: string): 'missing' | 'empty' | 'other' {
   try {
     const stat = fs.statSync(file, { throwIfNoEntry: false });

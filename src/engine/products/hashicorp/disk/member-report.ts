@@ -9,7 +9,7 @@ import { heldLock } from '../../../system/proc.ts';
 import { grownFinding } from './bolt-findings.ts';
 import { idsAreAddresses, toStored } from './configuration.ts';
 import {
-  isBegunAnew,
+  isLogRestarted,
   isFromRecovery,
   isUsable,
   readFileSnapshots,
@@ -23,15 +23,15 @@ import { configurationFindings, logFindings, fromRecovery, logMissing, otherStor
 import { scanLog } from './log-scan.ts';
 import type { StoreParts } from './log-store.ts';
 import { termBehindLog, toHardState } from './stable-store.ts';
-import { readNodeId, strangerFinding } from './node-id.ts';
+import { readNodeId, unlistedIdFindings } from './node-id.ts';
 import { serverStart, type ServerStartFacts, startFindings, whyNotStartable, type StartFacts } from './startable.ts';
-import { easeFindings, fitTogether, type Fit } from './snapshot-fit.ts';
+import { downgradeSpareSnapshots, fitTogether, type Fit } from './snapshot-fit.ts';
 import { readVaultFile } from './vault-file.ts';
 import { waitingPeers } from './waiting-peers.ts';
 import { UnreadableError } from '../../../errors.ts';
 import { FileSource } from '../../../system/file-source.ts';
 
-/** What the parts of a store say together; the same for raft-boltdb and raft-wal. */
+/** Builds the reading of a member from the parts of its store, for both raft-boltdb and raft-wal. */
 export function readMember(
   layout: RaftLayout,
   parts: StoreParts,
@@ -40,14 +40,14 @@ export function readMember(
 ): MemberReading {
   const vault = layout.vault === null ? null : readVaultFile(layout, layout.vault, parts, options);
   findings.push(...(vault?.findings ?? []));
-  const snapshots = [...(vault?.snapshot ? [vault.snapshot] : []), ...snapshotsOf(layout, findings, options)];
+  const snapshots = [...(vault?.snapshot ? [vault.snapshot] : []), ...readSnapshots(layout, findings, options)];
   const scan = scanLog(parts.log?.records({}, false) ?? [], {
     snapshotIndex: snapshots.find(isUsable)?.index ?? 0,
     newestFile: parts.log?.newestFile ?? '',
   });
   const fit = fitTogether(layout, snapshots, scan);
   const { usable, configuration, lastEntry } = fit;
-  easeFindings(findings, fit.spare);
+  downgradeSpareSnapshots(findings, fit.spare);
   if (parts.isLogGone) findings.push(logMissing(layout, usable, parts.opening?.starts === false));
   else if (parts.log !== null) findings.push(...logFindings(scan, parts.log, fit.base, findings));
   const voters = configuration?.servers.filter(({ suffrage }) => suffrage === 0).length;
@@ -56,12 +56,12 @@ export function readMember(
   const hardState = toHardState(parts.stable, layout.stable, findings);
   findings.push(...termBehindLog(parts.stable, hardState, lastEntry, layout.stable));
   const facts = { ...fit, layout, parts, scan, snapshots, hardState, vault };
-  const owner = ownerOf(facts, findings);
+  const owner = readIdentity(facts, findings);
   const report = assemble(facts, owner.memberId);
   const start = serverStart({ ...facts, ...owner });
   if (report.running === null) [report.serverStarts, report.serverSays] = [start.starts, start.says];
   findings.push(...startFindings(report, layout.program, start, findings));
-  // What keeps the server down is no mere note, whatever file it lies in.
+  // Anything that keeps the server from starting counts as damage, whichever file it is in.
   if (report.health === 'ok' && findings.some((finding) => finding.severity === 'error')) report.health = 'damaged';
   if (usable !== undefined && isFromRecovery(usable) && !fit.isBornAlone) findings.push(fromRecovery(usable));
   const records: MemberReading['records'] = (range = {}) => parts.log?.records(range, true) ?? [].values();
@@ -74,30 +74,29 @@ export function readMember(
   };
 }
 
-function snapshotsOf(layout: RaftLayout, findings: Finding[], options: ReadOptions): FileSnapshot[] {
+function readSnapshots(layout: RaftLayout, findings: Finding[], options: ReadOptions): FileSnapshot[] {
   const { directory, style } = layout.snapshots;
   return readFileSnapshots(path.join(layout.root, directory), directory, style, findings, options.progress);
 }
 
 type Facts = Fit & StartFacts;
 
-/** Whose data it is, and what the files that tell it do to a start. */
-function ownerOf(
+/** Finds the id of the server, and checks the files beside the raft data that affect its start. */
+function readIdentity(
   { layout, scan, base, configuration, isBornAlone }: Facts,
   findings: Finding[],
 ): Pick<ServerStartFacts, 'beforeRaft' | 'peers' | 'servers' | 'nodeIdText'> & { memberId: string | null } {
   const servers = configuration?.servers ?? [];
   const known = servers.map(({ id }) => id);
   const nodeId = readNodeId(layout, servers);
-  // No other server has ever been in its configuration, so the data is that server's. With raft protocol 2 node-id does
-  // not count.
+  // If its configuration never had another server, the data must be that server's. Raft protocol 2 ignores node-id.
   const isOnlyServer = isBornAlone && (nodeId.id === null || idsAreAddresses(servers));
   const memberId = isOnlyServer ? (known[0] ?? null) : nodeId.id;
   const peers = waitingPeers(layout, { memberId, servers, hasChunks: scan.lastChunk > base });
   const gossip = gossipFiles(layout);
   const keystore = keystoreFiles(layout);
   findings.push(...nodeId.findings, ...gossip.findings, ...keystore.findings, ...peers.findings);
-  if (!idsAreAddresses(servers)) findings.push(...strangerFinding(layout, nodeId.id, servers));
+  if (!idsAreAddresses(servers)) findings.push(...unlistedIdFindings(layout, nodeId.id, servers));
   return {
     memberId,
     servers,
@@ -113,7 +112,7 @@ function assemble(facts: Facts, memberId: string | null): MemberReport {
   const commitFloor = Math.max(
     0,
     vaultIndex ?? 0,
-    // Alone, a server commits what it writes.
+    // A single server commits whatever it writes.
     isBornAlone ? lastEntry.index : 0,
     ...snapshots.filter((s) => isUsable(s) && !isFromRecovery(s)).map((s) => s.index),
   );
@@ -132,15 +131,15 @@ function assemble(facts: Facts, memberId: string | null): MemberReport {
     confState: configuration && toConfState(toStored(configuration), commitFloor),
     state: facts.vault?.state ?? null,
     damage: scan.damage.map(damageReport),
-    health: healthOf(facts),
+    health: judgeHealth(facts),
     checked: layout.store === 'raft-wal' ? 'checksums' : 'structure',
     running: heldLock(parts.files),
     whyNotStartable: whyNotStartable(facts),
-    ...(usable !== undefined && !isBornAlone && isBegunAnew(usable, scan) && { restored: true }),
+    ...(usable !== undefined && !isBornAlone && isLogRestarted(usable, scan) && { restored: true }),
   });
 }
 
-function healthOf({ parts, scan, snapshots, spare, hardState, lastEntry, vault }: Facts): Health {
+function judgeHealth({ parts, scan, snapshots, spare, hardState, lastEntry, vault }: Facts): Health {
   if (parts.log === null) return 'unreadable';
   const { first, last, holes } = scan;
   const needed = snapshots.filter((snapshot) => !spare.includes(snapshot));
@@ -159,18 +158,16 @@ function healthOf({ parts, scan, snapshots, spare, hardState, lastEntry, vault }
   return parts.torn ? 'torn-tail' : 'ok';
 }
 
-/**
- * Holds both meta pages of a Bolt file and its first pages: which page holds what depends on every transaction before.
- */
+/** Covers both meta pages of a Bolt file and its first pages, whose layout depends on every earlier transaction. */
 const HEAD_BYTES = 1 << 20;
-/** What Consul and Nomad remember of the members they have met: each server writes its own, with its own name. */
+/** The gossip state of Consul and Nomad. Each server writes its own, with its own name in it. */
 const GOSSIP = ['serf/local.snapshot', 'serf/remote.snapshot', 'server/serf/snapshot', 'serf/snapshot'];
 
 /**
- * A mark of a disk by which a copy of it is known: size and beginning of the log, of the file with term and vote, of
- * the state machine, and what else a server writes of itself. Equal marks over equal logs are copies of one disk, save
- * for servers that keep nothing of their own and were written to one entry at a time: their files may be equal byte for
- * byte, and nothing in the data tells them from copies. Null where the log cannot be read.
+ * A digest that identifies copies of one member. It covers the size and the start of the log, of the file with term and
+ * vote, of the state machine, and of the other files that a server writes about itself. Equal digests with equal logs
+ * mean copies of one member. The exception is servers that store nothing of their own and received their entries one at
+ * a time: their files may be identical, and cannot be told from copies. Null if the log cannot be read.
  */
 function digestOfStore({ root, store, log, stable, vault, nodeId }: RaftLayout): string | null {
   const hash = crypto.createHash('sha256');
@@ -181,7 +178,7 @@ function digestOfStore({ root, store, log, stable, vault, nodeId }: RaftLayout):
   return hash.digest('hex');
 }
 
-/** False where there is none, or it cannot be read. */
+/** Returns false if the file is missing or cannot be read. */
 function addFile(hash: crypto.Hash, root: string, name: string): boolean {
   try {
     using source = FileSource.open(path.join(root, name), name);

@@ -21,7 +21,7 @@ type FieldName = (typeof FIELDS)[number]['name'];
  *   aa "Extensions"  raw or nil
  *   a5 "Index"  a4 "Term"  a4 "Type"   any integer family
  * ```
- * Keys go by name: unknown ones are skipped, missing ones default. Written by hand because it runs once per entry of logs
+ * Unknown keys are skipped, and missing ones get a default value. Written by hand because it runs once per entry of logs
  * that hold millions, and because every length is checked against the value before it is believed. The value is `value[from, to)`.
  */
 export function decodeMsgpackLog(value: Uint8Array, from = 0, to = value.length): RaftLog | string {
@@ -90,7 +90,7 @@ class Cursor {
   private key(): FieldName | null {
     const start = this.rawHeader();
     if (this.problem !== '' || this.length < 0) return null;
-    // Begun behind the field before, where it nearly always is.
+    // Start after the previous field, which is nearly always the right place.
     for (let n = 0; n < FIELDS.length; n++) {
       const at = (this.nextField + n) % FIELDS.length;
       const { name, bytes } = FIELDS[at] as (typeof FIELDS)[number];
@@ -151,7 +151,7 @@ class Cursor {
   }
 
   private extension(length: number): number {
-    this.byte(); // the extension type: a timestamp's payload is told by its length
+    this.byte(); // the extension type is not needed, because the length shows a timestamp's form
     return length;
   }
 

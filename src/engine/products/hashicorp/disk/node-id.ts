@@ -11,20 +11,21 @@ const MAX_ID_BYTES = 256;
 const UUID = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/;
 const UUID_BYTES = 36;
 
-/** The server's own id as far as a file says it, spelled as the server spells it. */
+/** The id of the server according to its file, spelled as the server spells it. */
 export interface NodeId {
   id: string | null;
   findings: Finding[];
-  /** Null where the start does not depend on it. */
+  /** Null if the start does not depend on the file. */
   start: ServerStart | null;
 }
 
 const NONE: NodeId = { id: null, findings: [], start: null };
 
 /**
- * The id is in no store; some programs keep it in a file. Consul and Nomad lower-case it, leave the file as it is, and
- * end where it is not a UUID (Consul agent/agent.go `setupNodeID`, 1.8.7; Nomad command/agent/agent.go `setupNodeID`).
- * `servers` are those of the newest configuration: the server has run with the id of one of them.
+ * Reads the id of the server, which is not in the store. Consul and Nomad keep it in a file, convert it to lower case
+ * without changing the file, and exit if it is not a UUID (Consul agent/agent.go `setupNodeID`, 1.8.7; Nomad
+ * command/agent/agent.go `setupNodeID`). `servers` is the newest configuration, which has the id that the server ran
+ * with.
  */
 export function readNodeId({ root, nodeId: file, program }: RaftLayout, servers: readonly RaftServer[]): NodeId {
   if (file === null) return NONE;
@@ -36,7 +37,7 @@ export function readNodeId({ root, nodeId: file, program }: RaftLayout, servers:
     if (program !== 'consul' && program !== 'nomad') return NONE;
     if (fileState(path.join(root, file)) === 'missing') return absent(file, program, servers);
     return isDirectory(path.join(root, file))
-      ? inTheWay(file, program)
+      ? directoryInstead(file, program)
       : { ...NONE, start: { starts: null, says: null } };
   }
   if (servers.some((server) => server.id === text)) return { ...NONE, id: text };
@@ -45,12 +46,11 @@ export function readNodeId({ root, nodeId: file, program }: RaftLayout, servers:
   return UUID.test(id) ? { ...NONE, id } : refused(file, program, text);
 }
 
-/** What a server prints that finds itself in no configuration; it comes up, and never leads or votes. */
-export const WAITS_WORDS = 'not part of stable configuration, aborting election';
+/** What a server prints if it is not in the configuration. It starts, but never leads or votes. */
+export const NOT_IN_CONFIGURATION = 'not part of stable configuration, aborting election';
 
 /**
- * The id then comes from an option of the server, or is made at its start. One that never ran is in no configuration
- * anyway.
+ * Without the file, the id comes from an option or is generated at the start. That is harmless if the server never ran.
  */
 function absent(file: string, program: 'consul' | 'nomad', servers: readonly RaftServer[]): NodeId {
   if (servers.length === 0) return NONE;
@@ -58,7 +58,7 @@ function absent(file: string, program: 'consul' | 'nomad', servers: readonly Raf
   const option = program === 'consul' ? ', unless its configuration sets node_id' : '';
   const message =
     `${file} is missing. At its next start ${name} makes a new id${option}. No configuration lists that id, so the ` +
-    `server waits for a leader to add it: "${WAITS_WORDS}"`;
+    `server waits for a leader to add it: "${NOT_IN_CONFIGURATION}"`;
   const fix =
     servers.length === 1
       ? `Before you start it, write ${servers[0]?.id} into ${file}`
@@ -66,11 +66,8 @@ function absent(file: string, program: 'consul' | 'nomad', servers: readonly Raf
   return { ...NONE, findings: [finding('node-id-missing', 'warn', message, { file, namesPlace: true, fix })] };
 }
 
-/**
- * The file is in order, and names a server that the newest configuration does not: that of another machine, or of one
- * that was removed.
- */
-export function strangerFinding(
+/** Reports a valid id that is not in the newest configuration. It belongs to another machine or a removed server. */
+export function unlistedIdFindings(
   { nodeId: file, program }: RaftLayout,
   memberId: string | null,
   servers: readonly RaftServer[],
@@ -80,7 +77,7 @@ export function strangerFinding(
   if (servers.some(({ id }) => id === memberId)) return [];
   const message =
     `${file} says ${memberId}, which the newest configuration does not list: ${PROGRAM_NAMES[program]} ` +
-    `starts, and waits for a leader to add it: "${WAITS_WORDS}"`;
+    `starts, and waits for a leader to add it: "${NOT_IN_CONFIGURATION}"`;
   const fix =
     `If this is the disk of ${servers.length === 1 ? 'the' : 'a'} listed server, write its ` +
     `id into ${file}: ${choices(servers)}`;
@@ -91,7 +88,7 @@ function choices(servers: readonly RaftServer[]): string {
   return idChoices(servers.map(({ id, address }) => ({ id, name: null, addresses: [address] })));
 }
 
-function inTheWay(file: string, program: 'consul' | 'nomad'): NodeId {
+function directoryInstead(file: string, program: 'consul' | 'nomad'): NodeId {
   const says = program === 'consul' ? 'failed to setup node ID' : 'setting up server node ID failed';
   const message = `${file} is a directory: ${PROGRAM_NAMES[program]} does not start: "${says}"`;
   const findings = [

@@ -8,10 +8,11 @@ import { parseSegmentFileName } from './raft-wal/meta.ts';
 import { decodeMsgpackLog } from './msgpack-log.ts';
 import { LOG_TYPE } from './raft-log.ts';
 import { decodeVaultWrites, isEncryptedValue } from './vault-operations.ts';
+import { SNAPSHOT_NAME } from '../snapshot/name.ts';
 
 export type Program = 'consul' | 'nomad' | 'vault' | 'rqlite' | 'hashicorp/raft';
 
-/** As a sentence names it. */
+/** The names for use in sentences. */
 export const PROGRAM_NAMES: Readonly<Record<Program, string>> = {
   consul: 'Consul',
   nomad: 'Nomad',
@@ -21,10 +22,8 @@ export const PROGRAM_NAMES: Readonly<Record<Program, string>> = {
 };
 
 const MAX_INFO_BYTES = 4096;
-/** `<term>-<index>-<unix ms>`: what raft calls its snapshots (hashicorp/raft file_snapshot.go `snapshotName`). */
-export const SNAPSHOT_NAME = /^(\d{1,15})-(\d{1,15})-(\d{1,15})$/;
 
-/** Vault keeps its state in a Bolt file beside the raft directory, whatever the path is called. If that file is lost, the log tells. */
+/** Vault keeps its state in a Bolt file next to the raft directory. If that file is lost, the log identifies Vault. */
 export function isVault(root: string): boolean {
   const raft = path.join(root, 'raft');
   if (!isDirectory(raft)) return false;
@@ -32,9 +31,8 @@ export function isVault(root: string): boolean {
 }
 
 /**
- * rqlite keeps its log in the data directory itself. From version 8 on its snapshots have a directory of their own
- * name; up to 7 it may keep nothing but raft.db and snapshots/, and a raft/ that never holds a store, only peers.json
- * or what became of it.
+ * rqlite keeps its log directly in the data directory. From version 8 its snapshot directory has a distinctive name. Up
+ * to version 7 it may have only raft.db, snapshots/, and a raft/ that holds peers.json or peers.info but no store.
  */
 export function isRqlite(root: string): boolean {
   if (rqliteSnapshots(root) !== null) return true;
@@ -43,8 +41,7 @@ export function isRqlite(root: string): boolean {
 }
 
 /**
- * Where rqlite from version 8 on keeps its snapshots; the newest layout wins, an older one is a left-over of the
- * upgrade.
+ * The snapshot directory of rqlite 8 and later. The newest layout wins, because an upgrade leaves the older one behind.
  */
 export function rqliteSnapshots(root: string): 'wsnapshots' | 'rsnapshots' | null {
   if (isDirectory(path.join(root, 'wsnapshots'))) return 'wsnapshots';
@@ -56,41 +53,40 @@ function holdsOnlyPeers(directory: string): boolean {
   return names.length > 0 && names.every((name) => name === 'peers.json' || name === 'peers.info');
 }
 
-/** A state of rqlite up to 7: all ones, the size, and the database as gzip (rqlite snapshot/v1.go). */
+/**
+ * Recognises a state of rqlite up to 7: eight bytes of ones, the size, and the gzipped database (rqlite
+ * snapshot/v1.go).
+ */
 function hasPackedState(root: string): boolean {
   const id = listDirectory(path.join(root, 'snapshots')).findLast((name) => SNAPSHOT_NAME.test(name));
   if (id === undefined) return false;
-  const head = headOf(path.join(root, 'snapshots', id, 'state.bin'), 18);
+  const head = readHead(path.join(root, 'snapshots', id, 'state.bin'), 18);
   return head.length === 18 && head.readBigUInt64LE() === 0xffff_ffff_ffff_ffffn && head.readUInt16BE(16) === 0x1f8b;
 }
 
 /**
- * Whose the raft directory `raft` is, from files that only one program writes; null where none is there. `beside` is
- * the directory above it, where gossip and the id of the server lie. Nomad's marks come first: its peers.info is worded
- * like Consul's.
+ * Identifies the program by files that only it writes, or returns null. `beside` is the parent of the raft directory,
+ * with the gossip files and the server id. Nomad is checked first, because its peers.info is worded like Consul's.
  */
 export function markedProgram(raft: string, beside: string): 'consul' | 'nomad' | null {
   if (isFile(path.join(raft, 'version')) || isFile(path.join(beside, 'serf/snapshot'))) return 'nomad';
   if (['serf/local.snapshot', 'serf/remote.snapshot'].some((name) => isFile(path.join(beside, name)))) return 'consul';
-  const info = headOf(path.join(raft, 'peers.info'), MAX_INFO_BYTES).toString('latin1');
+  const info = readHead(path.join(raft, 'peers.info'), MAX_INFO_BYTES).toString('latin1');
   if (/\bNomad\b/.test(info)) return 'nomad';
   return /\bConsul\b/.test(info) ? 'consul' : null;
 }
 
-function headOf(file: string, bytes: number): Buffer {
+function readHead(file: string, bytes: number): Buffer {
   if (!isFile(file)) return Buffer.alloc(0);
   try {
     using source = FileSource.open(file);
     return source.read(0, bytes);
   } catch {
-    return Buffer.alloc(0); // not readable: then it marks nothing
+    return Buffer.alloc(0); // an unreadable file identifies nothing
   }
 }
 
-/**
- * Whether the program comes up on the files as they are, and what it prints when it does not; null where that is not
- * known.
- */
+/** Whether the program starts on the files as they are, and what it prints if not. Null means unknown. */
 export interface ServerStart {
   starts: boolean | null;
   says: string | null;
@@ -101,8 +97,8 @@ export interface ServerStart {
 const PROBED_ENTRIES = 64;
 
 /**
- * Whether Vault wrote the log in the raft directory `raft`, judged by its first entries: one of them stores a value that
- * Vault's barrier has encrypted. Without vault.db nothing else tells Vault's directory from that of another program.
+ * Whether Vault wrote the log in a raft directory, which shows in an encrypted value among the first entries. Without
+ * vault.db, nothing else distinguishes Vault's directory from that of another program.
  */
 export function holdsVaultLog(raft: string): boolean {
   try {
@@ -144,3 +140,4 @@ function* walCommands(raft: string): Generator<Uint8Array | null> {
     yield log !== null && typeof log !== 'string' && log.type === LOG_TYPE.command ? log.data : null;
   }
 }
+export { SNAPSHOT_NAME };

@@ -8,7 +8,7 @@ export interface RaftLog {
   type: number;
   data: Uint8Array;
   extensions: Uint8Array | null;
-  /** The leader's clock as stored (go-time.ts), null where absent. */
+  /** The leader's clock as stored, or null. See `goTimeToRfc3339`. */
   appendedAt: Uint8Array | null;
 }
 
@@ -22,9 +22,7 @@ function kindOfType(type: number): string {
   return KINDS[type] ?? `unknown(${type})`;
 }
 
-/**
- * What a reading hands out for a decoded log. `times` adds the leader's clock, which a counting pass has no use for.
- */
+/** Converts a decoded record. `times` adds the leader's clock, which a pass that only counts does not need. */
 export function toLogEntry(log: RaftLog, file: string, byteOffset: number, times: boolean): LogEntry {
   const entry: LogEntry = {
     type: 'entry',
@@ -48,10 +46,10 @@ const UNIX_FROM_YEAR_1_SECONDS = 62_135_596_800n;
 const NANOS_MAX = 999_999_999;
 
 /**
- * A Go time as hashicorp/raft stores it, to RFC 3339 in UTC with the digits Go prints; null for the zero time and for
- * bytes that are none of the known forms. The length tells the form: 15 or 16 is Go's own binary form
- * (time.MarshalBinary: version, s64 seconds since year 1, s32 nanoseconds, zone), 4, 8 and 12 are the msgpack timestamp
- * payloads (msgpack spec, "Timestamp extension type"; go-msgpack 1.1.5 writes them without the extension header).
+ * Converts a Go time, as hashicorp/raft stores it, to RFC 3339 in UTC with the digits that Go prints. Returns null for
+ * the zero time and for unknown forms. The length shows the form. 15 or 16 bytes are Go's binary form
+ * (time.MarshalBinary: version, s64 seconds since year 1, s32 nanoseconds, zone). 4, 8 and 12 bytes are msgpack
+ * timestamps (msgpack spec, "Timestamp extension type"), which go-msgpack 1.1.5 writes without the extension header.
  */
 export function goTimeToRfc3339(bytes: Uint8Array): string | null {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -73,7 +71,7 @@ export function goTimeToRfc3339(bytes: Uint8Array): string | null {
 
 function toRfc3339(unixSeconds: bigint, nanos: number): string | null {
   const seconds = Number(unixSeconds);
-  // Beyond year 9999 RFC 3339 ends, and the zero time (year 1) means "not set".
+  // RFC 3339 ends with the year 9999, and the zero time (year 1) means "not set".
   if (nanos > NANOS_MAX || seconds <= -Number(UNIX_FROM_YEAR_1_SECONDS) || seconds > 253_402_300_799) return null;
   const whole = new Date(seconds * 1000).toISOString().slice(0, 19);
   const fraction = nanos === 0 ? '' : `.${String(nanos).padStart(9, '0').replace(/0+$/, '')}`;

@@ -2,16 +2,13 @@ import path from 'node:path';
 import { FileSource, isFile, listDirectory } from '../../../system/file-source.ts';
 import type { SnapshotMeta } from './snapshot-meta.ts';
 
-/** rqlite's own snapshot layouts: `<id>.db` beside the directory (8 and 9), or the files in it (10 and later). */
+/** The snapshot layouts of rqlite: `<id>.db` next to the directory (8 and 9), or files in it (10 and later). */
 export type RqliteStyle = 'rqlite-8' | 'rqlite-10';
 
 const DATABASE = Buffer.from('SQLite format 3\0');
 const WAL_MAGICS: readonly number[] = [0x377f0682, 0x377f0683];
 
-/**
- * What is there of a snapshot's state: its bytes, or why rqlite would refuse it. `needsFull`: it only holds what came
- * after an older one.
- */
+/** The size of a snapshot's state, or why rqlite would refuse it. `needsFull` is set for an incremental snapshot. */
 export interface RqliteState {
   bytes: number;
   mtimeMs: number;
@@ -20,8 +17,8 @@ export interface RqliteState {
 }
 
 /**
- * Looks at the files that hold the state, without reading them through: rqlite itself looks at the header (rqlite
- * snapshot/store.go `check`, v9.4; snapshot/snapshot.go `loadSnapshot`, v10). `directory` is the snapshot's own.
+ * Checks the headers of the files that hold the state of the snapshot in `directory`, as rqlite itself does (rqlite
+ * snapshot/store.go `check`, v9.4; snapshot/snapshot.go `loadSnapshot`, v10).
  */
 export function rqliteState(directory: string, meta: SnapshotMeta, style: RqliteStyle): RqliteState {
   return style === 'rqlite-8' ? stateBeside(directory, meta) : stateInside(directory);
@@ -30,8 +27,8 @@ export function rqliteState(directory: string, meta: SnapshotMeta, style: Rqlite
 function stateBeside(directory: string, { Size }: SnapshotMeta): RqliteState {
   const name = `${path.basename(directory)}.db`;
   const beside = path.join(path.dirname(directory), name);
-  const found = look(beside, name, isDatabase, 'is not an SQLite database');
-  // A log of pages beside it grows the database at the next start, so only a shorter file is a fault.
+  const found = checkHeader(beside, name, isDatabase, 'is not an SQLite database');
+  // With an SQLite WAL next to it, the database grows at the next start and may be shorter now.
   const isShort = found.problem === null && found.bytes < Size && !isFile(`${beside}-wal`);
   const problem = isShort ? `${name} has ${found.bytes} bytes, meta.json says ${Size}` : found.problem;
   return { ...found, problem, needsFull: false };
@@ -43,8 +40,10 @@ function stateInside(directory: string): RqliteState {
   if (!hasDatabase && wals.length === 0)
     return { bytes: 0, mtimeMs: 0, problem: 'data.db: no such file', needsFull: false };
   const files = [
-    ...(hasDatabase ? [look(path.join(directory, 'data.db'), 'data.db', isDatabase, 'is not an SQLite database')] : []),
-    ...wals.map((name) => look(path.join(directory, name), name, isWal, 'is not a log of SQLite pages')),
+    ...(hasDatabase
+      ? [checkHeader(path.join(directory, 'data.db'), 'data.db', isDatabase, 'is not an SQLite database')]
+      : []),
+    ...wals.map((name) => checkHeader(path.join(directory, name), name, isWal, 'is not a log of SQLite pages')),
   ];
   return {
     bytes: files.reduce((sum, file) => sum + file.bytes, 0),
@@ -54,7 +53,7 @@ function stateInside(directory: string): RqliteState {
   };
 }
 
-function look(
+function checkHeader(
   file: string,
   name: string,
   isRight: (head: Buffer) => boolean,

@@ -7,29 +7,29 @@ import type { RaftLayout } from './layout.ts';
 import type { Program } from './program.ts';
 import { triedSnapshots } from './startable.ts';
 
-/** What log and snapshots of a member say together. */
+/** What the log and the snapshots of a member show together. */
 export interface Fit {
-  /** The snapshot that the state machine begins from, and its index; 0 for none. */
+  /** The snapshot that the state machine starts from. `base` is its index, or 0 if there is none. */
   usable: FileSnapshot | undefined;
   base: LogIndex;
   lastEntry: LogPosition;
-  /** The configuration in force, and all that are known, oldest first. */
+  /** The configuration in force. `history` has all known ones, oldest first. */
   configuration: PlacedConfiguration | null;
   history: PlacedConfiguration[];
   isBornAlone: boolean;
-  /** Bad snapshots that the server does without. */
+  /** Bad snapshots that the server does not need. */
   spare: readonly FileSnapshot[];
   findings: Finding[];
 }
 
-/** Puts log and snapshots together. Configurations of a branch that lost are taken out of `scan`. */
+/** Combines the log and the snapshots. Removes the configurations of an abandoned branch from `scan`. */
 export function fitTogether(
   { program, log }: Pick<RaftLayout, 'program' | 'log'>,
   snapshots: readonly FileSnapshot[],
   scan: ScannedLog,
 ): Fit {
   const usable = snapshots.find(isUsable);
-  const isBornAlone = hasOnlyKnownOne(scan, snapshots);
+  const isBornAlone = wasAlwaysAlone(scan, snapshots);
   const contradicted = contradictedTail(scan, usable);
   scan.configurations = configurationsThatFit(scan, usable, contradicted);
   return {
@@ -44,7 +44,7 @@ export function fitTogether(
   };
 }
 
-/** Entries behind the snapshot that cannot follow it. */
+/** Entries after the snapshot's index that cannot follow the snapshot. */
 interface ContradictedTail {
   from: number;
   to: number;
@@ -52,21 +52,19 @@ interface ContradictedTail {
 }
 
 /**
- * A leader's snapshot is installed over a log that may hold entries of an older branch, and raft lets them stand until
- * the leader overwrites them (hashicorp/raft raft.go `installSnapshot`, `compactLogs`). Terms never fall in a log, so
- * what lies behind a snapshot with a lower term than its own belongs to that branch: it was never committed, and
- * nothing behind it follows the snapshot either.
+ * A leader's snapshot may be installed over a log with entries of an older branch, and raft keeps those until the
+ * leader overwrites them (hashicorp/raft raft.go `installSnapshot`, `compactLogs`). Terms never fall in a log, so an
+ * entry after the snapshot with a lower term belongs to that branch. Neither it nor any later entry was committed.
  */
 function contradictedTail({ log }: ScannedLog, usable: FileSnapshot | undefined): ContradictedTail | null {
-  // A server alone has no other leader: where its term and vote were lost it began to count anew, and what it wrote
-  // then stands.
+  // A single server has no other leader. If it lost its term it started counting again, and those entries are valid.
   if (usable === undefined || log.entries === 0 || usable.servers?.length === 1) return null;
   const behind = log.termRuns.find((run) => run.last > usable.index);
   if (behind === undefined || behind.term >= usable.term) return null;
   return { from: Math.max(behind.first, usable.index + 1), to: log.lastIndex, term: behind.term };
 }
 
-/** The log's last entry, or the newest usable snapshot where the log is older than it or does not follow it. */
+/** The last entry of the log, or the newest usable snapshot if the log is older or does not follow it. */
 function lastPosition(
   { log }: ScannedLog,
   usable: FileSnapshot | undefined,
@@ -82,9 +80,9 @@ function lastPosition(
 }
 
 /**
- * The log's configurations that are of the snapshot's branch: none of a contradicted tail, and none between the
- * configuration that the snapshot has and the snapshot itself, since that one was the newest committed (raft takes no
- * snapshot before a newer one is). A recovery's snapshot says nothing of the kind.
+ * The configurations in the log that belong to the snapshot's branch. This excludes a contradicted tail. It also
+ * excludes those between the snapshot's configuration and the snapshot's index, because raft takes a snapshot only when
+ * its newest configuration is committed. A snapshot that a recovery wrote gives no such guarantee.
  */
 function configurationsThatFit(
   scan: ScannedLog,
@@ -114,15 +112,15 @@ function contradictionFindings(
   return [finding('log-contradicts-snapshot', 'warn', message, { file, fix })];
 }
 
-/** Terms count from 2: the first configuration is written in term 1, and the first election is in the next one. */
+/** The first configuration is written in term 1, so the first election is in term 2. */
 const FIRST_ELECTED_TERM = 2;
 
 /**
- * Whether the cluster began with one server and never had another: everything it wrote is committed, and there are no
- * other disks to look for. Its log has to begin with the cluster, or in the term of the first election: after a
- * recovery that term is past, and a recovery writes the same configuration.
+ * Whether the cluster started with one server and never had another. Then everything that it wrote is committed, and
+ * there are no other members to look for. The log must start at index 1 or in the term of the first election, because a
+ * recovery writes the same configuration in a later term.
  */
-function hasOnlyKnownOne({ first, configurations }: ScannedLog, snapshots: readonly FileSnapshot[]): boolean {
+function wasAlwaysAlone({ first, configurations }: ScannedLog, snapshots: readonly FileSnapshot[]): boolean {
   if (first === null || (first.index > 1 && first.term > FIRST_ELECTED_TERM)) return false;
   const inSnapshots = snapshots.filter((snapshot) => snapshot.servers !== null && isUsable(snapshot));
   if (inSnapshots.some((inSnapshot) => inSnapshot.configurationIndex > 1)) return false;
@@ -135,8 +133,8 @@ function hasOnlyKnownOne({ first, configurations }: ScannedLog, snapshots: reado
 }
 
 /**
- * The snapshots that are bad and that the server does without: it tries an older one next, and the log goes on from
- * there to past the bad one without a gap. The next snapshot takes its place.
+ * The bad snapshots that the server does not need. It falls back to an older one, and the log continues from there past
+ * the bad one without a gap. The next snapshot replaces the bad one.
  */
 function spareSnapshots(
   program: Program,
@@ -152,8 +150,8 @@ function spareSnapshots(
   );
 }
 
-/** What was reported as an error of a snapshot that the server does without is only a warning. */
-export function easeFindings(findings: Finding[], spare: readonly FileSnapshot[]): void {
+/** Turns the errors about snapshots that the server does not need into warnings. */
+export function downgradeSpareSnapshots(findings: Finding[], spare: readonly FileSnapshot[]): void {
   for (const [at, finding] of findings.entries()) {
     if (finding.rule !== 'snapshot-bad' || !spare.some(({ file }) => finding.file?.startsWith(`${file}/`))) continue;
     const message = `${finding.message}. The server starts without it, from an older one or the log alone`;
@@ -162,9 +160,7 @@ export function easeFindings(findings: Finding[], spare: readonly FileSnapshot[]
   }
 }
 
-/**
- * Newest restorable snapshot first, then every configuration entry behind it; what lies at or below it raft ignores.
- */
+/** Raft takes the configuration of the newest restorable snapshot, and then only configuration entries after it. */
 function latestConfiguration(scan: ScannedLog, usable: FileSnapshot | undefined): PlacedConfiguration | null {
   const newest = scan.configurations.at(-1);
   if (newest !== undefined && newest.index > (usable?.index ?? 0)) return newest;
@@ -173,7 +169,7 @@ function latestConfiguration(scan: ScannedLog, usable: FileSnapshot | undefined)
   return newest ?? null;
 }
 
-/** Every configuration that log and snapshots tell, oldest first. */
+/** Every configuration in the log and the snapshots, oldest first. */
 function configurationHistory(scan: ScannedLog, snapshots: readonly FileSnapshot[]): PlacedConfiguration[] {
   const inLog = new Set(scan.configurations.map((c) => c.index));
   const inSnapshots = snapshots.filter((s) => isUsable(s) && !inLog.has(s.configurationIndex)).reverse();

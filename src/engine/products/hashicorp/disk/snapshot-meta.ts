@@ -9,7 +9,7 @@ const META_KEYS: readonly string[] = [
   ...['Servers', 'Suffrage', 'Address'],
 ];
 
-/** Go's decoder does not mind the case of keys. */
+/** Go's JSON decoder ignores the case of keys. */
 function withGoKeys(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(withGoKeys);
   if (typeof value !== 'object' || value === null) return value;

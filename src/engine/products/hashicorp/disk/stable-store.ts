@@ -3,13 +3,13 @@ import { finding, type Finding } from '../../../model/finding.ts';
 import type { HardState } from '../../../model/member-report.ts';
 import type { BoltBucket } from '../../../formats/bbolt/bucket.ts';
 
-/** Term and vote as stored; null for a key that was never written. */
+/** The term and the vote as stored. A key that was never written is null. */
 export interface StableState {
   currentTerm: Term | null;
   lastVoteTerm: Term | null;
   /** The candidate's address, as the transport wrote it. */
   lastVoteCandidate: string | null;
-  /** Why it could not be read, null when it could. */
+  /** Why it could not be read, or null. */
   problem: string | null;
   /** Set until a reader has tried to read it. */
   isPending?: true;
@@ -22,9 +22,9 @@ export function lostStableState(problem: string): StableState {
 const MAX_ADDRESS_BYTES = 4096;
 
 /**
- * Reads the keys of a `conf` (raft-boltdb) or `stable` (raft-wal) bucket. The same names, but raft-boltdb writes the
+ * Reads the keys of a `conf` (raft-boltdb) or `stable` (raft-wal) bucket. The keys are the same, but raft-boltdb writes
  * terms big-endian (raft-boltdb util.go) and raft-wal little-endian (raft-wal v0.4.2 wal.go).
- * @throws {CorruptDataError} From the pages, or on a value that is no term.
+ * @throws {CorruptDataError} When the pages are damaged.
  */
 export function readStableState(bucket: BoltBucket | null, order: 'big-endian' | 'little-endian'): StableState {
   if (bucket === null) return lostStableState('the bucket with term and vote is missing');
@@ -46,8 +46,8 @@ export function readStableState(bucket: BoltBucket | null, order: 'big-endian' |
 }
 
 /**
- * The hard state. The term and the candidate of a vote are written in two transactions, term first, so after a crash
- * the candidate may be an older one (hashicorp/raft raft.go `persistVote`).
+ * The term and the candidate of a vote are written in two transactions, the term first. After a crash the candidate may
+ * therefore be from an older vote (hashicorp/raft raft.go `persistVote`).
  */
 export function toHardState(stable: StableState, file: string, findings: Finding[]): HardState {
   const { currentTerm, lastVoteTerm, lastVoteCandidate } = stable;
@@ -77,9 +77,8 @@ export function toHardState(stable: StableState, file: string, findings: Finding
 }
 
 /**
- * A server stores a term before the first entry or snapshot of it (hashicorp/raft raft.go `appendEntries`,
- * `installSnapshot`), so a term below that of its last entry is from an older copy. One that is lost altogether is told
- * by the store that lost it.
+ * A server stores a term before any entry or snapshot of that term (hashicorp/raft raft.go `appendEntries`,
+ * `installSnapshot`), so a term below that of the last entry is from an older copy. The store reports a missing term.
  */
 export function termBehindLog(
   stable: StableState,
@@ -94,7 +93,7 @@ export function termBehindLog(
   return [
     finding('term-behind-log', 'error', message, {
       file,
-      fix: 'Do not start this member: it would lead in terms that are used already, and may vote twice',
+      fix: 'Do not start this member: it would lead in terms that were already used, and may vote twice',
     }),
   ];
 }

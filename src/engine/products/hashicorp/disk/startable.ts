@@ -10,24 +10,24 @@ import { finding, type Finding } from '../../../model/finding.ts';
 import { startableFindings } from '../../../disk/member-report.ts';
 import { PROGRAM_NAMES, type Program, type ServerStart } from './program.ts';
 
-/** What decides whether a server could start from these files. */
+/** The facts that decide whether a server could start from these files. */
 export interface StartFacts {
   parts: StoreParts;
   scan: ScannedLog;
   snapshots: readonly FileSnapshot[];
-  /** Index the state machine begins from: the newest usable snapshot, or vault.db; 0 for none. */
+  /** The index that the state machine starts from: that of the newest usable snapshot or of vault.db, or 0. */
   base: LogIndex;
   configuration: PlacedConfiguration | null;
   layout: RaftLayout;
   hardState: MemberReport['hardState'];
   lastEntry: LogPosition;
-  /** Null for the programs that keep no such file. */
+  /** Null for programs other than Vault. */
   vault: VaultFile | null;
 }
 
 /**
- * Why raft does not start from these files and end with the state they promise; null when it does. The order is that of
- * the start.
+ * Why raft would not start from these files with the state that they describe, or null if it would. The rules are in
+ * the order of raft's own start.
  * @see hashicorp/raft v1.7.3, api.go (`NewRaft`, `restoreSnapshot`); raft-wal v0.4.2, wal.go (`Open`)
  */
 export function whyNotStartable(facts: StartFacts): string | null {
@@ -67,7 +67,7 @@ function neverBootstrapped({ scan, snapshots, base }: StartFacts): string | null
 function snapshotsUseless({ snapshots, layout: { program } }: StartFacts): string | null {
   const tried = triedSnapshots(program, snapshots);
   if (tried.length === 0 || tried.some(isUsable) || program === 'vault') return null;
-  // The plan takes the damaged ones away that hide it.
+  // A recovery plan removes the damaged snapshots that hide the usable one.
   if (snapshots.some(isUsable)) return null;
   return tried.length === 1
     ? 'its only snapshot cannot be restored'
@@ -77,7 +77,7 @@ function snapshotsUseless({ snapshots, layout: { program } }: StartFacts): strin
 /** Raft would start in term 0 and append lower terms after higher ones. */
 function stableLost({ parts, scan, snapshots }: StartFacts): string | null {
   const { stable } = parts;
-  if (parts.isLogGone) return null; // a new log begins behind the snapshot, in a term that the plan chooses
+  if (parts.isLogGone) return null; // the plan starts a new log after the snapshot, and chooses its term
   if (stable.problem !== null) return `its term and vote cannot be read: ${stable.problem}`;
   const seen = Math.max(scan.last?.term ?? 0, ...snapshots.map((s) => s.term));
   if (stable.currentTerm !== null || seen === 0) return null;
@@ -85,8 +85,8 @@ function stableLost({ parts, scan, snapshots }: StartFacts): string | null {
 }
 
 /**
- * A plan that appends to the log raises the term above all; a program that recovers by itself goes on from the term
- * that is stored, and would append lower terms after higher ones.
+ * A plan that appends to the log raises the term above all others. But a program that recovers by itself continues from
+ * the stored term, and would append lower terms after higher ones.
  */
 function termBehind({ parts, hardState, lastEntry, layout }: StartFacts): string | null {
   if (
@@ -98,7 +98,7 @@ function termBehind({ parts, hardState, lastEntry, layout }: StartFacts): string
   return `its term and vote are of term ${hardState.currentTerm}, from an older copy than its log, which ends in term ${lastEntry.term}`;
 }
 
-/** `gap S+1..F-1`: raft reads every entry behind the snapshot at start and panics at the first it misses. */
+/** At its start, raft reads every entry after the snapshot and panics at the first one that is missing. */
 function gapAfterSnapshot({ scan, base }: StartFacts): string | null {
   const { first, last } = scan;
   if (first === null || last === null || last.index <= base) return null;
@@ -111,7 +111,7 @@ function gapAfterSnapshot({ scan, base }: StartFacts): string | null {
   return hole ? `its log has no entries ${Math.max(hole.from, base + 1)}..${hole.to}` : null;
 }
 
-/** Damage with readable entries behind it, which a start would read over or stop at. */
+/** Damage that is followed by readable entries. A start would either skip it or stop there. */
 function lostInside({ scan, base }: StartFacts): string | null {
   const lost = scan.damage.find((d) => d.tail !== null && (d.toIndex === null || d.toIndex > base));
   if (lost === undefined) return null;
@@ -136,8 +136,8 @@ function configurationRefused({ configuration }: StartFacts): string | null {
 }
 
 /**
- * That a recovery cannot begin here, and that the server does not come up: the second is an error wherever it stands,
- * with what the server prints. `known` are the findings so far; the one that says it already is not repeated.
+ * Reports that a recovery cannot start from this member, or that the server does not start. The latter is always an
+ * error, and quotes the server. It is left out if one of the `known` findings already says so.
  */
 export function startFindings(
   report: MemberReport,
@@ -155,7 +155,7 @@ export function startFindings(
     const why = words === '' && cause !== undefined ? `: ${cause}` : words;
     return isTold ? [] : [finding('server-does-not-start', 'error', `${name} does not start on these files${why}`)];
   }
-  const message = `cannot be started: ${startable.reason}; ${name} ends${words === '' ? ' at once' : ` with${words.slice(1)}`}`;
+  const message = `cannot be started: ${startable.reason}; ${name} exits${words === '' ? ' immediately' : ` with${words.slice(1)}`}`;
   return [
     finding('not-startable', 'error', message, { fix: 'Recover from another member, or restore the missing files' }),
   ];
@@ -166,18 +166,18 @@ export interface ServerStartFacts {
   parts: StoreParts;
   scan: ScannedLog;
   snapshots: readonly FileSnapshot[];
-  /** What the file with the server's id and those of its gossip do to the start; null for nothing. */
+  /** How the id file and the gossip files affect the start. Null if they do not. */
   beforeRaft: ServerStart | null;
-  /** What a waiting peers.json does to it; null for nothing. */
+  /** How an existing peers.json affects the start. Null if it does not. */
   peers: ServerStart | null;
   /** Servers of the newest configuration. */
   servers: readonly RaftServer[];
-  /** The id that the server finds in its file, null for none: it then has one by an option, or a new one. */
+  /** The id in the server's file. If null, the server takes its id from an option or generates a new one. */
   nodeIdText: string | null;
   vault: VaultFile | null;
 }
 
-/** How many snapshots a program looks at: the newest that it keeps. An embedder chooses for itself. */
+/** How many of its newest snapshots a program keeps and tries. A service that embeds raft chooses its own number. */
 const RETAINED: Readonly<Record<Program, number>> = {
   consul: 2, // agent/consul/server.go `snapshotsRetained`
   nomad: 2, // nomad/server.go `snapshotsRetained`
@@ -195,7 +195,7 @@ const STARTS: ServerStart = { starts: true, says: null };
 const UNKNOWN: ServerStart = { starts: null, says: null };
 
 /**
- * Follows a start step by step; the first that fails decides.
+ * Follows the start of a server step by step, up to the first step that fails.
  * @see hashicorp/raft api.go `NewRaft`, `restoreSnapshot` (v1.1.2 and v1.7.3); Consul agent/consul/server.go
  * `setupRaft` (1.8.7)
  */
@@ -219,37 +219,34 @@ export function serverStart({
   if (peers !== null) return peers;
   const tried = triedSnapshots(program, snapshots);
   const base = tried.find(isUsable);
-  if (base === undefined && tried.length > 0) return { starts: false, says: noSnapshotWords(tried) };
+  if (base === undefined && tried.length > 0) return { starts: false, says: noSnapshotMessage(tried) };
   const isNew = scan.last === null && tried.length === 0;
   const outcome =
-    logRead(scan, base?.index ?? 0) ?? (isNew || isAtHome(program, servers, nodeIdText) ? STARTS : UNKNOWN);
+    logRead(scan, base?.index ?? 0) ?? (isNew || isInOwnConfiguration(program, servers, nodeIdText) ? STARTS : UNKNOWN);
   return outcome.starts === true && parts.opening !== null ? parts.opening : outcome;
 }
 
 /**
- * Whether the server finds itself in its configuration: else it comes up and waits to be added. Consul from 1.0 on runs
- * raft protocol 3 unless it is told otherwise, and then is in no configuration of addresses. The other programs take
- * their id from an option.
+ * Whether the server finds itself in its configuration. If not, it starts and waits to be added. Consul 1.0 and later
+ * use raft protocol 3 by default, and so are never in a configuration of addresses. The other programs take their id
+ * from an option.
  */
-function isAtHome(program: Program, servers: readonly RaftServer[], ownId: string | null): boolean {
+function isInOwnConfiguration(program: Program, servers: readonly RaftServer[], ownId: string | null): boolean {
   if (program !== 'consul' && program !== 'nomad') return true;
   return !idsAreAddresses(servers) && servers.some(({ id }) => id === ownId);
 }
 
 /**
- * rqlite up to 7 uses raft's own store; 8 and 9 look at the database, 10 loads them all (rqlite snapshot/store.go,
- * v9.4; snapshot.go, v10).
+ * rqlite up to 7 uses raft's own snapshot store. 8 and 9 check the database, and 10 loads all snapshots (rqlite
+ * snapshot/store.go, v9.4; snapshot.go, v10).
  */
-function noSnapshotWords([newest]: readonly FileSnapshot[]): string {
+function noSnapshotMessage([newest]: readonly FileSnapshot[]): string {
   if (newest?.file.startsWith('rsnapshots/')) return `sole snapshot data is not a valid SQLite file: ${newest.id}`;
   if (!newest?.file.startsWith('wsnapshots/')) return 'failed to load any existing snapshots';
   return newest.needsFull ? `no full snapshot found before snapshot ${newest.id}` : `loading snapshot "${newest.id}"`;
 }
 
-/**
- * Raft reads every entry behind the snapshot, in search of configurations, and panics at the first that it does not
- * get.
- */
+/** Raft searches every entry after the snapshot for configurations, and panics at the first that it cannot read. */
 function logRead(scan: ScannedLog, base: LogIndex): ServerStart | null {
   const { first, last, holes, damage } = scan;
   if (first === null || last === null || last.index <= base) return null;

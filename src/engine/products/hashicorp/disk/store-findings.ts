@@ -8,7 +8,7 @@ import { PROGRAM_NAMES } from './program.ts';
 import { configurationProblem, idsAreAddresses, type PlacedConfiguration } from './configuration.ts';
 import type { Hole, ScannedLog } from './log-scan.ts';
 
-/** What is left is the newest snapshot. */
+/** Reports a missing log, which leaves only the newest snapshot. */
 export function logMissing(
   { program, root, log }: RaftLayout,
   usable: FileSnapshot | undefined,
@@ -34,7 +34,7 @@ export function logMissing(
   });
 }
 
-/** Most likely a disk is not mounted, and nothing is lost. */
+/** Reports a dangling link to the log. Most likely a disk is not mounted, and nothing is lost. */
 function logElsewhere(link: Pick<RaftLayout, 'program' | 'log'> & { target: string; hasNoPlace: boolean }): Finding {
   const name = PROGRAM_NAMES[link.program];
   const does = link.hasNoPlace
@@ -85,7 +85,7 @@ export function fromRecovery(usable: FileSnapshot): Finding {
     'snapshot-from-recovery',
     'info',
     `snapshot ${usable.id} names one server at configuration index 1: the cluster began with it ` +
-      `alone, or a recovery made it so; of an older cluster's commits it proves nothing`,
+      `alone, or a recovery removed the others. It proves nothing about the commits of an earlier cluster`,
     {
       file: usable.file,
     },
@@ -95,7 +95,7 @@ export function fromRecovery(usable: FileSnapshot): Finding {
 const MAX_PER_RULE = 20;
 const OTHER_MEMBER = 'Take these entries from another member: recover compare shows which one holds them';
 
-/** What the pass over the log found wrong. `known`: the findings so far, which already report missing segments. */
+/** Reports the problems that the scan found. Missing segments are skipped, because the `known` findings have them. */
 export function logFindings(scan: ScannedLog, log: LogStore, base: number, known: readonly Finding[]): Finding[] {
   const file = log.newestFile;
   const reported = new Set(known.filter(({ rule }) => rule === 'wal-segment-missing').map((finding) => finding.file));
@@ -143,7 +143,7 @@ function damageFindings(scan: ScannedLog, reported: ReadonlySet<string | null>):
     : shown;
 }
 
-/** Legal up to the newest snapshot: raft installs or restores a snapshot and goes on behind it. */
+/** A gap up to the newest snapshot is normal, because raft continues after a snapshot that it installs or restores. */
 function holeFindings(scan: ScannedLog, file: string, base: number): Finding[] {
   return [...gapBeforeLog(scan, base), ...scan.holes].slice(0, MAX_PER_RULE).map((hole) => {
     const message = `the log does not hold entries ${hole.from}..${hole.to}`;
@@ -153,10 +153,7 @@ function holeFindings(scan: ScannedLog, file: string, base: number): Finding[] {
   });
 }
 
-/**
- * Entries between the newest usable snapshot, or the beginning, and a log that starts too late; damage there has said
- * so already.
- */
+/** The entries between the newest usable snapshot and a log that starts too late, unless damage explains the gap. */
 function gapBeforeLog({ first, last, damage }: ScannedLog, base: number): Hole[] {
   if (first === null || last === null || last.index <= base || first.index <= base + 1) return [];
   if (damage.some((d) => d.fromIndex === null || d.fromIndex < first.index)) return [];
@@ -177,7 +174,7 @@ function historyFinding(scan: ScannedLog, file: string): Finding[] {
   ];
 }
 
-/** What is wrong, or worth a look, in the configuration raft would use. */
+/** Reports problems and oddities in the configuration that raft would use. */
 export function configurationFindings(configuration: PlacedConfiguration | null): Finding[] {
   if (configuration === null) return [];
   const problem = configurationProblem(configuration.servers);

@@ -27,17 +27,17 @@ const FROM_THE_LOG =
   'vault.db from the log';
 const NOT_INITIALIZED = 'Vault comes up as a new server that is not initialized';
 
-/** What vault.db is worth. Vault has no snapshot files: this one file holds everything that it has applied. */
+/** The condition of vault.db. Vault has no snapshot files, and keeps everything that it has applied in this file. */
 export interface VaultFile {
-  /** The file in the place of a snapshot; null when it cannot be used, or has applied nothing. */
+  /** The file in the role of a snapshot. Null if it cannot be used, or has applied nothing. */
   snapshot: FileSnapshot | null;
-  /** How far it says that it is, even if its content is damaged. */
+  /** The applied index that it records, even if its content is damaged. */
   appliedIndex: number | null;
   /** Null when its content was not read, or is damaged. */
   state: StateReport | null;
-  /** What it does to the start of the server; null for nothing. */
+  /** How it affects the start of the server. Null if it does not. */
   start: ServerStart | null;
-  /** Why no recovery can begin with this member; null when the file is sound, or the log can rebuild it. */
+  /** Why a recovery cannot start from this member. Null if the file is intact, or can be rebuilt from the log. */
   whyNotStartable: string | null;
   findings: Finding[];
 }
@@ -75,7 +75,7 @@ export function readVaultFile(layout: RaftLayout, file: string, parts: StorePart
   let snapshot: FileSnapshot | null = null;
   try {
     using source = FileSource.open(place, file);
-    parts.files.push(source); // a process that holds it alone is at work too
+    parts.files.push(source); // a lock on this file alone also means a running server
     const bolt = BoltFile.open(source);
     snapshot = decodeVaultState(source, bolt);
     if (options.depth === 'log') return { ...SOUND, snapshot, appliedIndex: snapshot?.index ?? null };
@@ -109,7 +109,11 @@ function readContent(
     return {
       ...sound,
       findings: [
-        finding('state-not-read', 'warn', message, { file, namesPlace: true, fix: 'Stop Vault and ask again' }),
+        finding('state-not-read', 'warn', message, {
+          file,
+          namesPlace: true,
+          fix: 'Stop Vault and run the command again',
+        }),
       ],
     };
   }
@@ -132,9 +136,9 @@ function readContent(
   };
 }
 
-/** The entries whose writes vault.db has applied and does not hold. A key that is written again later is left out. */
+/** The entries that vault.db claims to have applied but whose writes it lacks. Only the last write of a key counts. */
 function differingKeys(bolt: BoltFile, applied: FileSnapshot, { writes, termAt }: VaultReplay): number[] {
-  // After a snapshot from the leader, the log may end earlier, or in entries of an older term that were never committed.
+  // After a snapshot from the leader, the log may end earlier, or with uncommitted entries of an older term.
   if (termAt === null || termAt < applied.term) return [];
   const bucket = bolt.bucket(DATA_BUCKET);
   const differing: number[] = [];
@@ -146,8 +150,8 @@ function differingKeys(bolt: BoltFile, applied: FileSnapshot, { writes, termAt }
 }
 
 /**
- * When it takes a snapshot, Vault stores the index at which the snapshot began, and may have applied more by then. Such
- * a state cannot be compared with that of another member.
+ * When it takes a snapshot, Vault stores the index at which the snapshot began, although it may have applied more
+ * since. Such a state cannot be compared with that of another member.
  */
 function mayBeAhead(bolt: BoltFile, applied: number, { writes }: VaultReplay): boolean {
   const bucket = bolt.bucket(DATA_BUCKET);
@@ -170,7 +174,7 @@ function zeroedFindings({ zeroed }: VaultReplay, isNeeded: boolean): Finding[] {
   return [finding('log-value-zeroed', isNeeded ? 'error' : 'warn', message, { file, byteOffset, fix })];
 }
 
-/** The file is kept: the log holds every entry after it, but too few to rebuild it. */
+/** For a file that is kept because the log has every entry after it, but not enough to rebuild it. */
 function lagFindings(file: string, lag: VaultLag | null): Finding[] {
   if (lag === null) return [];
   const applies = `Vault applies the rest after it is unsealed with the keys that were valid when ${file} was written`;
@@ -188,7 +192,7 @@ function older(file: string, { what }: VaultLag): Loss {
   return { rule: 'vault-state-older', what, details: [{ message: `${file} ${what}`, byteOffset: null }], starts: null };
 }
 
-/** A copy of the log alone can be looked at, and nothing is wrong with it. */
+/** A copy of only the log can be inspected, and is not damaged. */
 function withoutDirectory(file: string): VaultFile {
   const whyNotStartable = `this is only the log of a Vault server: name the data directory, which holds ${file} and raft/`;
   return { ...SOUND, start: { starts: null, says: null }, whyNotStartable };
@@ -268,9 +272,9 @@ function lost(file: string, loss: Loss, replay: VaultReplay, appliedIndex: numbe
  * of them: it is written with every change of the keyring, and Vault unseals with an older one.
  */
 const UNSEAL_KEYS = ['core/shamir-kek', 'core/seal-config', 'core/hsm/barrier-unseal-keys'];
-/** A server that becomes active applies its whole log, and then writes more than a few entries one after the other. */
+/** A server that becomes active applies its whole log, and then writes at least this many entries. */
 const COMMANDS_OF_AN_ACTIVE_SERVER = 8;
-/** Far more than Vault lets wait at a time (physical.DefaultParallelOperations is 128). */
+/** Far more commands than Vault ever has pending (physical.DefaultParallelOperations is 128). */
 const MAX_WAITING_COMMANDS = 1024;
 const NOTEWORTHY_COMMANDS = 64;
 
@@ -283,8 +287,8 @@ export interface VaultLag {
 }
 
 /**
- * Null when the distance is that of any server that was stopped at work. The log keeps no commit index, so an older copy
- * of vault.db can be told from a follower that was catching up only where the server is the only voter.
+ * Returns null if the lag is normal for a server that was stopped under load. The log has no commit index, so an older
+ * copy of vault.db can be told from a follower that was catching up only if the server is the only voter.
  */
 function vaultLag(applied: FileSnapshot, { behind, writes, last }: VaultReplay): VaultLag | null {
   const distance = `it has applied entry ${applied.index}, and the log goes on to ${last?.index}`;

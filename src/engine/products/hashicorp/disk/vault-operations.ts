@@ -2,7 +2,7 @@ import { ProtobufError, ProtobufReader, WIRE } from '../../../formats/protobuf.t
 
 /** One change to Vault's storage. `value` is null for a delete, and points into the bytes of the command. */
 export interface VaultWrite {
-  /** The bytes of the key, one character each, so that keys sort as they do in the file. */
+  /** The key with one character for each byte, so that keys sort as they do in the file. */
   key: string;
   value: Buffer | null;
 }
@@ -15,9 +15,9 @@ const CHECKPOINT = 16;
 const MAX_KEY_BYTES = 32_768;
 
 /**
- * What a command changes: protobuf `LogData` {1 repeated {1 operation, 2 flags, 3 key, 4 value}} (Vault
- * physical/raft/types.proto). Null when the bytes are anything else, or hold an operation whose effect is not known,
- * such as the conditional transactions of OpenBao.
+ * Decodes the writes of a command, which is a protobuf `LogData` {1 repeated {1 operation, 2 flags, 3 key, 4 value}}
+ * (Vault physical/raft/types.proto). Returns null for other bytes, and for an operation with an unknown effect, such as
+ * the conditional transactions of OpenBao.
  */
 export function decodeVaultWrites(command: Uint8Array): VaultWrite[] | null {
   if (command.length === 1 && command[0] === CHECKPOINT) return [];

@@ -9,14 +9,14 @@ export const DATA_BUCKET = 'data';
 
 const SECTOR_BYTES = 512;
 const ZEROS = Buffer.alloc(SECTOR_BYTES);
-/** Fewer zeros than these at the end of a value may be chance. */
+/** A shorter run of zeros at the end of a value may be there by chance. */
 const MIN_ZERO_BYTES = 8;
 const MAX_ZEROED = 100;
 const PROGRESS_BYTES = 8 << 20;
 /** Parts of commands that are not complete yet. They are stored without raising the applied index. */
 const [CHUNKS_FROM, CHUNKS_TO] = [Buffer.from('raftchunking/'), Buffer.from('raftchunking0')];
 
-/** What one pass over all pages of vault.db shows. */
+/** The result of one pass over all pages of vault.db. */
 export interface VaultPages {
   problems: BoltProblem[];
   /** Whether bbolt panics while it opens the file. */
@@ -30,7 +30,7 @@ export interface VaultPages {
 export function checkVaultPages(bolt: BoltFile, name: string, progress?: Progress): VaultPages {
   const total = bolt.highWater * bolt.pageSize;
   const content = new Content((done) => progress?.(Math.min(done, total), total, name));
-  // A page that is neither used nor free only costs room.
+  // A page that is neither used nor free only wastes space.
   const faults = bolt.checkPages(content).filter(({ fault }) => fault !== 'leak');
   progress?.(total, total, name);
   // Without a stored list of free pages, which is Vault's default, bbolt walks the whole file when it opens it.
@@ -98,7 +98,7 @@ class Content implements ContentVisitor {
     }
   }
 
-  /** Only the first sector of a page has a header, so the check of the structure cannot see the loss of another one. */
+  /** Only the first sector of a page has a header, so the structural check cannot see that another sector was lost. */
   private findZeros({ id, bytes, byteOffset }: Page, cells: LeafCells): void {
     // An inline bucket does not begin at a sector.
     if (id === 0 || this.zeroed.length >= MAX_ZEROED) return;
@@ -109,7 +109,7 @@ class Content implements ContentVisitor {
       if (bytes.compare(ZEROS, 0, length, at, at + length) !== 0) continue;
       while ((cells.ends[cell] ?? end) <= at) cell++;
       const [value = 0, valueEnd = 0] = [cells.values[cell], cells.ends[cell]];
-      // A value that is not encrypted may hold zeros, but a key or the beginning of a value does not turn into them.
+      // An unencrypted value may contain zeros, but a key or the start of a value never does.
       const isInsideValue = at > value + 4 && valueEnd >= at + length;
       if (isInsideValue && !isEncryptedValue(bytes, value, valueEnd)) continue;
       this.zeroed.push({ byteOffset: byteOffset + at, problem: `data in page ${id} is overwritten with zeros` });

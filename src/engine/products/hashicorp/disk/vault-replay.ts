@@ -11,18 +11,18 @@ const MAX_PENDING_BYTES = 256 << 20;
 const ZEROED_SECTOR = Buffer.alloc(512);
 const KEYRING = 'core/keyring';
 
-/** Puts the commands together that were logged in parts, as Vault's state machine does (go-raftchunking fsm.go). */
+/** Reassembles commands that were logged in parts, as Vault's state machine does (go-raftchunking fsm.go). */
 export class VaultCommands {
   private readonly pending = new Map<number, Map<number, Buffer>>();
   private pendingBytes = 0;
   private term = 0;
 
-  /** What the entry changes; nothing for a part that does not complete its command. Null when that is not known. */
+  /** The writes of an entry, which are none for a part that does not complete its command. Null if they are unknown. */
   writesOf(entry: LogEntry): VaultWrite[] | null {
     if (entry.kind !== 'command') return [];
     const chunk = chunkOf(entry);
     if (chunk === null) return decodeVaultWrites(entry.data);
-    // A new leader never completes the commands of the one before.
+    // A new leader never completes the commands of the previous one.
     if (entry.term !== this.term) this.forget();
     this.term = entry.term;
     this.pendingBytes += entry.data.length;
@@ -32,7 +32,7 @@ export class VaultCommands {
     }
     const parts = this.pending.get(chunk.operation) ?? new Map<number, Buffer>();
     this.pending.set(chunk.operation, parts.set(chunk.part, Buffer.from(entry.data)));
-    // The last part completes the command, also when the first ones are no longer in the log.
+    // The last part completes the command, even if the first parts are no longer in the log.
     if (parts.size < chunk.parts) return chunk.part === chunk.parts ? null : [];
     this.pending.delete(chunk.operation);
     const command = Buffer.concat([...parts].sort(([a], [b]) => a - b).map(([, data]) => data));
@@ -55,17 +55,17 @@ export interface LastWrite {
 
 /** What Vault's log says about the content of vault.db. */
 export interface VaultReplay {
-  /** By key, over the unbroken run of entries that ends the log. */
+  /** The last write of each key in the unbroken run of entries at the end of the log. */
   writes: Map<string, LastWrite>;
-  /** The last entry that was read; null for none. */
+  /** The last entry that was read, or null. */
   last: LogPosition | null;
-  /** The commands after the applied index: how many, the term of the last one, and how many are of that term. */
+  /** The commands after the applied index: their number, the term of the last one, and the number in that term. */
   behind: { commands: number; lastTerm: number; inLastTerm: number; hasConfiguration: boolean };
   /** The term of the entry at the applied index, if it is part of that run. */
   termAt: number | null;
   /** The newest entry with an encrypted value that is partly zeros, which only damage explains. */
   zeroed: Pick<LogEntry, 'index' | 'file' | 'byteOffset'> | null;
-  /** Why the log alone does not give the whole state; null when it does. */
+  /** Why the whole state cannot be rebuilt from the log alone, or null if it can. */
   whyIncomplete: string | null;
 }
 

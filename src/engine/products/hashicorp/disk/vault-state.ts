@@ -7,9 +7,9 @@ import type { RaftServer, Suffrage } from './configuration.ts';
 import type { FileSnapshot } from './file-snapshots.ts';
 
 /**
- * Vault's state machine file as the snapshot it stands in for: bucket `config` holds the last applied position and the
- * configuration as protobuf (vault physical/raft/types.proto: `latest_indexes` {1 term, 2 index}, `latest_config` {1
- * index, 2 repeated {1 suffrage, 2 id, 3 address}}). Null when it has applied nothing. The data is not read.
+ * Reads vault.db as if it were a snapshot, without reading its data. The bucket `config` holds the last applied
+ * position and the configuration as protobuf (vault physical/raft/types.proto: `latest_indexes` {1 term, 2 index},
+ * `latest_config` {1 index, 2 repeated {1 suffrage, 2 id, 3 address}}). Returns null if nothing was applied.
  * @throws {CorruptDataError | ProtobufError} When that bucket is damaged.
  */
 export function decodeVaultState(source: FileSource, bolt: BoltFile): FileSnapshot | null {
@@ -31,7 +31,7 @@ export function decodeVaultState(source: FileSource, bolt: BoltFile): FileSnapsh
   };
 }
 
-/** As `decodeVaultState`, and null when the file cannot be read. */
+/** Like `decodeVaultState`, but returns null if the file cannot be read. */
 export function readVaultState(root: string, file: string): FileSnapshot | null {
   try {
     using source = FileSource.open(path.join(root, file), file);

@@ -1,44 +1,56 @@
 import path from 'node:path';
 import { UnreadableError } from '../../../errors.ts';
-import { finding, type Finding } from '../../../model/finding.ts';
+import { finding, type Finding, type Severity } from '../../../model/finding.ts';
 import { FileSource, isDirectory, isFile } from '../../../system/file-source.ts';
-import { configurationProblem, idsAreAddresses, type RaftServer } from './configuration.ts';
+import { configurationProblem, idsAreAddresses, type RaftServer, voterIds } from './configuration.ts';
 import type { RaftLayout } from './layout.ts';
 import { PROGRAM_NAMES, type ServerStart } from './program.ts';
-import { WAITS_WORDS } from './node-id.ts';
+import { NOT_IN_CONFIGURATION } from './node-id.ts';
 
 const MAX_BYTES = 1 << 20;
 
-/** What else decides how the program takes the file. */
+/** The other facts that decide what the program does with the file. */
 export interface PeersFacts {
-  /** The server's own id, null when the data does not say it. */
+  /** The id of this server, or null if the data does not have it. */
   memberId: string | null;
   /** Servers of the newest configuration. */
   servers: readonly RaftServer[];
-  /** A command in parts lies behind the newest snapshot. */
+  /** The log has a split command after the newest snapshot. */
   hasChunks: boolean;
 }
 
-/**
- * What a `peers.json` that lies there does at the next start; `start` is null where the start does not depend on it.
- */
+/** The effect of an existing `peers.json` on the next start. `start` is null if it has none. */
 export interface WaitingPeers {
   findings: Finding[];
   start: ServerStart | null;
 }
 
 const NOTHING: WaitingPeers = { findings: [], start: null };
+const UNKNOWN: ServerStart = { starts: null, says: null };
+
+function failsWith(says: string): ServerStart {
+  return { starts: false, says, isReported: true };
+}
+
+function report(
+  rule: string,
+  severity: Severity,
+  { file, message, fix }: Record<'file' | 'message' | 'fix', string>,
+  start: ServerStart | null = null,
+): WaitingPeers {
+  return { findings: [finding(rule, severity, message, { file, namesPlace: true, fix })], start };
+}
 
 /**
- * A `peers.json` is an order to the server: the program takes its servers for the whole cluster, commits the log and
- * empties it. Each one that is wrong in form or content keeps the server down, or makes it wait forever with an
- * emptied log.
+ * Checks a `peers.json` that the server would read at its next start. The server then takes the listed servers as the
+ * whole cluster, commits its log and empties it. A file with a wrong form or content keeps the server from starting, or
+ * leaves it waiting forever with an emptied log.
  * @see Consul agent/consul/server.go and Nomad nomad/server.go `setupRaft`; Vault physical/raft/raft.go; rqlite
  * store/state.go `RecoverNode`
  */
 export function waitingPeers(layout: RaftLayout, facts: PeersFacts): WaitingPeers {
   const { program, root, raft } = layout;
-  if (program === 'hashicorp/raft') return NOTHING; // the library reads it only where the program asks it to
+  if (program === 'hashicorp/raft') return NOTHING; // the library reads it only if the program asks it to
   const file = raft === '' ? 'peers.json' : `${raft}/peers.json`;
   const isInTheWay = isDirectory(path.join(root, file));
   if (!isInTheWay && !isFile(path.join(root, file))) return misplaced(layout, file);
@@ -47,19 +59,19 @@ export function waitingPeers(layout: RaftLayout, facts: PeersFacts): WaitingPeer
     const message =
       `${PROGRAM_NAMES[program]} deletes ${file} unread at its next start, ` + `because ${sentinel} is missing`;
     const fix = `To have it read, create ${sentinel} as well, which may be empty`;
-    return { findings: [finding('peers-json-unread', 'warn', message, { file, namesPlace: true, fix })], start: null };
+    return report('peers-json-unread', 'warn', { file, message, fix });
   }
-  if (isInTheWay) return refused(file, program, PARSE_WORDS[program]);
-  const text = textOf(path.join(root, file), file);
+  if (isInTheWay) return refused(file, program, PARSE_ERRORS[program]);
+  const text = readIfPermitted(path.join(root, file), file);
   if (text === null) return NOTHING;
   const peers = readPeersText(text);
-  if (peers.kind === 'servers') return judged(file, program, peers.servers, facts);
+  if (peers.kind === 'servers') return checkServerList(file, program, peers.servers, facts);
   if (peers.kind === 'addresses') return listOfAddresses(file, program, facts);
-  return refused(file, program, peers.says === '' ? PARSE_WORDS[program] : `${PARSE_WORDS[program]}: ${peers.says}`);
+  return refused(file, program, peers.says === '' ? PARSE_ERRORS[program] : `${PARSE_ERRORS[program]}: ${peers.says}`);
 }
 
-/** Null where it cannot be read here; the server may be another user. */
-function textOf(file: string, name: string): string | null {
+/** Returns null if the file cannot be read here. The server may run as another user. */
+function readIfPermitted(file: string, name: string): string | null {
   try {
     using source = FileSource.open(file, name);
     return source.read(0, MAX_BYTES).toString('utf8');
@@ -70,71 +82,57 @@ function textOf(file: string, name: string): string | null {
 }
 
 /** What each program prints before the reason. */
-const PARSE_WORDS = {
+const PARSE_ERRORS = {
   consul: 'recovery failed to parse peers.json',
   nomad: 'recovery failed to parse peers.json',
   vault: 'raft recovery failed to parse peers.json',
   rqlite: 'failed to read peers file',
 } as const;
-type PeersProgram = keyof typeof PARSE_WORDS;
+type PeersProgram = keyof typeof PARSE_ERRORS;
 
 function refused(file: string, program: PeersProgram, says: string): WaitingPeers {
   const message = `${PROGRAM_NAMES[program]} does not start while ${file} exists: "${says}"`;
   const fix = `Move ${file} away, or rewrite it: [{"id": "<server id>", "address": "<host>:<Raft port>"}]`;
-  return {
-    findings: [finding('peers-json-refused', 'error', message, { file, namesPlace: true, fix })],
-    start: { starts: false, says, isReported: true },
-  };
+  return report('peers-json-refused', 'error', { file, message, fix }, failsWith(says));
 }
 
-/**
- * While it reads the file, Consul applies the log with a state machine that cannot put the parts of a large command
- * together.
- */
-function overChunks(file: string): WaitingPeers {
+/** While it processes the file, Consul applies the log with a state machine that cannot reassemble a split command. */
+function refusedForChunks(file: string): WaitingPeers {
   const says = 'failed to decode request: unexpected EOF';
   const message =
     `Consul panics at every start while ${file} exists, because a command of ` +
     `more than 512 KiB comes after the newest snapshot: "${says}"`;
   const fix = `Move ${file} away: recover plan makes a cluster of one without it`;
-  return {
-    findings: [finding('peers-json-refused', 'error', message, { file, namesPlace: true, fix })],
-    start: { starts: false, says, isReported: true },
-  };
+  return report('peers-json-refused', 'error', { file, message, fix }, failsWith(says));
 }
 
 /**
- * The form of raft protocol 2: which one is wanted is a setting of the server, and the ids only show which one it had.
+ * A list of addresses is the form of raft protocol 2. The protocol is a setting of the server, and the ids only show
+ * which one it used before.
  */
 function listOfAddresses(file: string, program: PeersProgram, { servers }: PeersFacts): WaitingPeers {
-  const says = `${PARSE_WORDS[program]}: json: cannot unmarshal string into Go value of type raft.configEntry`;
+  const says = `${PARSE_ERRORS[program]}: json: cannot unmarshal string into Go value of type raft.configEntry`;
   if (!idsAreAddresses(servers) || program === 'vault' || program === 'rqlite') return refused(file, program, says);
   const message =
     `${file} is a list of addresses, which ${PROGRAM_NAMES[program]} reads with raft ` +
     `protocol 2 only; with protocol 3, its default, it does not start: "${says}"`;
   const fix = 'Look up raft_protocol in the configuration of the server';
-  return {
-    findings: [finding('peers-json-form', 'warn', message, { file, namesPlace: true, fix })],
-    start: { starts: null, says: null },
-  };
+  return report('peers-json-form', 'warn', { file, message, fix }, UNKNOWN);
 }
 
-function judged(file: string, program: PeersProgram, servers: RaftServer[], facts: PeersFacts): WaitingPeers {
-  const problem = configurationSays(servers, program);
+function checkServerList(file: string, program: PeersProgram, servers: RaftServer[], facts: PeersFacts): WaitingPeers {
+  const problem = configurationError(servers, program);
   if (problem !== null) return refused(file, program, problem);
-  if (facts.hasChunks && program === 'consul') return overChunks(file);
+  if (facts.hasChunks && program === 'consul') return refusedForChunks(file);
   const names = servers.map(({ id }) => id).join(', ');
   const isOwn = servers.some(({ id, suffrage }) => id === facts.memberId && suffrage === 0);
   if (facts.memberId !== null && !isOwn) {
-    const says = WAITS_WORDS;
+    const says = NOT_IN_CONFIGURATION;
     const message =
       `${file} names ${names}, and this server is ${facts.memberId}: ` +
       `${PROGRAM_NAMES[program]} would empty its log and then wait forever: "${says}"`;
     const fix = `Do not start it. Move ${file} away, or name ${facts.memberId} in it as a voter`;
-    return {
-      findings: [finding('peers-json-without-self', 'error', message, { file, namesPlace: true, fix })],
-      start: { starts: false, says, isReported: true },
-    };
+    return report('peers-json-without-self', 'error', { file, message, fix }, failsWith(says));
   }
   const known = new Set(facts.servers.map(({ id }) => id));
   if (facts.memberId === null && known.size > 0 && !servers.some(({ id }) => known.has(id))) {
@@ -142,27 +140,24 @@ function judged(file: string, program: PeersProgram, servers: RaftServer[], fact
       `${file} names ${names}; the newest configuration has ` +
       `${[...known].join(', ')}. A server that is not named waits forever`;
     const fix = 'Compare the ids with the one that the server is started with';
-    return {
-      findings: [finding('peers-json-unknown-ids', 'warn', message, { file, namesPlace: true, fix })],
-      start: { starts: null, says: null },
-    };
+    return report('peers-json-unknown-ids', 'warn', { file, message, fix }, UNKNOWN);
   }
-  const voters = servers.filter(({ suffrage }) => suffrage === 0).map(({ id }) => id);
+  const voters = voterIds(servers);
   if (known.size > 0 && isOtherQuorum(voters, facts.servers)) return otherCluster(file, program, names, facts.servers);
   const message =
-    `${file} waits: at its next start ${PROGRAM_NAMES[program]} commits ` +
-    `its whole log and takes ${names} for the whole cluster`;
+    `${file} is present: at its next start ${PROGRAM_NAMES[program]} commits ` +
+    `its whole log and takes ${names} as the whole cluster`;
   return { findings: [finding('peers-json-waits', 'info', message, { file, namesPlace: true })], start: null };
 }
 
 function isOtherQuorum(voters: readonly string[], servers: readonly RaftServer[]): boolean {
-  const now = servers.filter(({ suffrage }) => suffrage === 0).map(({ id }) => id);
+  const now = voterIds(servers);
   return now.length !== voters.length || now.some((id) => !voters.includes(id));
 }
 
 /**
- * The order of a recovery that was begun, or that was never taken away: several servers that each take themselves for
- * the cluster all lead.
+ * The file is from a recovery that was started, or was never removed. If several servers each take themselves as the
+ * whole cluster, all of them become leader.
  */
 function otherCluster(
   file: string,
@@ -172,18 +167,15 @@ function otherCluster(
 ): WaitingPeers {
   const now = servers.map(({ id }) => id).join(', ');
   const message =
-    `${file} waits: at its next start ${PROGRAM_NAMES[program]} commits its whole log and takes ` +
-    `${names} for the whole cluster, which is ${now} by the newest configuration`;
+    `${file} is present: at its next start ${PROGRAM_NAMES[program]} commits its whole log and takes ` +
+    `${names} as the whole cluster, which is ${now} by the newest configuration`;
   const fix = `Move ${file} away before the server is started, unless this change is what you want`;
-  return {
-    findings: [finding('peers-json-other-cluster', 'error', message, { file, namesPlace: true, fix })],
-    start: null,
-  };
+  return report('peers-json-other-cluster', 'error', { file, message, fix });
 }
 
-/** The reason as raft gives it (configuration.go `checkConfiguration`); rqlite also looks at the addresses. */
-function configurationSays(servers: readonly RaftServer[], program: PeersProgram): string | null {
-  const parse = PARSE_WORDS[program];
+/** The reason in raft's own words (configuration.go `checkConfiguration`). rqlite also checks the addresses. */
+function configurationError(servers: readonly RaftServer[], program: PeersProgram): string | null {
+  const parse = PARSE_ERRORS[program];
   if (configurationProblem(servers) !== null) {
     const twice = (values: string[]): string | undefined => values.find((value, at) => values.indexOf(value) < at);
     const [id, address] = [twice(servers.map((s) => s.id)), twice(servers.map((s) => s.address))];
@@ -200,36 +192,31 @@ function configurationSays(servers: readonly RaftServer[], program: PeersProgram
   return `failed to recover node: ${what}: ${wrong.address}`;
 }
 
-/** One in a directory that the server does not read has no effect. */
+/** Reports a file in a directory where the server does not look for it. */
 function misplaced({ root, raft, program }: RaftLayout, right: string): WaitingPeers {
   const others = ['peers.json', 'raft/peers.json', 'server/peers.json', 'server/raft/peers.json'];
   const file = others.find((other) => other !== right && isFile(path.join(root, other)));
   if (file === undefined || raft === '') return NOTHING;
   const message = `${PROGRAM_NAMES[program]} never reads ${file}: it looks for ${right}`;
-  return {
-    findings: [
-      finding('peers-json-misplaced', 'warn', message, { file, namesPlace: true, fix: `Move it to ${right}` }),
-    ],
-    start: null,
-  };
+  return report('peers-json-misplaced', 'warn', { file, message, fix: `Move it to ${right}` });
 }
 
-/** What raft makes of the text of a `peers.json`. */
+/** How raft parses the text of a `peers.json`. */
 export type PeersText =
   | { kind: 'servers'; servers: RaftServer[] }
   /** The form of raft protocol 2 and older. */
   | { kind: 'addresses' }
-  /** `says` is the reason in the words of Go's decoder, empty where they cannot be foretold. */
+  /** `says` is the message of Go's decoder, or empty if that cannot be predicted. */
   | { kind: 'refused'; says: string };
 
 const FIELDS = { id: 'ID', address: 'Address', non_voter: 'bool' } as const;
 
 /**
- * Reads it as the server does (hashicorp/raft peersjson.go `ReadConfigJSON`): Go's decoder takes the first JSON value
- * of the text and leaves the rest, ignores the case of keys and skips those it does not know.
+ * Parses the file as the server does (hashicorp/raft peersjson.go `ReadConfigJSON`). Go's decoder reads only the first
+ * JSON value, ignores the case of keys, and skips unknown keys.
  */
 function readPeersText(text: string): PeersText {
-  // Not trim(): a byte order mark is no space to Go.
+  // trim() would also remove a byte order mark, which Go does not treat as whitespace.
   const trimmed = text.replace(/^[ \t\r\n]+/, '');
   if (trimmed === '') return { kind: 'refused', says: 'EOF' };
   let value: unknown;
@@ -275,7 +262,7 @@ function mismatch(value: unknown, into: string): PeersText {
   return { kind: 'refused', says: `json: cannot unmarshal ${kind} into Go ${into}` };
 }
 
-/** The text up to the end of its first value; all of it where that cannot be told. */
+/** The text up to the end of its first value, or all of it if that end cannot be found. */
 function firstValue(text: string): string {
   if (!/^[[{]/.test(text)) return /^-?\d+(?:\.\d+)?|^"(?:[^"\\]|\\.)*"|^[a-z]+/.exec(text)?.[0] ?? text;
   let depth = 0;

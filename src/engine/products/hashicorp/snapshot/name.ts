@@ -1,5 +1,5 @@
 /** Raft names a snapshot `<term>-<index>-<milliseconds>` (hashicorp/raft snapshot.go `snapshotName`). */
-export const SNAPSHOT_NAME = /^\d{1,15}-\d{1,15}-\d{1,15}$/;
+export const SNAPSHOT_NAME = /^(\d{1,15})-(\d{1,15})-(\d{1,15})$/;
 
 /** The time in the name of a snapshot, in RFC 3339. */
 export function timeInName(id: string): string | null {

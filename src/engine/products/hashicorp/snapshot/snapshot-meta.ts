@@ -1,5 +1,5 @@
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
-import { decodeServers, learnersOf, toServers, votersOf } from '../disk/configuration.ts';
+import { decodeServers, learnerIds, toServers, voterIds } from '../disk/configuration.ts';
 import { snapshotMetaSchema, type SnapshotMeta } from '../disk/snapshot-meta.ts';
 import type { CheckList } from '../../../disk/snapshots/check-list.ts';
 import type { TrialResult, StateContent } from './part-counter.ts';
@@ -39,7 +39,7 @@ function confStateOf(meta: SnapshotMeta): SnapshotFileReport['confState'] {
       : meta.Peers
         ? decodeServers(Buffer.from(meta.Peers, 'base64'))
         : null;
-    return servers && { voters: votersOf(servers), learners: learnersOf(servers) };
+    return servers && { voters: voterIds(servers), learners: learnerIds(servers) };
   } catch {
     return null;
   }

@@ -1,7 +1,7 @@
 import { CorruptDataError } from '../../../errors.ts';
 import { BoltFile } from '../../../formats/bbolt/file.ts';
 import type { FileSource } from '../../../system/file-source.ts';
-import { learnersOf, votersOf } from '../disk/configuration.ts';
+import { learnerIds, voterIds } from '../disk/configuration.ts';
 import { checkVaultPages } from '../disk/vault-pages.ts';
 import { readVaultState } from '../disk/vault-state.ts';
 import { blankReport, CheckList, concluded, type Verified } from '../../../disk/snapshots/check-list.ts';
@@ -33,7 +33,7 @@ export function verifyVaultState(source: FileSource, target: string): Verified {
       ...blankReport(target, 'vault-state', source.size),
       term: state?.term ?? null,
       index: state?.index ?? null,
-      confState: servers && { voters: votersOf(servers), learners: learnersOf(servers) },
+      confState: servers && { voters: voterIds(servers), learners: learnerIds(servers) },
     },
     list,
   );
