@@ -30,7 +30,7 @@ export async function verifyCommand(
 ): Promise<Command | null> {
   const product = findProduct(plan);
   if (product === null) return null;
-  const lab = labOf(plan);
+  const lab = labFlags(plan);
   const verify = planCommand('recover verify', name);
   // If the plan names endpoints, verify reads them there.
   if (lab !== null || hasEndpoints(plan)) return withFlags(verify, { lab: lab?.lab });
@@ -43,7 +43,7 @@ export async function verifyCommand(
  * what it connects to, so nothing is guessed for it.
  */
 export async function reachedWith(plan: RecoveryPlan): Promise<ConnectionFlags | null> {
-  const lab = labOf(plan);
+  const lab = labFlags(plan);
   if (lab !== null || hasEndpoints(plan)) return lab;
   const endpoint = await findProduct(plan)?.recovery.findEndpoint(plan, plan.dataDir);
   return endpoint?.isGuess === false ? connectionFlags(plan, endpoint) : null;
@@ -60,7 +60,7 @@ export function pickAgain(dataDir: string | null): Command[] {
  * data.
  */
 export function startWords(plan: RecoveryPlan, into: string | null = null): string[] {
-  const lab = labOf(plan)?.lab;
+  const lab = labFlags(plan)?.lab;
   if (lab !== undefined && plan.dataDir !== null && into === null)
     return [commandText('lab start', [path.basename(plan.dataDir)], { dir: lab })];
   const [how] = startHints(plan);
@@ -92,7 +92,7 @@ export function* afterApplyLines(plan: RecoveryPlan, style: Style): Lines {
   yield* warningLines(resultFindings(plan), style);
   const { names, steps } = formerMembers(plan);
   // A practice cluster has no other hosts, and starts nothing by itself.
-  if (labOf(plan) === null) {
+  if (labFlags(plan) === null) {
     const hosts =
       names.length === 1
         ? `the host of ${names[0]} (or as soon as it is`
@@ -108,7 +108,7 @@ export function kubernetesLines({ kubernetes }: RecoveryPlan, style: Style): str
 }
 
 /** The flags for the practice cluster of this member; null if it does not belong to one. */
-function labOf({ dataDir }: RecoveryPlan): { lab: string } | null {
+function labFlags({ dataDir }: RecoveryPlan): { lab: string } | null {
   return dataDir !== null && isLabMember(dataDir) ? { lab: path.relative('', path.dirname(dataDir)) || '.' } : null;
 }
 

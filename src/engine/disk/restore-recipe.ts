@@ -42,8 +42,8 @@ export interface Regrowth {
   endpoint: string | null;
 }
 
-/** The facts that only a restore of etcd reports. */
-export interface EtcdRestoreFacts {
+/** Further facts about a restore, for stores that have revisions or alarms. */
+export interface RestoreFacts {
   /** The revision that the store is raised to. */
   bumpedRevision?: number;
   /** Present if the snapshot holds Kubernetes data. */
@@ -53,13 +53,13 @@ export interface EtcdRestoreFacts {
 }
 
 /** How one kind of snapshot becomes a data directory. */
-export interface Recipe {
+export interface Recipe<Built = unknown> {
   member: RestoredMember;
   readonly hostAdvice: HostAdvice;
   start: string;
   readonly notes?: string[];
   readonly regrowth?: Regrowth;
-  readonly facts?: EtcdRestoreFacts;
-  build(directory: string): Promise<unknown>;
-  check(directory: string): CheckLine[] | Promise<CheckLine[]>;
+  readonly facts?: RestoreFacts;
+  build(directory: string): Promise<Built>;
+  check(directory: string, built: Built): CheckLine[];
 }

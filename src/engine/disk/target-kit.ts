@@ -104,7 +104,7 @@ export function requirePassed(lines: CheckLine[]): CheckLine[] {
 }
 
 export function badSnapshotError({ path: file }: SnapshotFileReport, problem: string): RefusedError {
-  const hint = `Take another snapshot: ${commandText('snapshot verify')} shows which are sound`;
+  const hint = `Take another snapshot: ${commandText('snapshot verify')} shows which are intact`;
   return new RefusedError('bad-snapshot', `${file} ${problem}`, hint);
 }
 

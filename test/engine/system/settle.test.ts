@@ -67,7 +67,7 @@ describe('a directory that gets its place name by name', () => {
     };
     await assert.rejects(run(), { code: 'EIO' });
     ops.rename = rename;
-    await assert.rejects(run(), /^RefusedError: not-empty: \/mnt\/disk is whole now/);
+    await assert.rejects(run(), /^RefusedError: not-empty: \/mnt\/disk is now complete/);
     assert.deepEqual(ops.list(TARGET), ['node-id', 'raft']);
   });
 });

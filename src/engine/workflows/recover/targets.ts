@@ -38,8 +38,8 @@ export async function chooseTarget(source: SourceDirectory, cutsAtSnapshot = fal
   }
   throw new RefusedError(
     'no-target',
-    `a ${store} store of this layout cannot be rebuilt`,
-    'inspect stores lists what can be read; its own tools may be able to',
+    `a ${store} store with this layout cannot be recovered`,
+    "Try the product's own recovery tools",
   );
 }
 

@@ -141,7 +141,7 @@ function checkSource(
   if (clusterId === null || memberId === null || generation === null)
     throw new RefusedError(
       'identity-lost',
-      `${dataDir} does not say whose data it is`,
+      `${dataDir} does not record which member it belongs to`,
       'Its identity record is lost: take another member as the source',
     );
   if (!startable.ok && salvage === undefined)

@@ -1,10 +1,10 @@
 import { z } from 'zod';
+import { counter } from '../../../disk/target-kit.ts';
 import { RefusedError } from '../../../errors.ts';
 import { salvageSchema } from '../../../model/evidence-schema.ts';
 import type { SalvageReport } from '../../../model/member-report.ts';
 import type { NativeBootstrap } from '../../../raft/storage/bootstrap.ts';
 
-const counter = z.int().min(0);
 const id = z.string().min(1).max(1024);
 const lineageMember = { clusterId: id, generation: counter, memberId: id };
 

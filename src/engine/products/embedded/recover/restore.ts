@@ -154,9 +154,9 @@ function verifyCopy(archive: string, copy: string): SnapshotManifest {
   if (manifest !== null && problem === undefined) return manifest;
   throw new RefusedError(
     'bad-snapshot',
-    `${archive} is not a sound snapshot of a member: byte ${problem?.byteOffset ?? 0}: ` +
+    `${archive} is not an intact snapshot of a member: byte ${problem?.byteOffset ?? 0}: ` +
       `${problem?.problem ?? 'no manifest'}`,
-    `Take another one: ${commandText('snapshot verify')} shows which are sound`,
+    `Take another one: ${commandText('snapshot verify')} shows which are intact`,
   );
 }
 

@@ -1,6 +1,6 @@
 import { z } from 'zod';
+import { counter } from '../../../disk/target-kit.ts';
 
-const counter = z.int().nonnegative();
 const id = z.string().regex(/^[0-9a-f]{1,16}$/);
 const text = z.string().max(65_536);
 /** A path that cannot lead out of the data directory. */

@@ -65,7 +65,7 @@ export function rebuildBase(
   throw new RefusedError(
     'db-unusable',
     `${fault ?? gap}, and the log cannot replace it: ${incomplete}`,
-    'The keys are in the db alone: take another member as the source, or restore a snapshot file with snapshot restore',
+    'The keys are stored only in the db. Choose another member as the source, or restore a snapshot file with snapshot restore',
   );
 }
 

@@ -280,7 +280,7 @@ function requireMemberId({ serverId }: Decision, stored: MemberId | null): Membe
   if (id !== null) return id;
   throw new RefusedError(
     'identity-unknown',
-    'no log is left that says which member this is',
+    'the log that identified this member is lost',
     'Name it: recover pick --id <label>=<hex id>; etcdctl member list or the other disks show it',
   );
 }
@@ -292,7 +292,7 @@ function resolveOwnMember({ self }: EtcdMembership, decision: Decision): StoreMe
   if (peerUrls.length === 0)
     throw new RefusedError(
       'address-unknown',
-      'the files do not say the peer address of this member',
+      'the files do not record the peer address of this member',
       'Give it with --self-address, such as https://10.0.0.11:2380',
     );
   return { ...self, name: self.name ?? planned?.name ?? null, peerUrls, isLearner: false };

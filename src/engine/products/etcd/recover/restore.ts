@@ -53,7 +53,7 @@ export function etcdRecipe(
   snapshot: SnapshotFileReport,
   { into, name = 'default', addresses, bumpRevision, now, act }: RestoreRequest,
   from: string,
-): Recipe {
+): Recipe<RestoredEtcd> {
   const peerUrls = addresses.length === 0 ? ['http://localhost:2380'] : addresses;
   for (const peerUrl of peerUrls)
     if (!/^https?:\/\/[^/\s]+:\d+$/.test(peerUrl) || !URL.canParse(peerUrl))
@@ -68,7 +68,6 @@ export function etcdRecipe(
   const keptAlarms = alarms.filter(({ alarm }) => alarm !== 'NOSPACE');
   const identity = { name, peerUrls, token: `restored-${now.toISOString()}`, revision, alarms: keptAlarms };
   const { memberId, clusterId } = etcdIds(peerUrls, identity.token);
-  let restored: RestoredEtcd | undefined;
   return {
     // Each run draws new ids, so a preview shows none.
     member: { id: act ? memberId : null, name, addresses: [...peerUrls], clusterId: act ? clusterId : null },
@@ -90,10 +89,8 @@ export function etcdRecipe(
       ...(isKubernetes ? { kubernetes: { revision: revision === null ? 'may-go-back' : 'bumped' } } : {}),
       ...(keptAlarms.length === 0 ? {} : { alarms: [...new Set(keptAlarms.map(({ alarm }) => alarm))] }),
     },
-    async build(directory) {
-      restored = await buildEtcd(from, snapshot, identity, directory);
-    },
-    check: (directory) => checkRestored(directory, snapshot, restored as RestoredEtcd, revision),
+    build: (directory) => buildEtcd(from, snapshot, identity, directory),
+    check: (directory, restored) => checkRestored(directory, snapshot, restored, revision),
   };
 }
 

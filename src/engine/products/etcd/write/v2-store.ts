@@ -115,7 +115,7 @@ function storeSpan(source: FileSource): Span {
   expect(0x08);
   expect(0x12);
   const bytes = expect(0x0a);
-  if (!(at + bytes <= source.size)) throw new CorruptDataError(source.name, 0, 'begins like no snapshot of etcd');
+  if (!(at + bytes <= source.size)) throw new CorruptDataError(source.name, 0, 'does not begin like an etcd snapshot');
   return { from: at, to: at + bytes };
 }
 

@@ -77,7 +77,7 @@ export function keptPart(reading: MemberReading, wanted: LogIndex): KeptPart {
   if (keepTo > report.lastEntry.index) {
     throw new RefusedError(
       'keep-to-outside',
-      `entry ${keepTo} is not among what can be kept, ${base}..${report.lastEntry.index}`,
+      `entry ${keepTo} is outside the range that can be kept, ${base}..${report.lastEntry.index}`,
       'Give --in-doubt keep, or another source',
     );
   }

@@ -38,7 +38,7 @@ export function refuseImpossible(layout: RaftLayout, decision: Decision): void {
     );
   }
   if (decision.bumpRevision !== null) {
-    throw new RefusedError('no-revision', 'this store counts no revisions', 'Leave out --bump-revision');
+    throw new RefusedError('no-revision', 'this store has no revisions', 'Leave out --bump-revision');
   }
   if (layout.other?.kind === 'refuses') {
     throw new RefusedError(
@@ -113,4 +113,9 @@ export function refuseObstacles(dataDir: string, layout: RaftLayout): void {
     `${found} exists already: another recovery was begun, and the server would read it first`,
     'Find out who put it there. To continue, move it away',
   );
+}
+
+/** The refusal for data from which no server would start, even after the recovery. */
+export function notStartableError(message: string, hint = 'Choose another source with --source'): RefusedError {
+  return new RefusedError('not-startable', message, hint);
 }

@@ -34,6 +34,7 @@ import {
   findSourceLayout,
   nodeIdFile,
   nodeIdSchema,
+  notStartableError,
   refuseImpossible,
   refuseObstacles,
   requireLayout,
@@ -134,12 +135,7 @@ function needsAddressList(layout: RaftLayout, report: MemberReport, { raftProtoc
 /** @throws {RefusedError} `not-startable`, `migration-in-progress`. */
 function refuseUnready({ dataDir, reading }: SourceDirectory, { program }: RaftLayout): void {
   const { startable } = reading.report;
-  if (!startable.ok)
-    throw new RefusedError(
-      'not-startable',
-      `${program} cannot be started from here: ${startable.reason}`,
-      'Choose another source with --source',
-    );
+  if (!startable.ok) throw notStartableError(`${program} cannot be started from here: ${startable.reason}`);
   const marker = 'server/raft/.migration-in-progress';
   if (program === 'nomad' && fs.existsSync(path.join(dataDir, marker))) {
     throw new RefusedError(

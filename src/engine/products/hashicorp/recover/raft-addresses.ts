@@ -23,7 +23,7 @@ import { encodePeers } from '../write/msgpack-bytes.ts';
 import { MAX_META_BYTES, toMetaServer } from '../write/snapshot-files.ts';
 import { encodeVaultConfiguration } from '../write/vault-config.ts';
 import { hashLog, keptLogSchema, keptPart, type KeptPart, refuseLeftBehind } from './kept-log.ts';
-import { refuseImpossible, refuseObstacles, requireLayout } from './layout-rules.ts';
+import { notStartableError, refuseImpossible, refuseObstacles, requireLayout } from './layout-rules.ts';
 import { buildLogEdit, fileChanges, type LogEdit, logEditSchema, planLogEdit } from './log-edit.ts';
 import { type Moves, moveServer, resolveMoves } from './moved-servers.ts';
 import { identifyProgram, type KnownProgram, stripPort } from './outcome.ts';
@@ -78,8 +78,7 @@ export function draftAddresses(source: SourceDirectory, decision: Decision): Tar
   refuseObstacles(source.dataDir, layout);
   const { report } = source.reading;
   if (!report.startable.ok)
-    throw new RefusedError(
-      'not-startable',
+    throw notStartableError(
       `no server can start from this data: ${report.startable.reason}`,
       'Recover from the other members: then set the data of this one aside and let it join them again',
     );

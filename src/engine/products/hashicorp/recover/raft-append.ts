@@ -7,7 +7,6 @@ import type {
   TargetDraft,
 } from '../../../disk/recovery-target.ts';
 import { counter } from '../../../disk/target-kit.ts';
-import { RefusedError } from '../../../errors.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import type { FileChange } from '../../../model/plan.ts';
 import { LOG_TYPE } from '../disk/raft-log.ts';
@@ -26,6 +25,7 @@ import {
   findSourceLayout,
   nodeIdFile,
   nodeIdSchema,
+  notStartableError,
   refuseImpossible,
   refuseObstacles,
   requireLayout,
@@ -161,12 +161,7 @@ function refuseUnstartable(report: MemberReport, { inDoubt, keepTo }: Decision):
   const isTermLost = hardState.currentTerm === 0 && lastEntry.term > 0;
   const base = baseSnapshot(report);
   if (inDoubt === 'drop' && base !== null && keepTo <= base.index) return;
-  if (!startable.ok && !isTermLost)
-    throw new RefusedError(
-      'not-startable',
-      `no server can start from this data: ${startable.reason}`,
-      'Choose another source with --source',
-    );
+  if (!startable.ok && !isTermLost) throw notStartableError(`no server can start from this data: ${startable.reason}`);
 }
 
 function appendChanges(

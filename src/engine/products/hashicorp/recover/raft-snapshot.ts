@@ -133,7 +133,7 @@ function usableSnapshot(
   if (snapshot?.status !== 'verified')
     throw new RefusedError(
       'no-snapshot',
-      'there is no snapshot whose checksum holds',
+      'there is no snapshot with a valid checksum',
       'Choose another source with --source',
     );
   if (part.commandsBehindBase > 0) {

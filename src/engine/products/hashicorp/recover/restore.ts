@@ -41,20 +41,16 @@ export function consulRecipe(
   snapshot: SnapshotFileReport,
   { into, id, addresses, now }: RestoreRequest,
   from: string,
-): Recipe | null {
+): Recipe<RestoredConsul> | null {
   if (snapshot.format !== 'consul-archive' && !isConsulSnapshot(from)) return null;
   const server = consulIdentity(id, addresses[0]);
-  let restored: RestoredConsul | undefined;
   return {
     member: { id: server.id, name: null, addresses: [server.address], clusterId: null },
     hostAdvice: hostAdviceFor('consul'),
     start: consulStart(server.address, into),
     notes: ['Start it without -bootstrap-expect above 1; its other settings as before'],
-    build(directory) {
-      restored = buildConsul(from, snapshot, server, directory, now);
-      return Promise.resolve();
-    },
-    check: (directory) => checkConsul(directory, restored as RestoredConsul),
+    build: async (directory) => buildConsul(from, snapshot, server, directory, now),
+    check: checkConsul,
   };
 }
 
@@ -73,7 +69,7 @@ function isConsulSnapshot(directory: string): boolean {
 function consulIdentity(id: string | undefined, address: string | undefined): ConsulIdentity {
   const hint = 'Give its id and Raft address: --id <the content of its node-id file> --address 10.0.0.11:8300';
   if (id === undefined || address === undefined)
-    throw new UsageError('the server that the restored data is for has to be named', hint);
+    throw new UsageError('the id and the address of the restored server are required', hint);
   if (!isUuid(id))
     throw new UsageError(`Consul does not start with the id ${JSON.stringify(id)}: it is not a UUID`, hint);
   const problem = addressProblem(address);
@@ -155,7 +151,7 @@ function unpackState(file: string, into: string, shown: string): void {
       throw new UnreadableError(
         shown,
         `tar cannot unpack it: ${done.stderr.split('\n')[0] ?? ''}`,
-        'Is there room for it unpacked?',
+        'Check that there is enough free space to unpack it',
       );
   } finally {
     fs.closeSync(fd);

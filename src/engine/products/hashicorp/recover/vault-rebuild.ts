@@ -2,7 +2,6 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
 import { counter, insidePath, plannedWrite } from '../../../disk/target-kit.ts';
-import { RefusedError } from '../../../errors.ts';
 import { type BoltPair, writeFreshBolt } from '../../../formats/bbolt/write/fresh-file.ts';
 import { assess } from '../../../model/assessment.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
@@ -15,6 +14,7 @@ import { DATA_BUCKET } from '../disk/vault-pages.ts';
 import { type LastWrite, replayVaultLog, VaultCommands } from '../disk/vault-replay.ts';
 import { findingEffects } from '../store.ts';
 import { encodeVaultConfiguration, encodeVaultPosition } from '../write/vault-config.ts';
+import { notStartableError } from './layout-rules.ts';
 
 /** The values of this many bytes are collected in one pass over the log. */
 const BATCH_BYTES = 64 << 20;
@@ -37,15 +37,10 @@ export function planVaultRebuild(layout: RaftLayout, reading: MemberReading, kep
   if (layout.vault === null || !isStateLost(reading)) return null;
   const { startable } = reading.report;
   if (!startable.ok)
-    throw new RefusedError(
-      'not-startable',
-      startable.reason,
-      'Choose another source with --source, or restore a backup',
-    );
+    throw notStartableError(startable.reason, 'Choose another source with --source, or restore a backup');
   const { writes, whyIncomplete } = replayVaultLog(reading.records({ to: kept.index }));
   if (whyIncomplete !== null)
-    throw new RefusedError(
-      'not-startable',
+    throw notStartableError(
       `${layout.vault} cannot be rebuilt from the entries up to ${kept.index}: ${whyIncomplete}`,
       'Give --in-doubt keep',
     );
@@ -55,8 +50,7 @@ export function planVaultRebuild(layout: RaftLayout, reading: MemberReading, kep
 /** Addresses are changed in place, on members that are otherwise sound. @throws {RefusedError} `not-startable`. */
 export function refuseLostState(reading: MemberReading): void {
   if (!isStateLost(reading)) return;
-  throw new RefusedError(
-    'not-startable',
+  throw notStartableError(
     `no server can start from this data: ${assess(reading.report, reading.findings, findingEffects).whyNotWhole}`,
     'Give the other members their new addresses, then replace this one',
   );

@@ -77,7 +77,7 @@ function copyEntries(
     if (frame.type !== FRAME.entry) continue;
     const stored = frame.bytes.subarray(FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + frame.length);
     const now = rewrite(stored);
-    frames.frame(now === stored ? frame.bytes : frameOf(FRAME.entry, now.length, now));
+    frames.frame(now === stored ? frame.bytes : encodeFrame(FRAME.entry, now.length, now));
     next++;
   }
   if (next <= to)
@@ -118,7 +118,7 @@ class FrameWriter {
 
   /** One entry, committed at once. */
   entry(payload: Uint8Array): void {
-    this.frame(frameOf(FRAME.entry, payload.length, payload));
+    this.frame(encodeFrame(FRAME.entry, payload.length, payload));
     const reserve = FRAME_HEADER_BYTES + padded(this.offsets.length * 4);
     if (this.offset + reserve + FRAME_HEADER_BYTES > this.segment.sizeLimit) this.index();
     this.commit();
@@ -126,7 +126,7 @@ class FrameWriter {
 
   commit(): void {
     if (this.pendingBytes === 0) return;
-    this.add(frameOf(FRAME.commit, this.crc));
+    this.add(encodeFrame(FRAME.commit, this.crc));
     this.crc = 0;
     this.flush();
   }
@@ -140,7 +140,7 @@ class FrameWriter {
   private index(): void {
     const array = Buffer.alloc(this.offsets.length * 4);
     for (const [at, offset] of this.offsets.entries()) array.writeUInt32LE(offset, at * 4);
-    this.add(frameOf(FRAME.index, array.length, array));
+    this.add(encodeFrame(FRAME.index, array.length, array));
   }
 
   private get offset(): number {
@@ -165,7 +165,7 @@ function padded(bytes: number): number {
   return Math.ceil(bytes / ALIGNMENT) * ALIGNMENT;
 }
 
-function frameOf(type: number, word: number, payload: Uint8Array = Buffer.alloc(0)): Buffer {
+function encodeFrame(type: number, word: number, payload: Uint8Array = Buffer.alloc(0)): Buffer {
   const bytes = Buffer.alloc(FRAME_HEADER_BYTES + padded(payload.length));
   bytes.writeUInt8(type, 0);
   bytes.writeUInt32LE(word, 4);

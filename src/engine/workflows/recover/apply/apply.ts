@@ -2,6 +2,7 @@ import path from 'node:path';
 import { CorruptDataError, PartialError } from '../../../errors.ts';
 import type { ApplyReport } from '../../../model/apply-report.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
+import { counted } from '../../../report/words.ts';
 import { removeTree, syncPath } from '../../../system/durable.ts';
 import { makeBackup } from './backup.ts';
 import { hasExactFiles } from './build.ts';
@@ -13,17 +14,19 @@ import { type PreflightResult, runPreflight } from './preflight.ts';
 import { type Prepared, refuse, reportedStep, Run, withRunLock } from './run-steps.ts';
 import { removeOtherStaging, removeStaging } from './staged.ts';
 import { isSwapped, refuseMovedOn, swapDirectory, swapFiles, swapState } from './swap.ts';
-import { type ApplyOptions, countFiles, movedOnError } from './work-area.ts';
+import { type ApplyOptions, movedOnError } from './work-area.ts';
 import { type ApplyWorld, createJob, type RecoveryJob } from './world.ts';
 
 const STEPS: readonly ApplyStepId[] = ['backup', 'build', 'check', 'swap'];
 
 /**
- * Checks everything an apply depends on, and returns what it would do, what blocks it, and the apply itself: backup,
- * build aside, check, swap by rename, each step between two durable lines of the journal. The next run finishes one
- * that was cut off. Nothing is created before every check has passed. The run throws:
- * @throws {RefusedError} A rule blocks it. @throws {DriftError} The data is not what the plan was made for.
- * @throws {CheckFailedError} The build is not as planned; nothing was swapped. @throws {PartialError} Run it again.
+ * Runs all checks and returns a preview, the refusals, and a function that applies the plan. It backs up the data,
+ * builds the result aside, checks it and swaps it in by rename, with a durable journal line before and after each step.
+ * Nothing is created until every check has passed, and the next run finishes an interrupted one.
+ * @throws {RefusedError} If a rule blocks the run.
+ * @throws {DriftError} If the data is not what the plan was made for.
+ * @throws {CheckFailedError} If the build differs from the plan. Nothing was swapped.
+ * @throws {PartialError} If the run was interrupted and can be repeated.
  */
 export async function prepareApply(
   plan: RecoveryPlan,
@@ -43,34 +46,34 @@ export async function prepareApply(
         const run = new ApplyRun('apply', job, onStep);
         if (run.journal.lines.length === preflight.journal.lines.length) {
           // The operator may have taken a while to confirm.
-          if (!preflight.isPast) checkNotInUse(job.dataDir, world);
-          return run.go(preview);
+          if (!preflight.isPastBuild) checkNotInUse(job.dataDir, world);
+          return run.execute(preview);
         }
-        // Another run has come in between: from here on the lock keeps it so.
+        // Another run wrote to the journal after the first checks. Repeat them, now that the lock is held.
         const repeated = await runPreflight(job);
         refuse(repeated.checks);
-        return run.go(buildPreview(job, repeated));
+        return run.execute(buildPreview(job, repeated));
       });
     },
   };
 }
 
-/** Checks, and applies if nothing blocks it. */
+/** Applies the plan unless a check refuses it. */
 export async function applyPlan(plan: RecoveryPlan, options: ApplyOptions, world: ApplyWorld): Promise<ApplyReport> {
   return (await prepareApply(plan, options, world)).run();
 }
 
 function buildPreview({ plan, dataDir, options: { into } }: RecoveryJob, preflight: PreflightResult): ApplyReport {
-  const { begun, isPast, already, checks, neededBytes, freeBytes } = preflight;
+  const { begun, isPastBuild, already, checks, neededBytes, freeBytes } = preflight;
   const finished = begun.lines.filter((line) => line.event === 'done');
   const detailOf = (id: ApplyStepId): string => finished.findLast((line) => line.step === id)?.detail ?? '';
   return {
     planId: plan.planId,
-    state: begun.state === 'applied' && isPast && checks.errors.length === 0 ? 'already-applied' : 'preview',
+    state: begun.state === 'applied' && isPastBuild && checks.errors.length === 0 ? 'already-applied' : 'preview',
     dataDir,
     result: into ?? dataDir,
     backup: into === undefined ? completedBackup(plan, begun) : null,
-    // Elsewhere there is nothing to back up.
+    // With --into the source does not change, so there is nothing to back up.
     steps: STEPS.filter((id) => id !== 'backup' || into === undefined).map((id) =>
       already.includes(id) ? reportedStep(id, 'already', detailOf(id)) : reportedStep(id, 'not-started'),
     ),
@@ -81,7 +84,7 @@ function buildPreview({ plan, dataDir, options: { into } }: RecoveryJob, preflig
 }
 
 class ApplyRun extends Run<ApplyWorld> {
-  async go(preview: ApplyReport): Promise<ApplyReport> {
+  async execute(preview: ApplyReport): Promise<ApplyReport> {
     const { job, state: before } = this;
     const { plan, dataDir, work, lifted } = job;
     const { digest, tool } = plan;
@@ -89,7 +92,7 @@ class ApplyRun extends Run<ApplyWorld> {
       await this.cleanUp();
       return preview;
     }
-    // A backup that is not whole may go elsewhere in the next run: its disk may have been full.
+    // An incomplete backup may go to another place in the next run, for example because its disk was full.
     const backup = backupFor(job, before);
     if (before.state !== 'applying' || before.backup?.path !== backup)
       this.note({ event: 'begin', digest, dataDir, work, backup, overrides: [...lifted], tool });
@@ -109,13 +112,13 @@ class ApplyRun extends Run<ApplyWorld> {
 
   private async backUp(): Promise<void> {
     const { job, state } = this;
-    const isWhole = state.done.includes('backup');
+    const isComplete = state.done.includes('backup');
     await this.step('backup', async () => {
-      if (!isWhole) await makeBackup(job, state.backup?.path ?? '');
-      const { sha256 } = await this.wholeBackup();
+      if (!isComplete) await makeBackup(job, state.backup?.path ?? '');
+      const { sha256 } = await this.verifiedBackup();
       return {
-        detail: `${countFiles(job.plan.files.length)}, sha256 equal`,
-        status: isWhole ? 'already' : 'done',
+        detail: `${counted(job.plan.files.length, 'file')}, sha256 equal`,
+        status: isComplete ? 'already' : 'done',
         noted: { manifest: sha256 },
       };
     });
@@ -128,12 +131,12 @@ class ApplyRun extends Run<ApplyWorld> {
     const after = result ?? [];
     const isDone = swapStarted && (await isSwapped(job, after));
     if (!isDone) {
-      // A server may have been started since it was looked for, here or elsewhere.
+      // A server may have been started since the checks, on this host or another.
       checkNotInUse(dataDir, world);
       await checkOthersAreDown(job, 'begun');
-      // Between two renames there is no data directory: finish that first.
-      if (swapState(job) !== 'gap') await this.wholeBackup();
-      // Last, as reading a large backup takes a while.
+      // Between the two renames there is no data directory, so finishing the swap is more urgent than this.
+      if (swapState(job) !== 'gap') await this.verifiedBackup();
+      // This comes last, because reading a large backup takes a while.
       await refuseMovedOn(job);
     }
     const exchange = async (): Promise<{ detail: string; status?: 'already' }> => {
@@ -145,24 +148,24 @@ class ApplyRun extends Run<ApplyWorld> {
         throw movedOnError(
           job,
           `${dataDir} is not what was swapped in: something writes to it`,
-          'Find out what, then bring the original back',
+          'Find out what is writing, then undo the plan',
         );
-      const what = swap.kind === 'directory' ? path.join(dataDir, swap.path) : countFiles(plan.changes.length);
+      const what = swap.kind === 'directory' ? path.join(dataDir, swap.path) : counted(plan.changes.length, 'file');
       return { detail: `${what} exchanged` };
     };
     await this.step('swap', exchange, swap.kind === plan.swap.kind ? {} : { byFile: true });
   }
 
-  /** What was swapped away goes only while the backup holds it. */
+  /** Removes the swapped-out directory, but only after verifying that the backup holds it. */
   private async cleanUp(): Promise<void> {
     const { ops, away, work } = this.job;
     removeStaging(this.job);
     if (ops.facts(away) !== null) {
-      await this.wholeBackup().catch((cause: unknown) => {
+      await this.verifiedBackup().catch((cause: unknown) => {
         if (!(cause instanceof CorruptDataError)) throw cause;
         throw new PartialError(
           `the result is in place, and the backup is damaged: the original is kept in ${away}`,
-          'Copy that directory to a safe place: it is the only one that is whole',
+          'Copy that directory to a safe place: it is the only intact copy',
           { cause },
         );
       });

@@ -20,15 +20,15 @@ const MAX_MANIFEST_BYTES = 64 * 1024 ** 2;
 
 const digest = z.string().regex(/^[0-9a-f]{64}$/);
 
-/** A file or directory as it was; the root is the entry with an empty path. */
+/** The original state of a file or directory. The root has an empty path. */
 const entrySchema = z.object({
-  /** Joined to a directory and written to: it must not lead out of it. */
+  /** An undo writes to this path, so it must not lead out of the data directory. */
   path: z.string().refine((below) => below === '' || below.split('/').every((part) => !/^\.{0,2}$/.test(part))),
   kind: z.enum(['file', 'directory']),
   mode: z.int(),
   uid: z.int(),
   gid: z.int(),
-  /** Nanoseconds since 1970, as digits: they do not fit a JSON number. */
+  /** Nanoseconds since 1970. They are a string because they do not fit in a JSON number. */
   mtimeNs: z.string().regex(/^-?\d+$/),
   bytes: z.int().nullable(),
   sha256: digest.nullable(),
@@ -52,9 +52,9 @@ export interface VerifiedBackup {
 }
 
 /**
- * Whether the backup may hold a hard link to a file instead of a copy: only if no server can write to it after the swap
- * has begun. One file is swapped in a single step, and a directory behind the start blocker. With several files, a
- * run that is cut off leaves some old ones in use, and a server started then would write into the backup.
+ * Whether the backup may hold a hard link instead of a copy. That is safe only if no server can write to the file once
+ * the swap has begun: a single file is swapped atomically, and a directory is protected by the start blocker. With
+ * several files, an interrupted run leaves old ones in use, and a server would write into the backup.
  */
 export function mayLink(plan: Pick<RecoveryPlan, 'changes' | 'swap'>, file: string): boolean {
   return (
@@ -64,9 +64,9 @@ export function mayLink(plan: Pick<RecoveryPlan, 'changes' | 'swap'>, file: stri
 }
 
 /**
- * Copies the data directory into `place`: files named by their digest, verified after they were written, then the
- * manifest. Whole copies from a run that was cut off are kept; nothing is ever removed.
- * @throws {PartialError} When a copy is not what was read: the source changed meanwhile, or the disk lies.
+ * Copies the data directory into `place`. Each file is named by its digest and read back, and the manifest is written
+ * last. Complete copies from an interrupted run are kept.
+ * @throws {PartialError} If a copy differs from the plan, because the source changed or the disk is failing.
  */
 export async function makeBackup(
   { plan, dataDir, ops, options: { progress } }: RecoveryJob,
@@ -90,14 +90,14 @@ export async function makeBackup(
   }
   syncPath(ops, place);
   const manifest: BackupManifest = { format: FORMAT, version: 1, planId: plan.planId, dataDir, entries };
-  // The plan lies in it, so that the backup alone is enough for an undo.
+  // With the plan in it, the backup alone is enough for an undo.
   replaceDurably(ops, path.join(place, 'plan.json'), `${JSON.stringify(plan, null, 2)}\n`, 0o600);
   replaceDurably(ops, path.join(place, MANIFEST), `${JSON.stringify(manifest, null, 1)}\n`, 0o600);
 }
 
 /**
- * Reads a backup and every file in it: the one that the journal names, whose manifest it may know already.
- * @throws {CorruptDataError} When something is not what the manifest says.
+ * Reads every file of the backup that the journal names, and compares it with the manifest.
+ * @throws {CorruptDataError} If the manifest or a file is missing or differs.
  */
 export async function verifyBackup(
   backup: PlanProgress['backup'],
@@ -106,7 +106,7 @@ export async function verifyBackup(
 ): Promise<VerifiedBackup> {
   const place = backup?.path ?? '';
   const file = path.join(place, MANIFEST);
-  const hint = 'Nothing was changed. If the backup was moved, bring it back to this place, or a copy of it';
+  const hint = 'Nothing was changed. If the backup was moved, put it or a copy of it back in this place';
   const broken = (problem: string): CorruptDataError => new CorruptDataError(file, 0, problem, hint);
   const bytes = readSmallFile(ops, file, MAX_MANIFEST_BYTES);
   if (bytes === null) throw broken('the backup has no manifest');
@@ -122,28 +122,25 @@ export async function verifyBackup(
       throw new CorruptDataError(
         kept,
         0,
-        'this file of the backup has other content than its name says',
-        'Was a server started on the old files? Nothing was changed now',
+        'this backup file does not match the digest in its name',
+        'Nothing was changed. A server may have been started on the old files',
       );
   }
   return { path: place, manifest, sha256 };
 }
 
-/** Of which directory the backup is that lies there; null when there is none that is whole. */
+/** The data directory whose backup is stored in `place`; null if there is no complete backup. */
 export function readBackupSource(place: string, ops: FileOps): string | null {
   const file = path.join(place, MANIFEST);
   const bytes = ops.facts(file)?.kind === 'file' ? readSmallFile(ops, file, MAX_MANIFEST_BYTES) : null;
   return bytes === null ? null : (parseManifest(bytes)?.dataDir ?? null);
 }
 
-/**
- * Copies what the backup holds of `scope`, files and whole directories below the data directory, to the staging
- * directory. All of it is durable when this returns.
- */
+/** Copies the files and directories in `scope` from the backup to the staging directory, and makes them durable. */
 export async function restoreFrom(job: RecoveryJob, backup: VerifiedBackup, scope: readonly string[]): Promise<void> {
   const { staging, ops } = job;
   const { entries } = backup.manifest;
-  // With the directories that they lie in.
+  // This includes their parent directories.
   const isMeant = (file: string): boolean =>
     scope.some((named) => isInside(`/${file}`, `/${named}`) || isInside(`/${named}`, `/${file}`));
   removeStaging(job);
@@ -158,7 +155,9 @@ export async function restoreFrom(job: RecoveryJob, backup: VerifiedBackup, scop
   syncTree(staging, ops);
 }
 
-/** Restores owner, mode and time of change, the innermost first: what happens in a directory changes its time. */
+/**
+ * Restores owner, mode and modification time. The deepest paths come first, because a change alters the parent's time.
+ */
 export function restoreMetadata(root: string, entries: readonly BackupEntry[], ops: FileOps): void {
   for (const entry of entries.toSorted((a, b) => b.path.length - a.path.length)) {
     const place = path.join(root, entry.path);
@@ -173,22 +172,22 @@ export function restoreMetadata(root: string, entries: readonly BackupEntry[], o
 
 /** The name of `kept` is the digest of its content. */
 async function keepFile(file: string, kept: string, how: 'copy' | 'link', ops: FileOps): Promise<void> {
-  const isWhole = async (place: string): Promise<boolean> =>
+  const isComplete = async (place: string): Promise<boolean> =>
     (await hashFile(place, ops)).sha256 === path.basename(kept);
   const isKept = ops.facts(kept)?.kind === 'file';
-  // Equal content under two names: when one of them stays in use, the copy serves both.
+  // Two files can have the same content. If one of them stays in use, both need a copy instead of a link.
   const isShared = isKept && ops.facts(kept)?.inode === ops.facts(file)?.inode;
-  if (isKept && !(isShared && how === 'copy') && (await isWhole(kept))) return;
+  if (isKept && !(isShared && how === 'copy') && (await isComplete(kept))) return;
   const aside = `${kept}.part`;
   removeTree(ops, aside);
   if (how === 'copy' || !tryLink(file, aside, ops)) await copyFile(file, aside, ops);
-  if (!(await isWhole(aside))) throw sourceChangedError(file, 'has other content than a moment ago');
+  if (!(await isComplete(aside))) throw sourceChangedError(file, 'changed while it was copied');
   ops.rename(aside, kept);
 }
 
 function toBackupEntry(below: string, root: string, ops: FileOps, file: TreeFile | null = null): BackupEntry {
   const facts = ops.facts(path.join(root, below));
-  if (facts === null) throw sourceChangedError(path.join(root, below), 'went away while the backup was made');
+  if (facts === null) throw sourceChangedError(path.join(root, below), 'disappeared while the backup was made');
   const { mode, uid, gid, mtimeNs } = facts;
   const { bytes = null, sha256 = null } = file ?? {};
   const kind = facts.kind === 'directory' ? 'directory' : 'file';

@@ -11,12 +11,12 @@ import { isNearWork } from './work-area.ts';
 import type { RecoveryJob } from './world.ts';
 
 /**
- * Builds the result of a plan as a complete new directory; the original is only read. New files get the owner
- * and mode of those they replace, or of their neighbours. All of it is durable when this returns.
- * @param into Created anew; what exists is removed.
- * @param unchanged `links`: unchanged files on the same filesystem get a second name; `copies`: the result shares
- * nothing with the original.
- * @throws {PartialError} When the target made other files than the plan says, or wrote into one that it must not.
+ * Builds the result of a plan as a complete, durable directory. The original is only read. New files get the owner and
+ * mode of the files that they replace, or of their neighbours.
+ * @param into Is removed first if it exists.
+ * @param unchanged With `links`, unchanged files on the same filesystem are hard-linked. With `copies`, the result
+ * shares nothing with the original.
+ * @throws {PartialError} If the target created other files than planned, or changed one that should stay.
  */
 export async function buildResult(job: RecoveryJob, into: string, unchanged: 'links' | 'copies'): Promise<TreeFile[]> {
   const { plan, dataDir, ops, world } = job;
@@ -39,7 +39,7 @@ export async function buildResult(job: RecoveryJob, into: string, unchanged: 'li
     if (change.kind === 'create') makeDirectories(ops, path.join(into, path.dirname(change.path)), 0o700);
   const target = await world.loadTarget(plan.target);
   await target.build({ dataDir, into, parameters: plan.parameters, progress }).catch((cause: unknown) => {
-    // Only a plan that a program made can be sealed with parameters that its target does not take.
+    // Only a plan that another program wrote can have a valid digest and invalid parameters.
     if (!(cause instanceof Error) || !cause.name.endsWith('ZodError')) throw cause;
     throw new RefusedError(
       'plan-lint',
@@ -50,13 +50,13 @@ export async function buildResult(job: RecoveryJob, into: string, unchanged: 'li
   });
   const result = await fingerprintTree(into, { ops, progress });
   const made = new Set(result.map((file) => file.path));
-  const odd = [
+  const unexpected = [
     ...wanted.filter((file) => !made.has(file)).map((file) => `${file} is missing`),
     ...[...made].filter((file) => !wanted.includes(file)).map((file) => `${file} was not planned`),
   ];
-  if (odd.length > 0)
+  if (unexpected.length > 0)
     throw new PartialError(
-      `the build is not what the plan says: ${odd.slice(0, 3).join(', ')}`,
+      `the build is not what the plan says: ${unexpected.slice(0, 3).join(', ')}`,
       'Nothing was changed. This is a bug: report it with the plan',
     );
   const touched = result.find((file) => !changed.has(file.path) && known.get(file.path) !== file.sha256);
@@ -70,7 +70,7 @@ export async function buildResult(job: RecoveryJob, into: string, unchanged: 'li
   return result;
 }
 
-/** For a file that is mounted by itself, and for a mount point that the system does not list. */
+/** The error for a file that is a mount point itself, and for a mount point that the system does not list. */
 export function otherFilesystem(place: string): RefusedError {
   return new RefusedError(
     'other-filesystem',
@@ -80,13 +80,13 @@ export function otherFilesystem(place: string): RefusedError {
   );
 }
 
-/** The files that a plan leaves. */
+/** The paths of all files in the result of a plan. */
 export function resultFiles({ files, changes }: Pick<RecoveryPlan, 'files' | 'changes'>): string[] {
   const kept = files.filter((file) => !changes.some((change) => change.path === file.path));
   return [...kept, ...changes.filter((change) => change.kind !== 'remove')].map((file) => file.path);
 }
 
-/** Directories, the innermost first, that held only files that go: `left` are the files that are there afterwards. */
+/** The directories that the removals leave empty, the deepest first. `left` lists the files that remain. */
 export function emptiedBy(changes: readonly Pick<FileChange, 'path' | 'kind'>[], left: readonly string[]): string[] {
   const above = (file: string): string[] => {
     const directory = path.dirname(file);
@@ -97,7 +97,7 @@ export function emptiedBy(changes: readonly Pick<FileChange, 'path' | 'kind'>[],
   return [...new Set(gone)].filter((directory) => !kept.has(directory)).sort((a, b) => b.length - a.length);
 }
 
-/** @throws {CheckFailedError} With the first lines that are not as planned. */
+/** Reads the result back. @throws {CheckFailedError} If it differs from the plan. */
 export async function checkResult(job: RecoveryJob, directory: string, result: readonly TreeFile[]): Promise<string> {
   const { plan, world, ops } = job;
   const target = await world.loadTarget(plan.target);
@@ -110,11 +110,11 @@ export async function checkResult(job: RecoveryJob, directory: string, result: r
     );
   if (await hasExactFiles(directory, result, ops))
     return `${lines.filter((line) => line.ok).length} of ${lines.length} as planned`;
-  const hint = 'Nothing was changed. This is a defect of the tool: report it';
+  const hint = 'Nothing was changed. This is a bug: please report it';
   throw new CheckFailedError('the result changed while it was checked', hint);
 }
 
-/** Owner and mode: as the original where there is one, else as its neighbours, else as the directory it lies in. */
+/** Gives each path the owner and mode of the original, or else of its neighbours or its parent directory. */
 function applyOwnership(into: string, dataDir: string, ops: FileOps): void {
   const root = ops.facts(dataDir);
   if (root === null) return;
@@ -134,14 +134,14 @@ function applyOwnership(into: string, dataDir: string, ops: FileOps): void {
   keepOwner(into, root, ops);
 }
 
-/** Makes a directory durable with all that is in it, and its own name. */
+/** Syncs a directory, everything in it, and its parent. */
 export function syncTree(root: string, ops: FileOps): void {
   for (const { path: below } of listTree(root, ops)) syncPath(ops, path.join(root, below));
   syncPath(ops, root);
   syncPath(ops, path.dirname(root));
 }
 
-/** Every file of the data directory as it is now; none where it is not a directory. */
+/** Fingerprints the current files of the data directory. The list is empty if it is not a directory. */
 export async function filesNow({ dataDir, ops, options }: RecoveryJob): Promise<TreeFile[]> {
   const isThere = ops.facts(dataDir)?.kind === 'directory';
   return isThere ? fingerprintTree(dataDir, { ops, progress: options.progress }) : [];

@@ -1,5 +1,4 @@
 import path from 'node:path';
-import { readPermitted } from '../../../system/permission.ts';
 import { RefusedError, UsageError } from '../../../errors.ts';
 import { commandText } from '../../../model/command.ts';
 import type { StoreName } from '../../../model/member-report.ts';
@@ -11,6 +10,7 @@ import { FENCE_FILE } from '../../../raft/native/layout.ts';
 import { keepOwner } from '../../../system/copy.ts';
 import { makeDirectories, removeTree, renameDurably, replaceDurably, syncPath } from '../../../system/durable.ts';
 import { isNotData } from '../../../system/not-data.ts';
+import { readPermitted } from '../../../system/permission.ts';
 import { findMainFile, memberScope } from '../plan/data-directory.ts';
 import { storeHasTarget } from '../targets.ts';
 import { Journal, type JournalEvent } from './journal.ts';
@@ -29,13 +29,13 @@ import { isBelow, listDirectories } from './volumes.ts';
 import { findWorkArea, freeName, isNearWork, STAGING, type WorkArea, workFor } from './work-area.ts';
 import { type LocalWorld, REAL_WORLD } from './world.ts';
 
-/** The answer of `recover fence`. */
+/** The result of `recover fence`. */
 export interface FenceReport {
   state: 'preview' | 'fenced' | 'already-fenced' | 'lifted' | 'not-fenced';
   dataDir: string;
   /**
-   * `file`: the embedded engine does not start where the fence file lies. `rename`: the data has a new name, and the
-   * data directory is empty. A server starts on it as a new one: disable its unit or manifest until it is to join.
+   * With `file`, the server refuses to start while the fence file exists. With `rename`, the data was moved and the
+   * data directory is empty. A server would start on it as a new member, so its unit or manifest must stay disabled.
    */
   how: 'file' | 'rename';
   /** The fence file, or where the data is now. */
@@ -48,17 +48,17 @@ export interface FenceReport {
 export interface FenceRequest {
   readonly dataDir: string;
   readonly plan: RecoveryPlan | null;
-  /** `found`: the plan was not named, but lies here; one of another cluster does not count then. Default `named`. */
+  /** `found` means that the plan was not named but found nearby. It is then ignored if it is for another cluster. */
   readonly planIs?: 'named' | 'found';
-  /** Takes a fence away instead. */
+  /** Removes the fence instead. */
   readonly lift: boolean;
   readonly act: boolean;
 }
 
 /**
- * Keeps the data of a member that must not come back from being started: not a byte of it is changed, and the fence can
- * be lifted. Where the data is moved away, an empty data directory with the same owner and mode stays for a new member.
- * The next run finishes one that was cut off.
+ * Keeps a former member from starting, without changing its data. The fence can be lifted. If the data is moved away,
+ * an empty data directory with the same owner and mode is left for a new member. The next run finishes an interrupted
+ * one.
  * @throws {RefusedError} `process-running`, `fence-source`, `other-cluster`, `not-empty`, `no-data-directory`.
  */
 export async function fence(request: FenceRequest, world: LocalWorld = REAL_WORLD): Promise<FenceReport> {
@@ -73,7 +73,7 @@ export async function fence(request: FenceRequest, world: LocalWorld = REAL_WORL
   return withRunLock(work, world, async () => {
     const journal = Journal.read(site.journal, ops);
     const note = (event: JournalEvent): unknown => journal.append(planId ?? '', world.now(), event);
-    // Each line comes before its change: it says where the data went.
+    // Each journal line is written before its change, because it records where the data goes.
     if (how === 'file') {
       note(lift ? { event: 'unfenced' } : { event: 'fenced', to: place });
       if (lift) ops.unlink(place);
@@ -103,7 +103,7 @@ export async function fence(request: FenceRequest, world: LocalWorld = REAL_WORL
   });
 }
 
-/** The file is written aside first, so the data directory holds the whole fence or none. */
+/** The file is written aside and renamed, so that the data directory never holds a part of it. */
 function writeFenceFile(site: Site, text: string): void {
   const { dataDir, work, ops } = site;
   const home = workFor(site, FENCE_FILE);
@@ -114,7 +114,7 @@ function writeFenceFile(site: Site, text: string): void {
   if (home !== work) removeOtherStaging(site);
 }
 
-/** The server's user is rarely allowed to create its data directory, so an empty one takes the place of the old one. */
+/** Leaves an empty data directory, because the server's user is rarely allowed to create one. */
 function leaveEmpty({ dataDir, work, ops }: Site, fenced: string): void {
   const [empty, facts] = [path.join(work, 'empty'), ops.facts(fenced)];
   removeTree(ops, empty);
@@ -133,13 +133,13 @@ function removeEmpty(site: Site, directory: string): void {
 
 /** The data of an earlier fence, and what has become of the data directory since. */
 interface Moved extends InnerFence {
-  /** What a run that was cut off was doing. */
+  /** What an interrupted run was doing. */
   readonly unfinished: 'fence' | 'lift' | null;
   /** Whether a server has written new data to the data directory since. */
   readonly isReused: boolean;
 }
 
-/** Null if no data is fenced. The disk may be mounted elsewhere by now, so the journal gives only the last name. */
+/** Finds the data of an earlier fence. Only the last part of its path is used, because the disk may have moved. */
 function findMoved(site: Site): Moved | null {
   const { dataDir, work, ops } = site;
   const lines = Journal.read(site.journal, ops).lines;
@@ -156,7 +156,7 @@ function findMoved(site: Site): Moved | null {
   return { ...moved, unfinished, isReused: holdsData(dataDir, ops) };
 }
 
-/** The workplace of a directory without a plan: its files say where the data is. */
+/** Finds the work area of a directory without a plan, from the files in it. */
 async function findSite(dataDir: string, store: StoreName | null, world: LocalWorld): Promise<Site> {
   const { ops } = world;
   const root = findWorkArea(dataDir, {}, world).dataDir;
@@ -262,14 +262,14 @@ function fenceText({ clusterId }: FenceReport, plan: RecoveryPlan | null, now: D
   });
 }
 
-/** The fence of a data directory that cannot be renamed: its content is moved into the work directory. */
+/** The fence of a data directory that cannot be renamed. Its content is moved into the work directory instead. */
 export interface InnerFence {
   readonly to: string;
-  /** The start blocker takes the place of this file while the others are moved; null if the member has lost it. */
+  /** The start blocker replaces this file while the others are moved. Null if the member has lost it. */
   readonly mainFile: string | null;
 }
 
-/** Whether a run was cut off while it moved the data out of the data directory. */
+/** Whether a run was interrupted while it moved the data out of the data directory. */
 function isHalfMovedOut(site: Site, { to, mainFile }: InnerFence): boolean {
   return site.ops.facts(to) === null ? site.ops.facts(`${to}.part`) !== null : isBlocked(site, mainFile);
 }
@@ -330,21 +330,21 @@ async function moveNames(site: Site, from: string, to: string, below: string, ma
       removeIfEmpty(site, from, next);
     }
   }
-  // A run that was cut off may have renamed a name without making that durable.
+  // An interrupted run may have renamed a file without syncing the directory.
   for (const root of [to, from]) syncPath(ops, path.join(root, below));
 }
 
 async function moveName(site: Site, from: string, to: string, below: string): Promise<void> {
   const { ops } = site;
   const [source, target] = [path.join(from, below), path.join(to, below)];
-  // Only plain files can be copied: for anything else the system reports that the rename is not possible.
+  // Only regular files can be copied. For anything else, the rename is tried and reports its own error.
   if (isNearWork(site, below) || ops.facts(source)?.kind !== 'file') return renameDurably(ops, source, target);
   const staging = path.join(to === site.dataDir ? workFor(site, below) : site.work, STAGING);
   makeDirectories(ops, staging, 0o700);
   await moveByCopy(source, target, path.join(staging, 'moving.part'), ops);
 }
 
-/** Makes a directory, and those above it, in one tree with the owner and mode that they have in the other. */
+/** Creates a directory and its parents in one tree, with the owner and mode that they have in the other. */
 function mirrorDirectory(site: Site, from: string, to: string, below: string): void {
   const { ops } = site;
   if (below !== '') mirrorDirectory(site, from, to, parentPath(below));

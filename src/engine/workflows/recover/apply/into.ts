@@ -17,9 +17,9 @@ import { isArchive, isInside } from './work-area.ts';
 import type { RecoveryJob } from './world.ts';
 
 /**
- * Builds the result of a plan somewhere else and leaves the source untouched: beside the target, which gets its name
- * when it is whole and checked. There is nothing to back up, and nothing to undo.
- * @throws {UsageError} When something of that name exists and is not this very result.
+ * Builds the result of a plan in another place and leaves the source untouched, so there is no backup and no undo. The
+ * result is built beside the target, and renamed once it is complete and checked.
+ * @throws {UsageError} If the target exists and is not this result.
  */
 export async function applyInto(job: RecoveryJob, preview: ApplyReport, onStep?: OnStep): Promise<ApplyReport> {
   const { ops, world } = job;
@@ -43,7 +43,7 @@ export async function applyInto(job: RecoveryJob, preview: ApplyReport, onStep?:
     }
     await run.build(staging, 'copies');
     await run.step('swap', async () => {
-      // It may have taken hours: a server may have been started there.
+      // The build may have taken hours, and a server may have been started there since.
       if (!isFree(job, target)) throw taken(target);
       if (isArchive(target)) pack(staging, target);
       else {
@@ -58,20 +58,20 @@ export async function applyInto(job: RecoveryJob, preview: ApplyReport, onStep?:
     });
     return 'applied';
   };
-  // Alone, as a second run would clean up what this one builds.
+  // The lock keeps a second run from cleaning up what this one builds.
   return withRunLock(home, world, async () => {
     try {
       return { ...preview, state: await build(), result: target, ...run.soFar };
     } catch (error) {
       throw systemFailure(error, findUnmoved(ops, home) === null ? 'before' : 'within');
     } finally {
-      // The next run finishes a result that is whole and only half moved.
+      // A complete result that was only partly moved is kept, so that the next run can finish the move.
       if (findUnmoved(ops, home) === null) removeTree(ops, home);
     }
   });
 }
 
-/** What exists may be this very result, built before: only the run itself, which builds it again, can compare. */
+/** An existing target may be the result of an earlier run. Only the run can tell, by building it again. */
 export function checkIntoTarget(job: RecoveryJob, target: string): CheckOutcome {
   const { ops } = job;
   if (ops.facts(target) === null) return `the result goes to ${target}`;
@@ -80,19 +80,18 @@ export function checkIntoTarget(job: RecoveryJob, target: string): CheckOutcome 
   if (names?.length === 0) return `the result goes to ${target}, which is empty`;
   const tops = new Set(resultFiles(job.plan).map((file) => file.split('/')[0]));
   if (names?.every((name) => tops.has(name)))
-    return { ok: null, detail: `${target} exists already: it must be this very result` };
+    return { ok: null, detail: `${target} exists already: it must hold exactly this result` };
   throw taken(target);
 }
 
-/** Nothing there, or an empty directory. */
+/** Whether the target is missing or an empty directory. */
 function isFree(job: RecoveryJob, target: string): boolean {
   return job.ops.facts(target) === null || findBuildDirectory(target, job).names?.length === 0;
 }
 
 /**
- * Where a result for another place is built: beside it, or inside if a rename cannot replace it, as with a mount
- * point. `names`: what the directory holds already;
- * null if it is not a directory, or the result is an archive.
+ * Chooses where to build: beside the target, or inside it if a rename cannot replace it, as with a mount point. `names`
+ * lists what the target already holds. It is null unless the result goes to an existing directory.
  */
 export function findBuildDirectory(
   target: string,
@@ -113,26 +112,26 @@ function taken(target: string): UsageError {
   return new UsageError(`${target} exists already`, hint);
 }
 
-/** Equal files and parameters give an equal result: it is built once more and compared. */
+/** Whether the target already holds this result. Builds are repeatable, so it is built again and compared. */
 async function isResult(job: RecoveryJob, target: string, home: string, staging: string): Promise<boolean> {
   const { ops } = job;
   const there = (await fingerprintTree(target, { ops })).filter(
     (file) => !isInside(path.join(target, file.path), home),
   );
   const result = await buildResult(job, staging, 'links').catch((error: unknown) => {
-    // Another filesystem than the source's: names cannot be shared.
+    // Hard links do not work across filesystems.
     if ((error as NodeJS.ErrnoException).code !== 'EXDEV') throw error;
     return buildResult(job, staging, 'copies');
   });
   return differences(result, there).length === 0;
 }
 
-/** Packs a directory's content, holes and owners kept, into a new file, whole or not at all. */
+/** Packs a directory into a new archive, keeping holes and owners. The file appears completely or not at all. */
 function pack(directory: string, file: string): void {
   const part = `${directory}.part`;
   fs.rmSync(part, { force: true });
   try {
-    // Only its owner may read what is in it: tar alone would go by the umask.
+    // Create the file first, so that only its owner can read it. tar would follow the umask.
     fs.closeSync(fs.openSync(part, 'wx', 0o600));
     const done = runSync(
       'tar',
@@ -147,7 +146,7 @@ function pack(directory: string, file: string): void {
     if (done.code !== 0)
       throw new PartialError(
         `tar failed: ${done.stderr.split('\n')[0] ?? ''}`,
-        'Nothing was left behind. Is there room? Or give --into a directory',
+        'Nothing was left behind. Check the free space, or give --into a directory',
       );
     syncPath(REAL_FILES, part);
     linkNew(part, file);

@@ -16,28 +16,28 @@ const files = z.array(z.object({ path: text, bytes: z.number(), sha256: text }))
 const applyStep = z.enum(['backup', 'build', 'check', 'swap']);
 const undoStep = z.enum(['check', 'restore']);
 
-/** What an undo exchanges: the changed files, one directory below the data directory, or all of it. */
+/** What an undo swaps back: the changed files, or a directory. */
 const undoManner = z.object({
   kind: z.enum(['files', 'directory']),
-  /** Of `directory`: below the data directory, empty for all of it. */
+  /** The directory, relative to the data directory. It is empty for the data directory itself. */
   path: text,
-  /** Where the present data is kept; null if it is only what the apply built. */
+  /** Where the current data is kept; null if it holds nothing but what the apply built. */
   setAside: text.nullable(),
 });
 
-/** The fields of each kind of line, as later steps rely on them. */
+/** The fields of each kind of journal line. */
 const journalEvent = z.discriminatedUnion('event', [
   z.object({
     event: z.literal('begin'),
     digest: text,
     dataDir: text,
-    /** The work directory at that time. Earlier versions leave it out: theirs was `<dataDir>.ri`. */
+    /** The work directory at that time. Earlier versions omit it, and always used `<dataDir>.ri`. */
     work: maybeText,
     backup: text,
     overrides: texts,
     tool: maybeText,
   }),
-  /** `byFile`: a swap that renames no directory, whatever the plan says. */
+  /** `byFile` marks a swap that goes file by file, although the plan would swap a directory. */
   z.object({ event: z.literal('started'), step: applyStep, byFile: z.boolean().optional() }),
   z.object({ event: z.literal('done'), step: applyStep, detail: text, manifest: maybeText, result: files.optional() }),
   z.object({ event: z.literal('failed'), step: applyStep, detail: text }),
@@ -45,9 +45,9 @@ const journalEvent = z.discriminatedUnion('event', [
   z.object({ event: z.literal('undo'), manner: undoManner, from: files, overrides: texts }),
   z.object({ event: z.literal('undo-started'), step: undoStep }),
   z.object({ event: z.literal('undo-done'), step: undoStep, detail: text }),
-  /** `overrides` where the plan was only abandoned: there was no undo to begin. */
+  /** `overrides` is set if the plan was only abandoned, because no `undo` line records them then. */
   z.object({ event: z.literal('undone'), overrides: texts.optional() }),
-  /** `mainFile` where the data is moved out of a directory that cannot be renamed. */
+  /** `mainFile` is set if the data is moved out of a directory that cannot be renamed. */
   z.object({ event: z.literal('fenced'), to: text, mainFile: text.nullable().optional() }),
   z.object({ event: z.literal('unfenced') }),
 ]);
@@ -56,10 +56,10 @@ export type ApplyStepId = z.infer<typeof applyStep>;
 export type UndoStepId = z.infer<typeof undoStep>;
 export type UndoManner = Readonly<z.infer<typeof undoManner>>;
 export type JournalEvent = z.infer<typeof journalEvent>;
-/** `plan` is the whole id. */
+/** `plan` is the full plan id. */
 export type JournalLine = JournalEvent & { at: string; plan: string };
 
-/** Where a plan stands after each of these events. */
+/** The state of a plan after each of these events. */
 const STATES: Readonly<Partial<Record<JournalEvent['event'], RecoveryStatus['state']>>> = {
   begin: 'applying',
   applied: 'applied',
@@ -102,13 +102,13 @@ export class Journal {
     return this.log.lines;
   }
 
-  /** A plan may have been applied and undone several times: only what follows the last `begin` counts. */
+  /** A plan may have been applied and undone several times, so only the lines from its last `begin` count. */
   stateOf(planId: string): PlanProgress {
     const all = this.lines.filter((line) => line.plan === planId);
     const begin = all.findLast((line) => line.event === 'begin');
     const lines = begin === undefined ? [] : all.slice(all.indexOf(begin));
     const finished = lines.filter((line) => line.event === 'done');
-    // What is built anew is not what was built before.
+    // A new build invalidates the earlier build and its check.
     const rebuilt = lines.findLastIndex((line) => line.event === 'started' && line.step === 'build');
     const valid = finished.filter((line) => line.step === 'backup' || lines.indexOf(line) > rebuilt);
     return {
@@ -155,7 +155,7 @@ function relocate(line: JournalLine, work: string, ops: FileOps): JournalLine {
   return hasMoved ? { ...line, backup: moved } : line;
 }
 
-/** The backup of a plan, once it is whole. */
+/** The backup of a plan; null until it is complete. */
 export function completedBackup(
   plan: Pick<RecoveryStatus, 'planId'>,
   { backup }: PlanProgress,
@@ -163,7 +163,7 @@ export function completedBackup(
   return backup?.manifest == null ? null : { id: shortPlanId(plan), path: backup.path, sha256: backup.manifest };
 }
 
-/** What the last line that has it says. */
+/** The value of a field in the last line that has it. */
 function lastValue<Line, Key extends keyof Line>(lines: readonly Line[], key: Key): NonNullable<Line[Key]> | null {
   return lines.findLast((line) => line[key] !== undefined)?.[key] ?? null;
 }

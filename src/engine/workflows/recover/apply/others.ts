@@ -9,19 +9,19 @@ import { keepsVoters } from '../targets.ts';
 import type { CheckOutcome } from './run-steps.ts';
 import type { ApplyWorld, RecoveryJob } from './world.ts';
 
-/** All of them together: the addresses of dead hosts often answer nothing at all. */
+/** The timeout for asking all voters. The addresses of dead hosts often do not answer at all. */
 const ASK_MS = 2000;
-/** Longer member lists from the network are not believed. */
+/** A longer member list from the network is ignored. */
 const MAX_VOTERS = 64;
 
 /** A voter, and what answered at its addresses. */
 type Asked = VoterAnswer & { readonly name: string };
 
 /**
- * Asks the voters whether they are running. A member recovered in place makes them believe that their cluster removed
- * them: they stop permanently, with all writes they acknowledged meanwhile.
+ * Asks the voters whether they are running. A member that is recovered in place would tell them that they were removed.
+ * They would stop permanently, and all writes that they acknowledged since would be lost.
  * @param stage Whether this plan has begun to change the directory.
- * @throws {RefusedError} `others-alive` while a majority of the voters runs. Nothing lifts it.
+ * @throws {RefusedError} `others-alive` while a majority of the voters runs. It cannot be overridden.
  * @throws {RefusedError} `others-unidentified` while something answers at the addresses of a majority.
  */
 export async function checkOthersAreDown(
@@ -89,7 +89,7 @@ function usesNewAddresses(plan: RecoveryPlan, onDisk: readonly Asked[]): boolean
   return views.length > 0 && views.every((voters) => voters.every(isAtNewAddress) && voters.some(hasMoved));
 }
 
-/** The voters that a running member has, if they are not those of the disk: a majority of them may be serving. */
+/** The voters that a running member reports, if they differ from those on disk. A majority of them may be serving. */
 function changedVoters(onDisk: readonly Asked[]): readonly OtherVoter[] | undefined {
   const isSame = (voters: readonly OtherVoter[]): boolean =>
     voters.length === onDisk.length && voters.every(({ id }) => onDisk.some((voter) => voter.id === id));
@@ -151,7 +151,7 @@ function listNames(voters: readonly Asked[]): string {
 
 const LOCAL = /^https?:\/\/(?:localhost|127\.|\[::1\])/i;
 
-/** What a member of another host calls localhost is this host's own server. */
+/** Drops the localhost client URLs of a member on another host, because they would reach this host's server. */
 function withoutLocalAddresses(voter: OtherVoter): OtherVoter {
   if (voter.addresses.some((address) => LOCAL.test(address))) return voter;
   return { ...voter, clientAddresses: voter.clientAddresses.filter((url) => !LOCAL.test(url)) };

@@ -12,7 +12,7 @@ import { containingMount, realPlace } from './volumes.ts';
 import { isInside, isNearWork, refuseInside, workFor } from './work-area.ts';
 import type { LocalWorld, RecoveryJob } from './world.ts';
 
-/** @throws {RefusedError} `process-running`, naming it and how to stop it. */
+/** @throws {RefusedError} `process-running`, which names the process and how to stop it. */
 export function checkNotInUse(dataDir: string, world: Pick<LocalWorld, 'useOf'>): CheckOutcome {
   const { users, hidden } = world.useOf(dataDir);
   const [user, ...more] = users;
@@ -24,13 +24,13 @@ export function checkNotInUse(dataDir: string, world: Pick<LocalWorld, 'useOf'>)
       user.stop.join('\n') || 'Stop the server that works on this directory, and whatever would start it again',
     );
   }
-  const unseen = hidden === 0 ? '' : ` (${hidden} processes of other users could not be looked into; no lock is held)`;
+  const unseen = hidden === 0 ? '' : ` (${hidden} processes of other users could not be inspected; no lock is held)`;
   return `no process uses the directory${unseen}`;
 }
 
 /**
- * Where the backup goes: one that was begun stays in its place, unless it is not whole and another one was requested.
- * @throws {RefusedError} `backup-inside` when that is inside the data directory, or of what a run removes.
+ * The directory for the backup. One that was begun stays there, unless it is incomplete and another was requested.
+ * @throws {RefusedError} `backup-inside` if it is inside the data directory, or inside one that a run removes.
  */
 export function backupFor(job: RecoveryJob, begun: PlanProgress): string {
   const { backupDir } = job.options;
@@ -41,13 +41,13 @@ export function backupFor(job: RecoveryJob, begun: PlanProgress): string {
   return place;
 }
 
-/** The backup that a run was cut off with, if this one continues it. */
+/** The backup of an interrupted run, if this run continues it. */
 function keptBackup({ options }: RecoveryJob, { state, backup, done }: PlanProgress): string | null {
   const continues = state === 'applying' && (options.backupDir === undefined || done.includes('backup'));
   return continues ? (backup?.path ?? null) : null;
 }
 
-/** Whether everything can be written to its place. */
+/** Checks that the backup and the result can be written where they belong. */
 export function checkDestinations(job: RecoveryJob, begun: PlanProgress): CheckOutcome {
   const { dataDir, work, ops, world } = job;
   const facts = ops.facts(dataDir);
@@ -63,20 +63,20 @@ export function checkDestinations(job: RecoveryJob, begun: PlanProgress): CheckO
   }
   const place = backupFor(job, begun);
   const owner = readBackupSource(place, ops);
-  // The manifest names the directory as it was called then, and the disk may have moved since.
+  // The manifest has the directory's path at that time, and the disk may have moved since.
   const isOwn = isInside(place, work) || (begun.state === 'applying' && begun.done.includes('backup'));
   if (owner !== null && owner !== dataDir && !isOwn)
     throw new RefusedError(
       'backup-taken',
       `${place} holds the backup of ${owner}, on which the same plan was applied`,
-      'Name another directory with --backup-dir: a backup is never written over',
+      'Name another directory with --backup-dir: a backup is never overwritten',
     );
   const link = [work, place, path.dirname(place)].find((name) => ops.facts(name)?.kind === 'link');
   if (link !== undefined)
     throw new RefusedError(
       'symlink',
       `${link} is a symbolic link`,
-      'A backup must not lie behind a link: replace it with a directory, or name another one with --backup-dir',
+      'The backup cannot be stored behind a link. Replace it with a directory, or name another one with --backup-dir',
     );
   if (facts !== null) {
     const names = [{ path: '', facts }, ...(facts.kind === 'directory' ? listTree(dataDir, ops) : [])];
@@ -104,15 +104,15 @@ function refuseOwners(names: readonly TreeName[], { dataDir, world: { user } }: 
 /** Room for the journal, the manifest and directories. */
 const SPARE_BYTES = 256 * 1024;
 
-/** What one filesystem, on which `directory` lies, has to take. */
+/** The space that an apply needs on the filesystem of `directory`. */
 export interface SpaceEstimate extends Readonly<Pick<ApplyReport, 'neededBytes' | 'freeBytes'>> {
   readonly directory: string;
 }
 
 /**
- * What an apply writes, by filesystem: that of the result, then those of the backup and of other mount points in the
- * data directory. What a run that was cut off has left takes no more room: it is kept, or removed first.
- * @param begun Null if there is no place to look for that.
+ * Estimates the space for each filesystem: first the result's, then those of the backup and of other mount points.
+ * Files that an interrupted run left need no further space, because they are reused or removed first.
+ * @param begun Null if such files should not be looked for.
  */
 export function estimateSpace(job: RecoveryJob, begun: PlanProgress | null): readonly SpaceEstimate[] {
   const { plan, dataDir, ops, options } = job;
@@ -152,7 +152,7 @@ export function estimateSpace(job: RecoveryJob, begun: PlanProgress | null): rea
   return [...rooms.values()];
 }
 
-/** Bytes of the files in a directory. Those that are links to the data take none. */
+/** The bytes used by the files in a directory, not counting hard links to the data. */
 function leftIn(directory: string | null, { plan, dataDir, ops }: RecoveryJob): number {
   if (directory === null || ops.facts(directory)?.kind !== 'directory') return 0;
   const data = new Set(plan.files.map((file) => ops.facts(path.join(dataDir, file.path))?.inode));
@@ -175,7 +175,7 @@ export function checkFreeSpace(rooms: readonly SpaceEstimate[]): CheckOutcome {
   return known.map((room) => `${room.freeBytes} bytes free, ${room.neededBytes} needed${where(room)}`).join('; ');
 }
 
-/** The nearest directory that is there already. */
+/** The directory itself or its nearest ancestor that exists. */
 function existing(directory: string, ops: FileOps): string {
   const above = path.dirname(directory);
   return ops.facts(directory) !== null || above === directory ? directory : existing(above, ops);

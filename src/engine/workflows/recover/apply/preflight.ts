@@ -22,12 +22,12 @@ export interface PreflightResult extends Pick<ApplyReport, 'neededBytes' | 'free
   readonly journal: Journal;
   readonly begun: PlanProgress;
   /** This plan, or another one with its id, has begun to swap, so the data is no longer as planned. */
-  readonly isPast: boolean;
+  readonly isPastBuild: boolean;
   /** The steps that do not have to be repeated. */
   readonly already: readonly ApplyStepId[];
 }
 
-/** All checks, for the preview as for the run. Nothing is created. */
+/** Runs all checks, for both the preview and the run. It creates nothing. */
 export async function runPreflight(job: RecoveryJob<ApplyWorld>): Promise<PreflightResult> {
   const { plan, shortId, dataDir, options, world, ops } = job;
   const journal = Journal.read(job.journal, ops);
@@ -36,11 +36,11 @@ export async function runPreflight(job: RecoveryJob<ApplyWorld>): Promise<Prefli
   let rooms: readonly SpaceEstimate[] = [];
   const isInPlace = options.into === undefined;
   const hasSwapped = begun.state !== 'undone' && (begun.swapStarted || begun.undo !== null);
-  const isPast = isInPlace && (isOtherPlanWithSameId(plan, begun) || hasSwapped);
-  // A backup that is whole is only verified again; what was built before the swap began is built anew.
-  const goesOn = isInPlace && !isPast && begun.state === 'applying';
-  const already = isPast ? begun.done : begun.done.filter((id) => goesOn && id === 'backup');
-  if (isPast) await checks.add('result', () => checkSwapProgress(job, begun, checks));
+  const isPastBuild = isInPlace && (isOtherPlanWithSameId(plan, begun) || hasSwapped);
+  // A complete backup is only verified again. A build is repeated unless the swap has begun.
+  const isResuming = isInPlace && !isPastBuild && begun.state === 'applying';
+  const already = isPastBuild ? begun.done : begun.done.filter((id) => isResuming && id === 'backup');
+  if (isPastBuild) await checks.add('result', () => checkSwapProgress(job, begun, checks));
   else {
     await checks.add('in use', () => checkNotInUse(dataDir, world));
     if (isInPlace) await checks.add('others', () => checkOthersAreDown(job));
@@ -54,15 +54,15 @@ export async function runPreflight(job: RecoveryJob<ApplyWorld>): Promise<Prefli
     await checks.add('loss', () => acceptedLoss(job));
     if (isInPlace) await checks.add('other plans', () => noOtherPlan(job, journal));
     const where = already.length === 0 ? 'with the backup' : 'after the backup';
-    if (goesOn) await checks.add('journal', () => `plan ${shortId} was begun and cut off: goes on ${where}`);
+    if (isResuming) await checks.add('journal', () => `plan ${shortId} was begun and cut off: goes on ${where}`);
   }
   const [{ neededBytes, freeBytes } = { neededBytes: 0, freeBytes: ops.freeBytes(path.dirname(dataDir)) }] = rooms;
-  return { checks, journal, begun, isPast, already, neededBytes, freeBytes };
+  return { checks, journal, begun, isPastBuild, already, neededBytes, freeBytes };
 }
 
 /**
- * What an apply of a new plan would refuse because of where its data is: mounts, permissions, owners, free space and
- * earlier plans. Nothing is created, and no other member is asked.
+ * The refusals that an apply would raise because of mounts, permissions, owners, free space and earlier plans. It
+ * creates nothing and asks no other member.
  */
 export async function predictRefusals(plan: RecoveryPlan, world: LocalWorld = REAL_WORLD): Promise<ApplyRefusal[]> {
   const checks = new Checks(world);
@@ -77,14 +77,14 @@ export async function predictRefusals(plan: RecoveryPlan, world: LocalWorld = RE
   return checks.report.refusals;
 }
 
-/** `recover pick` over the places a plan was made from: the source is where it lies now. */
+/** The `recover pick` command for the members that the plan was made from, with the source at its current path. */
 function pickCommand({ plan: { why, source }, dataDir }: RecoveryJob): Command {
   const others = why.ranking.filter((member) => member.label !== source && member.path !== '');
   const places = [`${source}=${dataDir}`, ...others.map((member) => `${member.label}=${member.path}`)];
   return command('recover pick', places);
 }
 
-/** Whether it was another plan, sealed anew under the same id, that was begun here. */
+/** Whether the journal is about a different plan that has the same id. */
 function isOtherPlanWithSameId(plan: RecoveryPlan, { lines, state }: PlanProgress): boolean {
   const begin = lines.find((line) => line.event === 'begin');
   return begin !== undefined && begin.digest !== plan.digest && state !== 'undone';
@@ -96,11 +96,11 @@ export function refuseOtherPlanWithSameId({ plan, shortId, dataDir }: RecoveryJo
   throw new RefusedError(
     'other-plan',
     `another plan of the same id ${shortId} was begun on ${dataDir}`,
-    `It lies in its backup. To undo it: ${commandText('recover undo', [], { data: dataDir })}`,
+    `That plan is stored in its backup. To undo it: ${commandText('recover undo', [], { data: dataDir })}`,
   );
 }
 
-/** How the swap of this very plan stands. */
+/** Checks how far the swap of this plan has got. */
 async function checkSwapProgress(
   job: RecoveryJob<ApplyWorld>,
   begun: PlanProgress,
@@ -139,10 +139,10 @@ async function filesAsPlanned(job: RecoveryJob, { state }: PlanProgress): Promis
     );
   const rows = differences(plan.files, await filesNow(job));
   if (rows.length === 0) return `${plan.files.length} of ${plan.files.length} files as in the evidence`;
-  const odd = rows.map((row) => `${row.path} ${row.what}`);
+  const unexpected = rows.map((row) => `${row.path} ${row.what}`);
   throw new DriftError(
     'drift',
-    `${dataDir} is not what plan ${shortId} was made for: ${listFirstFew(odd, '; ')}`,
+    `${dataDir} is not what plan ${shortId} was made for: ${listFirstFew(unexpected, '; ')}`,
     'A server ran on it, or it is another copy. Pick and plan again from what is there now',
     rows.map((row) => row.path),
     // A plan that was begun blocks the next one.
@@ -150,13 +150,13 @@ async function filesAsPlanned(job: RecoveryJob, { state }: PlanProgress): Promis
   );
 }
 
-/** Equal files are the same member; only if they differ is the identity read. */
+/** Equal files prove that it is the same member, so the identity is read only if they differ. */
 async function memberAsPlanned({ plan, dataDir, world }: RecoveryJob, isEqual: boolean): Promise<CheckOutcome> {
   const { source, cluster } = plan;
   const name = `member ${source}${cluster.clusterId === null ? '' : ` of ${cluster.clusterId}`}`;
   if (isEqual) return name;
   const identity = await world.identify(dataDir);
-  if (identity === null) return { ok: null, detail: `${name}: what lies there cannot be read` };
+  if (identity === null) return { ok: null, detail: `${name}: the data cannot be read` };
   const { clusterId, memberId } = identity;
   const member = cluster.members.find((member) => member.name === source || member.id === source)?.id;
   const belongs = (found: string, planned: string): string =>
@@ -170,7 +170,7 @@ async function memberAsPlanned({ plan, dataDir, world }: RecoveryJob, isEqual: b
 }
 
 function checkPlanLint({ plan, shortId, world }: RecoveryJob): CheckOutcome {
-  // A certain loss has a check of its own, which can be lifted here as well.
+  // A certain loss has its own check, which the apply can override.
   const [wrong, ...more] = lintPlan(plan, world.now()).filter(
     (finding) => finding.severity === 'error' && finding.rule !== 'certain-loss',
   );
@@ -204,7 +204,7 @@ function acceptedLoss({ plan, lifted }: RecoveryJob): CheckOutcome {
   );
 }
 
-/** An earlier recovery that the server has run on is history: undoing it would throw away every write since. */
+/** An earlier recovery is no obstacle once the server has run on it, because undoing it would lose later writes. */
 async function noOtherPlan({ plan, lifted, dataDir, ops }: RecoveryJob, journal: Journal): Promise<CheckOutcome> {
   const other = journal.otherThan(plan.planId);
   if (other === null) return 'no other plan is active here';

@@ -10,16 +10,16 @@ import { Journal, type JournalEvent, type PlanProgress } from './journal.ts';
 import { JOURNAL } from './work-area.ts';
 import type { LocalWorld, RecoveryJob } from './world.ts';
 
-/** What a check that passed found; `ok` null if it could not be made. Empty: not worth a line. */
+/** The finding of a check that did not refuse. `ok` is null if it could not be made. An empty string is not shown. */
 export type CheckOutcome = string | Pick<CheckLine, 'ok' | 'detail'>;
 
-/** Milliseconds since now. */
+/** Returns a function that gives the milliseconds since this call. */
 function stopwatch({ nowMs }: LocalWorld): () => number {
   const startedAt = nowMs();
   return () => Math.round(nowMs() - startedAt);
 }
 
-/** The checks before anything is done. Each reports what it found, or throws what blocks the run; the others go on. */
+/** Collects the checks before a run. A check that throws is recorded as a refusal, and the others still run. */
 export class Checks {
   private readonly lines: CheckLine[] = [];
   private readonly thrown: InspectorError[] = [];
@@ -29,17 +29,17 @@ export class Checks {
     this.elapsedMs = stopwatch(world);
   }
 
-  /** The strongest first. */
+  /** The most important error comes first. */
   get errors(): readonly InspectorError[] {
     return this.thrown.toSorted((a, b) => byPrecedence(a.exitCode, b.exitCode));
   }
 
-  /** What a preview says of them. */
+  /** The part of a preview that reports the checks. */
   get report(): Pick<ApplyReport, 'checks' | 'refusals' | 'durationMs'> {
     return { checks: this.lines, refusals: this.errors.map(toRefusal), durationMs: this.elapsedMs() };
   }
 
-  /** Whether it passed. */
+  /** Runs a check, and returns whether it passed. */
   async add(name: string, look: () => CheckOutcome | Promise<CheckOutcome>): Promise<boolean> {
     try {
       const found = await look();
@@ -56,34 +56,32 @@ export class Checks {
   }
 }
 
-/** Called as each step begins, and as it ends with its result. */
+/** Is called when a step begins, and with its result when it ends. */
 export type OnStep = (id: string, status: 'started' | 'done' | 'failed', step?: AppliedStep) => void;
 
-/** What a change would do, what blocks it, and the change itself, which relies on the checks made here. */
+/** The preview of a change, its refusals, and the function that makes the change after those checks. */
 export interface Prepared<Report> {
   readonly preview: Report;
-  /** The strongest first; with one of them `run` does nothing but throw it. */
+  /** The most important error comes first. If there is one, `run` only throws it. */
   readonly errors: readonly InspectorError[];
   run(onStep?: OnStep): Promise<Report>;
 }
 
-/** @throws {InspectorError} The strongest of what blocks it. */
+/** @throws {InspectorError} The first of the errors, if there is any. */
 export function refuse({ errors: [error] }: { readonly errors: readonly InspectorError[] }): void {
   if (error !== undefined) throw error;
 }
 
-/** An error as a report holds it. */
 export function toRefusal(error: InspectorError): ApplyRefusal {
   const rule = 'rule' in error ? String(error.rule) : error.code.toLowerCase().replaceAll('_', '-');
   return { rule, exit: error.exitCode, message: error.message, hint: error.hint };
 }
 
-/** A step as a report holds it. */
 export function reportedStep(id: string, status: AppliedStep['status'], detail = '', durationMs = 0): AppliedStep {
   return { id, kind: id, status, durationMs, detail };
 }
 
-/** What a step did, in a few words, and what its line in the journal holds besides. */
+/** The result of a step. `noted` holds further fields for its journal line. */
 interface Done {
   readonly detail: string;
   readonly status?: 'done' | 'already';
@@ -91,8 +89,8 @@ interface Done {
 }
 
 /**
- * One run, its steps reported and timed. In place, each stands between two lines of the journal; `into` another place
- * there is nothing to undo.
+ * Runs, times and reports the steps of one change. An apply or an undo writes a journal line before and after each
+ * step. A run `into` another place writes none, because there is nothing to undo.
  */
 export class Run<World extends LocalWorld = LocalWorld> {
   readonly journal: Journal;
@@ -113,13 +111,13 @@ export class Run<World extends LocalWorld = LocalWorld> {
     return this.journal.stateOf(this.job.plan.planId);
   }
 
-  /** What a report says of the run so far. */
+  /** The part of a report that describes the steps so far. */
   get soFar(): Pick<ApplyReport, 'steps' | 'durationMs'> {
     return { steps: this.taken, durationMs: this.elapsedMs() };
   }
 
-  /** Read back from the disk, once in a run. @throws {CorruptDataError} */
-  protected async wholeBackup(): Promise<VerifiedBackup> {
+  /** Verifies the backup, at most once per run. @throws {CorruptDataError} */
+  protected async verifiedBackup(): Promise<VerifiedBackup> {
     return (this.backup ??= await verifyBackup(this.state.backup, this.job.plan.planId, this.job.ops));
   }
 
@@ -127,12 +125,12 @@ export class Run<World extends LocalWorld = LocalWorld> {
     const { plan, dataDir, options, world } = this.job;
     const line = this.journal.append(plan.planId, world.now(), event);
     if (options.caseDir === null) return;
-    // The lists of files are for machines.
+    // The case's copy is for people, so it leaves out the lists of files.
     const { at, plan: planId, ...words } = { ...line, result: undefined, from: undefined };
-    world.tell(options.caseDir, `${JSON.stringify({ at, plan: planId, dataDir, ...words })}\n`);
+    world.copyToCase(options.caseDir, `${JSON.stringify({ at, plan: planId, dataDir, ...words })}\n`);
   }
 
-  /** @param noted What the line that starts the step holds besides. */
+  /** @param noted Further fields for the journal line that starts the step. */
   async step(id: string, work: () => Promise<Done>, noted: object = {}): Promise<void> {
     const elapsedMs = stopwatch(this.job.world);
     const note = (event: string, more: object = {}): void => {
@@ -176,7 +174,7 @@ export class Run<World extends LocalWorld = LocalWorld> {
   }
 }
 
-/** Does what need not succeed: on a full disk even the line that says so may not fit. */
+/** Ignores system errors. On a full disk, even the journal line that reports the failure may not fit. */
 function quietly(work: () => void): void {
   try {
     work();
@@ -185,7 +183,7 @@ function quietly(work: () => void): void {
   }
 }
 
-/** Runs `work` as the only run in `place`, a directory that is removed again if it was created for nothing. */
+/** Runs `work` while holding the lock of `place`. If that directory was created here and stays empty, it is removed. */
 export async function withRunLock<T>(place: string, world: LocalWorld, work: () => Promise<T>): Promise<T> {
   const { ops } = world;
   const isNew = ops.facts(place) === null;
@@ -199,7 +197,7 @@ export async function withRunLock<T>(place: string, world: LocalWorld, work: () 
     throw systemFailure(error, ops.facts(path.join(place, JOURNAL)) === null ? 'before' : 'within');
   } finally {
     lock?.release();
-    // Another run may have come into it by now: only an empty directory can be removed.
+    // Another run may be using it by now, but then it is not empty and the removal fails.
     if (isNew) quietly(() => ops.removeDirectory(place));
   }
 }
@@ -219,11 +217,11 @@ const WORDS: Readonly<Record<string, readonly [problem: string, hint: string]>> 
   EPERM: ['not permitted', AS_OWNER],
   EIO: [
     'an I/O error',
-    'The disk may be failing: copy it with ddrescue, and work on the copy. Nothing that was there is gone',
+    'The disk may be failing: copy it with ddrescue, and work on the copy. No existing data was removed',
   ],
 };
 
-/** A system error in the operator's words: a refusal `before` anything was done, `within` a run a partial one. */
+/** Explains a system error. It becomes a refusal `before` anything was done, and a partial result `within` a run. */
 export function systemFailure(error: unknown, when: 'before' | 'within'): unknown {
   const { code, path: file } = error as NodeJS.ErrnoException;
   if (error instanceof UnreachableError && when === 'within')

@@ -8,12 +8,12 @@ import { hashFile } from '../../../system/tree.ts';
 import { listDirectories, workDirectoryIn } from './volumes.ts';
 import { freeName, STAGING, type WorkArea, workFor } from './work-area.ts';
 
-/** A workplace and the calls that reach its files. */
+/** A work area, and the file operations to use in it. */
 export type Site = WorkArea & { readonly ops: FileOps };
 
 /**
- * Where the new version of a file waits to be swapped in; null if there is none. It is looked for in every place where
- * a run may have put it, because the disks may be mounted differently by now.
+ * The path of a file's staged version, if there is one. Every place that a run may have used is searched, because the
+ * disks may be mounted differently by now.
  */
 export function findStaged({ dataDir, staging, ops }: Site, file: string): string | null {
   const parts = file.split('/');
@@ -22,7 +22,7 @@ export function findStaged({ dataDir, staging, ops }: Site, file: string): strin
   return places.map((place) => path.join(place, file)).find((staged) => ops.facts(staged) !== null) ?? null;
 }
 
-/** Moves the new version of a file to the filesystem of the old one, and returns its path: a rename can swap it in. */
+/** Moves the staged version of a file to the filesystem of the old one, so that a rename can swap it in. */
 export async function moveToTargetFilesystem(site: Site, file: string): Promise<string> {
   const { ops } = site;
   const near = path.join(workFor(site, file), STAGING, file);
@@ -45,13 +45,13 @@ export async function moveByCopy(from: string, to: string, part: string, ops: Fi
   syncPath(ops, path.dirname(from));
 }
 
-/** @throws {PartialError} When the copy has other content than it should. */
+/** @throws {PartialError} If the copy does not have the expected digest. */
 export async function copyVerified(from: string, to: string, sha256: string | null, ops: FileOps): Promise<void> {
   await copyFile(from, to, ops);
   if (sha256 !== null && (await hashFile(to, ops)).sha256 !== sha256)
     throw new PartialError(
-      `the copy of ${from} has other content than was planned with`,
-      'Something still writes to it, or the disk is failing: nothing was exchanged',
+      `the copy of ${from} does not match the plan`,
+      'Nothing was swapped. Something still writes to it, or the disk is failing',
     );
 }
 

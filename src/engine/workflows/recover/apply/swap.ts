@@ -14,24 +14,24 @@ import { blockStart, findStaged, isBlocked, moveToTargetFilesystem, type Site } 
 import { listFirstFew, movedOnError } from './work-area.ts';
 import type { LocatedPlan, RecoveryJob } from './world.ts';
 
-/** What is swapped file by file. `before` and `after` list the whole data directory. */
+/** A swap that goes file by file. `before` and `after` list the whole data directory. */
 export interface FileSwap {
   readonly changes: readonly Pick<FileChange, 'path' | 'kind'>[];
   readonly before: readonly TreeFile[];
   readonly after: readonly TreeFile[];
-  /** Directories that stay though nothing is left in them. */
+  /** Directories that are kept even if they become empty. */
   readonly directories?: ReadonlySet<string>;
   /**
-   * Where the files only work together: the start blocker replaces this one first, and its new version comes last.
-   * Null if a server may start after each rename.
+   * Set if the files only work together. The start blocker replaces this file first, and its new version is swapped in
+   * last. Null if a server may start after each rename.
    */
   readonly mainFile: string | null;
 }
 
 /**
- * Renames each changed file over, in order, durable one by one; after a cut-off run, those that are still old.
- * @throws {RefusedError} `process-running`: what a server writes to a file that was swapped out would be lost.
- * @throws {DriftError} `data-moved-on`, before anything is touched, when a file is neither the old nor the new one.
+ * Renames the changed files into place in order, syncing each. After an interrupted run, it skips those that are done.
+ * @throws {RefusedError} `process-running`, because a server's writes to a swapped-out file would be lost.
+ * @throws {DriftError} `data-moved-on`, before anything is touched, if a file is neither the old nor the new version.
  */
 export async function swapFiles(job: RecoveryJob, swap: FileSwap): Promise<void> {
   const { dataDir, ops } = job;
@@ -41,13 +41,13 @@ export async function swapFiles(job: RecoveryJob, swap: FileSwap): Promise<void>
   const changes = await Promise.all(
     ordered.map(async (change) => ({ ...change, state: await fileState(job, change.path, swap) })),
   );
-  const odd = changes.filter((change) => change.state === 'other').map((change) => change.path);
-  if (odd.length > 0)
+  const unexpected = changes.filter((change) => change.state === 'other').map((change) => change.path);
+  if (unexpected.length > 0)
     throw movedOnError(
       job,
-      `${odd.join(', ')}: neither as before the exchange nor as after it`,
-      'Something wrote to the directory in between: nothing more was changed. Find out what',
-      odd,
+      `${unexpected.join(', ')}: neither the original nor the result of the plan`,
+      'Nothing more was changed. Find out what wrote to the directory',
+      unexpected,
     );
   const main = changes.find(isMain);
   const isDue = changes.some((change) => change.state === 'before');
@@ -71,7 +71,7 @@ export async function swapFiles(job: RecoveryJob, swap: FileSwap): Promise<void>
       makeParentDirectories(job, path.dirname(below));
       renameDurably(ops, built, live);
     } else if (state === 'before') ops.unlink(live);
-    // A run that was cut off may have renamed or removed it without making that durable.
+    // An interrupted run may have renamed or removed the file without syncing the directory.
     if (ops.facts(path.dirname(live)) !== null) syncPath(ops, path.dirname(live));
   }
   const left = swap.after.map((file) => file.path);
@@ -102,13 +102,13 @@ async function checkStaged(job: RecoveryJob, file: string, swap: FileSwap): Prom
   const staged = findStaged(job, file) ?? path.join(job.staging, file);
   if (after === null || (await hashIfPresent(staged, job.ops)) === after) return;
   throw new PartialError(
-    `${staged}, which was to be swapped in, is not as it was built`,
-    'Bring the original back first',
+    `${staged}, which should be swapped in, has changed since it was built`,
+    'Undo the plan first',
     { next: [withFlags(job.undo, { execute: true })] },
   );
 }
 
-/** Directories that the new file needs, as they were built. */
+/** Creates the directories that a new file needs, with the owner and mode that they have in the build. */
 export function makeParentDirectories(job: Site, below: string): void {
   const { dataDir, staging, ops } = job;
   const directory = path.join(dataDir, below);
@@ -125,12 +125,12 @@ async function hashIfPresent(file: string, ops: FileOps): Promise<string | null>
   return facts.kind === 'file' ? (await hashFile(file, ops)).sha256 : 'not a file';
 }
 
-/** Without `setAside` the present directory goes where an apply moves it. */
+/** Without `setAside`, the current directory is moved to `away`. */
 type DirectorySwap = Pick<UndoManner, 'path'> & Partial<UndoManner>;
 
 /**
- * How far a swap of directories got, from what lies where. In the `gap` there is no data directory. `foreign`: another
- * one was created in the gap, as by a supervised server that was restarted.
+ * Infers how far a directory swap has got from which directories exist. In the `gap` there is no data directory.
+ * `foreign` means that another one was created in the gap, for example by a server that its supervisor restarted.
  */
 function directoryState(
   { dataDir, staging, away, ops }: LocatedPlan,
@@ -142,10 +142,10 @@ function directoryState(
 }
 
 /**
- * Finishes a swap that an earlier version began: a whole directory for the one that was built, by two renames. After a
- * crash between them there is no data directory, and this is the first thing to finish.
- * @throws {RefusedError} `process-running`, before the first one.
- * @throws {DriftError} `data-moved-on` when another directory has appeared in its place.
+ * Finishes a swap that an earlier version began, which replaces a whole directory with two renames. A crash between
+ * them leaves no data directory, so this has to be finished before anything else.
+ * @throws {RefusedError} `process-running`, before the first rename.
+ * @throws {DriftError} `data-moved-on` if another directory has appeared in its place.
  */
 export function swapDirectory(job: RecoveryJob, swap: DirectorySwap): void {
   const { ops } = job;
@@ -156,21 +156,21 @@ export function swapDirectory(job: RecoveryJob, swap: DirectorySwap): void {
     throw movedOnError(
       job,
       `a new ${live} has appeared in the middle of the exchange`,
-      'A server was started meanwhile, and began with nothing. Stop it, check what it wrote, and move that away: ' +
+      'A server was started meanwhile, with no data. Stop it, check what it wrote, and move that away: ' +
         `mv ${live} ${live}.empty; then run this again`,
     );
   if (state === 'before') {
     checkNotInUse(job.dataDir, job.world);
     renameDurably(ops, live, away);
   }
-  // The last rename may have been made by a run that was cut off before it was durable.
+  // An interrupted run may have made the last rename without syncing it.
   else
     for (const directory of [path.dirname(live), path.dirname(state === 'gap' ? away : staged)])
       if (ops.facts(directory) !== null) syncPath(ops, directory);
   if (state !== 'after') renameDurably(ops, staged, live);
 }
 
-/** How far the swap of an apply got: `before` while all that was built still waits, `partly` while some of it does. */
+/** How far the swap of an apply has got: `before` while all built files are still staged, `partly` while some are. */
 export function swapState(job: LocatedPlan): ReturnType<typeof directoryState> | 'partly' {
   const { plan, swap, dataDir, ops } = job;
   const { changes } = plan;
@@ -184,41 +184,41 @@ export function swapState(job: LocatedPlan): ReturnType<typeof directoryState> |
 }
 
 /**
- * Whether the swap of an unfinished apply is done, whatever a server has written to the result since.
- * @throws {PartialError} When what was built is gone and was not swapped in: removed to free space, for example.
+ * Whether the swap of an unfinished apply is done, even if a server has written to the result since.
+ * @throws {PartialError} If the built files are gone and were not swapped in, for example to free space.
  */
 export async function isSwapped(job: RecoveryJob, after: readonly TreeFile[]): Promise<boolean> {
   const { swap, shortId, dataDir, staging, away, ops } = job;
   if (swapState(job) !== 'after') return false;
-  // A swap leaves the old directory, or the one where the files were built, until the run has finished.
+  // Until the run has finished, a swap leaves either the old directory or the staging directory.
   const traces = swap.kind === 'directory' ? [away, path.join(dataDir, swap.path)] : [staging];
   if (traces.every((trace) => ops.facts(trace) !== null) || (await hasExactFiles(dataDir, after, ops))) return true;
   throw new PartialError(
     `what plan ${shortId} had built in ${staging} is gone before it was swapped in`,
-    'Bring back what was there, then apply again',
+    'Undo the plan, then apply it again',
     { next: [withFlags(job.undo, { execute: true })] },
   );
 }
 
 /**
- * The backup must hold what is about to leave the directory: a server that ran in between may have left files of equal
- * length. Files that are swapped one by one are compared at that moment.
+ * Checks that the backup holds what is about to leave the directory. A server that ran in between may have changed a
+ * file without changing its size. Files that are swapped one by one are compared at that moment instead.
  * @throws {DriftError} `data-moved-on`.
  */
 export async function refuseMovedOn(job: RecoveryJob): Promise<void> {
   const { plan, swap, shortId, dataDir } = job;
-  // With the old directory away there is nothing left that a server could have written to.
+  // Once the old directory is moved away, a server cannot have written to it.
   if (swap.kind === 'directory' && directoryState(job, swap) !== 'before') return;
   const isUntouched = plan.swap.kind === 'directory' && swapState(job) === 'before';
   const changing = new Set(isUntouched ? [] : plan.changes.map((change) => change.path));
-  const odd = differences(plan.files, await filesNow(job))
+  const unexpected = differences(plan.files, await filesNow(job))
     .map((row) => row.path)
     .filter((file) => !changing.has(file) && !(file === job.blocked && isBlocked(job, file)));
-  if (odd.length === 0) return;
+  if (unexpected.length === 0) return;
   throw movedOnError(
     job,
-    `${dataDir} has changed since the result of plan ${shortId} was built: ${listFirstFew(odd)}`,
-    'A server wrote to it, and no backup has that. Nothing was changed: abandon this plan, then pick and plan again',
-    odd,
+    `${dataDir} has changed since the result of plan ${shortId} was built: ${listFirstFew(unexpected)}`,
+    'Nothing was changed. A server wrote to it after the backup was made. Abandon this plan, then pick and plan again',
+    unexpected,
   );
 }

@@ -3,6 +3,7 @@ import { DriftError, RefusedError } from '../../../errors.ts';
 import type { UndoReport } from '../../../model/apply-report.ts';
 import { commandText } from '../../../model/command.ts';
 import { type FileChange, type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
+import { counted } from '../../../report/words.ts';
 import { keepOwner } from '../../../system/copy.ts';
 import { makeDirectories, removeTree, renameDurably, syncPath } from '../../../system/durable.ts';
 import { differences, listTree, type TreeFile } from '../../../system/tree.ts';
@@ -23,17 +24,18 @@ import {
   tryLink,
 } from './staged.ts';
 import { makeParentDirectories, swapDirectory, swapFiles, swapState } from './swap.ts';
-import { type ApplyOptions, countFiles, freeName, listFirstFew, MOVED_ON, movedOnError } from './work-area.ts';
+import { type ApplyOptions, freeName, listFirstFew, MOVED_ON, movedOnError } from './work-area.ts';
 import { createJob, type LocalWorld, REAL_WORLD, type RecoveryJob } from './world.ts';
 
 const STEPS: readonly UndoStepId[] = ['check', 'restore'];
 
 /**
- * Checks everything an undo depends on, and returns what it would do, what blocks it, and the undo itself: the original
- * content, names, modes, owners and times, from the verified backup, built aside and swapped by rename. The next run
- * finishes one that was cut off. The run throws:
- * @throws {RefusedError} Nothing to undo, or a server runs. @throws {DriftError} `data-moved-on`.
- * @throws {CorruptDataError} The backup is damaged.
+ * Runs all checks and returns a preview, the refusals, and a function that undoes the plan. It restores content, names,
+ * modes, owners and times from the verified backup, builds them aside and swaps them in by rename. The next run
+ * finishes an interrupted one.
+ * @throws {RefusedError} If there is nothing to undo, or a server is running.
+ * @throws {DriftError} `data-moved-on`.
+ * @throws {CorruptDataError} If the backup is damaged.
  */
 export async function prepareUndo(
   plan: RecoveryPlan,
@@ -49,17 +51,17 @@ export async function prepareUndo(
       refuse(preflight.checks);
       return withRunLock(job.work, world, async () => {
         const run = new UndoRun('undo', job, onStep);
-        run.endGap();
-        // The lock keeps it so from here on, and the swap of the apply may just have been finished.
+        run.finishInterruptedSwap();
+        // Repeat the checks, now that the lock is held and the apply's swap may have been finished.
         const now = await runUndoPreflight(job);
         refuse(now.checks);
-        return run.go(now, buildPreview(job, now));
+        return run.execute(now, buildPreview(job, now));
       });
     },
   };
 }
 
-/** Checks, and undoes if nothing blocks it. */
+/** Undoes the plan unless a check refuses it. */
 export async function undoPlan(plan: RecoveryPlan, options: ApplyOptions, world?: LocalWorld): Promise<UndoReport> {
   return (await prepareUndo(plan, options, world)).run();
 }
@@ -77,32 +79,34 @@ function buildPreview({ plan, dataDir }: RecoveryJob, { checks, manner, isUndone
 }
 
 class UndoRun extends Run<LocalWorld> {
-  /** While the data directory is absent there is nothing to restore: the swap of the apply is finished first. */
-  endGap(): void {
+  /**
+   * Finishes an apply that stopped between its two renames, because there is no data directory to restore until then.
+   */
+  finishInterruptedSwap(): void {
     const { job, state } = this;
     const { swap } = job;
     if (state.state === 'applying' && state.swapStarted && swap.kind === 'directory' && swapState(job) === 'gap')
       swapDirectory(job, swap);
   }
 
-  async go({ manner, found, isUndone }: UndoPreflight, preview: UndoReport): Promise<UndoReport> {
+  async execute({ manner, found, isUndone }: UndoPreflight, preview: UndoReport): Promise<UndoReport> {
     const { undo } = this.state;
     const { plan, ops, work, options } = this.job;
     const { overrides } = options;
     if (manner !== null) {
       await this.step('check', async () => {
-        await this.wholeBackup();
-        return { detail: `${countFiles(plan.files.length)} of the backup, sha256 equal` };
+        await this.verifiedBackup();
+        return { detail: `${counted(plan.files.length, 'file')} of the backup, sha256 equal` };
       });
-      // What the apply had moved away has its copy in the backup.
+      // The backup holds a copy of the directory that the apply moved away.
       if (JSON.stringify(manner) !== JSON.stringify(undo?.manner)) {
-        this.removeLeft();
+        this.removeLeftovers();
         this.note({ event: 'undo', manner, from: found, overrides });
       }
-      await this.restore(await this.wholeBackup(), manner, found);
+      await this.restore(await this.verifiedBackup(), manner, found);
     }
     if (!isUndone) this.note({ event: 'undone', ...(manner === null && overrides.length > 0 ? { overrides } : {}) });
-    this.removeLeft();
+    this.removeLeftovers();
     syncPath(ops, work);
     return { ...preview, state: isUndone ? 'already-undone' : undo === null ? 'undone' : 'resumed', ...this.soFar };
   }
@@ -118,16 +122,18 @@ class UndoRun extends Run<LocalWorld> {
         throw new DriftError(
           MOVED_ON,
           `${dataDir} is not what was restored: something writes to it`,
-          `Find out what, stop it, and run this again with --override ${MOVED_ON}`,
+          `Stop whatever is writing, and run this again with --override ${MOVED_ON}`,
         );
       // This changes the times of directories, so it comes before they are restored.
       removeOtherStaging(this.job);
       restoreMetadata(dataDir, backup.manifest.entries, ops);
-      return { detail: `${countFiles(plan.files.length)} as they were, sha256 equal` };
+      return { detail: `${counted(plan.files.length, 'file')} as they were, sha256 equal` };
     });
   }
 
-  /** The apply in reverse order: cut off anywhere, it leaves what an apply cut off at that file leaves. */
+  /**
+   * Reverses the apply's order, so that an interrupted undo leaves a state that an interrupted apply could also leave.
+   */
   private async restoreFiles(backup: VerifiedBackup, before: readonly TreeFile[]): Promise<void> {
     const { plan, blocked } = this.job;
     const reverse = { create: 'remove', remove: 'create', replace: 'replace' } as const;
@@ -146,7 +152,7 @@ class UndoRun extends Run<LocalWorld> {
   ): Promise<void> {
     const { dataDir, away, ops } = this.job;
     const { path: part, setAside } = manner;
-    // Once the present directory is away, the staged one is whole: it is never built anew in the gap.
+    // Once the current directory is moved away, the staged one is complete and must not be built again.
     if (ops.facts(setAside ?? away) === null) {
       await this.refuseWrites(manner, found);
       await restoreFrom(this.job, backup, [part]);
@@ -158,7 +164,7 @@ class UndoRun extends Run<LocalWorld> {
     swapDirectory(this.job, manner);
   }
 
-  /** @throws {DriftError} `data-moved-on` where the present data would not be kept. */
+  /** @throws {DriftError} `data-moved-on` if the data has changed and would not be kept. */
   private async refuseWrites({ setAside }: UndoManner, found: readonly TreeFile[]): Promise<void> {
     const { dataDir, ops } = this.job;
     if (setAside !== null || (await hasExactFiles(dataDir, found, ops))) return;
@@ -169,18 +175,18 @@ class UndoRun extends Run<LocalWorld> {
     );
   }
 
-  private removeLeft(): void {
+  private removeLeftovers(): void {
     removeStaging(this.job);
     removeTree(this.job.ops, this.job.away);
   }
 }
 
-/** How the original comes back, and from what. */
+/** How the original data is restored. */
 interface UndoMethod {
   readonly detail: CheckOutcome;
   /** Null when there is nothing on the disk to swap back. */
   readonly manner: UndoManner | null;
-  /** All files as they are now; left out where nothing is swapped back. */
+  /** The current files. They are left out if nothing is swapped back. */
   readonly found?: readonly TreeFile[];
 }
 
@@ -189,7 +195,7 @@ interface UndoPreflight extends Required<Omit<UndoMethod, 'detail'>> {
   readonly isUndone: boolean;
 }
 
-/** All checks, for the preview as for the run. Nothing is created. */
+/** Runs all checks, for both the preview and the run. It creates nothing. */
 async function runUndoPreflight(job: RecoveryJob): Promise<UndoPreflight> {
   const { plan, dataDir, ops, world } = job;
   const journal = Journal.read(job.journal, ops);
@@ -205,7 +211,7 @@ async function runUndoPreflight(job: RecoveryJob): Promise<UndoPreflight> {
     });
   }
   const { manner, found = [] } = method;
-  // A preview must not promise what the backup cannot keep.
+  // The preview must not promise an undo if the backup is damaged.
   if (checks.errors.length === 0 && manner !== null)
     await checks.add('backup', async () => {
       const { path: kept } = await verifyBackup(begun.backup, plan.planId, ops);
@@ -243,7 +249,7 @@ async function checkStillUndone({ plan, shortId, dataDir, ops }: RecoveryJob): P
   throw new DriftError(MOVED_ON, problem, 'There is nothing left to undo');
 }
 
-/** @throws {DriftError} `data-moved-on` when writes would be lost, or something is in the way that is not ours. */
+/** @throws {DriftError} `data-moved-on` if writes would be lost, or something else has changed the files. */
 async function chooseUndoMethod(job: RecoveryJob, begun: PlanProgress): Promise<UndoMethod> {
   const { plan, shortId, dataDir, work, options, world, ops } = job;
   const isLifted = options.overrides.includes(MOVED_ON);
@@ -270,7 +276,8 @@ async function chooseUndoMethod(job: RecoveryJob, begun: PlanProgress): Promise<
     const some = 'every file is from before the apply or from it';
     return { detail: begun.state === 'applied' ? all : some, manner, found };
   }
-  if (isLifted) return { detail: `${countFiles(moved.length)} changed since the apply: ${kept}`, manner: aside, found };
+  if (isLifted)
+    return { detail: `${counted(moved.length, 'file')} changed since the apply: ${kept}`, manner: aside, found };
   if (begun.state === 'applied' && (await world.hasWritesSince(dataDir, plan)) === false)
     return { detail: `a server opened it since the apply and took no write; ${kept}`, manner: aside, found };
   throw movedOnError(
@@ -281,27 +288,28 @@ async function chooseUndoMethod(job: RecoveryJob, begun: PlanProgress): Promise<
   );
 }
 
-/** The apply was cut off before it swapped anything: abandoning it loses nothing, and others' writes stay. */
+/** For an apply that stopped before its swap. Abandoning it loses nothing, and later writes are kept. */
 async function checkUntouched(job: RecoveryJob): Promise<UndoMethod> {
   const { plan, shortId, dataDir, options } = job;
   const rows = await differencesFromPlan(job);
-  const odd = rows.map((row) => `${row.path} ${row.what}`);
-  const few = listFirstFew(odd, '; ');
+  const unexpected = rows.map((row) => `${row.path} ${row.what}`);
+  const few = listFirstFew(unexpected, '; ');
   const cutOff = 'the apply was cut off before it changed anything';
   const count = plan.files.length;
-  if (odd.length === 0) return { detail: `${cutOff}: ${count} of ${count} files as the plan found them`, manner: null };
+  if (unexpected.length === 0)
+    return { detail: `${cutOff}: ${count} of ${count} files as the plan found them`, manner: null };
   if (options.overrides.includes(MOVED_ON))
     return { detail: { ok: null, detail: `${cutOff}, and what differs stays as it is: ${few}` }, manner: null };
   throw movedOnError(
     job,
     `${dataDir} is not as plan ${shortId} found it, and ${cutOff}: ${few}`,
-    'Something else wrote there, a server perhaps. There is nothing to undo, and nothing was changed. ' +
+    'Something else wrote there, probably a server. There is nothing to undo, and nothing was changed. ' +
       `To abandon the plan and keep the data: --override ${MOVED_ON}; then pick and plan again`,
     rows.map((row) => row.path),
   );
 }
 
-/** What is not as the plan found it. Whatever has no fingerprint, such as a link, was not there either. */
+/** Compares the files with the plan. Anything that cannot be fingerprinted, such as a link, counts as a difference. */
 async function differencesFromPlan(job: RecoveryJob): Promise<ReturnType<typeof differences>> {
   const { plan, dataDir, ops } = job;
   if (ops.facts(dataDir)?.kind !== 'directory') return [{ path: dataDir, what: 'is not a directory' }];
@@ -313,7 +321,7 @@ async function differencesFromPlan(job: RecoveryJob): Promise<ReturnType<typeof 
   }
 }
 
-/** Files that are neither as before the apply nor as it left them. An apply that was cut off leaves some of each. */
+/** The files that match neither the original nor the result. An interrupted apply leaves a mix of those two. */
 function movedFiles(plan: RecoveryPlan, { state, result }: PlanProgress, found: readonly TreeFile[]): string[] {
   const differing = (files: readonly TreeFile[]): string[] => differences(files, found).map((row) => row.path);
   const sinceAfter = differing(result ?? []);
@@ -322,9 +330,9 @@ function movedFiles(plan: RecoveryPlan, { state, result }: PlanProgress, found: 
 }
 
 /**
- * Restores the backup file by file, and keeps the present data as a complete data directory in `setAside`.
- * The start blocker is in place from before that copy is complete until the last
- * file is restored, so the copy misses no write. The next run finishes one that was cut off.
+ * Restores the backup file by file, and keeps the current data as a complete data directory in `setAside`. The start
+ * blocker is in place from before that copy is complete until the last file is restored, so the copy misses no write.
+ * The next run finishes an interrupted one.
  */
 async function restoreAndSetAside(job: RecoveryJob, backup: VerifiedBackup, setAside: string): Promise<void> {
   const { plan, dataDir, ops } = job;
@@ -346,7 +354,7 @@ async function restoreAndSetAside(job: RecoveryJob, backup: VerifiedBackup, setA
   restoreDirectories(job, backup);
 }
 
-/** What turns the present files into the original ones. The main file is always among them. */
+/** The changes that turn the current files into the original ones. They always include the main file. */
 function changesBack({ plan }: RecoveryJob, present: readonly TreeFile[], mainFile: string | null) {
   const original = new Set(plan.files.map((file) => file.path));
   const files = new Set([...differences(plan.files, present).map((row) => row.path), ...(mainFile ? [mainFile] : [])]);
@@ -385,7 +393,7 @@ async function keepPresent(job: RecoveryJob, setAside: string, mainFile: string 
   renameDurably(ops, part, setAside);
 }
 
-/** Empty directories: those that the server has made since are removed, and those that it has removed come back. */
+/** Removes the empty directories that the server has created since, and restores those that it has removed. */
 function restoreDirectories({ dataDir, mounts, ops }: RecoveryJob, { manifest }: VerifiedBackup): void {
   const original = manifest.entries.filter((entry) => entry.kind === 'directory').map((entry) => entry.path);
   for (const { path: below, facts } of listTree(dataDir, ops).toReversed()) {

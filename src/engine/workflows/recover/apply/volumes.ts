@@ -4,7 +4,7 @@ import { mountsIn } from '../../../places/directory-use.ts';
 import { type FileOps, REAL_FILES } from '../../../system/file-ops.ts';
 import { isNotData, WORK_DIRECTORY } from '../../../system/not-data.ts';
 
-/** What shows how a data directory is mounted. Tests put their own in its place. */
+/** The calls that show how a data directory is mounted. Tests replace them. */
 export const THIS_MACHINE = {
   ops: REAL_FILES,
   /** Mount points at a directory or below it. */
@@ -15,7 +15,7 @@ export const THIS_MACHINE = {
 
 export type Machine = Readonly<typeof THIS_MACHINE>;
 
-/** The deepest directory of a server's own is `data/member/snap`. */
+/** The deepest directory that a server uses is `data/member/snap`. */
 const MAX_DEPTH = 3;
 /** A Nomad agent keeps the files of its jobs in the same data directory. */
 const MAX_DIRECTORIES = 2000;
@@ -57,20 +57,20 @@ export function containingMount(mounts: readonly string[], file: string): string
   return above.toSorted((a, b) => a.length - b.length).at(-1) ?? null;
 }
 
-/** Whether one path below a data directory is another one, or is in it. */
+/** Whether `file` is `directory` or inside it. Both are relative to the data directory. */
 export function isBelow(file: string, directory: string): boolean {
   return directory === '' || file === directory || file.startsWith(`${directory}/`);
 }
 
 /**
- * The work directory inside a data directory, or inside one of its directories. The name says which
- * (`raft/.raft-inspector-raft`), so a journal is never taken for that of a directory further up or down.
+ * The work directory inside a data directory or one of its subdirectories. Its name includes that path
+ * (`raft/.raft-inspector-raft`), so that its journal is never mistaken for that of a parent or child directory.
  */
 export function workDirectoryIn(dataDir: string, below: string): string {
   return path.join(dataDir, below, below === '' ? WORK_DIRECTORY : `${WORK_DIRECTORY}-${below.replaceAll('/', '-')}`);
 }
 
-/** The real path of the part that exists, followed by the part that does not yet. */
+/** Resolves the links in the part of a path that exists, and appends the rest. */
 export function realPlace(file: string): string {
   const whole = path.resolve(file);
   return fs.existsSync(whole)
@@ -78,7 +78,7 @@ export function realPlace(file: string): string {
     : path.join(realPlace(path.dirname(whole)), path.basename(whole));
 }
 
-/** For a first look: the checks that follow report what the system refuses. */
+/** Returns `otherwise` on a system error. The checks that follow report such errors. */
 export function unlessDenied<T>(look: () => T, otherwise: T): T {
   try {
     return look();

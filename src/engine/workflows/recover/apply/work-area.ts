@@ -19,18 +19,18 @@ import {
   workDirectoryIn,
 } from './volumes.ts';
 
-/** The rule that an undo can lift when the data changed since the apply: what is there now is then kept aside. */
+/** The rule that an undo can override if the data has changed since the apply. The current data is then set aside. */
 export const MOVED_ON = 'data-moved-on';
 
 /** How a plan is applied or undone. */
 export interface ApplyOptions {
-  /** Where the source lies on this machine; default the plan's own. */
+  /** The source's data directory on this machine. The default is the one in the plan. */
   readonly dataDir?: string | undefined;
   /** Builds the result in this new or empty directory, or new `.tgz`, and leaves the source untouched. */
   readonly into?: string | undefined;
-  /** Default: the work directory, on the filesystem of the data. */
+  /** The default is the work directory, on the filesystem of the data. */
   readonly backupDir?: string | undefined;
-  /** The case directory: events go there too; null: none. */
+  /** The case directory, which gets a copy of the journal lines; null if there is none. */
   readonly caseDir: string | null;
   /** The command that undoes this plan, which errors suggest. */
   readonly undo?: ToolCommand<'recover undo'> | undefined;
@@ -98,18 +98,18 @@ export function findWorkArea(dataDir: string, known: Known = {}, machine: Machin
   };
 }
 
-/** A data directory that is a symbolic link stands for the directory that it leads to, as it does in a plan. */
+/** Resolves a data directory that is a symbolic link, as planning does. */
 export function followLink(dataDir: string): string {
   return unlessDenied(() => (fs.lstatSync(dataDir).isSymbolicLink() ? fs.realpathSync(dataDir) : dataDir), dataDir);
 }
 
 /**
- * A journal that exists decides, however the disk is mounted now. Otherwise the work directory goes into the mount
- * point that holds the data, or into a data directory beside which nothing can be created.
+ * An existing journal decides where the work directory is, however the disk is mounted now. Otherwise it goes into the
+ * mount point that holds the data, or into the data directory if nothing can be created beside it.
  */
 function findHome(root: string, directories: readonly string[], mount: string | null, machine: Machine): string | null {
   const { ops } = machine;
-  // A work directory that this user may not enter counts: the journal's reader then says so.
+  // A work directory that this user may not enter counts too, so that reading the journal reports the problem.
   const hasJournal = (work: string): boolean =>
     unlessDenied(() => ops.facts(work)?.kind === 'directory', false) &&
     unlessDenied(() => ops.facts(path.join(work, JOURNAL)) !== null, true);
@@ -131,7 +131,7 @@ export function isNearWork({ mounts, home }: WorkArea, file: string): boolean {
   return containingMount(mounts, file) === (home === null ? null : containingMount(mounts, home));
 }
 
-/** A work directory from which a rename reaches a file below the data directory. */
+/** A work directory on the same filesystem as `file`, a path below the data directory. */
 export function workFor(at: WorkArea, file: string): string {
   return isNearWork(at, file) ? at.work : workDirectoryIn(at.dataDir, containingMount(at.mounts, file) ?? '');
 }
@@ -153,7 +153,7 @@ export function findPlanWorkArea(
 }
 
 /**
- * Nothing is written into the data directory, nor where a run builds and cleans up, whatever links lead there.
+ * Refuses a place inside the data directory or inside a directory that a run removes, after resolving links.
  * @throws {RefusedError} `backup-inside`.
  */
 export function refuseInside(place: string, at: WorkArea, flag: '--backup-dir' | '--into'): void {
@@ -166,7 +166,7 @@ export function refuseInside(place: string, at: WorkArea, flag: '--backup-dir' |
       ? ['the result', '']
       : ['the backup', ', or leave it out: the default is on the same disk as the data'];
   const where = own === at.dataDir ? 'inside the data directory' : `in ${own}, which every run removes`;
-  throw new RefusedError('backup-inside', `${what} ${place} would lie ${where}`, `Choose another ${flag}${orNone}`);
+  throw new RefusedError('backup-inside', `${what} ${place} would be ${where}`, `Choose another ${flag}${orNone}`);
 }
 
 /** Whether the result of an apply is to be packed. */
@@ -174,13 +174,13 @@ export function isArchive(into: string): boolean {
   return /\.(?:tgz|tar\.gz)$/.test(into);
 }
 
-/** Whether `file` is `directory` or lies below it. Both absolute. */
+/** Whether `file` is `directory` or inside it. Both paths are absolute. */
 export function isInside(file: string, directory: string): boolean {
   const relative = path.relative(directory, file);
   return relative.split(path.sep)[0] !== '..' && !path.isAbsolute(relative);
 }
 
-/** The data is neither as the plan found it nor as it left it: the way out is to abandon the plan. */
+/** The error for data that matches neither the original nor the result. It suggests abandoning the plan. */
 export function movedOnError(at: WorkArea, message: string, hint: string, files: readonly string[] = []): DriftError {
   return new DriftError(MOVED_ON, message, hint, files, { next: [withFlags(at.undo, { override: MOVED_ON })] });
 }
@@ -190,11 +190,6 @@ export function freeName(name: string, ops: FileOps): string {
   let free = name;
   for (let number = 2; ops.facts(free) !== null; number += 1) free = `${name}-${number}`;
   return free;
-}
-
-/** `1 file`, `4 files`. */
-export function countFiles(count: number): string {
-  return `${count} ${count === 1 ? 'file' : 'files'}`;
 }
 
 /** The first few of a list, and how many more there are. */

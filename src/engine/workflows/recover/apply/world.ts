@@ -20,13 +20,10 @@ import { Journal } from './journal.ts';
 import { type Machine, THIS_MACHINE } from './volumes.ts';
 import { type ApplyOptions, findPlanWorkArea, followLink, type WorkArea } from './work-area.ts';
 
-/** This machine, which is all that an undo needs. Tests put their own in its place. */
+/** Access to this machine, which is all that an undo needs. Tests replace it. */
 export type LocalWorld = Readonly<typeof REAL_WORLD>;
 
-/**
- * What an apply needs besides: the other members of the cluster. There is no default for it, so that no caller leaves
- * the question out by mistake.
- */
+/** An apply also asks the other members. There is no default for that, so that no caller can forget it. */
 export interface ApplyWorld extends LocalWorld {
   readonly askOthers: AskOthers;
 }
@@ -37,9 +34,9 @@ export const REAL_WORLD = {
   /** Monotonic milliseconds. */
   nowMs: (): number => performance.now(),
   useOf: findDirectoryUsers,
-  /** The user whose files these will be; null for root, which can give them to anyone. */
+  /** The user who will own the new files; null for root, who can give them to anyone. */
   user: thisUser(),
-  /** One run at a time works on one data directory. @throws {RefusedError} `apply-running`. */
+  /** Allows one run at a time for each data directory. @throws {RefusedError} `apply-running`. */
   lock(work: string): { release(): void } {
     try {
       const lock = DataLock.take(work);
@@ -71,12 +68,12 @@ export const REAL_WORLD = {
     const reading = await tryReadMember(dataDir, 'records');
     return reading === null ? null : hasWrites(reading, plan);
   },
-  /** The copy of a journal line that the case keeps, for people. */
-  tell(caseDir: string, line: string): void {
+  /** Copies a journal line to the case directory, for people to read. */
+  copyToCase(caseDir: string, line: string): void {
     try {
       if (fs.existsSync(caseDir)) fs.appendFileSync(path.join(caseDir, CASE_JOURNAL), line, { mode: 0o600 });
     } catch {
-      // The journal beside the data is the one that counts; a case on a full disk must not stop a recovery.
+      // The journal beside the data is authoritative, so a case on a full disk must not stop a recovery.
     }
   },
 };
@@ -140,7 +137,7 @@ export function createJob<World extends LocalWorld>(
   };
 }
 
-/** For an apply to a copy, which harms no cluster: no address is contacted. */
+/** For applying a plan to a copy, which cannot harm a cluster. No address is contacted. */
 export const OFFLINE_WORLD: ApplyWorld = {
   ...REAL_WORLD,
   readClientAddresses: () => Promise.resolve(new Map()),
@@ -148,7 +145,7 @@ export const OFFLINE_WORLD: ApplyWorld = {
     Promise.resolve(voters.map(({ id }) => ({ id, life: 'silent', address: null, detail: '' }))),
 };
 
-/** The file that a run wrote before it linked it as the lock, and left when it was killed in between. */
+/** Removes the temporary lock files of runs that were killed before they linked them into place. */
 function removeOrphans(work: string): void {
   for (const name of fs.readdirSync(work)) {
     const pid = new RegExp(`^${LOCK_FILE}(?:\\.stale)?\\.(\\d+)$`).exec(name)?.[1];
@@ -167,7 +164,7 @@ async function tryReadMember(dataDir: string, need: 'report' | 'records'): Promi
   }
 }
 
-/** A server that only started has written entries of its own: its term, its configuration, its attributes. */
+/** Ignores the entries that a server writes just by starting: its term, its configuration and its attributes. */
 async function hasWrites(
   reading: MemberReading,
   plan: Pick<RecoveryPlan, 'outcome' | 'target'>,

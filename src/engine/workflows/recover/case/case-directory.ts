@@ -5,17 +5,14 @@ import { detectReader } from '../../../products/readers.ts';
 import { cannotWrite, linkNew, syncDirectory } from '../../../system/new-file.ts';
 import { directoryHolding } from '../apply/work-area.ts';
 
-/**
- * Where a recovery keeps its evidence, plan and journal: named after the cluster, or after the first member without an
- * id.
- */
+/** The directory for the evidence, plan and journal of a recovery. It is named after the cluster id, or `fallback`. */
 export function caseDirectory(given: string | undefined, clusterId: string | null, fallback: string): string {
   return given ?? `case-${(clusterId ?? fallback).replaceAll(/[^A-Za-z0-9._-]/g, '-').slice(0, 8)}`;
 }
 
 /**
- * A case inside a member's data would change the very directory it is about.
- * @throws {UsageError} When the case directory would lie in one of them, or is the data of any other member.
+ * A case inside a member's data would change the directory that it describes.
+ * @throws {UsageError} If the case directory is inside one of `directories`, or is itself a member's data.
  */
 export function refuseInsideData(caseDir: string, directories: readonly string[]): void {
   const hint = 'Go to another directory, or name one with --case';
@@ -26,7 +23,7 @@ export function refuseInsideData(caseDir: string, directories: readonly string[]
     throw new UsageError(`${caseDir} is a member's data directory, not a case directory`, hint);
 }
 
-/** The same for a file named with `-o`. @throws {UsageError} When it would lie in one of them. */
+/** The same check for a file named with `-o`. @throws {UsageError} */
 export function refuseFileInsideData(file: string, directories: readonly string[]): void {
   const data = directoryHolding(file, directories);
   if (data !== undefined)
@@ -34,7 +31,7 @@ export function refuseFileInsideData(file: string, directories: readonly string[
 }
 
 /**
- * Writes a new file whole or not at all, and never over another: a temporary file beside it, synced, then linked into
+ * Writes a new file completely or not at all, and never replaces one. It syncs a temporary file and links it into
  * place.
  * @throws {UsageError} When the file exists or its directory cannot be written.
  */
@@ -45,7 +42,7 @@ export function writeNewFile(file: string, text: string): void {
     writeAside(aside, text, file);
     linkNew(aside, file);
   } finally {
-    // Where a file stands in the way of the directory there is nothing to remove, and asking for it is an error.
+    // If the directory is really a file, there is nothing to remove, and trying it would throw.
     if (fs.statSync(directory, { throwIfNoEntry: false })?.isDirectory() === true) fs.rmSync(aside, { force: true });
   }
   syncDirectory(directory);

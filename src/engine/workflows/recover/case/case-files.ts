@@ -1,11 +1,11 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { readPermitted } from '../../../system/permission.ts';
 import { InspectorError, UsageError } from '../../../errors.ts';
 import { commandText, placeholder } from '../../../model/command.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
 import { detectReader } from '../../../products/readers.ts';
 import { FileSource, isDirectory, isFile, listDirectory } from '../../../system/file-source.ts';
+import { readPermitted } from '../../../system/permission.ts';
 import { headText, readTextFile } from '../../../system/text-file.ts';
 import { directoryHolding } from '../apply/work-area.ts';
 import { looksLikePlan, MAX_PLAN_BYTES, parsePlan } from '../plan/plan-file.ts';
@@ -103,8 +103,8 @@ export function isCaseDirectory(directory: string): boolean {
 }
 
 /**
- * Whether something may be kept there: in a directory that holds a case already, and is neither a member's data nor
- * inside the `data` that was read. A new file in there would be a change of the very files that a plan is made for.
+ * Whether files may be written to a directory. It must already hold a case, and must not be a member's data or inside
+ * the `data` that was read, because a new file there would change what the plan is made for.
  */
 export function mayKeepIn(directory: string, data: readonly string[] = []): boolean {
   const isCase =
@@ -115,8 +115,8 @@ export function mayKeepIn(directory: string, data: readonly string[] = []): bool
 }
 
 /**
- * Adds a line to the transcript of a case that exists; `data` are the directories that were read. What was done does
- * not hang on it: a case that cannot be written is left alone.
+ * Appends a line to the transcript of an existing case, and ignores errors. `data` lists the directories that were
+ * read.
  */
 export function appendTranscript(caseDir: string, line: TranscriptLine, data: readonly string[] = []): void {
   if (!mayKeepIn(caseDir, data)) return;
@@ -135,7 +135,7 @@ export function readPlanText(file: string): string {
   return readTextFile(file, MAX_PLAN_BYTES);
 }
 
-/** The plan in a file; null when it cannot be read or is not whole: opening it by name says why. */
+/** The plan in a file; null if it is unreadable or invalid. Opening the file by name reports why. */
 export async function planIn(file: string): Promise<RecoveryPlan | null> {
   try {
     return await parsePlan(readPlanText(file), file);

@@ -16,10 +16,7 @@ interface Results {
   readonly [VERIFICATION_FILE]: VerifyReport;
 }
 
-/**
- * Keeps a result in a case that exists, and says whether it could; the one before is replaced. What was found out does
- * not hang on it.
- */
+/** Saves a result in an existing case, replacing the previous one. Returns false instead of failing. */
 export function keepResult<Name extends keyof Results>(caseDir: string, name: Name, report: Results[Name]): boolean {
   if (!mayKeepIn(caseDir)) return false;
   try {
@@ -31,10 +28,7 @@ export function keepResult<Name extends keyof Results>(caseDir: string, name: Na
   }
 }
 
-/**
- * The last result about this very plan; null when there is none that can be read. The time is that of the file: it was
- * written at the end.
- */
+/** Reads the last result for this plan, if there is one. `at` is the file's time, which is when the command ended. */
 export function readResult<Name extends keyof Results>(
   caseDir: string | null,
   name: Name,
@@ -51,7 +45,7 @@ export function readResult<Name extends keyof Results>(
   }
 }
 
-/** When this very plan was rehearsed, and what came of it; a plan may be applied unrehearsed, and then that is said. */
+/** The time and verdict of this plan's rehearsal. A plan may be applied without one, which the check then reports. */
 export function lastRehearsal(plan: RecoveryPlan, caseDir: string | null): { ok: boolean | null; detail: string } {
   const found = readResult(caseDir, REHEARSAL_FILE, plan);
   const verdict = found?.report.verdict;
@@ -60,7 +54,7 @@ export function lastRehearsal(plan: RecoveryPlan, caseDir: string | null): { ok:
   return { ok: isPassed || null, detail: `rehearsed ${found.at.toISOString()}${isPassed ? '' : `: ${verdict}`}` };
 }
 
-/** The state that a rehearsal of this very plan ended with; null when none passed. */
+/** The state at the end of this plan's rehearsal; null unless it passed. */
 export function passedRehearsal(
   caseDir: string,
   plan: Pick<RecoveryPlan, 'planId'>,

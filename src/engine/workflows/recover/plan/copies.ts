@@ -7,9 +7,8 @@ import { unlessDenied } from '../apply/volumes.ts';
 import { findWorkArea } from '../apply/work-area.ts';
 
 /**
- * The plan of one of the further disks, as if it had been made for that disk alone: what carries out, checks and undoes
- * a plan takes it as it is. Equal plans give equal ones, digest included, so that an apply that was cut off finds its
- * journal again.
+ * Derives the plan of one further member, which apply, status and undo treat like any other plan. The result is
+ * deterministic, including its digest, so that an interrupted apply finds its journal again.
  */
 export function planForCopy(plan: RecoveryPlan, copy: PlannedCopy): RecoveryPlan {
   const { copies: _, digest: __, ...shared } = plan;
@@ -17,12 +16,12 @@ export function planForCopy(plan: RecoveryPlan, copy: PlannedCopy): RecoveryPlan
   return sealPlan({ ...shared, ...own, source: label });
 }
 
-/** The plan of each disk, the source first. */
+/** The plan of each member, starting with the source. */
 export function plansPerMember(plan: RecoveryPlan): RecoveryPlan[] {
   return [plan, ...(plan.copies ?? []).map((copy) => planForCopy(plan, copy))];
 }
 
-/** The plan of the disk at `dataDir`: one of the copies where it lies there or is called so, else the plan as it is. */
+/** The plan for `dataDir`: that of a further member with this path or label, or else the plan itself. */
 export function planAt(plan: RecoveryPlan, dataDir: string | undefined): RecoveryPlan {
   if (dataDir === undefined || plan.copies === undefined) return plan;
   const place = realPath(dataDir);

@@ -3,14 +3,14 @@ import type { RecoveryPlan } from '../../../model/plan.ts';
 
 /** One thing in which two plans differ. */
 export interface PlanDifference {
-  /** `keepTo`, `files member/snap/db`. */
+  /** For example `keepTo` or `files member/snap/db`. */
   field: string;
-  /** Null: the plan has none. */
+  /** Null if that plan has no such value. */
   a: string | null;
   b: string | null;
 }
 
-/** Every plan has its own; they say nothing of what would be done. The steps follow from the rest. */
+/** These differ between any two plans, or follow from the other fields. */
 const IGNORED_FIELDS: ReadonlySet<string> = new Set([
   'format',
   'version',
@@ -24,10 +24,10 @@ const IGNORED_FIELDS: ReadonlySet<string> = new Set([
 ]);
 const MAX_TEXT = 200;
 
-/** What names a thing in a list: the first of these that it has. */
+/** An item in a list is identified by the first of these fields that it has. */
 const NAMES = ['path', 'label', 'id', 'member'];
 
-/** What two plans decide differently, field by field, in the order in which a plan lists them. */
+/** Lists the decisions in which two plans differ, in the order of the plan's fields. */
 export function diffPlans(a: RecoveryPlan, b: RecoveryPlan): PlanDifference[] {
   const [left, right] = [comparedFields(a), comparedFields(b)];
   const fields = new Set([...Object.keys(left), ...Object.keys(right)]);
@@ -36,7 +36,7 @@ export function diffPlans(a: RecoveryPlan, b: RecoveryPlan): PlanDifference[] {
 
 function comparedFields(plan: RecoveryPlan): Record<string, unknown> {
   const overrides = plan.overrides.map((override) => override.rule);
-  // Evidence says when it was collected, so its digest is new each time; whether the disk is the same, the files tell.
+  // The digest of evidence includes its collection time, so it always differs. `files` shows whether the data does.
   const evidence = plan.evidence.map((value) => value.label);
   return Object.fromEntries(
     Object.entries({ ...plan, evidence, overrides }).filter(([name]) => !IGNORED_FIELDS.has(name)),
@@ -57,8 +57,8 @@ function differencesIn(field: string, a: unknown, b: unknown): PlanDifference[] 
 }
 
 /**
- * What a value is compared by, part for part, and how each part is called behind the value's own name; null: as a
- * whole. In a list of things with a name it is that name, so that one file more is one line.
+ * Splits a value into parts that are compared separately, keyed by the suffix for their field name. List items are
+ * keyed by name, so that one additional file gives one line. Returns null for a value that is compared as a whole.
  */
 function splitIntoParts(value: unknown): ReadonlyMap<string, unknown> | null {
   if (isRecord(value)) return new Map(Object.entries(value).map(([name, part]) => [`.${name}`, part]));

@@ -13,21 +13,21 @@ import type { SurveyedDisk } from '../pick/open-survey.ts';
 import { chooseTarget } from '../targets.ts';
 import { findDataDirectory, memberOps, memberScope } from './data-directory.ts';
 
-/** What a plan is made of: what was surveyed, what was picked, what the operator decided. */
+/** The input of planning: the surveyed members, the pick, and the operator's decisions. */
 export interface PlanRequest {
   disks: SurveyedDisk[];
   report: PickReport;
   facts: OperatorFacts;
-  /** The same as words, for the record. */
+  /** The facts in words, as the plan records them. */
   factWords: string[];
-  /** Label; default the pick's. */
+  /** The label of the source. The default is the one that the pick chose. */
   source?: string;
   inDoubt: 'keep' | 'drop';
   newClusterId: 'auto' | 'keep' | 'new';
-  /** 0: never raise the revision. Null: raise it if this is Kubernetes data and it may go back. */
+  /** With 0 the revision is never raised. With null it is raised for Kubernetes data if it might go back. */
   bumpRevision: number | null;
   selfAddress: string | null;
-  /** Address of each voter by id, name or label of its disk; null: the source becomes a cluster of one. */
+  /** The new address of each voter, by id, name or label. Null if the source becomes a cluster of one. */
   newAddresses?: Readonly<Record<string, string>> | null;
   /** See `Decision.raftProtocol`. */
   raftProtocol?: 2 | 3 | null;
@@ -36,7 +36,7 @@ export interface PlanRequest {
   overrides: string[];
   /** Version of the tool. */
   tool: string;
-  /** Names or ids of the members said to be gone permanently; empty: nothing was said. */
+  /** The names or ids of the members that the operator declared permanently gone. */
   dead: string[];
   connection: RecoveryPlan['connection'];
   quotaBytes?: number | null;
@@ -45,11 +45,11 @@ export interface PlanRequest {
   /** `user@host`. */
   by?: string;
   progress?: FileProgress;
-  /** Which target takes a source; default the registry. */
+  /** Chooses the target instead of the registry, for tests. */
   targets?: (source: SourceDirectory) => RecoveryTarget;
 }
 
-/** A disk with all that would be done to it. */
+/** A member's data directory, and the changes that are planned for it. */
 export interface DraftedDisk {
   disk: SurveyedDisk;
   source: SourceDirectory;
@@ -63,9 +63,9 @@ export interface DraftedDisk {
 }
 
 /**
- * Works out what changes on one disk, and marks each of its files.
+ * Plans the changes to one data directory, and fingerprints each of its files.
  * @param cutsAtSnapshot The log has to be given up, and only the newest snapshot is kept.
- * @throws {RefusedError} With the rule that stands in the way; `process-running` when its files change meanwhile.
+ * @throws {RefusedError} If the target refuses it; `process-running` if its files change meanwhile.
  */
 export async function draftDisk(
   request: PlanRequest,
@@ -121,7 +121,7 @@ function listing(dataDir: string, ops: FileOps): Listing {
     throw new RefusedError(
       'too-many-files',
       `${dataDir} holds ${files.length} files, more than the ${MAX_PLAN_FILES} a plan lists`,
-      'Is it the data directory of one member? Name that',
+      'Name the data directory of a single member',
     );
   return {
     allocatedBytes: files.reduce((sum, file) => sum + file.facts.allocatedBytes, 0),
@@ -130,12 +130,9 @@ function listing(dataDir: string, ops: FileOps): Listing {
   };
 }
 
-/**
- * A lock tells of most running servers; what changes under our eyes tells of the rest. @throws {RefusedError}
- * `process-running`.
- */
+/** Detects a running server that holds no lock, by changes to its files. @throws {RefusedError} `process-running`. */
 function refuseChanged(member: MemberReport, before: Listing, after: Listing, collectedAt: string, now: Date): void {
-  // A time ahead of this clock says nothing; one after the survey, up to now, does.
+  // A modification time in the future proves nothing, but one between the survey and now does.
   const isNewer = after.newestMs > Date.parse(collectedAt) && after.newestMs <= now.getTime();
   if (before.key === after.key && !isNewer) return;
   throw new RefusedError(

@@ -6,14 +6,14 @@ import { OVERRIDES } from '../../../rules/overrides.ts';
 import { keepsVoters, storeHasTarget, targetNamed } from '../targets.ts';
 import { planForCopy } from './copies.ts';
 
-/** Clocks of the machine that plans and the one that applies may differ by so much. */
+/** The tolerated difference between the clocks of the machines that plan and apply. */
 const CLOCK_SKEW_MS = 5 * 60_000;
-/** After this long the world has probably moved on; apply looks for itself. */
+/** After this time, the data has probably changed. Apply checks that itself. */
 const OLD_MS = 24 * 3_600_000;
 
 /**
- * What is wrong with a plan taken for itself: a sealed plan can still be nonsense, when a program made it. Nothing on a
- * disk is looked at; whether the data is still as planned is for apply.
+ * Checks a plan for inconsistencies, which it can have despite a valid digest if another program wrote it. No data is
+ * read: apply checks whether the data still matches the plan.
  */
 export function lintPlan(plan: RecoveryPlan, now = new Date()): Finding[] {
   const found: Finding[] = [];
@@ -39,7 +39,7 @@ type ReportError = (rule: string, message: string, file?: string | null) => void
 function checkRange({ keepTo, why, source, outcome, target }: RecoveryPlan, bad: ReportError): void {
   const ranked = why.ranking.find((member) => member.label === source);
   if (ranked === undefined) {
-    bad('source-unranked', `the ranking does not name the source ${source}`);
+    bad('source-unranked', `the ranking does not list the source ${source}`);
     return;
   }
   if (ranked.disqualified !== null) bad('source-disqualified', `the source ${source} ${ranked.disqualified}`);
@@ -48,14 +48,14 @@ function checkRange({ keepTo, why, source, outcome, target }: RecoveryPlan, bad:
     ? Math.max(ranked.lastEntry.index, why.loss.safeTo, why.loss.inDoubt?.to ?? 0)
     : ranked.lastEntry.index;
   const known = Math.min(last, Math.max(why.loss.floor, ranked.commitFloor));
-  // A log that cannot be used is given up behind the snapshot: the loss says so, and has to be accepted.
+  // An unusable log is given up after the snapshot. That is a certain loss, which the operator has to accept.
   const floor = why.loss.verdict === 'certain' ? Math.min(known, why.loss.safeTo) : known;
   if (keepTo < floor) bad('below-floor', `keeps entries up to ${keepTo}, and ${floor} is known committed`);
   if (keepTo > last) bad('above-last', `keeps entries up to ${keepTo}, and the log ends at ${last}`);
   if (!mayLowerLastIndex && outcome.lastEntry.index < keepTo)
     bad('outcome-behind', `would end at ${outcome.lastEntry.index}, before the ${keepTo} it keeps`);
   if (outcome.commitIndex !== null && outcome.commitIndex > outcome.lastEntry.index)
-    bad('outcome-commit', `would call ${outcome.commitIndex} committed, past its own end ${outcome.lastEntry.index}`);
+    bad('outcome-commit', `would mark ${outcome.commitIndex} as committed, but ends at ${outcome.lastEntry.index}`);
   if (outcome.lastEntry.term < ranked.lastEntry.term)
     bad(
       'outcome-term',
@@ -71,10 +71,10 @@ function checkMembers(plan: RecoveryPlan, bad: ReportError): void {
   const twice = labels.filter((label, at) => labels.indexOf(label) !== at);
   if (twice.length > 0) bad('evidence-twice', `the evidence names ${twice.join(', ')} twice`);
   const own = ownNames(plan);
-  // The label of a disk is what the operator called it: it means the source only where no other member is called so.
+  // The operator chooses the labels, so a label identifies the source only if no other member has that name.
   if (!cluster.members.some((member) => (member.name === source || member.id === source) && !own.has(member.id)))
     own.add(source);
-  for (const id of dead) if (own.has(id)) bad('source-dead', `${id} is the source and called dead`);
+  for (const id of dead) if (own.has(id)) bad('source-dead', `${id} is the source, but is listed as dead`);
   for (const fence of fences)
     if (own.has(fence.id ?? fence.member)) bad('source-fenced', `the source ${fence.member} would be fenced`);
   for (const join of joins)
@@ -89,7 +89,7 @@ function checkMembers(plan: RecoveryPlan, bad: ReportError): void {
   if (!storeHasTarget(store, target)) bad('wrong-target', `a ${target} plan does not fit a ${store} store`);
 }
 
-/** Names and ids that mean the source; a new lineage gives it a new id beside its old one. */
+/** The names and ids of the source. In a new lineage it has both an old and a new id. */
 function ownNames(plan: RecoveryPlan): Set<string> {
   const { outcome, cluster } = plan;
   const own = new Set(outcome.voters);
@@ -106,15 +106,15 @@ function checkFiles({ files, dataDir, dead, cluster, source }: RecoveryPlan, bad
   if (dataDir !== null && !path.posix.isAbsolute(dataDir))
     bad('data-dir', `the data directory ${dataDir} is not an absolute path`);
   if (dataDir !== null && dataDir !== path.posix.normalize(dataDir).replace(/(?<=.)\/$/, ''))
-    bad('data-dir', `the data directory ${dataDir} is not spelled plainly`);
+    bad('data-dir', `the data directory ${dataDir} is not a normalised path`);
   if (dataDir === '/') bad('data-dir', 'the data directory is the root of the file system');
   const known = new Set([source, ...cluster.members.flatMap((member) => [member.id, member.name ?? member.id])]);
   const strangers = dead.filter((id) => !known.has(id));
   if (strangers.length > 0 && cluster.members.length > 0)
-    bad('dead-unknown', `called dead, but not members: ${strangers.join(', ')}`);
+    bad('dead-unknown', `listed as dead, but not members: ${strangers.join(', ')}`);
 }
 
-/** Each path lies below the data directory, and is there once. */
+/** Checks that each path is below the data directory and is listed once. */
 function checkPaths(files: readonly { path: string }[], twice: string, bad: ReportError): void {
   const seen = new Set<string>();
   for (const { path: file } of files) {
@@ -160,10 +160,7 @@ function checkDecisions({ targetMembers, overrides, why, steps, rollback }: Reco
     bad('rollback', 'its rollback is not a recover undo command');
 }
 
-/**
- * A plain path below a directory: relative, no empty parts, no `.` or `..`, nothing that only another system would take
- * apart.
- */
+/** Whether a path is relative and has no empty parts, `.`, `..`, backslashes or NUL characters. */
 function isBelow(file: string): boolean {
   return (
     file !== '' &&

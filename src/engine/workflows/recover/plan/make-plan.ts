@@ -19,10 +19,10 @@ import { type DirectoryUser, findDirectoryUsers } from '../../../places/director
 import { findProduct, storeNamed } from '../../../products/index.ts';
 import { type MemberId, quorumOf } from '../../../raft/core/types.ts';
 import { findWorkArea } from '../apply/work-area.ts';
-import { normalizeFacts, idNormalizer } from '../pick/facts.ts';
+import { checkDead } from '../pick/check-facts.ts';
+import { idNormalizer, normalizeFacts } from '../pick/facts.ts';
 import type { LastResort } from '../pick/last-resort.ts';
 import type { SurveyedDisk } from '../pick/open-survey.ts';
-import { checkDead } from '../pick/check-facts.ts';
 import type { PickOutcome } from '../pick/pick-outcome.ts';
 import { examine } from '../pick/pick.ts';
 import { isWhole } from '../pick/present-quorum.ts';
@@ -44,10 +44,10 @@ import {
 } from './refusals.ts';
 
 /**
- * Decides a recovery and writes nothing: which disk, up to where, what changes in which file, and what has to be true
- * for it. Lengthy where the data is, since every file of the source is read and hashed.
- * @throws {NoSourceError} When no disk can be the source (exit 9).
- * @throws {RefusedError} With the rule that stands in the way (exit 4).
+ * Plans a recovery without writing anything: the source, the last entry to keep, the changes to each file and the
+ * expected outcome. It can take a long time, because every file of the source is hashed.
+ * @throws {NoSourceError} If no member can be the source (exit 9).
+ * @throws {RefusedError} If a rule blocks the recovery (exit 4).
  */
 export async function makePlan(request: PlanRequest): Promise<RecoveryPlan> {
   const { report, disks } = request;
@@ -56,10 +56,10 @@ export async function makePlan(request: PlanRequest): Promise<RecoveryPlan> {
   const outcome = examine(evidences, facts);
   const kin = clusterSurveys(outcome);
   const used = new Set<string>();
-  const lifts: UseOverride = (rule) => request.overrides.includes(rule) && used.add(rule).has(rule);
+  const useOverride: UseOverride = (rule) => request.overrides.includes(rule) && used.add(rule).has(rule);
 
   refuseRunning(kin, (label) => findDirectoryUser(disks.find((disk) => disk.evidence.report.label === label)));
-  const ranked = chooseSource(report, outcome, request.source, lifts);
+  const ranked = chooseSource(report, outcome, request.source, useOverride);
   const disk = disks.find((disk) => disk.evidence.report.label === ranked.label);
   const survey = kin.find((survey) => survey.member.label === ranked.label);
   if (disk === undefined || survey === undefined)
@@ -73,11 +73,11 @@ export async function makePlan(request: PlanRequest): Promise<RecoveryPlan> {
   const serverId = requireServerId(survey, members);
   checkDead(facts.dead ?? [], kin, members, serverId);
   const isElsewhere = request.selfAddress !== null || request.newAddresses != null;
-  // Who gives other addresses says that the members cannot be started as they are.
-  // A cluster of one that only gets a higher revision loses no other member.
+  // An intact majority is no reason to refuse if new addresses are given, because it cannot start as it is. Nor is it
+  // for a cluster of one that only gets a higher revision.
   const isOnlyBump = (request.bumpRevision ?? 0) > 0 && members.length === 1;
-  if (!isElsewhere && !isOnlyBump) refusePresentQuorum(outcome.report, member.store, lifts);
-  refuseCertainLoss(loss, lifts);
+  if (!isElsewhere && !isOnlyBump) refusePresentQuorum(outcome.report, member.store, useOverride);
+  refuseCertainLoss(loss, useOverride);
 
   const resort = outcome.resort?.label === ranked.label ? outcome.resort : null;
   const known = {
@@ -97,7 +97,7 @@ export async function makePlan(request: PlanRequest): Promise<RecoveryPlan> {
   );
   refuseLostVoters(first, known.newAddresses);
   const copies: DraftedDisk[] = [];
-  // Where every voter stays, each disk that was read whole is changed alike; the others join again later.
+  // If all voters stay, each intact one gets the same change. The others join again later.
   for (const other of known.newAddresses === null ? [] : kin.filter((value) => value !== survey && isWhole(value))) {
     const further = disks.find((disk) => disk.evidence.report.label === other.member.label);
     if (further === undefined || other.member.role !== 'voter') continue;
@@ -108,8 +108,8 @@ export async function makePlan(request: PlanRequest): Promise<RecoveryPlan> {
 }
 
 /**
- * Several disks that each become a cluster of one would be worse than what is there. @throws {RefusedError}
- * `voters-not-kept`.
+ * Making each member its own cluster of one would be worse than doing nothing.
+ * @throws {RefusedError} `voters-not-kept`.
  */
 function refuseLostVoters({ draft, source }: DraftedDisk, addresses: Readonly<Record<MemberId, string>> | null): void {
   if (addresses === null || draft.outcome.voters.length >= Object.keys(addresses).length) return;
@@ -120,7 +120,7 @@ function refuseLostVoters({ draft, source }: DraftedDisk, addresses: Readonly<Re
   );
 }
 
-/** @throws {UsageError} For a store whose members find each other in another way. */
+/** @throws {UsageError} For a store whose addresses cannot be changed. */
 function resolveNewAddresses(
   { newAddresses }: PlanRequest,
   { store }: MemberReport,
@@ -131,7 +131,7 @@ function resolveNewAddresses(
   if (!storeNamed(store).traits.canChangeAddresses)
     throw new UsageError(
       `--new-address is for services on hashicorp/raft, and this is ${findProduct({ store, product: null })?.title ?? store}`,
-      'Let the old names lead to the new machines (DNS, /etc/hosts) and start the members. If that ' +
+      'Point the old names at the new machines (DNS, /etc/hosts) and start the members. If that ' +
         'is impossible, --self-address makes a cluster of one, which the others join',
     );
   return addressesById(newAddresses, kin, members);
@@ -140,7 +140,7 @@ function resolveNewAddresses(
 /** The statement of a pick assumes that entries in doubt are kept. */
 function lossAsDecided(loss: LossReport, inDoubt: 'keep' | 'drop'): LossReport {
   if (inDoubt === 'keep' || loss.inDoubt === null) return loss;
-  // Of a damaged disk, entries below the floor can be in doubt too; they are never cut.
+  // On a damaged member, entries below the floor can be in doubt too. They are never cut.
   const [from, to] = [Math.max(loss.inDoubt.from, loss.floor + 1), loss.inDoubt.to];
   if (from > to) return loss;
   return {
@@ -161,7 +161,7 @@ function decide(request: PlanRequest, known: PlanningFacts): Decision {
   const { survey, resort, loss, members, serverId, newAddresses, kin, planId, now } = known;
   const { report } = survey.evidence;
   const last = (resort?.last ?? report.heldTo ?? report.lastEntry).index;
-  // What this disk itself knows committed, or what others do and it holds, is never cut.
+  // An entry that this member holds is never cut if any member knows that it is committed.
   const floor = Math.min(last, Math.max(loss.floor, loss.safeTo, report.commitFloor, report.appliedIndex ?? 0));
   const inDoubt = resort?.salvage === null ? 'drop' : request.inDoubt;
   return {
@@ -205,7 +205,7 @@ function listMembers(member: MemberReport): PlannedMember[] {
   return (member.confState?.members ?? []).map(({ id, name, addresses, role }) => ({ id, name, addresses, role }));
 }
 
-/** How configurations name the source. @throws {RefusedError} `unknown-server`. */
+/** The source's id in the configuration. @throws {RefusedError} `unknown-server`. */
 function requireServerId({ member }: Survey, members: readonly PlannedMember[]): string {
   if (member.serverId !== null) return member.serverId;
   const [only] = members;
@@ -227,8 +227,9 @@ function randomHex(chars: number): string {
 const EXAMPLE = 'Give each voter its own: --new-address <member>=<host:port>';
 
 /**
- * The addresses by server id, from what the operator called the members: an id, a name, or the label of a disk.
- * @throws {UsageError} When a word names no voter, or a voter is left out. @throws {RefusedError} `majority-missing`.
+ * Maps the new addresses to server ids. The operator may name a member by its id, its name or its label.
+ * @throws {UsageError} If a name is unknown or a voter is left out.
+ * @throws {RefusedError} `majority-missing`.
  */
 export function addressesById(
   words: Readonly<Record<string, string>>,
@@ -248,7 +249,7 @@ export function addressesById(
       members.find((member) => spell(member.id) === id);
     if (found === undefined)
       throw new UsageError(
-        `--new-address ${word}=${address}: no member and no disk is called ${word}`,
+        `--new-address ${word}=${address}: no member has the name, id or label ${word}`,
         `Members: ${members.map(nameOf).join(', ')}`,
       );
     if (addresses[found.id] !== undefined) throw new UsageError(`--new-address names ${nameOf(found)} twice`, EXAMPLE);
@@ -285,9 +286,9 @@ function refuseMinority(kin: readonly Survey[], voters: readonly PlannedMember[]
   );
 }
 
-/** Everything worked out on the way to the plan. */
+/** The intermediate results from which the plan is assembled. */
 interface Parts extends DraftedDisk {
-  /** The further disks that are changed alike. */
+  /** The further members that get the same change. */
   copies: readonly DraftedDisk[];
   loss: LossReport;
   outcome: PickOutcome;
@@ -312,7 +313,7 @@ function assemblePlan(request: PlanRequest, parts: Parts): RecoveryPlan {
     ...planNotes({
       members: decision.members,
       loss,
-      // Nothing was left to decide: the loss says what is given up.
+      // The operator had no choice here, and the loss statement says what is given up.
       inDoubt: parts.outcome.resort?.salvage === null ? 'keep' : decision.inDoubt,
       keepTo: draft.keepTo ?? decision.keepTo,
       lastIndex: (parts.outcome.resort?.salvage?.lastEntry ?? member.heldTo ?? member.lastEntry).index,
@@ -398,9 +399,7 @@ function toPlannedCopy(draftedDisk: DraftedDisk, short: string): PlannedCopy {
   };
 }
 
-/**
- * A hash is planned only where nothing in the log changes what history is kept: then it is kept as the source has it.
- */
+/** A hash is planned only if no entry compacts history, so the source's compact revision still applies to it. */
 function plannedOutcome({ disk, draft: { outcome } }: DraftedDisk): PlannedOutcome {
   const kept = disk.evidence.report.state?.compactRevision;
   return outcome.stateHash === null || kept === undefined ? outcome : { ...outcome, compactRevision: kept };
@@ -433,7 +432,7 @@ function plannedSteps(draftedDisk: DraftedDisk, short: string): PlanStep[] {
       id: 'check',
       kind: 'check',
       target: at('new'),
-      // Where the log ends before what it held, only the new entry is left.
+      // If the log ends before its old first index, only the new entry is left.
       before: { firstIndex: Math.min(log.firstIndex, lastEntry.index) },
       after: { voters, lastEntry },
     },

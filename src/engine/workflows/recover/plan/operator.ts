@@ -1,6 +1,6 @@
 import os from 'node:os';
 
-/** Who runs this: `user@host`. */
+/** The user who runs this command, as `user@host`. */
 export function operatorName(): string {
   try {
     return `${os.userInfo().username}@${os.hostname()}`;

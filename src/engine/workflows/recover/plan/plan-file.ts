@@ -6,14 +6,12 @@ import { PLAN_FORMAT, PLAN_VERSION, type RecoveryPlan } from '../../../model/pla
 import { STORES } from '../../../products/index.ts';
 import { allTargets } from '../targets.ts';
 
-/** Longest plan that is read. Most of a plan is its list of files, 150 bytes each. */
+/** The size limit of a plan file. Most of a plan is its list of files, at about 150 bytes each. */
 export const MAX_PLAN_BYTES = 8 * 1024 ** 2;
 
 const AGAIN = `Make it again: ${commandText('recover plan', [placeholder('place...')])}`;
 
-/**
- * The file's text: `format` first, one line a top-level field, so that two plans can be told apart with plain diff too.
- */
+/** Formats a plan with `format` first and one line per top-level field, so that plain diff can compare two plans. */
 export function planText(plan: RecoveryPlan): string {
   const { format, version, ...rest } = plan;
   const lines = Object.entries({ format, version, ...rest }).map(
@@ -22,17 +20,15 @@ export function planText(plan: RecoveryPlan): string {
   return `{\n${lines.join(',\n')}\n}\n`;
 }
 
-/** Whether text begins like a plan; for telling files apart, not a check. */
+/** Whether a text begins like a plan. This tells files apart, and validates nothing. */
 export function looksLikePlan(head: string): boolean {
   return head.trimStart().startsWith('{') && head.includes(`"${PLAN_FORMAT}"`);
 }
 
 /**
- * Reads a plan's text. Whether what it says makes sense is `lintPlan`'s question. The schema library is loaded here, on
- * the first plan.
- * @throws {CorruptDataError} When it is too long, not JSON, or not a plan.
- * @throws {RefusedError} `plan-newer` when a newer version wrote it, `plan-edited` when it was changed after it was
- * sealed.
+ * Parses and validates a plan, loading the schema on first use. `lintPlan` checks whether its content makes sense.
+ * @throws {CorruptDataError} If it is too long, is not JSON or not a plan, or names an unknown store or target.
+ * @throws {RefusedError} `plan-newer` if a newer version wrote it; `plan-edited` if it does not match its digest.
  */
 export async function parsePlan(text: string, file: string): Promise<RecoveryPlan> {
   if (Buffer.byteLength(text) > MAX_PLAN_BYTES)
@@ -61,7 +57,7 @@ export async function parsePlan(text: string, file: string): Promise<RecoveryPla
   if (plan === undefined) {
     const [issue] = error.issues;
     const problem = [issue?.path.map(String).join('.'), issue?.message].filter(Boolean).join(': ');
-    throw new CorruptDataError(file, 0, `is not a whole plan of version ${PLAN_VERSION}: ${problem}`, AGAIN);
+    throw new CorruptDataError(file, 0, `is not a valid plan of version ${PLAN_VERSION}: ${problem}`, AGAIN);
   }
   refuseUnknown(
     file,
@@ -105,14 +101,14 @@ function parseJson(text: string, file: string): unknown {
     throw new CorruptDataError(
       file,
       Buffer.byteLength(text.slice(0, at)),
-      at >= text.length ? 'ends early: it is not whole JSON' : 'is not JSON from here on',
+      at >= text.length ? 'ends early: the JSON is incomplete' : 'is not JSON from here on',
       AGAIN,
       { cause },
     );
   }
 }
 
-/** Where the text stops being the beginning of some JSON: the engine tells only sometimes, so halves are tried. */
+/** Finds the first invalid character by bisection, because `JSON.parse` does not always report a position. */
 function errorIndex(text: string): number {
   let [sound, broken] = [0, text.length + 1];
   while (broken - sound > 1) {

@@ -2,19 +2,18 @@ import type { LossReport } from '../../../model/pick-report.ts';
 import type { PlannedMember } from '../../../model/plan.ts';
 import { quorumOf } from '../../../raft/core/types.ts';
 
-/** What the notes are made of. */
 export interface NoteFacts {
   readonly members: readonly PlannedMember[];
   readonly loss: LossReport;
   readonly inDoubt: 'keep' | 'drop';
   readonly keepTo: number;
   readonly lastIndex: number;
-  /** False where the store keeps no commit index, so that only snapshots prove. */
+  /** False if the store keeps no commit index, so that only snapshots prove that entries are committed. */
   readonly keepsCommit: boolean;
   readonly targetMembers: number;
 }
 
-/** What a reviewer should know besides the plan's own lines: one sentence each, the most important first. */
+/** Notes for the reviewer of a plan, one sentence each, the most important first. */
 export function planNotes(facts: NoteFacts): string[] {
   return [...decisionNotes(facts), ...sizeNotes(facts), ...regionNotes(facts)];
 }
@@ -79,13 +78,13 @@ const WITH_ZONE = new RegExp(`(?:^|[^a-z0-9])((?:${CONTINENTS})(?:-gov)?-(?:${DI
 const AZURE_DIRECTIONS = 'north|west|east|south|central|southeast|northcentral|southcentral|westcentral';
 const AZURE = new RegExp(`(?:^|[^a-z0-9])((?:${AZURE_DIRECTIONS})(?:europe|us|asia|india)\\d?)(?![a-z])`);
 
-/** The region a name or address speaks of; null when it does not. */
+/** The cloud region that a name or address mentions, if any. */
 function guessRegion(text: string): string | null {
   const lower = text.toLowerCase();
   return WITH_ZONE.exec(lower)?.[1] ?? AZURE.exec(lower)?.[1] ?? null;
 }
 
-/** Members by region, where names or addresses tell of two or more; else null. */
+/** Groups the members by region. Returns null unless their names or addresses mention at least two. */
 function groupByRegion(members: readonly PlannedMember[]): Map<string, string[]> | null {
   const found = new Map<string, string[]>();
   for (const member of members) {

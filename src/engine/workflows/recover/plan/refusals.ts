@@ -13,29 +13,29 @@ import type { Survey } from '../pick/survey.ts';
 
 export type PlanOverride = (typeof OVERRIDES)['recover plan'][number];
 
-/** No disk can be the source: `recover pick` says why for each. */
+/** No member can be the source. `recover pick` gives the reason for each. */
 export class NoSourceError extends InspectorError {
   readonly code = 'NO_CANDIDATE';
   readonly exitCode = EXIT['no-candidate'];
 }
 
-/** Whether a rule was lifted; asking is what makes it one that is recorded. */
+/** Returns whether the operator lifted a rule. If so, the call also records the override in the plan. */
 export type UseOverride = (rule: PlanOverride) => boolean;
 
-/** The surveyed disks of the cluster that is meant; those of other clusters are left out. */
+/** The surveyed members of the chosen cluster. Members of other clusters are left out. */
 export function clusterSurveys({ ranking, surveys }: PickOutcome): Survey[] {
   return ranking.order.flatMap((candidate) => surveys.find((survey) => survey.member === candidate.member) ?? []);
 }
 
 /**
- * @param userOf Who has a member's directory open, where it is on this machine.
- * @throws {RefusedError} `process-running`: a member that runs may acknowledge more this very moment.
+ * @param findUser Finds the process that has a member's directory open on this machine.
+ * @throws {RefusedError} `process-running`, because a running member may acknowledge more writes at any moment.
  */
-export function refuseRunning(kin: readonly Survey[], userOf: (label: string) => DirectoryUser | null): void {
+export function refuseRunning(kin: readonly Survey[], findUser: (label: string) => DirectoryUser | null): void {
   const running = kin.map(({ evidence }) => evidence.report).filter((report) => report.running !== null);
   const [first] = running;
   if (first === undefined) return;
-  const user = userOf(first.label);
+  const user = findUser(first.label);
   const whose = running
     .map((label) => `${label.label}${label.running?.pid == null ? '' : ` (pid ${label.running.pid})`}`)
     .join(', ');
@@ -52,16 +52,16 @@ export function refuseRunning(kin: readonly Survey[], userOf: (label: string) =>
 }
 
 /**
- * The source: the pick's, or another one that the operator insists on. None that is disqualified, so none below what is
- * known committed.
- * @throws {NoSourceError} When the pick names none. @throws {RefusedError} `source-disqualified`, `below-floor`,
- * `other-source`, `no-such-source`.
+ * Chooses the source that the pick names, or another one that the operator insists on. It is never a disqualified
+ * member, or one that lacks a committed entry.
+ * @throws {NoSourceError} If the pick names none.
+ * @throws {RefusedError} `source-disqualified`, `below-floor`, `other-source`, `no-such-source`.
  */
 export function chooseSource(
   report: PickReport,
   { ranking }: PickOutcome,
   asked: string | undefined,
-  lifts: UseOverride,
+  useOverride: UseOverride,
 ): RankedMember {
   if (report.source === null)
     throw new NoSourceError(
@@ -82,7 +82,7 @@ export function chooseSource(
       `${wanted} cannot be the source: it ${ranked.disqualified}`,
       `The pick is ${report.source}; leave --source out`,
     );
-  // The ranking lets such a disk stand where it would have lost anyway; to insist on it is another thing.
+  // The ranking does not disqualify such a member if it would lose anyway, but it must not be chosen by hand.
   const lacks = ranking.order.find((candidate) => candidate.member.label === wanted)?.lacks ?? null;
   if (lacks)
     throw new RefusedError(
@@ -90,10 +90,10 @@ export function chooseSource(
       `${wanted} lacks entry ${lacks.index}, which ${lacks.provenBy.join(', ') || 'you'} proved committed and another disk holds`,
       `The pick is ${report.source}; leave --source out`,
     );
-  if (wanted !== report.source && !lifts('other-source')) {
+  if (wanted !== report.source && !useOverride('other-source')) {
     throw new RefusedError(
       'other-source',
-      `${wanted} is not the disk that recovers most: that is ${report.source}`,
+      `${wanted} is not the best source: ${report.source} recovers more`,
       `Leave --source out. If ${report.source} cannot be used, add --override other-source; the plan then lists the loss`,
     );
   }
@@ -101,18 +101,22 @@ export function chooseSource(
 }
 
 /** @throws {RefusedError} `certain-loss`. */
-export function refuseCertainLoss(loss: LossReport, lifts: UseOverride): void {
-  if (loss.verdict !== 'certain' || lifts('certain-loss')) return;
+export function refuseCertainLoss(loss: LossReport, useOverride: UseOverride): void {
+  if (loss.verdict !== 'certain' || useOverride('certain-loss')) return;
   throw new RefusedError(
     'certain-loss',
     `committed data would certainly be lost. ${loss.statement}`,
-    'Look for another disk before anything else. To accept the loss: --override certain-loss',
+    "First look for another member's data. To accept the loss: --override certain-loss",
   );
 }
 
-/** A majority that is whole needs no recovery, only to be started. @throws {RefusedError} `quorum-present`. */
-export function refusePresentQuorum({ nothingToRecover }: PickReport, store: StoreName, lifts: UseOverride): void {
-  if (nothingToRecover === undefined || lifts('quorum-present')) return;
+/** An intact majority only needs to be started. @throws {RefusedError} `quorum-present`. */
+export function refusePresentQuorum(
+  { nothingToRecover }: PickReport,
+  store: StoreName,
+  useOverride: UseOverride,
+): void {
+  if (nothingToRecover === undefined || useOverride('quorum-present')) return;
   const isOne = nothingToRecover.start.length === 1;
   throw new RefusedError(
     'quorum-present',
@@ -125,7 +129,7 @@ export function refusePresentQuorum({ nothingToRecover }: PickReport, store: Sto
   );
 }
 
-/** What recovering from a disk other than the pick's loses: the same rules, asked for that disk. */
+/** Assesses the loss for a source other than the one that the pick chose, by the same rules. */
 export function lossFrom(label: string, outcome: PickOutcome, facts: OperatorFacts): LossReport {
   const kin = clusterSurveys(outcome);
   const source = kin.find((survey) => survey.member.label === label);
@@ -144,12 +148,12 @@ export function lossFrom(label: string, outcome: PickOutcome, facts: OperatorFac
   });
 }
 
-/** What the pick's source holds and this one does not, as a sentence; null when nothing. */
+/** A sentence about the entries that the pick's source holds and this member lacks; null if there are none. */
 export function leftBehind(label: string, pick: string, outcome: PickOutcome): string | null {
   const pair = outcome.pairs.find((pair) => [pair.a, pair.b].includes(label) && [pair.a, pair.b].includes(pick));
   const range = pair?.a === pick ? pair.onlyInA : pair?.onlyInB;
   const source = clusterSurveys(outcome).find((survey) => survey.member.label === label);
-  // What a state machine that is ahead of its log has applied is not left behind.
+  // Entries that this member's state machine has applied are kept, even if its log lacks them.
   const from = Math.max(
     range?.from ?? 0,
     source && highestHeldIndex(source) > source.member.last.index ? highestHeldIndex(source) + 1 : 0,

@@ -4,20 +4,19 @@ import os from 'node:os';
 import { listFiles } from '../../../system/tree.ts';
 import { memberOps, memberScope } from './data-directory.ts';
 
-/** Drawn anew at each boot: two machines made of one image have the same files, and must not draw the same ids. */
+/** It changes at each boot. Two machines cloned from one image have the same files, and must not draw the same ids. */
 const BOOT_ID = '/proc/sys/kernel/random/boot_id';
 
 /**
- * A source of chance that begins anew the same way as long as the machine, the directory and what was decided are the
- * same: what a preview draws is then what is carried out. A write to the directory, an undo or a copy of it draw other
- * ids.
+ * A random source that repeats as long as the machine, the directory and the decisions are the same, so that the run
+ * uses the ids that the preview showed. After a write, an undo or a copy of the directory, it gives other ids.
  */
 export async function repeatableHex(dataDir: string, decided: unknown): Promise<(chars: number) => string> {
   const scope = await memberScope(dataDir, null);
   let seed: Buffer | null = null;
   let drawn = 0;
   return (chars) => {
-    // Not before something is drawn: whether this is a data directory at all has been found out by then.
+    // The seed is computed on first use, by when planning has checked that this is a data directory.
     seed ??= computeSeed(dataDir, scope, decided);
     let hex = '';
     while (hex.length < chars) hex += crypto.createHash('sha256').update(seed).update(String(drawn++)).digest('hex');
@@ -37,7 +36,7 @@ function computeSeed(dataDir: string, scope: string[] | null, decided: unknown):
     .digest();
 }
 
-/** The directory itself, which no copy shares; its times change with what is made in it. */
+/** Values that no copy of the directory shares, and that change when a file is created in it. */
 function directoryIdentity(dataDir: string): string {
   const { dev, ino, birthtimeNs, ctimeNs } = fs.statSync(dataDir, { bigint: true });
   return [dev, ino, birthtimeNs, ctimeNs].join(' ');

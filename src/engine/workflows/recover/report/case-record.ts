@@ -72,25 +72,25 @@ const verificationSchema = z.object({
   endpoints: tolerantList(z.string()),
 });
 
-/** Everything a case directory knows of one plan. */
+/** Everything that a case directory records about one plan. */
 export interface CaseRecord {
   caseDir: string;
   plan: RecoveryPlan;
   planFile: string;
   planText: string;
   transcript: TranscriptLine[];
-  /** Of this plan only, in order. */
+  /** The journal lines of this plan, in order. */
   events: CaseEvent[];
   rehearsal: z.output<typeof rehearsalSchema> | null;
   verification: z.output<typeof verificationSchema> | null;
   artefacts: { name: string; sha256: string }[];
-  /** What could not be read and why, one sentence each: a report says so and is made all the same. */
+  /** One sentence for each thing that could not be read. The report lists them and is written anyway. */
   problems: string[];
 }
 
 /**
- * Reads a case directory; nothing in it is changed. Lines that cannot be read, results of another plan and files too
- * large to be ours are left out, and `problems` says so.
+ * Reads a case directory. Unreadable lines, results of another plan and oversized files are left out and listed in
+ * `problems`.
  */
 export async function readCase(
   caseDir: string,
@@ -107,7 +107,7 @@ export async function readCase(
     planFile,
     // Files of earlier versions may hold a password, and a report is made to be passed on.
     planText: hideSecrets(planText),
-    // Telling what was done is no part of it.
+    // Writing a report is not part of the recovery.
     transcript: validItems(transcriptSchema, readJsonLines(caseDir, CASE_TRANSCRIPT, problems)).filter(
       (line) => !isVerb(line, 'report'),
     ),
@@ -156,7 +156,7 @@ function readCaseFile(caseDir: string, name: string, most: number, problems: str
   }
 }
 
-/** Digests of the case's files. Two of them grow with each command: their names say how many bytes were hashed. */
+/** Hashes the files of the case. Two of them grow with each command, so their names say how many bytes were hashed. */
 async function hashArtefacts(caseDir: string, planFile: string, problems: string[]): Promise<CaseRecord['artefacts']> {
   const artefacts: CaseRecord['artefacts'] = [];
   const isElsewhere = path.relative(caseDir, planFile).startsWith('..');
@@ -197,18 +197,18 @@ function isVerb(line: Pick<TranscriptLine, 'command'>, verb: string): boolean {
   return new RegExp(`^\\S+ recover ${verb}(?: |$)`).test(line.command);
 }
 
-/** When the parts of a recovery happened, as far as the case tells; milliseconds since the epoch. */
+/** When the stages of a recovery happened according to the case, in milliseconds since the epoch. */
 export interface Milestones {
   /** The first command on the case, else the plan. */
   readonly beganMs: number;
   readonly plannedMs: number;
-  /** Of the last apply. */
+  /** The start of the last apply. */
   readonly applyMs: number | null;
   readonly appliedMs: number | null;
   readonly undoneMs: number | null;
-  /** End of the last `recover verify` that ended well. */
+  /** The end of the last successful `recover verify`. */
   readonly verifiedMs: number | null;
-  /** The last event of the recovery; looking at the case later is none. */
+  /** The last event of the recovery. Commands that only read the case later do not count. */
   readonly endMs: number;
 }
 
@@ -218,7 +218,7 @@ export function lastRun(events: readonly CaseEvent[]): CaseEvent[] {
   return start === -1 ? [] : events.slice(start);
 }
 
-/** Whether the last apply was taken back: nothing of it is left to verify, to fence or to undo. */
+/** Whether the last apply was undone, so that there is nothing left to verify, fence or undo. */
 export function wasUndone({ appliedMs, undoneMs }: Pick<Milestones, 'appliedMs' | 'undoneMs'>): boolean {
   return undoneMs !== null && (appliedMs === null || undoneMs >= appliedMs);
 }

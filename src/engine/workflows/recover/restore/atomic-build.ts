@@ -16,14 +16,14 @@ import {
 import { listTree } from '../../../system/tree.ts';
 import { followLink } from '../apply/work-area.ts';
 
-/** Ends the name of the directory where it is built: a run that was killed leaves only that. */
+/** The suffix of the directory in which the result is built. A killed run leaves nothing else. */
 const SUFFIX = '.restore';
 
 /**
- * Makes a whole new directory or none. `build` fills one on the filesystem of its place, everything in it is made
- * durable, `check` looks at it, and renames give it its place. An empty directory, perhaps a mount point, is filled,
- * and its owner owns the new files. What a killed run left is finished or removed first.
- * @throws {RefusedError} `not-empty` when something is there.
+ * Creates a directory completely or not at all. `build` fills a temporary one on the same filesystem, which is synced,
+ * passed to `check` and renamed into place. An existing empty directory, such as a mount point, is filled instead, and
+ * its owner owns the new files. The remains of a killed run are finished or removed first.
+ * @throws {RefusedError} `not-empty` if the target holds anything.
  */
 export async function buildAtomically<T>(
   into: string,
@@ -44,13 +44,13 @@ export async function buildAtomically<T>(
     for (const { path: below } of listTree(directory, ops)) syncPath(ops, path.join(directory, below));
     syncPath(ops, directory);
     await check(directory, built);
-    // Another process may have made or filled it meanwhile: a rename would go over an empty directory without a word.
+    // Another process may have created or filled it meanwhile, and a rename would silently replace an empty directory.
     if (!isThere && ops.facts(target) !== null) throw taken(target, ops);
     refuseTaken(target, ops);
     moveIntoPlace(ops, home, directory, target);
     return built;
   } finally {
-    // What is whole and only half moved is finished by the next run.
+    // A complete result that was only partly moved is kept, so that the next run can finish the move.
     if (findUnmoved(ops, home) === null) removeTree(ops, home);
     release();
     syncPath(ops, path.dirname(home));
@@ -58,9 +58,9 @@ export async function buildAtomically<T>(
 }
 
 /**
- * Finishes or removes what a run that was killed left, and refuses when the place is taken: before the snapshot is read
- * for a long time.
- * @throws {RefusedError} `not-empty`, also when it was finished just now.
+ * Finishes or removes what a killed run left, and refuses a target that is not empty. Call it before the snapshot is
+ * verified, which can take a long time.
+ * @throws {RefusedError} `not-empty`, also if this call has just finished an earlier restore.
  */
 export function cleanUpInterruptedRestore(into: string, ops: FileOps = REAL_FILES): void {
   const target = followLink(path.resolve(into));
@@ -71,7 +71,7 @@ export function cleanUpInterruptedRestore(into: string, ops: FileOps = REAL_FILE
       if (resumeMove(ops, home, target, SUFFIX))
         throw new RefusedError(
           'not-empty',
-          `${target} is whole now: an earlier run had ended before its last step, which was done just now`,
+          `${target} is now complete: this run finished the last step of an earlier one`,
           `Check it: ${commandText('inspect member', [target])}. To restore another ` +
             `snapshot, name another directory`,
         );
@@ -82,7 +82,7 @@ export function cleanUpInterruptedRestore(into: string, ops: FileOps = REAL_FILE
   refuseTaken(target, ops);
 }
 
-/** The owner of an empty directory is who is going to use it: the server, not the administrator who restores. */
+/** Gives the files to the owner of the empty target, who is the server's user and not the administrator. */
 function giveTo(directory: string, target: string, ops: FileOps): void {
   const owner = ops.facts(target);
   if (owner === null) return;
@@ -91,7 +91,7 @@ function giveTo(directory: string, target: string, ops: FileOps): void {
     try {
       ops.setOwner(path.join(directory, below), owner.uid, owner.gid);
     } catch (error) {
-      // Only root can give files away; who may write here without that is to use them.
+      // Only root can give files away. Any other user who may write here is assumed to run the server.
       if ((error as NodeJS.ErrnoException).code !== 'EPERM') throw error;
       return;
     }
@@ -99,8 +99,8 @@ function giveTo(directory: string, target: string, ops: FileOps): void {
 }
 
 /**
- * Two runs must not build in one place: one would give its name to what the other has half done. A simulated disk has
- * one run only.
+ * Keeps two runs from building in one place, where one could publish the other's unfinished files. A simulated disk has
+ * only one run and needs no lock.
  * @throws {RefusedError} `restore-running`.
  */
 function lockRestore(home: string, ops: FileOps): () => void {
@@ -111,19 +111,19 @@ function lockRestore(home: string, ops: FileOps): () => void {
     return () => lock.release();
   } catch (cause) {
     const { code } = cause as NodeJS.ErrnoException;
-    // Made or removed by another run in this very moment.
+    // Another run has just created or removed the directory.
     const isRace = code === 'EEXIST' || code === 'ENOENT';
     if (!isRace && !(cause instanceof RefusedError)) throw cause;
     throw new RefusedError(
       'restore-running',
-      `another run is making this directory, in ${home}`,
+      `another run is creating this directory, in ${home}`,
       'Wait until it has ended, or stop it and run this again',
       { cause },
     );
   }
 }
 
-/** @throws {RefusedError} `not-empty` for all but an empty directory, and nothing. */
+/** @throws {RefusedError} `not-empty` unless the target is missing or an empty directory. */
 export function refuseTaken(target: string, ops: FileOps = REAL_FILES): void {
   if (readTargetState(ops, followLink(target), SUFFIX) === 'taken') throw taken(target, ops);
 }

@@ -1,10 +1,4 @@
-import type {
-  EtcdRestoreFacts,
-  Recipe,
-  Regrowth,
-  RestoredMember,
-  RestoreRequest,
-} from '../../../disk/restore-recipe.ts';
+import type { Recipe, Regrowth, RestoredMember, RestoreFacts, RestoreRequest } from '../../../disk/restore-recipe.ts';
 import { isWholeCopy } from '../../../disk/snapshots/check-list.ts';
 import { RefusedError, UsageError } from '../../../errors.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
@@ -22,18 +16,16 @@ import { verifySnapshotPath } from '../../snapshot/index.ts';
 import { openPlainSnapshot, type PlainSnapshot } from '../../snapshot/unpack.ts';
 import { buildAtomically, cleanUpInterruptedRestore, refuseTaken } from './atomic-build.ts';
 
-export type { RestoreRequest };
-
-/** The answer of `snapshot restore`. */
-export interface RestoreReport extends EtcdRestoreFacts {
+/** The result of `snapshot restore`. */
+export interface RestoreReport extends RestoreFacts {
   state: 'preview' | 'restored';
   snapshot: SnapshotFileReport;
   into: string;
   member: RestoredMember;
   checks: CheckLine[];
-  /** How it is started: one line, quoted for a shell where it is a command. */
+  /** How to start the member, in one line. A command is quoted for a shell. */
   start: string;
-  /** What has to be known before it is started. */
+  /** What the operator has to know before starting it. */
   notes: string[];
   /** What to do on every other host of the old cluster before it is started. */
   otherHosts: ManualStep[];
@@ -49,10 +41,10 @@ export function restoreFindings({ kubernetes, alarms }: RestoreReport): Finding[
 export const UNVERIFIED = 'unverified-snapshot';
 
 /**
- * Makes the data directory of a cluster of one from a snapshot file, whole or not at all; the file is only read. What
- * it does not hold is lost: where a member's own directory still exists, `recover plan` keeps more.
+ * Restores a snapshot as the data directory of a cluster of one, completely or not at all. Later writes are lost, so
+ * `recover plan` keeps more if a member's data directory still exists.
  * @throws {RefusedError} `bad-snapshot`, `unverified-snapshot`, `no-restore`, `not-empty`.
- * @throws {UsageError} When something has to be named.
+ * @throws {UsageError} If a required id or address is missing.
  */
 export async function restoreSnapshot(request: RestoreRequest, ops: FileOps = REAL_FILES): Promise<RestoreReport> {
   if (!request.act) refuseTaken(request.into, ops);
@@ -75,15 +67,15 @@ export async function restoreSnapshot(request: RestoreRequest, ops: FileOps = RE
   await buildAtomically(
     request.into,
     (directory) => recipe.build(directory),
-    async (directory) => {
-      checks = await recipe.check(directory);
+    async (directory, built) => {
+      checks = recipe.check(directory, built);
     },
     ops,
   );
   return { ...report, state: 'restored', member: recipe.member, start: recipe.start, checks };
 }
 
-/** The snapshot where it can be read: unpacked where it is packed, and the only one of a directory that was named. */
+/** Makes the snapshot readable. It unpacks a packed file, and finds the only snapshot in a directory. */
 async function openSnapshot(
   file: string,
   snapshot: SnapshotFileReport,
@@ -131,7 +123,7 @@ async function findRecipe(snapshot: SnapshotFileReport, request: RestoreRequest,
   }
   throw new RefusedError(
     'no-restore',
-    `a snapshot of format ${snapshot.format} cannot be made a data directory`,
+    `a snapshot of format ${snapshot.format} cannot be restored as a data directory`,
     'Start an empty server of its kind and use its own restore: nomad operator snapshot ' +
       'restore, vault operator raft snapshot restore',
   );

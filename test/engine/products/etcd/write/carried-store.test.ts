@@ -78,6 +78,6 @@ describe('a v2 store that is taken over', () => {
     assert.equal(holdsV2Keys(source), false);
     fs.writeFileSync(path.join(root, 'odd.snap'), 'nothing of the kind');
     using odd = FileSource.open(path.join(root, 'odd.snap'));
-    assert.throws(() => holdsV2Keys(odd), /begins like no snapshot of etcd/);
+    assert.throws(() => holdsV2Keys(odd), /does not begin like an etcd snapshot/);
   });
 });

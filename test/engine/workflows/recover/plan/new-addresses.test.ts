@@ -117,7 +117,7 @@ describe('a plan for members that all live at new addresses', () => {
       name: 'a name that no member has',
       labels: ['node-1', 'node-2'],
       addresses: { ...ALL, n4: 'd:1' },
-      message: /no member and no disk is called n4/,
+      message: /no member has the name, id or label n4/,
     },
     {
       name: 'one address for two',

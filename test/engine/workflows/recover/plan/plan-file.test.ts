@@ -72,11 +72,11 @@ describe('plan files', () => {
       );
     };
     await corrupt('', 0, /ends early/);
-    await corrupt(planText(plan).slice(0, 100), 100, /not whole JSON/);
+    await corrupt(planText(plan).slice(0, 100), 100, /the JSON is incomplete/);
     await corrupt('{"ä": ?}', 7, /is not JSON from here on/);
     for (const text of ['null', '[]', '1', '{}', '{"format":"raft-inspector/evidence","version":1}'])
       await corrupt(text, 0, /not a recovery plan/);
-    await corrupt(JSON.stringify({ ...plan, extra: 1 }), 0, /not a whole plan of version 1.*extra/i);
+    await corrupt(JSON.stringify({ ...plan, extra: 1 }), 0, /not a valid plan of version 1.*extra/i);
     await corrupt(JSON.stringify({ ...plan, keepTo: -1 }), 0, /keepTo/);
     await corrupt(JSON.stringify({ ...plan, files: undefined }), 0, /files/);
     await corrupt(

@@ -1,11 +1,8 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import {
-  restoreSnapshot,
-  type RestoreReport,
-  type RestoreRequest,
-} from '../../../../../src/engine/workflows/recover/restore/restore.ts';
+import { restoreSnapshot, type RestoreReport } from '../../../../../src/engine/workflows/recover/restore/restore.ts';
+import type { RestoreRequest } from '../../../../../src/engine/disk/restore-recipe.ts';
 import { CONSUL_ID, unpackConsul } from '../../../../helpers/broken-consul.ts';
 import { madeMember, withSnapshot } from '../../../products/hashicorp/recover/made-members.ts';
 import { removeAll, scratch } from '../../../products/hashicorp/recover/recover-directory.ts';

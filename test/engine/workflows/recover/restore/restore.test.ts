@@ -6,7 +6,8 @@ import { etcdReader } from '../../../../../src/engine/products/etcd/disk/reader.
 import { verifySnapshotPath } from '../../../../../src/engine/workflows/snapshot/index.ts';
 import { buildAtomically } from '../../../../../src/engine/workflows/recover/restore/atomic-build.ts';
 import { etcdIds } from '../../../../../src/engine/products/etcd/recover/restore.ts';
-import { restoreSnapshot, type RestoreRequest } from '../../../../../src/engine/workflows/recover/restore/restore.ts';
+import { restoreSnapshot } from '../../../../../src/engine/workflows/recover/restore/restore.ts';
+import type { RestoreRequest } from '../../../../../src/engine/disk/restore-recipe.ts';
 import { consulBinary, consulPorts, startConsul } from '../../../../helpers/consul-server.ts';
 import { unpackCase } from '../../../../helpers/corpus.ts';
 import { etcd36, etcdBinaries, etcdBinariesMissing, type EtcdMinor } from '../../../../helpers/etcd-binaries.ts';
@@ -134,7 +135,7 @@ describe('snapshot restore', function () {
       restoreSnapshot(
         request(path.join(unpackCase('consul/snapshot-archives-187'), 'good.snap'), { into: path.join(root, 'y') }),
       ),
-      /has to be named/,
+      /of the restored server are required/,
     );
     assert.deepEqual(fs.readdirSync(root), ['new']);
   });
