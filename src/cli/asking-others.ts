@@ -8,7 +8,7 @@ import { findProduct } from '../engine/products/index.ts';
 import { clientEnvironment } from './client-environment.ts';
 import { readPem, readToken } from './credential-files.ts';
 import { checkEndpoint, withTls } from './endpoints.ts';
-import { flagsIn, listOf, type Values } from './flags.ts';
+import { flagsIn, splitCommas, type Values } from './flags.ts';
 
 const { certificates, text, texts } = flagsIn('CONNECTION TO THE OTHER MEMBERS');
 
@@ -42,9 +42,11 @@ export async function askingWorld(
       ? (optional(readPem, known?.[name]) ?? optional(readPem, client?.[name]))
       : readPem(given[name]);
   const tls = { ca: pem('cacert'), certificate: pem('cert'), key: pem('key') };
-  const typed = listOf(given.endpoint ?? []);
+  const typed = splitCommas(given.endpoint ?? []);
   for (const endpoint of typed) checkEndpoint(endpoint, kind);
-  const others = [...(plan.connection?.endpoints ?? []), ...listOf([client?.endpoints ?? ''])].map(withoutCredentials);
+  const others = [...(plan.connection?.endpoints ?? []), ...splitCommas([client?.endpoints ?? ''])].map(
+    withoutCredentials,
+  );
   const endpoints = [...new Set([...typed, ...others])];
   const tokenFile = given['token-file'];
   return {

@@ -183,7 +183,7 @@ export function shortestPlanName(file: string, caseDir: string, given: string | 
 /** The plan whose id begins with `word`, in the given case or in any case here. */
 function planOfId(word: string, given: string | undefined): string {
   const files = (given === undefined ? caseDirectories() : [findCase(given)]).flatMap(planFiles);
-  const found = /^[0-9a-f-]{4,36}$/.test(word) ? files.filter((file) => idOf(file).startsWith(word)) : [];
+  const found = /^[0-9a-f-]{4,36}$/.test(word) ? files.filter((file) => readPlanId(file).startsWith(word)) : [];
   if (found.length > 1)
     throw new UsageError(`${word} matches several plans: ${found.join(', ')}`, 'Name the plan file');
   if (found[0] !== undefined) return found[0];
@@ -200,7 +200,7 @@ function planOfId(word: string, given: string | undefined): string {
 }
 
 /** The id in the text; empty if there is none. Opening the plan checks the rest. */
-function idOf(file: string): string {
+function readPlanId(file: string): string {
   try {
     return /"planId"\s*:\s*"([0-9a-f-]{36})"/.exec(readPlanText(file))?.[1] ?? '';
   } catch (error) {

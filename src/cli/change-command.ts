@@ -1,6 +1,6 @@
 import { EXIT, InspectorError } from '../engine/errors.ts';
 import { BaseCommand, type EarlyEnd } from './base-command.ts';
-import { telling } from './failure.ts';
+import { withPartialResult } from './failure.ts';
 import type { Command } from '../engine/model/command.ts';
 
 /** A run that was interrupted after its first change. */
@@ -25,7 +25,7 @@ export abstract class ChangeCommand<T> extends BaseCommand<T> {
   protected override earlyError(reason: EarlyEnd): InspectorError {
     const error = super.earlyError(reason);
     if (this.underWay === null) return error;
-    return telling(
+    return withPartialResult(
       new PartlyDoneError(
         `${reason === 'interrupt' ? 'interrupted' : error.message}: the last change may still take effect`,
         'You can run it again: nothing is done twice',

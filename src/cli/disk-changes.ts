@@ -7,7 +7,7 @@ import { type OnStep, type Prepared, toRefusal, reportedStep } from '../engine/w
 import type { Answer } from './answer.ts';
 import { isLabMember, refusalFindings } from './after-apply.ts';
 import { consentTo, executeFlags } from './consent.ts';
-import { telling } from './failure.ts';
+import { withPartialResult } from './failure.ts';
 import type { Style } from './render/style.ts';
 import { type Command, commandText, placeholder, type ToolCommand, withFlags } from '../engine/model/command.ts';
 import { findWorkArea } from '../engine/workflows/recover/apply/work-area.ts';
@@ -166,7 +166,7 @@ export class DiskChanges<Report extends ApplyReport | UndoReport> {
   /** Attaches the partial result to an error. A refusal changed nothing and gets none. */
   private told(error: InspectorError, data: Report, next: Command[]): InspectorError {
     const isAnswered = [EXIT.drift, EXIT.partial, EXIT.findings].some((exit) => exit === error.exitCode);
-    return isAnswered ? telling(error, { data, next }) : error;
+    return isAnswered ? withPartialResult(error, { data, next }) : error;
   }
 
   private answerWith(disks: readonly Disk<Report>[]): Report {
@@ -195,7 +195,7 @@ export interface DisksOfPlan {
  * All disks of a plan on this host, and the commands for the others.
  * @param isOne Whether the command line names a single disk, by its place or that of its result.
  */
-export function disksOf(
+export function locateDisks(
   { plan, file }: Pick<OpenedPlan, 'plan' | 'file'>,
   verb: 'apply' | 'status' | 'undo',
   isOne: boolean,

@@ -14,7 +14,7 @@ export const encryptionFlags = {
 
 export type EncryptionFlagValues = Partial<Interfaces.InferredFlags<typeof encryptionFlags>>;
 
-export function keySourceOf(flags: EncryptionFlagValues): KeySource | undefined {
+export function parseKeySource(flags: EncryptionFlagValues): KeySource | undefined {
   const { 'encryption-key-file': keyFile, 'encryption-key-command': keyCommand } = flags;
   if (keyFile !== undefined && keyCommand !== undefined)
     throw new UsageError('--encryption-key-file and --encryption-key-command exclude each other', 'Use one of them');
@@ -23,6 +23,6 @@ export function keySourceOf(flags: EncryptionFlagValues): KeySource | undefined 
 
 /** To be spread into the options of a reader. */
 export function keysFrom(flags: EncryptionFlagValues): { keys?: Keyring } {
-  const source = keySourceOf(flags);
+  const source = parseKeySource(flags);
   return source === undefined ? {} : { keys: readKeyring(source) };
 }

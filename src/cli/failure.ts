@@ -29,16 +29,16 @@ export interface Failure {
 }
 
 /** The partial result of a command that failed, and the commands to run next. */
-export interface Told {
+export interface PartialResult {
   readonly data: unknown;
   readonly next: readonly Command[];
 }
 
-const TOLD = new WeakMap<Error, Told>();
+const PARTIAL_RESULTS = new WeakMap<Error, PartialResult>();
 
 /** Attaches a partial result to an error, and returns the error. */
-export function telling<E extends Error>(error: E, answer: Told): E {
-  TOLD.set(error, answer);
+export function withPartialResult<E extends Error>(error: E, answer: PartialResult): E {
+  PARTIAL_RESULTS.set(error, answer);
   return error;
 }
 
@@ -48,7 +48,7 @@ export function telling<E extends Error>(error: E, answer: Told): E {
  */
 export function toFailure(thrown: unknown, command: string): Failure {
   if (thrown instanceof InspectorError) {
-    const { data, next } = TOLD.get(thrown) ?? { data: null, next: thrown.next };
+    const { data, next } = PARTIAL_RESULTS.get(thrown) ?? { data: null, next: thrown.next };
     return {
       exit: thrown.exitCode,
       body: plainBody(errorBody(thrown)),
@@ -57,7 +57,7 @@ export function toFailure(thrown: unknown, command: string): Failure {
       next: formatNext(next),
     };
   }
-  if (isComplaint(thrown)) {
+  if (isParseError(thrown)) {
     const usage = usageError(thrown, command);
     return { exit: usage.exitCode, body: errorBody(usage), next: formatNext(usage.next) };
   }
@@ -79,7 +79,7 @@ function plainBody(body: ErrorBody): ErrorBody {
 }
 
 /** An error from oclif's parser. It has the exit code 2, and may name the flags or arguments concerned. */
-interface Complaint extends Error {
+interface ParseError extends Error {
   /** Flags that do not exist. */
   readonly flags?: readonly string[];
   /** Arguments that are missing, by name, or words that are too many. */
@@ -87,11 +87,11 @@ interface Complaint extends Error {
   readonly parse?: { readonly input?: { readonly flags?: object } };
 }
 
-function isComplaint(thrown: unknown): thrown is Complaint {
+function isParseError(thrown: unknown): thrown is ParseError {
   return thrown instanceof Error && (thrown as { oclif?: { exit?: number } }).oclif?.exit === EXIT.usage;
 }
 
-function usageError({ message, flags, args, parse }: Complaint, command: string): UsageError {
+function usageError({ message, flags, args, parse }: ParseError, command: string): UsageError {
   const next = [helpCommand(command as CommandId)];
   const hint = 'See its help';
   const [flag] = flags ?? [];
@@ -150,14 +150,14 @@ export interface Run {
   startedAt: Date;
 }
 
-function schemaOf(command: string): string {
+function schemaName(command: string): string {
   return `raft-inspector/${command === '' ? 'root' : command.replaceAll(' ', '-')}/v1`;
 }
 
 /** The fields before the answer. */
 export function envelopeHead(run: Run): Pick<Envelope<never>, 'schema' | 'command' | 'version' | 'startedAt'> {
   return {
-    schema: schemaOf(run.command),
+    schema: schemaName(run.command),
     command: run.command,
     version: run.version,
     startedAt: run.startedAt.toISOString(),

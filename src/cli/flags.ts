@@ -64,7 +64,7 @@ export function givenFlags<F extends Interfaces.FlagInput>(definitions: F, value
 }
 
 /** The values of a flag that may be repeated or hold a comma-separated list. */
-export function listOf(words: readonly string[]): string[] {
+export function splitCommas(words: readonly string[]): string[] {
   return words.flatMap((word) => word.split(',').map((part) => part.trim())).filter((part) => part !== '');
 }
 

@@ -51,7 +51,7 @@ export const REAL_TIME = {
 };
 
 /** Rules that `--override` names have to be ones that this command can lift. @throws {UsageError} For any other. */
-export function overridesOf(given: readonly string[], liftable: readonly string[]): Set<string> {
+export function checkOverrides(given: readonly string[], liftable: readonly string[]): Set<string> {
   for (const rule of given) {
     if (!liftable.includes(rule)) {
       throw new UsageError(

@@ -6,7 +6,7 @@ import type { ClusterKind, LiveCluster } from '../engine/live/cluster.ts';
 import { type ClientEnvironment, clientEnvironment, isNamedIn } from './client-environment.ts';
 import { readPem, readToken, renewableToken } from './credential-files.ts';
 import { checkEndpoint, withTls } from './endpoints.ts';
-import { flagsIn, givenFlags, listOf, type Values } from './flags.ts';
+import { flagsIn, givenFlags, splitCommas, type Values } from './flags.ts';
 import type { ConnectionFlags } from '../engine/model/command.ts';
 
 const { certificates, text, texts } = flagsIn('CLUSTER');
@@ -118,10 +118,10 @@ async function resolveConnection(
   isReadOnly: boolean,
 ): Promise<[ClusterKind, Connection]> {
   const asked = flags['cluster-kind'];
-  const own = listOf(flags.endpoint ?? [env['RAFT_INSPECTOR_ENDPOINTS'] ?? '']);
+  const own = splitCommas(flags.endpoint ?? [env['RAFT_INSPECTOR_ENDPOINTS'] ?? '']);
   const client = own.length > 0 ? undefined : kindInEnvironment(asked, env);
   const theirs = client === undefined ? null : clientEnvironment(client, env).endpoints;
-  const named = [...new Set(own.length > 0 ? own : listOf([theirs ?? '']))];
+  const named = [...new Set(own.length > 0 ? own : splitCommas([theirs ?? '']))];
   const likelyKind = asked ?? PREFERRED_KIND;
   const likely = clientEnvironment(likelyKind, env);
   if (named.length === 0 && likely.discovery !== null)

@@ -10,7 +10,7 @@ import { presentFailure } from './present.ts';
 import { helpCommand, PROGRAM } from '../engine/model/command.ts';
 
 /** Commands that are bundled into the program, instead of being read from the package's directory. */
-export interface Carried {
+export interface BundledCommands {
   plugins: NonNullable<Interfaces.Options['plugins']>;
 }
 
@@ -18,13 +18,13 @@ export interface Carried {
  * Runs one command line. The framework's own dispatcher is not used: it answers an unknown verb of a known topic with
  * the topic's help and exit 0.
  */
-export async function main(words: string[], root: URL, carried?: Carried): Promise<void> {
+export async function main(words: string[], root: URL, carried?: BundledCommands): Promise<void> {
   settings.enableAutoTranspile = false;
   let run: Run = { command: '', version: 'unknown', startedAt: new Date() };
   try {
     const config = await Config.load({ root: fileURLToPath(root), userPlugins: false, devPlugins: false, ...carried });
     run = { ...run, version: config.version };
-    const { asked, isHelp } = readCommandLine(words, catalogueOf(config.commands));
+    const { asked, isHelp } = readCommandLine(words, buildCatalogue(config.commands));
     refuseUnknown(asked);
     if (asked.kind === 'command') run = { ...run, command: asked.id.replaceAll(':', ' ') };
     if (asked.kind === 'command' && !isHelp) {
@@ -40,7 +40,7 @@ export async function main(words: string[], root: URL, carried?: Carried): Promi
   }
 }
 
-function catalogueOf(commands: readonly Command.Loadable[]): Catalogue {
+function buildCatalogue(commands: readonly Command.Loadable[]): Catalogue {
   const flags: Record<string, boolean> = {};
   for (const { name, char, aliases = [], type } of commands.flatMap((command) => Object.values(command.flags)))
     for (const word of [...[name, ...aliases].map((long) => `--${long}`), ...(char === undefined ? [] : [`-${char}`])])
@@ -69,7 +69,7 @@ function isGlobal(flag: string): boolean {
 }
 
 /** The package information of a program that has its commands bundled in. */
-export interface Cargo {
+export interface BundledPackage {
   readonly root: string;
   readonly pjson: Interfaces.PJSON;
   readonly manifest: Interfaces.Manifest;
@@ -77,7 +77,7 @@ export interface Cargo {
 }
 
 /** Presents the bundled commands to oclif as a plugin. */
-export async function carriedCommands(cargo: Cargo): Promise<Carried> {
+export async function loadBundledCommands(cargo: BundledPackage): Promise<BundledCommands> {
   const { root, pjson, manifest } = cargo;
   const { commands: _directory, ...oclif } = pjson.oclif;
   const plugin = new Plugin({ root, isRoot: true, ignoreManifest: true, pjson: { ...pjson, oclif } });

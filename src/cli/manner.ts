@@ -4,7 +4,7 @@ import { isTerminal, terminalWidth } from './output.ts';
 import { createStyle, type Style, wantsColour } from './render/style.ts';
 
 /** The output format and styles of this run. */
-export interface Manner {
+export interface OutputOptions {
   format: Format;
   quiet: boolean;
   verbose: boolean;
@@ -21,7 +21,10 @@ export interface Manner {
  * errors
  * must be printed in the right format too.
  */
-export function manner(argv: readonly string[] = process.argv.slice(2), env: NodeJS.ProcessEnv = process.env): Manner {
+export function manner(
+  argv: readonly string[] = process.argv.slice(2),
+  env: NodeJS.ProcessEnv = process.env,
+): OutputOptions {
   const words = wordsBeforeData(argv);
   const asked = FORMATS.find((format) => format === valueIn(words, '--format')) ?? 'table';
   const format = words.includes('--json') ? 'json' : asked;

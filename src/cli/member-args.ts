@@ -39,7 +39,7 @@ export function checkNewMember(id: string, address: string): void {
  * The address given, or the one a practice cluster knows. @throws {UsageError} When there is none, or it is not
  * host:port.
  */
-export async function addressOf(id: string, given: string | undefined, lab: string | undefined): Promise<string> {
+export async function resolveAddress(id: string, given: string | undefined, lab: string | undefined): Promise<string> {
   if (given !== undefined) return checkAddress(given);
   if (lab === undefined)
     throw new UsageError(`no address given for ${id}`, 'Add it after the id, as host:port: 10.0.0.14:7001');

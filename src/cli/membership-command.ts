@@ -20,7 +20,7 @@ import { caseDirectory } from '../engine/workflows/recover/case/case-directory.t
 import type { Answer } from './answer.ts';
 import { ChangeCommand } from './change-command.ts';
 import { changeFlags, consentTo, executeFlags } from './consent.ts';
-import { changedNothing, overridesOf, REAL_TIME, withCluster } from './live-command.ts';
+import { changedNothing, checkOverrides, REAL_TIME, withCluster } from './live-command.ts';
 import { liveFlags, type OpenedCluster } from './live-flags.ts';
 import { escapeControl } from './escape.ts';
 import { writeError } from './output.ts';
@@ -151,7 +151,7 @@ interface Planned {
 export abstract class MembershipCommand extends ChangeCommand<MembershipChangeReport> {
   protected async change(flags: FlagValues, use: MembershipUse): Promise<Answer<MembershipChangeReport>> {
     // Every refusal here is the cluster's own and protects its data: none can be lifted.
-    overridesOf(this.globals.override, []);
+    checkOverrides(this.globals.override, []);
     return withCluster(flags, async (opened) => {
       const { cluster, isLab } = opened;
       const found = await cluster.memberList({ timeoutMs: use.timeoutMs });
@@ -175,9 +175,9 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
       if (plan.steps.every((step) => step.isDone)) {
         const [first] = plan.steps;
         const given = new Map(first === undefined || use.awaits === null ? [] : [[use.awaits, first.target]]);
-        return answerOf(planned, 'already', nextCommands(use, opened, given));
+        return buildAnswer(planned, 'already', nextCommands(use, opened, given));
       }
-      const preview = answerOf(planned, 'preview', [again]);
+      const preview = buildAnswer(planned, 'preview', [again]);
       if (pendingChange !== null) {
         const what = `another membership change (entry ${pendingChange.index}) is not committed yet`;
         const fix = 'Wait for it: only one change can run at a time';
@@ -226,14 +226,14 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
     const whole = { ...run, steps: [...run.steps, ...(wait?.steps ?? [])], failure };
     if (failure === null) {
       const third = use.awaits === null && !opened.isLab ? thirdVoterCommands(plan, opened.connection) : [];
-      return answerOf(planned, 'done', [...nextCommands(use, opened, run.given), ...third], whole, journal?.file);
+      return buildAnswer(planned, 'done', [...nextCommands(use, opened, run.given), ...third], whole, journal?.file);
     }
     const resume = run.failure === null ? command('member wait', [use.awaits ?? ''], opened.connection) : again;
-    const answer = answerOf(planned, 'partial', [resume], whole, journal?.file);
+    const answer = buildAnswer(planned, 'partial', [resume], whole, journal?.file);
     const fix = failure instanceof InspectorError ? failure.hint : '';
     return {
       ...answer,
-      findings: [...(answer.findings ?? []), finding(ruleOf(failure), 'error', failure.message, { fix })],
+      findings: [...(answer.findings ?? []), finding(findingRule(failure), 'error', failure.message, { fix })],
     };
   }
 }
@@ -265,7 +265,7 @@ async function caughtUp(
 }
 
 /** @param run Null where nothing was run. */
-function answerOf(
+function buildAnswer(
   { opened, plan, settings, machine, isAsked }: Planned,
   state: ChangeState,
   next: Command[],
@@ -354,7 +354,7 @@ function nextCommands(
   return assignsIds ? [command('member wait', [member], connection), promote] : [promote];
 }
 
-function ruleOf(error: Error): string {
+function findingRule(error: Error): string {
   if (error instanceof RefusedError) return error.rule;
   return error instanceof InspectorError ? error.code.toLowerCase().replaceAll('_', '-') : 'failed';
 }

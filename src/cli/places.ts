@@ -26,7 +26,7 @@ const MAX_ENTRIES = 1000;
  * Improves the error for a place that is a snapshot or the parent of data directories, by suggesting the right command.
  * @param id The command to suggest with the right directories.
  */
-async function withWaysOut(
+async function suggestRightPlaces(
   opened: readonly OpenedMember[],
   id: 'inspect member' | 'recover pick',
 ): Promise<OpenedMember[]> {
@@ -105,7 +105,7 @@ export async function openNamed(
     ...(walDir === undefined ? {} : { walDir }),
     ...(flags.from === undefined ? {} : { from: flags.from }),
   });
-  return withWaysOut(opened, command);
+  return suggestRightPlaces(opened, command);
 }
 
 /**

@@ -3,7 +3,7 @@ import type { RecoveryPlan } from '../engine/model/plan.ts';
 import { type Finding, finding } from '../engine/model/finding.ts';
 import { UsageError } from '../engine/errors.ts';
 import { refuseCredentials } from './endpoints.ts';
-import { flagsIn, givenFlags, listOf, type Values } from './flags.ts';
+import { flagsIn, givenFlags, splitCommas, type Values } from './flags.ts';
 
 const helpGroup = 'PLAN';
 const { choice, count, text, texts } = flagsIn(helpGroup);
@@ -50,8 +50,8 @@ type Source = { from?: string | undefined };
 type PlanFlagValues = Interfaces.InferredFlags<typeof planFlags>;
 
 /** The flags as `makePlan` takes them, with what the server's own configuration says. */
-export async function decisionsOf(flags: PlanFlagValues & Values<typeof connectionFlags> & Source) {
-  const addresses = [flags['self-address'] ?? [], listOf(flags.endpoint ?? [])].flat();
+export async function readPlanChoices(flags: PlanFlagValues & Values<typeof connectionFlags> & Source) {
+  const addresses = [flags['self-address'] ?? [], splitCommas(flags.endpoint ?? [])].flat();
   for (const address of addresses) refuseCredentials(address);
   const server = await configured(flags);
   return {
@@ -60,16 +60,16 @@ export async function decisionsOf(flags: PlanFlagValues & Values<typeof connecti
     newClusterId: flags['new-cluster-id'],
     bumpRevision: flags['bump-revision'] ?? null,
     selfAddress: flags['self-address'] ?? null,
-    newAddresses: newAddressesOf(flags),
+    newAddresses: parseNewAddresses(flags),
     raftProtocol: flags['raft-protocol'] ?? null,
     targetMembers: flags['target-members'],
-    connection: connectionOf(flags, server?.connection ?? null),
+    connection: mergeConnection(flags, server?.connection ?? null),
     quotaBytes: server?.quotaBytes ?? null,
   };
 }
 
 /** @throws {UsageError} If a value is not `<member>=<host:port>`, or `--self-address` is given too. */
-function newAddressesOf(flags: PlanFlagValues): Record<string, string> | null {
+function parseNewAddresses(flags: PlanFlagValues): Record<string, string> | null {
   const words = flags['new-address'] ?? [];
   if (words.length === 0) return null;
   if (flags['self-address'] !== undefined)
@@ -95,13 +95,13 @@ function newAddressesOf(flags: PlanFlagValues): Record<string, string> | null {
 }
 
 /** Flags take precedence over the server's configuration. Null if neither gives a connection. */
-function connectionOf(
+function mergeConnection(
   flags: Values<typeof connectionFlags>,
   known: RecoveryPlan['connection'],
 ): RecoveryPlan['connection'] {
   if (Object.keys(givenFlags(connectionFlags, flags)).length === 0) return known;
   const { endpoint, cacert = known?.cacert, cert = known?.cert, key = known?.key } = flags;
-  const endpoints = endpoint === undefined ? (known?.endpoints ?? []) : listOf(endpoint);
+  const endpoints = endpoint === undefined ? (known?.endpoints ?? []) : splitCommas(endpoint);
   return { endpoints, cacert: cacert ?? null, cert: cert ?? null, key: key ?? null };
 }
 

@@ -12,7 +12,7 @@ import {
 } from './failure.ts';
 import { escapeControl, escapeLine } from './escape.ts';
 import { holdsLazy, jsonPieces, toJson, toYaml } from './json-stream.ts';
-import type { Manner } from './manner.ts';
+import type { OutputOptions } from './manner.ts';
 import { ClosedPipe, Output, terminalWidth, writeAll, writeError } from './output.ts';
 import type { Style } from './render/style.ts';
 import { displayWidth, wrapAfter } from './render/text.ts';
@@ -24,7 +24,7 @@ const FULL_WIDTH = 100;
 const NEVER_LIFTED: readonly string[] = ['process-running', 'apply-running', 'others-alive'];
 
 /** The exit code of an answer. Call it after the lazy parts have been read, because they may add findings. */
-export function exitOf(answer: Answer<unknown>): ExitCode {
+export function exitCodeFor(answer: Answer<unknown>): ExitCode {
   const codes: ExitCode[] = [...(answer.exits ?? [])];
   if (answer.findingsDecide !== false && answer.findings?.some((finding) => finding.severity === 'error') === true)
     codes.push(EXIT.findings);
@@ -32,7 +32,7 @@ export function exitOf(answer: Answer<unknown>): ExitCode {
 }
 
 /** Prints an answer and returns the exit code. */
-export async function present<T>(answer: Answer<T>, run: Run, manner: Manner): Promise<ExitCode> {
+export async function present<T>(answer: Answer<T>, run: Run, manner: OutputOptions): Promise<ExitCode> {
   const output = new Output();
   let failure: Failure | undefined;
   try {
@@ -40,17 +40,22 @@ export async function present<T>(answer: Answer<T>, run: Run, manner: Manner): P
     output.flush();
   } catch (error) {
     // The reader closed the pipe. Exit silently, with the code for what has been read so far.
-    if (error instanceof ClosedPipe) return exitOf(answer);
+    if (error instanceof ClosedPipe) return exitCodeFor(answer);
     throw error;
   }
-  const exit = failure ? strongestExit([failure.exit, exitOf(answer)]) : exitOf(answer);
+  const exit = failure ? strongestExit([failure.exit, exitCodeFor(answer)]) : exitCodeFor(answer);
   if (failure) showFailure(failure, manner);
   const steps = manner.format === 'table' ? answer.nextSteps : undefined;
   if (!manner.quiet) writeError(closing(steps ?? formatNext(answer.next), exit, manner));
   return exit;
 }
 
-async function print<T>(answer: Answer<T>, run: Run, manner: Manner, output: Output): Promise<Failure | undefined> {
+async function print<T>(
+  answer: Answer<T>,
+  run: Run,
+  manner: OutputOptions,
+  output: Output,
+): Promise<Failure | undefined> {
   let failure: Failure | undefined;
   const onError = (error: unknown): void => {
     if (error instanceof ClosedPipe) throw error;
@@ -58,7 +63,7 @@ async function print<T>(answer: Answer<T>, run: Run, manner: Manner, output: Out
   };
   const envelope = (): Envelope<T> => ({
     ...envelopeHead(run),
-    ...envelopeEnd(run, exitOf(answer)),
+    ...envelopeEnd(run, exitCodeFor(answer)),
     data: answer.data,
     findings: answer.findings ?? [],
     next: formatNext(answer.next),
@@ -89,7 +94,7 @@ async function print<T>(answer: Answer<T>, run: Run, manner: Manner, output: Out
 }
 
 /** Writes each row or frame immediately, because someone is waiting for it. An error becomes the last row. */
-async function printLive(live: LiveAnswer, run: Run, manner: Manner): Promise<Failure | undefined> {
+async function printLive(live: LiveAnswer, run: Run, manner: OutputOptions): Promise<Failure | undefined> {
   const isScreen = manner.format === 'table' && manner.style.terminal;
   try {
     if (isScreen) await printFrames(live, manner);
@@ -103,7 +108,7 @@ async function printLive(live: LiveAnswer, run: Run, manner: Manner): Promise<Fa
   }
 }
 
-async function printFrames(live: LiveAnswer, manner: Manner): Promise<void> {
+async function printFrames(live: LiveAnswer, manner: OutputOptions): Promise<void> {
   let shown = 0;
   let width = terminalWidth();
   // Read for each frame: people resize their terminal while they watch.
@@ -133,7 +138,7 @@ function* lazyDocument(
   yield `${opening},\n  "data": `;
   yield* jsonPieces(answer.data, onError, 1);
   const failure = failed();
-  const exit = failure ? strongestExit([failure.exit, exitOf(answer)]) : exitOf(answer);
+  const exit = failure ? strongestExit([failure.exit, exitCodeFor(answer)]) : exitCodeFor(answer);
   const rest: Partial<Envelope<never>> & { error?: ErrorBody } = {
     findings: answer.findings ?? [],
     next: formatNext(answer.next),
@@ -143,7 +148,7 @@ function* lazyDocument(
   yield `,${toJson(rest, 2).slice(1)}`;
 }
 
-function* markdown(answer: Answer<unknown>, run: Run, manner: Manner): Generator<string> {
+function* markdown(answer: Answer<unknown>, run: Run, manner: OutputOptions): Generator<string> {
   yield `## ${PROGRAM} ${run.command}`;
   yield '';
   yield '```text';
@@ -160,14 +165,14 @@ function* markdown(answer: Answer<unknown>, run: Run, manner: Manner): Generator
       yield `| ${[finding.severity, finding.rule, finding.member, finding.file, finding.byteOffset, finding.message].map(cell).join(' | ')} |`;
   }
   yield '';
-  yield `Exit ${exitOf(answer)}, ${exitName(exitOf(answer))}.`;
+  yield `Exit ${exitCodeFor(answer)}, ${exitName(exitCodeFor(answer))}.`;
 }
 
 /** The last lines of the output: the next commands, and the exit code unless it is 0. */
 export function closing(
   next: readonly string[],
   exit: ExitCode,
-  manner: Pick<Manner, 'errorStyle' | 'errorColour'>,
+  manner: Pick<OutputOptions, 'errorStyle' | 'errorColour'>,
   rule?: string,
 ): string {
   const isFinal = rule !== undefined && NEVER_LIFTED.includes(rule);
@@ -186,7 +191,7 @@ export function closing(
 }
 
 /** Prints an error and its hint on stderr. Lines are wrapped only on a terminal. */
-export function showFailure(failure: Failure, { errorStyle, errorColour, verbose }: Manner): void {
+export function showFailure(failure: Failure, { errorStyle, errorColour, verbose }: OutputOptions): void {
   const { body, exit, stack } = failure;
   const { terminal, width, bad, dim } = errorStyle;
   const fit = (head: string, text: string): string[] =>
@@ -204,7 +209,7 @@ export function showFailure(failure: Failure, { errorStyle, errorColour, verbose
 /**
  * Prints a failure on stderr, and also its envelope on stdout if the format has one. Returns the exit code.
  */
-export async function presentFailure(failure: Failure, run: Run, manner: Manner): Promise<ExitCode> {
+export async function presentFailure(failure: Failure, run: Run, manner: OutputOptions): Promise<ExitCode> {
   if (manner.format === 'json' || manner.format === 'ndjson' || manner.format === 'yaml') {
     const { data = null, next } = failure;
     const envelope = { ...errorEnvelope(run, failure.exit, failure.body), data, next };

@@ -21,7 +21,7 @@ import { shortId } from './consent.ts';
 import { withCluster } from './live-command.ts';
 import { lastingEndpoints, lastingFlags } from './lasting-connection.ts';
 import { type LiveFlagValues, liveFlags, type OpenedCluster } from './live-flags.ts';
-import { addressOf, checkMemberId } from './member-args.ts';
+import { resolveAddress, checkMemberId } from './member-args.ts';
 import { settingsFor } from './membership-command.ts';
 import { readUpgradePlan } from './upgrade-file.ts';
 import { command, commandText, type ConnectionFlags, placeholder, unquoted } from '../engine/model/command.ts';
@@ -191,7 +191,7 @@ export function runbookOfReplacement(flags: ReplaceFlags, timeoutMs: number): Pr
     const name = checkMemberId(flags.by ?? sameName(old, list, productNamed(kind).membership.assignsIds), kind);
     const isInPlace = name === nameOf(list, old.id);
     const given = flags.address ?? (isInPlace ? old.addresses[0] : undefined);
-    const address = checkPeerAddress(kind, await addressOf(name, given, flags.lab));
+    const address = checkPeerAddress(kind, await resolveAddress(name, given, flags.lab));
     const request: MembershipRequest = { kind: 'replace', old: isInPlace ? name : old.id, id: name, name, address };
     const start =
       flags.lab === undefined ? startCommand(kind, settingsFor(request, list, kind), name, list.machine) : [];

@@ -11,7 +11,7 @@ import { PROGRAM } from '../engine/model/command.ts';
 import { shellQuote } from '../engine/model/shell-quote.ts';
 
 /** What a run says while it works, on stderr: each step as it begins, and what its commands print. */
-export function talkOf(
+export function createRunbookReporter(
   { steps }: RunbookFile,
   isQuiet: boolean,
   clear: () => void,
@@ -42,7 +42,7 @@ export function talkOf(
 }
 
 /** `--answer <step>=<text>` by step. @throws {UsageError} For a step that is not there, or an answer left to fill in. */
-export function answersOf(given: readonly string[], steps: readonly FileStep[]): Map<string, string> {
+export function parseAnswers(given: readonly string[], steps: readonly FileStep[]): Map<string, string> {
   return new Map(
     given.map((word) => {
       const [, id = word, text = ''] = /^([^=]+)=(.*)$/s.exec(word) ?? [];
@@ -68,7 +68,7 @@ export function checkSteps(flag: string, ids: readonly string[], steps: readonly
 }
 
 /** Asks on a terminal; null when there is none, or when nothing was typed. */
-export async function askPerson(question: string): Promise<string | null> {
+export async function askOperator(question: string): Promise<string | null> {
   if (!isTerminal(0) || !isTerminal(2)) return null;
   const { default: inquirer } = await import('inquirer');
   const prompt = inquirer.createPromptModule({ output: process.stderr });

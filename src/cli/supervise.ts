@@ -40,7 +40,7 @@ export interface ThreadData {
  * stays free to answer Ctrl-C (exit 5) and to keep `--timeout` (exit 6) at once, however large or hostile the file is.
  */
 export async function run(words: string[], root: URL): Promise<void> {
-  if (looksOnly(words)) return supervise(words, root);
+  if (isReadOnlyCommand(words)) return supervise(words, root);
   const { main } = await import('./main.ts');
   await main(words, root);
   exitSoon();
@@ -55,7 +55,7 @@ export function exitSoon(): void {
 }
 
 /** Whether these words name a command that only reads members. */
-export function looksOnly(words: readonly string[]): boolean {
+export function isReadOnlyCommand(words: readonly string[]): boolean {
   const { asked, isHelp } = readCommandLine(words, READING);
   return asked.kind === 'command' && !isHelp;
 }
@@ -84,7 +84,7 @@ export function supervise(words: string[], root: URL, entry = new URL('./thread.
       await Promise.race([worker.terminate(), new Promise((late) => setTimeout(late, TERMINATE_MS))]);
       process.exit(await endEarly(reason, command, Atomics.load(stage, 0) === 1, error));
     };
-    const timer = deadlineOf(words);
+    const timer = readTimeout(words);
     const alarm = timer === undefined ? undefined : setTimeout(() => void stop('timeout'), timer);
     process.on('SIGINT', () => void stop('interrupt'));
     worker.once('error', (error) => void stop('crash', error));
@@ -122,7 +122,7 @@ function scratchRoot(): string | undefined {
 }
 
 /** `--timeout` in milliseconds; an invalid value is ignored here, and the command reports it. */
-function deadlineOf(words: readonly string[]): number | undefined {
+function readTimeout(words: readonly string[]): number | undefined {
   const text = valueIn(wordsBeforeData(words), '--timeout');
   try {
     return text === undefined ? undefined : parseDuration(text);

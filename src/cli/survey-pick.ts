@@ -11,7 +11,7 @@ import { openNamed, type PlaceFlagValues, refuseUnpermitted, wrongPlaces } from 
 import { hashKey, type Redaction } from './escape.ts';
 import type { LogPosition } from '../engine/raft/core/types.ts';
 import { UsageError } from '../engine/errors.ts';
-import { flagsIn, listOf, type Values } from './flags.ts';
+import { flagsIn, splitCommas, type Values } from './flags.ts';
 import type { MemberReport } from '../engine/model/member-report.ts';
 import {
   hasRestorableDb,
@@ -74,7 +74,7 @@ function factsFrom(flags: FactFlagValues, labels: readonly string[]): OperatorFa
     noMembershipChange: (flags.attest ?? []).includes('no-membership-change'),
     ids,
     voters: flags.voters,
-    dead: listOf([flags.dead ?? '']),
+    dead: splitCommas([flags.dead ?? '']),
   };
 }
 

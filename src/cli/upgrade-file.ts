@@ -7,7 +7,7 @@ import { withBoundedAliases } from '../engine/system/yaml-aliases.ts';
 import { UPGRADE_PLAN, type UpgradePlan } from '../engine/workflows/upgrade/upgrade-plan.ts';
 import type { LiveFlagValues } from './live-flags.ts';
 import { toYaml } from './json-stream.ts';
-import { commandText, placeholder, type Command } from '../engine/model/command.ts';
+import { type Command, commandText, placeholder } from '../engine/model/command.ts';
 import { unreadFindings } from '../engine/live/unread-endpoints.ts';
 import { finding, type Finding } from '../engine/model/finding.ts';
 import type { UpgradeReport } from '../engine/workflows/upgrade/upgrade-report.ts';
@@ -47,13 +47,13 @@ export async function readUpgradePlan(file: string): Promise<UpgradePlan> {
 }
 
 /** How to connect: flags typed now override those in the plan. */
-export function connectionOf(plan: UpgradePlan, given: LiveFlagValues): LiveFlagValues {
+export function planConnection(plan: UpgradePlan, given: LiveFlagValues): LiveFlagValues {
   const typed = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
   return { ...plan.connection, ...typed } as LiveFlagValues;
 }
 
 /** @throws {RefusedError} `wrong-cluster`. */
-export function refuseOther(
+export function refuseOtherCluster(
   { kind, clusterId }: UpgradePlan,
   list: Pick<MemberList, 'clusterId'>,
   cluster: Pick<LiveCluster, 'kind'>,

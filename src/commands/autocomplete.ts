@@ -4,7 +4,7 @@ import type { Answer } from '../cli/answer.ts';
 import { UsageError } from '../engine/errors.ts';
 import { BaseCommand } from '../cli/base-command.ts';
 import { completionScript, type Shell, SHELLS } from '../cli/completion/scripts.ts';
-import { type ManifestCommand, vocabularyOf } from '../cli/completion/vocabulary.ts';
+import { type ManifestCommand, buildVocabulary } from '../cli/completion/vocabulary.ts';
 
 export interface CompletionData {
   shell: Shell;
@@ -33,7 +33,7 @@ It does not run this tool, so completion is fast.`;
     const { catalogue } = await import('../engine/workflows/drill/scenarios/index.ts');
     const drills = catalogue().map(({ name }) => name);
     const commands = this.config.commands as unknown as ManifestCommand[];
-    const lines = completionScript(shell, vocabularyOf(commands, { 'drill:run': drills, 'drill:init': drills }));
+    const lines = completionScript(shell, buildVocabulary(commands, { 'drill:run': drills, 'drill:init': drills }));
     return { data: { shell, script: `${lines.join('\n')}\n` }, screen: () => lines };
   }
 }

@@ -1,6 +1,6 @@
 import { getAsset } from 'node:sea';
 import type { Interfaces } from '@oclif/core';
-import { carriedCommands, type Carried } from '../cli/main.ts';
+import { loadBundledCommands, type BundledCommands } from '../cli/main.ts';
 
 /** Where the package would lie if it were installed: nothing is read there. */
 export const PACKAGE = '/raft-inspector/';
@@ -10,8 +10,8 @@ export function packageJson(): Interfaces.PJSON {
 }
 
 /** The commands inside the executable. */
-export function carriedParts(): Promise<Carried> {
-  return carriedCommands({
+export function carriedParts(): Promise<BundledCommands> {
+  return loadBundledCommands({
     root: PACKAGE,
     pjson: packageJson(),
     manifest: JSON.parse(getAsset('oclif.manifest.json', 'utf8')) as Interfaces.Manifest,

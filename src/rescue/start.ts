@@ -4,7 +4,7 @@ import { getAsset } from 'node:sea';
 import { isMainThread, workerData } from 'node:worker_threads';
 import { main } from '../cli/main.ts';
 import { shareStage, writeAll } from '../cli/output.ts';
-import { exitSoon, looksOnly, supervise, type ThreadData } from '../cli/supervise.ts';
+import { exitSoon, isReadOnlyCommand, supervise, type ThreadData } from '../cli/supervise.ts';
 import { carriedParts, PACKAGE, packageJson } from './carried-parts.ts';
 
 /** Starts one command line, or a process of a practice cluster: those are started as scripts of a package. */
@@ -18,7 +18,7 @@ async function start(words: string[]): Promise<void> {
   } else if (words.length === 1 && script === '--version') {
     const { name, version } = packageJson();
     writeAll(1, `${name}/${version} ${process.platform}-${process.arch} node-${process.version}\n`);
-  } else if (looksOnly(words)) {
+  } else if (isReadOnlyCommand(words)) {
     const loader = new URL(`data:text/javascript,${encodeURIComponent(getAsset('loader.js', 'utf8'))}`);
     await supervise(words, new URL(`file://${PACKAGE}`), loader);
   } else {

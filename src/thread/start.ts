@@ -3,11 +3,11 @@
 import fs from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { workerData } from 'node:worker_threads';
-import { type Cargo, carriedCommands, main } from '../cli/main.ts';
+import { type BundledPackage, loadBundledCommands, main } from '../cli/main.ts';
 import { shareStage } from '../cli/output.ts';
 import type { ReadingId, ThreadData } from '../cli/supervise.ts';
 
-const COMMANDS: Record<ReadingId, () => ReturnType<Cargo['load']>> = {
+const COMMANDS: Record<ReadingId, () => ReturnType<BundledPackage['load']>> = {
   'inspect:member': () => import('../commands/inspect/member.ts'),
   'inspect:log': () => import('../commands/inspect/log.ts'),
   'inspect:membership': () => import('../commands/inspect/membership.ts'),
@@ -26,11 +26,11 @@ async function start({ words, root, stage }: ThreadData): Promise<void> {
   shareStage(stage);
   const read = <T>(name: string): T => JSON.parse(fs.readFileSync(new URL(name, root), 'utf8')) as T;
   const files = {
-    pjson: read<Cargo['pjson']>('package.json'),
-    manifest: read<Cargo['manifest']>('oclif.manifest.json'),
+    pjson: read<BundledPackage['pjson']>('package.json'),
+    manifest: read<BundledPackage['manifest']>('oclif.manifest.json'),
   };
-  const load = (id: string): ReturnType<Cargo['load']> => COMMANDS[id as ReadingId]();
-  await main(words, new URL(root), await carriedCommands({ root: fileURLToPath(root), ...files, load }));
+  const load = (id: string): ReturnType<BundledPackage['load']> => COMMANDS[id as ReadingId]();
+  await main(words, new URL(root), await loadBundledCommands({ root: fileURLToPath(root), ...files, load }));
 }
 
 void start(workerData as ThreadData);

@@ -4,14 +4,14 @@ import {
   WatchMemory,
   kvEventLine,
   kvGetLines,
-  healthOf,
+  clusterHealth,
   memberListLines,
   membershipChangeLines,
   prometheusLines,
 } from '../../src/cli/render/cluster.ts';
 import { createStyle } from '../../src/cli/render/style.ts';
 import { jsonValue } from '../../src/cli/kv-args.ts';
-import { findingsOf } from '../../src/commands/member/list.ts';
+import { clusterFindings } from '../../src/commands/member/list.ts';
 import { finding } from '../../src/engine/model/finding.ts';
 import { planMembership } from '../../src/engine/workflows/membership/plan.ts';
 import { down, listOf, member } from '../helpers/fake-live-cluster.ts';
@@ -61,16 +61,16 @@ describe('the screen of member list', () => {
 
   it('has one word for each state, and the exit codes that go with it', () => {
     const rules = (list: typeof healthy): string[] =>
-      findingsOf(list).map((finding) => `${finding.severity} ${finding.rule}`);
-    assert.deepEqual([healthOf(healthy), rules(healthy)], ['HEALTHY', []]);
+      clusterFindings(list).map((finding) => `${finding.severity} ${finding.rule}`);
+    assert.deepEqual([clusterHealth(healthy), rules(healthy)], ['HEALTHY', []]);
     const fragile = listOf([member('n1'), member('n2'), down('n3')]);
-    assert.deepEqual([healthOf(fragile), rules(fragile)], ['FRAGILE', ['error member-down', 'warn no-margin']]);
+    assert.deepEqual([clusterHealth(fragile), rules(fragile)], ['FRAGILE', ['error member-down', 'warn no-margin']]);
     const alone = listOf([member('n1')]);
-    assert.deepEqual([healthOf(alone), rules(alone)], ['FRAGILE', ['warn no-margin']]);
+    assert.deepEqual([clusterHealth(alone), rules(alone)], ['FRAGILE', ['warn no-margin']]);
     const degraded = listOf([member('n1'), member('n2'), member('n3'), member('n4'), down('n5')]);
-    assert.deepEqual([healthOf(degraded), rules(degraded)], ['DEGRADED', ['error member-down']]);
+    assert.deepEqual([clusterHealth(degraded), rules(degraded)], ['DEGRADED', ['error member-down']]);
     const headless = listOf([member('n1'), down('n2'), down('n3')], { leader: null });
-    assert.deepEqual([healthOf(headless), rules(headless)[0]], ['NO LEADER', 'error no-leader']);
+    assert.deepEqual([clusterHealth(headless), rules(headless)[0]], ['NO LEADER', 'error no-leader']);
   });
 
   it('tells a change that waits', () => {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import { looksOnly } from '../../src/cli/supervise.ts';
+import { isReadOnlyCommand } from '../../src/cli/supervise.ts';
 import { ROOT, runNode } from '../helpers/cli.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
@@ -139,11 +139,11 @@ describe('a command that only reads', function () {
       ['inspect'],
     ];
     assert.deepEqual(
-      looks.map(looksOnly),
+      looks.map(isReadOnlyCommand),
       looks.map(() => true),
     );
     assert.deepEqual(
-      others.map(looksOnly),
+      others.map(isReadOnlyCommand),
       others.map(() => false),
     );
   });

@@ -1,7 +1,7 @@
 import { Config } from '@oclif/core';
 import type { Answer } from '../../src/cli/answer.ts';
 import type { BaseCommand } from '../../src/cli/base-command.ts';
-import { exitOf } from '../../src/cli/present.ts';
+import { exitCodeFor } from '../../src/cli/present.ts';
 import { InspectorError } from '../../src/engine/errors.ts';
 import { ROOT } from './cli.ts';
 
@@ -20,7 +20,7 @@ export async function answerOf<T>(command: CommandClass<T>, argv: string[]): Pro
   const instance = new command([...argv, '--quiet'], await config) as unknown as { execute(): Promise<Answer<T>> };
   try {
     const answer = await instance.execute();
-    return { answer, error: null, exit: exitOf(answer) };
+    return { answer, error: null, exit: exitCodeFor(answer) };
   } catch (error) {
     if (error instanceof InspectorError) return { answer: null, error, exit: error.exitCode };
     throw error;

@@ -1,4 +1,4 @@
-import { type CommandWords, topicsOf } from './vocabulary.ts';
+import { type CommandWords, groupByTopic } from './vocabulary.ts';
 import { commandText } from '../../engine/model/command.ts';
 
 export const SHELLS = ['bash', 'zsh', 'fish'] as const;
@@ -43,7 +43,7 @@ function branches(
 }
 
 function wordBranches(commands: readonly CommandWords[], offer: (words: readonly string[]) => string): string[] {
-  const topics = topicsOf(commands);
+  const topics = groupByTopic(commands);
   const verbs = [...topics]
     .filter(([, list]) => list.length > 0)
     .map(([topic, list]) => `    ${single(topic)}) ${offer(list)} ;;`);
@@ -105,7 +105,9 @@ function commandAndFlags(
 
 /** Every word sequence that is a topic or a command, as a case pattern. */
 function names(commands: readonly CommandWords[]): string {
-  return [...new Set([...topicsOf(commands).keys(), ...commands.map((command) => command.name)])].map(single).join('|');
+  return [...new Set([...groupByTopic(commands).keys(), ...commands.map((command) => command.name)])]
+    .map(single)
+    .join('|');
 }
 
 function zshScript(commands: readonly CommandWords[]): string[] {
@@ -146,7 +148,7 @@ function fishScript(commands: readonly CommandWords[]): string[] {
     '    test "$typed" = "$argv"',
     'end',
   ];
-  for (const [topic, verbs] of topicsOf(commands)) {
+  for (const [topic, verbs] of groupByTopic(commands)) {
     const summary = commands.find((command) => command.name === topic)?.summary ?? '';
     const about = summary === '' ? '' : ` -d ${quoted(summary)}`;
     lines.push(`complete -c raft-inspector -n '__raft_inspector_exactly' -a ${quoted(topic)}${about}`);

@@ -41,7 +41,7 @@ export interface CommandWords {
  * tool.
  * @param names Names that the first argument of a command may be besides a file, by the command's id.
  */
-export function vocabularyOf(
+export function buildVocabulary(
   commands: readonly ManifestCommand[],
   names: Readonly<Record<string, readonly string[]>> = {},
 ): CommandWords[] {
@@ -69,7 +69,7 @@ export function vocabularyOf(
 }
 
 /** First words and, for topics, the verbs below them. */
-export function topicsOf(commands: readonly CommandWords[]): Map<string, string[]> {
+export function groupByTopic(commands: readonly CommandWords[]): Map<string, string[]> {
   const topics = new Map<string, string[]>();
   for (const { name } of commands) {
     const [first = '', second] = name.split(' ');

@@ -45,7 +45,7 @@ export class WatchMemory {
     for (const id of new Set([...this.cells.keys(), ...(list?.members ?? []).map((member) => member.id)])) {
       const member = list === null ? undefined : memberOf(list, id);
       if (list !== null && member === undefined) this.cells.delete(id);
-      else this.cells.set(id, `${this.cells.get(id) ?? ''}${signOf(member)}`.slice(-CELLS));
+      else this.cells.set(id, `${this.cells.get(id) ?? ''}${lagSymbol(member)}`.slice(-CELLS));
     }
     if (list !== null) {
       if (this.last !== null) this.log.unshift(...changesBetween(this.last, list).map((text) => `${clock}  ${text}`));
@@ -68,7 +68,7 @@ export class WatchMemory {
   }
 }
 
-function signOf(member: { healthy: boolean; lag: number | null } | undefined): string {
+function lagSymbol(member: { healthy: boolean; lag: number | null } | undefined): string {
   if (member === undefined || !member.healthy) return 'x';
   const { lag } = member;
   return lag === null ? '?' : (SIGNS.find(([from]) => lag >= from)?.[1] ?? '.');
@@ -97,7 +97,7 @@ export function changesBetween(before: MemberList, after: MemberList): string[] 
 const CATCHING_UP_ENTRIES = 100;
 
 /** The health of the cluster, as the first word of the screen. */
-export function healthOf(list: MemberList): string {
+export function clusterHealth(list: MemberList): string {
   if (list.leader === null) return 'NO LEADER';
   if (list.alarms !== undefined) return 'ALARM';
   if (list.failuresTolerated === 0) return 'FRAGILE';
@@ -119,7 +119,7 @@ export function* memberListLines(list: MemberList, kind: string, style: Style, w
   const margin = `quorum ${quorum}${down > 0 ? `, ${down} down` : ''}, ${tolerance}`;
   const generation = (list.generation ?? 1) > 1 ? `  generation ${list.generation}` : '';
   const context = `${kind}  cluster ${list.clusterId}${generation}  term ${list.term}  commit ${list.commitIndex}`;
-  yield* head(style, healthOf(list), `${voters}, ${margin}`, context);
+  yield* head(style, clusterHealth(list), `${voters}, ${margin}`, context);
   const seen = ({ isLeader, lastContactMs }: LiveMember): string | null =>
     isLeader ? 'now' : lastContactMs === null ? null : showDuration(lastContactMs);
   const state = ({ healthy, lag, otherMachine }: LiveMember): string =>

@@ -50,17 +50,21 @@ export function* logLines(head: readonly string[], rows: Iterable<LogRow>, redac
     { header: 'TERM', cell: (row) => (row.damaged ? '?' : row.term), align: 'right' },
     { header: 'KIND', cell: ({ kind }) => (kind === 'confChange' ? 'conf-change' : style.state(kind)) },
     { header: 'BYTES', cell: (row) => row.bytes, align: 'right' },
-    { header: 'AT BYTE', cell: placeOf, align: 'right' },
-    { header: 'WHAT', cell: (row) => whatOf(row, redaction, style) },
+    { header: 'AT BYTE', cell: formatOffset, align: 'right' },
+    { header: 'WHAT', cell: (row) => describeEntry(row, redaction, style) },
   ]);
 }
 
 /** The embedded engine keeps its newest entries in a second file. */
-function placeOf({ file, byteOffset }: LogRow): string | number {
+function formatOffset({ file, byteOffset }: LogRow): string | number {
   return path.posix.basename(file) === WAL_FILE ? `${WAL_FILE} ${byteOffset}` : byteOffset;
 }
 
-function whatOf({ damaged, index, detail, op, key, valueBytes, value }: LogRow, redaction: Redaction, style: Style) {
+function describeEntry(
+  { damaged, index, detail, op, key, valueBytes, value }: LogRow,
+  redaction: Redaction,
+  style: Style,
+) {
   if (damaged) {
     const known = index === null ? 'index unknown' : 'index known from its neighbours';
     return style.terminal && style.width < ROOM_FOR_WHOLE_REASON ? detail : `${detail}; ${known}`;

@@ -18,7 +18,7 @@ export function* runbookLines(
   yield* table(style, standing.steps, [
     { header: '', cell: (row) => String(standing.steps.indexOf(row) + 1), align: 'right' },
     { header: 'STEP', cell: (row) => row.id },
-    { header: '', cell: (row) => stateOf(row, next, style) },
+    { header: '', cell: (row) => formatStepState(row, next, style) },
     { header: '', cell: (row) => (row.answer === null ? row.title : `${row.title}: ${row.answer}`) },
   ]);
   yield* findingLines(findings, style);
@@ -29,7 +29,7 @@ export function* runbookLines(
     }
 }
 
-function stateOf({ id, state }: StepReport, next: string | null, style: Style): string {
+function formatStepState({ id, state }: StepReport, next: string | null, style: Style): string {
   if (state === 'done') return style.good('done');
   if (state === 'failed') return style.bad('failed');
   if (id === next) return style.caution('next');

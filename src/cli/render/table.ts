@@ -44,17 +44,17 @@ export function* columns<Row>(
   for (const line of drawn) yield `  ${line}`.trimEnd();
   for (; !next.done; next = iterator.next()) {
     const { value } = next;
-    yield `  ${laid.map((column) => padTo(textOf(column.cell(value)), column.width, column.align)).join('  ')}`.trimEnd();
+    yield `  ${laid.map((column) => padTo(cellText(column.cell(value)), column.width, column.align)).join('  ')}`.trimEnd();
   }
 }
 
-function textOf(value: string | number | null | undefined): string {
+function cellText(value: string | number | null | undefined): string {
   return escapePart(String(value ?? '-'));
 }
 
 function lay<Row>(column: Column<Row>, rows: readonly Row[]) {
   const values = rows.map((row) => column.cell(row));
-  const cells = values.map(textOf);
+  const cells = values.map(cellText);
   const known = values.filter((value) => value != null);
   const isNumeric = known.length > 0 && known.every((value) => typeof value === 'number');
   const width = Math.max(1, ...[column.header, ...cells].map(displayWidth));

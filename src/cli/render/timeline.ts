@@ -10,7 +10,7 @@ const SHOWN_SPLITS = 5;
 export function* timelineLines(timeline: Timeline, context: string, style: Style): Lines {
   const { lanes, splits, elections, terms, electionsPerMinute } = timeline;
   const width = Math.max(6, ...lanes.map((lane) => lane.label.length));
-  const scale = scaleOf(timeline, Math.max(20, Math.min(MOST_COLUMNS, style.width - width - 5)));
+  const scale = chooseScale(timeline, Math.max(20, Math.min(MOST_COLUMNS, style.width - width - 5)));
   yield* head(style, 'TIMELINE', `${counted(terms, 'term')}, ${counted(splits.length, 'split')}`, context);
   if (lanes.length === 0) return;
   yield `  ${'index'.padEnd(width)} ${labels(timeline, scale)}`;
@@ -32,10 +32,10 @@ export function* timelineLines(timeline: Timeline, context: string, style: Style
   yield* hang(style, '  ', style.dim(`digit = ${digit}   ${marks}   ${scale.per} per column`));
 }
 
-type Scale = ReturnType<typeof scaleOf>;
+type Scale = ReturnType<typeof chooseScale>;
 
 /** 1, 2, 5, 10, 20, ... entries per column, so that all fit. */
-function scaleOf({ first, last }: Timeline, columns: number) {
+function chooseScale({ first, last }: Timeline, columns: number) {
   const entries = Math.max(1, last - first + 1);
   for (let power = 1; ; power *= 10)
     for (const per of [power, 2 * power, 5 * power])

@@ -10,7 +10,7 @@ import { counted } from './words.ts';
 /** `upgrade plan`: what was looked at, who is restarted when, and until when one can go back. */
 export function* upgradePlanLines(plan: UpgradePlan, { checks: looked }: Preflight, style: Style): Lines {
   const context = `${plan.kind}  cluster ${plan.clusterId}`;
-  yield* head(style, 'PLAN', `${stepOf(plan)}, nothing changed`, context);
+  yield* head(style, 'PLAN', `${describeVersionChange(plan)}, nothing changed`, context);
   yield* checks(
     style,
     looked.map(({ name, ok, detail }) => ({ ok, detail: `${name}: ${detail}` })),
@@ -32,9 +32,9 @@ export function* upgradePlanLines(plan: UpgradePlan, { checks: looked }: Preflig
     },
   ]);
   yield* paragraphs(style, [
-    ['restart', restartOf(plan)],
+    ['restart', describeRestart(plan)],
     ['rollback', plan.wayBack],
-    ...(plan.from === plan.to && plan.snapshot === null ? [] : [['snapshot', snapshotOf(plan)] as const]),
+    ...(plan.from === plan.to && plan.snapshot === null ? [] : [['snapshot', describeSnapshot(plan)] as const]),
   ]);
 }
 
@@ -51,10 +51,10 @@ export function* upgradeReportLines(
   const gap = longestGapMs === null ? '' : `, longest gap ${showDuration(longestGapMs)}`;
   const count = `${left > 0 ? `${done} of ` : done > 1 ? 'all ' : ''}${counted(members.length, 'member')}`;
   const [verdict, object] = isAborting
-    ? ['PREVIEW', `end ${stepOf(plan)} at ${count}, nothing changed`]
+    ? ['PREVIEW', `end ${describeVersionChange(plan)} at ${count}, nothing changed`]
     : [
         findings.some(({ rule }) => rule === 'upgrade-stopped') ? 'STOPPED' : capitals(state),
-        `${stepOf(plan)}: ${count}${gap}`,
+        `${describeVersionChange(plan)}: ${count}${gap}`,
       ];
   yield* head(style, verdict, object, `${plan.kind}  cluster ${plan.clusterId}`);
   const isOver = isAborting || state === 'aborted';
@@ -76,24 +76,24 @@ export function* upgradeReportLines(
   ]);
   yield* findingLines(findings, style);
   yield* paragraphs(style, [
-    ...(left === 0 || isOver ? [] : [['restart', restartOf(plan)] as const]),
+    ...(left === 0 || isOver ? [] : [['restart', describeRestart(plan)] as const]),
     // Where nothing is under way there is nothing to stop.
     [isOver ? 'left as is' : 'pausing', (done === 0 || left === 0) && report.isSafeToStop ? null : report.safeToStop],
     ['rollback', report.wayBack],
-    ...(plan.snapshot === null ? [] : [['snapshot', snapshotOf(plan)] as const]),
+    ...(plan.snapshot === null ? [] : [['snapshot', describeSnapshot(plan)] as const]),
   ]);
 }
 
-function snapshotOf({ snapshot }: UpgradePlan): string {
+function describeSnapshot({ snapshot }: UpgradePlan): string {
   if (snapshot === null) return 'none recorded: take one before you begin, and plan with --snapshot <file>';
   const taken = snapshot.takenAt === null ? ', age not known' : `, taken ${snapshot.takenAt}`;
   return `${snapshot.file}, ${showSize(snapshot.bytes)}${taken}`;
 }
 
-function restartOf({ hookRestart }: UpgradePlan): string {
+function describeRestart({ hookRestart }: UpgradePlan): string {
   return hookRestart ?? 'by hand: upgrade run says which member is next';
 }
 
-function stepOf({ from, to }: UpgradePlan): string {
+function describeVersionChange({ from, to }: UpgradePlan): string {
   return from === to ? `rolling restart in ${to}` : `${from} -> ${to}`;
 }

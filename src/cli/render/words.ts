@@ -30,7 +30,7 @@ export function healthWords(style: Style, health: string): string {
 }
 
 /** `etcd 3.5  cluster 4e49d1ea54f219c5  voters n1 n2 n3`, as far as the members agree. */
-export function contextOf(reports: readonly MemberReport[], voters = votersOf(reports)): string {
+export function contextOf(reports: readonly MemberReport[], voters = describeVoters(reports)): string {
   const known = (values: (string | null)[]): string[] => [...new Set(values.flatMap((value) => value ?? []))];
   const programs = known(
     reports.map(({ software }) => software && [software.name, software.version ?? []].flat().join(' ')),
@@ -47,7 +47,7 @@ export function contextOf(reports: readonly MemberReport[], voters = votersOf(re
 }
 
 /** The voters of the newest configuration. */
-function votersOf(reports: readonly MemberReport[]): string[] {
+function describeVoters(reports: readonly MemberReport[]): string[] {
   const [newest] = reports.flatMap(({ confState }) => confState ?? []).sort((a, b) => b.index - a.index);
   const names = newest?.voters.map((id) => nameOf(id, newest.members)).sort() ?? [];
   if (names.length === 0) return [];

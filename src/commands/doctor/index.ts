@@ -61,7 +61,7 @@ not be read.`;
       const preview = (style: Style): Lines => doctorLines(buildReport(cluster.kind, found, false), style);
       const request = { execute: flags.execute, confirm: flags.confirm, clusterId, isLab, severe: null, preview };
       if ((await consentTo(request)) === 'preview' || found.cures.length === 0)
-        return answerOf(
+        return buildAnswer(
           buildReport(cluster.kind, found, false),
           found.cures.length === 0 ? nextCommands(found, cluster.kind, flags.lab) : [again],
         );
@@ -72,7 +72,7 @@ not be read.`;
         begun: (cure) => this.progress(0, 0, describeCure(cure)),
       });
       const after = await look();
-      return answerOf(buildReport(cluster.kind, { ...after, cures: found.cures }, true), []);
+      return buildAnswer(buildReport(cluster.kind, { ...after, cures: found.cures }, true), []);
     };
     return withCluster(flags, work, { looks: flags.execute !== true });
   }
@@ -85,7 +85,7 @@ function nextCommands({ list }: Examination, kind: ClusterKind, lab: string | un
   return [...start.map((id) => command('lab start', [id], { dir: lab })), ...heal];
 }
 
-function answerOf(report: DoctorReport, next: Command[]): Answer<DoctorReport> {
+function buildAnswer(report: DoctorReport, next: Command[]): Answer<DoctorReport> {
   return {
     data: publicReport(report),
     findings: checkFindings(report.checks),

@@ -76,7 +76,7 @@ store, unless you add --decode. Memory use does not grow with the size of the lo
       next: [command('inspect fsck', place, source)],
       rows: () => entries,
       screen: (style) =>
-        logLines(headOf(reading, range, this.globals.redact, style), entries, this.globals.redact, style),
+        logLines(headingLines(reading, range, this.globals.redact, style), entries, this.globals.redact, style),
     };
   }
 
@@ -116,7 +116,7 @@ store, unless you add --decode. Memory use does not grow with the size of the lo
   }
 }
 
-function headOf(
+function headingLines(
   reading: MemberReading,
   range: { from?: number; to?: number },
   redaction: string,

@@ -2,7 +2,7 @@ import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { ChangeCommand } from '../../cli/change-command.ts';
 import { changeFlags, consentTo, executeFlags } from '../../cli/consent.ts';
-import { overridesOf, REAL_TIME, withCluster } from '../../cli/live-command.ts';
+import { checkOverrides, REAL_TIME, withCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { stepdownLines } from '../../cli/render/cluster.ts';
 import type { Style } from '../../cli/render/style.ts';
@@ -55,7 +55,7 @@ no-leader.`;
 
   protected async execute(): Promise<Answer<StepdownData>> {
     const { flags } = await this.parse(LeaderStepdown);
-    const overrides = overridesOf(this.globals.override, OVERRIDES['leader stepdown']);
+    const overrides = checkOverrides(this.globals.override, OVERRIDES['leader stepdown']);
     const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
     return withCluster(flags, async ({ cluster, isLab, connection }) => {
       const list = await cluster.memberList({ timeoutMs });

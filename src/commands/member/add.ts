@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
-import { addressArg, addressOf, checkNewMember, memberIdArg } from '../../cli/member-args.ts';
+import { addressArg, resolveAddress, checkNewMember, memberIdArg } from '../../cli/member-args.ts';
 import { type MembershipChangeReport, MembershipCommand, membershipFlags } from '../../cli/membership-command.ts';
 import { checkPeerAddress, refuseUsedDirectory } from '../../engine/workflows/membership/join-settings.ts';
 import { command } from '../../engine/model/command.ts';
@@ -37,7 +37,7 @@ name-in-use, address-in-use, not-empty, too-many-learners, change-pending.`;
   protected async execute(): Promise<Answer<MembershipChangeReport>> {
     const { args, flags } = await this.parse(MemberAdd);
     const { id } = args;
-    const address = await addressOf(id, args.address, flags.lab);
+    const address = await resolveAddress(id, args.address, flags.lab);
     checkNewMember(id, address);
     if (flags.data !== undefined) refuseUsedDirectory(flags.data);
     return this.change(flags, {

@@ -67,8 +67,8 @@ not be read.`;
       const list = await cluster.memberList({ timeoutMs });
       return {
         data: list,
-        findings: findingsOf(list),
-        exits: exitsOf(list),
+        findings: clusterFindings(list),
+        exits: clusterExits(list),
         next: nextAfter(list, cluster.kind, connection),
         screen: (style) =>
           flags.format === 'prom' ? prometheusLines(list, cluster.kind) : memberListLines(list, cluster.kind, style),
@@ -122,7 +122,7 @@ not be read.`;
             yield {
               at: at.toISOString(),
               ...(list ?? { error: { code: error?.code, message: error?.message } }),
-              findings: list === null ? [] : findingsOf(list),
+              findings: list === null ? [] : clusterFindings(list),
             };
         },
         frames: async function* (style) {
@@ -161,7 +161,7 @@ const EMPTY: List = {
 };
 
 /** The problems that a member list shows. */
-export function findingsOf(list: List): Finding[] {
+export function clusterFindings(list: List): Finding[] {
   const findings: Finding[] = [];
   if (list.leader === null)
     findings.push(
@@ -206,7 +206,7 @@ export function findingsOf(list: List): Finding[] {
   return findings;
 }
 
-function exitsOf(list: List): ExitCode[] {
+function clusterExits(list: List): ExitCode[] {
   if (list.leader === null) return [EXIT.unreachable];
   return list.unreadEndpoints === undefined ? [] : [EXIT.unverifiable];
 }

@@ -1,6 +1,6 @@
 import { Args } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
-import { addressArg, addressOf, checkNewMember } from '../../cli/member-args.ts';
+import { addressArg, resolveAddress, checkNewMember } from '../../cli/member-args.ts';
 import {
   caseFlag,
   type MembershipChangeReport,
@@ -41,7 +41,7 @@ After an interruption (exit 8), run the same command again. It continues where i
   protected async execute(): Promise<Answer<MembershipChangeReport>> {
     const { args, flags } = await this.parse(MemberReplace);
     const id = args.new;
-    const address = await addressOf(id, args.address, flags.lab);
+    const address = await resolveAddress(id, args.address, flags.lab);
     checkNewMember(id, address);
     if (flags.data !== undefined) refuseUsedDirectory(flags.data);
     return this.change(flags, {

@@ -1,5 +1,5 @@
 import type { Answer } from '../../cli/answer.ts';
-import { addressArg, addressOf, memberIdArg } from '../../cli/member-args.ts';
+import { addressArg, resolveAddress, memberIdArg } from '../../cli/member-args.ts';
 import { type MembershipChangeReport, MembershipCommand, membershipFlags } from '../../cli/membership-command.ts';
 import { checkPeerAddress } from '../../engine/workflows/membership/join-settings.ts';
 import { command } from '../../engine/model/command.ts';
@@ -22,7 +22,7 @@ it.`;
 
   protected async execute(): Promise<Answer<MembershipChangeReport>> {
     const { args, flags } = await this.parse(MemberUpdate);
-    const address = await addressOf(args.id, args.address, flags.lab);
+    const address = await resolveAddress(args.id, args.address, flags.lab);
     return this.change(flags, {
       request: (kind) => ({ kind: 'update', id: args.id, address: checkPeerAddress(kind, address) }),
       command: command('member update', [args.id, address]),

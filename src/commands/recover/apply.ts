@@ -11,8 +11,8 @@ import type { Answer } from '../../cli/answer.ts';
 import { askingWorld, othersFlags } from '../../cli/asking-others.ts';
 import { CaseCommand, backupFlags, caseFlags, planArg } from '../../cli/case-command.ts';
 import { changeFlags } from '../../cli/consent.ts';
-import { type Disk, DiskChanges, disksOf } from '../../cli/disk-changes.ts';
-import { overridesOf } from '../../cli/live-command.ts';
+import { type Disk, DiskChanges, locateDisks } from '../../cli/disk-changes.ts';
+import { checkOverrides } from '../../cli/live-command.ts';
 import { applyLines } from '../../cli/render/apply.ts';
 import { warningLines } from '../../cli/render/screen.ts';
 import { listOf } from '../../cli/render/words.ts';
@@ -59,10 +59,10 @@ original data.`;
 
   protected async execute(): Promise<Answer<ApplyReport>> {
     const { args, flags } = await this.parse(RecoverApply);
-    const overrides = overridesOf(this.globals.override, OVERRIDES['recover apply']);
+    const overrides = checkOverrides(this.globals.override, OVERRIDES['recover apply']);
     const opened = await this.openPlan(args.plan, flags.case, flags.data);
     const { plan, caseDir, name } = opened;
-    const { here, elsewhere } = disksOf(opened, 'apply', flags.data !== undefined || flags.into !== undefined);
+    const { here, elsewhere } = locateDisks(opened, 'apply', flags.data !== undefined || flags.into !== undefined);
     const undo = undoCommand(plan, name);
     const undoHere = withFlags(undo, { data: flags.data });
     const look = async (recoveryPlan: RecoveryPlan): Promise<Omit<Disk<ApplyReport>, 'report'>> => {

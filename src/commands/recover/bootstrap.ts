@@ -12,9 +12,9 @@ import { askingWorld, othersFlags } from '../../cli/asking-others.ts';
 import { changeFlags, consentTo, executeFlags } from '../../cli/consent.ts';
 import { factFlags, refuseWithoutSource, surveyAndPick } from '../../cli/survey-pick.ts';
 import { givenFlags, placeArg } from '../../cli/flags.ts';
-import { overridesOf } from '../../cli/live-command.ts';
+import { checkOverrides } from '../../cli/live-command.ts';
 import { originals, placeFlags } from '../../cli/places.ts';
-import { connectionFlags, decisionsOf, planFlags } from '../../cli/plan-flags.ts';
+import { connectionFlags, readPlanChoices, planFlags } from '../../cli/plan-flags.ts';
 import { applyLines } from '../../cli/render/apply.ts';
 import { warningLines, paragraphs } from '../../cli/render/screen.ts';
 import { planScreen } from '../../cli/render/plan.ts';
@@ -70,7 +70,7 @@ data.`;
 
   protected async execute(): Promise<Answer<BootstrapReport>> {
     const { args, flags } = await this.parse(RecoverBootstrap);
-    const lifted = overridesOf(this.globals.override, OVERRIDES['recover bootstrap']);
+    const lifted = checkOverrides(this.globals.override, OVERRIDES['recover bootstrap']);
     const places = args.place === undefined ? [] : [args.place];
     if (places.length > 0 && flags.from !== undefined)
       throw new UsageError('both a data directory and --from were given', 'Give one of them');
@@ -92,7 +92,7 @@ data.`;
       );
     refuseInsideData(caseDir, [only.directory]);
     const decided = {
-      ...(await decisionsOf(flags)),
+      ...(await readPlanChoices(flags)),
       factWords: flagWords(stated).map(String),
       overrides: [...lifted],
       tool: this.config.version,

@@ -78,7 +78,7 @@ doubt. It is not written next to the data unless you ask for that with -o.`;
     const home = path.join(caseDir, CASE_EVIDENCE);
     const files = written.map(({ evidence }) => ({
       evidence,
-      file: targetOf(flags.output, home, evidence.report.label, written.length),
+      file: outputPath(flags.output, home, evidence.report.label, written.length),
     }));
     const taken = files.find(({ file }) => fs.existsSync(file));
     if (taken)
@@ -142,7 +142,7 @@ doubt. It is not written next to the data unless you ask for that with -o.`;
   }
 }
 
-function targetOf(output: string | undefined, home: string, label: string, many: number): string {
+function outputPath(output: string | undefined, home: string, label: string, many: number): string {
   const name = `${fileNameFor(label)}.json`;
   if (output === undefined) return path.join(home, name);
   const isDirectory = many > 1 || output.endsWith('/') || (fs.existsSync(output) && fs.statSync(output).isDirectory());

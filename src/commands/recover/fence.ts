@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { CaseCommand, caseFlags } from '../../cli/case-command.ts';
-import { overridesOf } from '../../cli/live-command.ts';
+import { checkOverrides } from '../../cli/live-command.ts';
 import { fenceLines } from '../../cli/render/apply.ts';
 import type { RecoveryPlan } from '../../engine/model/plan.ts';
 import { fence, type FenceReport } from '../../engine/workflows/recover/apply/fence.ts';
@@ -41,7 +41,7 @@ It refuses to fence a directory that a running server is using, or the data that
   protected async execute(): Promise<Answer<FenceReport>> {
     const { args, flags } = await this.parse(RecoverFence);
     // None of its refusals can be overridden safely.
-    overridesOf(this.globals.override, []);
+    checkOverrides(this.globals.override, []);
     const plan = await this.planIfAny(flags.plan, flags.case);
     const lift = flags.lift === true;
     const again = command('recover fence', [args.dir], givenFlags(RecoverFence.flags, { ...flags, execute: true }));

@@ -5,9 +5,9 @@ import { CaseCommand, shortestPlanName, caseFlags } from '../../cli/case-command
 import { escapeJson } from '../../cli/escape.ts';
 import { factFlags, refuseWithoutSource, surveyAndPick } from '../../cli/survey-pick.ts';
 import { givenFlags, outputFlag, placeArg } from '../../cli/flags.ts';
-import { overridesOf } from '../../cli/live-command.ts';
+import { checkOverrides } from '../../cli/live-command.ts';
 import { originals, placeFlags } from '../../cli/places.ts';
-import { addressFindings, connectionFlags, decisionsOf, planFlags } from '../../cli/plan-flags.ts';
+import { addressFindings, connectionFlags, readPlanChoices, planFlags } from '../../cli/plan-flags.ts';
 import { warningLines } from '../../cli/render/screen.ts';
 import { planScreen } from '../../cli/render/plan.ts';
 import { UsageError } from '../../engine/errors.ts';
@@ -61,7 +61,7 @@ A refusal (exit 4) names its rule. You can lift certain-loss, other-source and q
   protected async execute(): Promise<Answer<RecoveryPlan>> {
     const { argv, flags } = await this.parse(RecoverPlan);
     const places = argv as string[];
-    overridesOf(this.globals.override, OVERRIDES['recover plan']);
+    checkOverrides(this.globals.override, OVERRIDES['recover plan']);
     if (flags.output !== undefined && flags.output !== '-' && fs.existsSync(flags.output))
       throw new UsageError(
         `${flags.output} exists already`,
@@ -83,7 +83,7 @@ A refusal (exit 4) names its rule. You can lift certain-loss, other-source and q
     if (flags.output === undefined || flags.case !== undefined) refuseInsideData(caseDir, directories);
     if (flags.output !== undefined && flags.output !== '-') refuseFileInsideData(flags.output, directories);
     const plan = await makePlan({
-      ...(await decisionsOf(flags)),
+      ...(await readPlanChoices(flags)),
       disks,
       report: outcome.report,
       facts,

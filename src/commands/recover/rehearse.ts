@@ -5,7 +5,7 @@ import { CaseCommand, caseFlags, planArg } from '../../cli/case-command.ts';
 import { escapeControl } from '../../cli/escape.ts';
 import { clientEnvironment } from '../../cli/client-environment.ts';
 import { toolProgram } from '../../cli/lab-frame.ts';
-import { overridesOf } from '../../cli/live-command.ts';
+import { checkOverrides } from '../../cli/live-command.ts';
 import { writeError } from '../../cli/output.ts';
 import { rehearseLines } from '../../cli/render/apply.ts';
 import { EXIT } from '../../engine/errors.ts';
@@ -14,7 +14,7 @@ import type { RehearsalReport } from '../../engine/model/verify-report.ts';
 import { REHEARSAL_FILE } from '../../engine/workflows/recover/case/case-results.ts';
 import { keepResult } from '../../engine/workflows/recover/case/case-results.ts';
 import { rehearse } from '../../engine/workflows/rehearsal/rehearse.ts';
-import { encryptionFlags, keySourceOf } from '../../cli/encryption-flags.ts';
+import { encryptionFlags, parseKeySource } from '../../cli/encryption-flags.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { commandText, withFlags } from '../../engine/model/command.ts';
 import { planCommand } from '../../engine/workflows/recover/commands.ts';
@@ -56,7 +56,7 @@ offline checks passed but no server is available to run the copy.`;
 
   protected async execute(): Promise<Answer<RehearsalReport>> {
     const { args, flags } = await this.parse(RecoverRehearse);
-    const overrides = overridesOf(this.globals.override, OVERRIDES['recover rehearse']);
+    const overrides = checkOverrides(this.globals.override, OVERRIDES['recover rehearse']);
     const { plan, caseDir, name } = await this.openPlan(args.plan, flags.case, flags.data);
     const problem = await this.beginCase(flags.data);
     const report = await rehearse(plan, {
@@ -64,7 +64,7 @@ offline checks passed but no server is available to run the copy.`;
       dataDir: flags.data,
       scratch: flags.scratch === undefined ? undefined : path.resolve(flags.scratch),
       binary: flags.binary,
-      encryption: keySourceOf(flags),
+      encryption: parseKeySource(flags),
       overrides: [...overrides],
       startMs: this.globals.timeout,
       verifyMs: this.globals.timeout,

@@ -2,7 +2,7 @@ import fs from 'node:fs';
 import { pickAgain, verifyCommand, isLabMember } from '../../cli/after-apply.ts';
 import type { Answer } from '../../cli/answer.ts';
 import { type OpenedPlan, caseFlags, planArg, PlanCommand } from '../../cli/case-command.ts';
-import { answerFor, disksOf, elsewhereLines } from '../../cli/disk-changes.ts';
+import { answerFor, locateDisks, elsewhereLines } from '../../cli/disk-changes.ts';
 import { statusLines } from '../../cli/render/apply.ts';
 import { executeFlags } from '../../cli/consent.ts';
 import { EXIT, UsageError } from '../../engine/errors.ts';
@@ -35,7 +35,7 @@ step. Exits 8 if a step was started but not finished.`;
 
   protected async about([opened]: [OpenedPlan], dataDir: string | undefined): Promise<Answer<RecoveryStatus>> {
     const { plan, caseDir, name } = opened;
-    const { here, elsewhere } = disksOf(opened, 'status', dataDir !== undefined);
+    const { here, elsewhere } = locateDisks(opened, 'status', dataDir !== undefined);
     // A mistyped name must not look like an untouched directory. One that was moved away leaves its journal.
     if (dataDir !== undefined && ![dataDir, findWorkArea(dataDir).journal].some((text) => fs.existsSync(text)))
       throw new UsageError(

@@ -2,8 +2,8 @@ import path from 'node:path';
 import type { Answer } from '../../cli/answer.ts';
 import { CaseCommand, type OpenedPlan, caseFlags, planArg } from '../../cli/case-command.ts';
 import { changeFlags } from '../../cli/consent.ts';
-import { DiskChanges, type DisksOfPlan, disksOf } from '../../cli/disk-changes.ts';
-import { overridesOf } from '../../cli/live-command.ts';
+import { DiskChanges, type DisksOfPlan, locateDisks } from '../../cli/disk-changes.ts';
+import { checkOverrides } from '../../cli/live-command.ts';
 import { undoableLines, undoLines } from '../../cli/render/apply.ts';
 import { EXIT } from '../../engine/errors.ts';
 import type { UndoReport } from '../../engine/model/apply-report.ts';
@@ -60,7 +60,7 @@ If the disk has been moved or mounted elsewhere since, give the data directory w
 
   protected async execute(): Promise<Answer<UndoReport | UndoList>> {
     const { args, flags } = await this.parse(RecoverUndo);
-    const overrides = overridesOf(this.globals.override, OVERRIDES['recover undo']);
+    const overrides = checkOverrides(this.globals.override, OVERRIDES['recover undo']);
     if (args.plan === undefined && flags.data === undefined && !flags.execute) return this.list(findCase(flags.case));
     const { plan, caseDir, given, disks: meant } = await this.asked(args.plan, flags.data, flags.case);
     const undo = args.plan === undefined && flags.data === undefined ? undoCommand(plan, { case: flags.case }) : given;
@@ -133,7 +133,7 @@ If the disk has been moved or mounted elsewhere since, give the data directory w
 
 /** Of several disks, those on which the plan was begun: there is nothing to undo on the others. */
 function begun(opened: OpenedPlan, isOne: boolean): DisksOfPlan {
-  const disks = disksOf(opened, 'undo', isOne);
+  const disks = locateDisks(opened, 'undo', isOne);
   if (disks.here.length === 1) return disks;
   const here = disks.here.filter((plan) => recoveryStatus(plan, {}).state !== 'planned');
   return here.length === 0 ? disks : { ...disks, here };

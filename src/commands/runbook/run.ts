@@ -6,7 +6,7 @@ import { REPEATABLE } from '../../cli/flags.ts';
 import { toolProgram } from '../../cli/lab-frame.ts';
 import { runbookLines } from '../../cli/render/runbook.ts';
 import { openRunbook, type OpenedRunbook } from '../../cli/runbook-file.ts';
-import { answersOf, askPerson, checkSteps, pathWith, talkOf } from '../../cli/runbook-talk.ts';
+import { parseAnswers, askOperator, checkSteps, pathWith, createRunbookReporter } from '../../cli/runbook-talk.ts';
 import { DeclinedError, EXIT, InspectorError, RefusedError, UsageError } from '../../engine/errors.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 import { operatorName } from '../../engine/workflows/recover/plan/operator.ts';
@@ -68,7 +68,7 @@ recorded in the journal.`;
     const { file, runbook, values, missing } = opened;
     const { steps } = runbook;
     const { answer = [], skip = [], repeat = [] } = flags;
-    const answers = answersOf(answer, steps);
+    const answers = parseAnswers(answer, steps);
     checkSteps('--skip', skip, steps);
     checkSteps('--repeat', repeat, steps);
     const events = RunbookJournal.read(file, runbook);
@@ -99,7 +99,7 @@ recorded in the journal.`;
     try {
       journal.add({ event: 'run', by: operatorName() });
       await runRunbook(runbook, {
-        ...talkOf(runbook, this.globals.quiet, () => this.clearProgress()),
+        ...createRunbookReporter(runbook, this.globals.quiet, () => this.clearProgress()),
         journal,
         values,
         env: { PATH: pathWith(toolProgram(this.config.root), journal.directory) },
@@ -108,7 +108,7 @@ recorded in the journal.`;
         skip,
         repeat,
         by: operatorName(),
-        ask: async ({ id }, question) => answers.get(id) ?? askPerson(question),
+        ask: async ({ id }, question) => answers.get(id) ?? askOperator(question),
         progress: (text) => this.progress(0, 0, text),
       });
     } catch (error) {

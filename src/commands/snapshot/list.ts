@@ -46,7 +46,7 @@ A data directory can be read over ssh ([user@]host:path). Backups must be on thi
     const findings: Finding[] = [];
     const words = argv as string[];
     const backups: string[] = [];
-    for (const word of words) if (await isBackupFile(pathOf(word))) backups.push(word);
+    for (const word of words) if (await isBackupFile(argumentPath(word))) backups.push(word);
     const others = words.filter((word) => !backups.includes(word));
     const members =
       others.length === 0
@@ -62,7 +62,7 @@ A data directory can be read over ssh ([user@]host:path). Backups must be on thi
       count++;
       await collect(member, nowMs, rows, findings, this.keys);
     }
-    for (const word of backups) await this.addBackups(pathOf(word), nowMs, rows, findings);
+    for (const word of backups) await this.addBackups(argumentPath(word), nowMs, rows, findings);
     const warnings = findings
       .filter((finding) => finding.severity !== 'info')
       .map((finding) =>
@@ -137,6 +137,6 @@ function pathToVerify({ member, path: place, file }: SnapshotRow): string {
 }
 
 /** The path in an argument, without its label. */
-function pathOf(word: string): string {
+function argumentPath(word: string): string {
   return parsePlace(word).path;
 }

@@ -3,8 +3,8 @@ import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { ChangeCommand } from '../../cli/change-command.ts';
 import { refuseCredentials } from '../../cli/endpoints.ts';
-import { telling } from '../../cli/failure.ts';
-import { overridesOf } from '../../cli/live-command.ts';
+import { withPartialResult } from '../../cli/failure.ts';
+import { checkOverrides } from '../../cli/live-command.ts';
 import { BUMP_SUMMARY } from '../../cli/plan-flags.ts';
 import { restoreLines } from '../../cli/render/restore.ts';
 import { RefusedError } from '../../engine/errors.ts';
@@ -54,7 +54,7 @@ hosts.`;
 
   protected async execute(): Promise<Answer<RestoreReport>> {
     const { args, flags } = await this.parse(SnapshotRestore);
-    const overrides = overridesOf(this.globals.override, OVERRIDES['snapshot restore']);
+    const overrides = checkOverrides(this.globals.override, OVERRIDES['snapshot restore']);
     const addresses = flags.address ?? [];
     for (const address of addresses) refuseCredentials(address);
     const preview = command(
@@ -79,7 +79,7 @@ hosts.`;
     }).catch((error: unknown) => {
       // The operator can accept a snapshot without a checksum. Suggest a preview with that override.
       if (error instanceof RefusedError && error.rule === UNVERIFIED)
-        throw telling(error, { data: null, next: [withFlags(preview, { override: UNVERIFIED })] });
+        throw withPartialResult(error, { data: null, next: [withFlags(preview, { override: UNVERIFIED })] });
       throw error;
     });
     return {

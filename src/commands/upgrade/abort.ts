@@ -5,7 +5,7 @@ import { changeFlags } from '../../cli/consent.ts';
 import { withCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { upgradeReportLines } from '../../cli/render/upgrade.ts';
-import { connectionOf, readUpgradePlan, refuseOther } from '../../cli/upgrade-file.ts';
+import { planConnection, readUpgradePlan, refuseOtherCluster } from '../../cli/upgrade-file.ts';
 import { RefusedError } from '../../engine/errors.ts';
 import { releaseCluster } from '../../engine/workflows/upgrade/claim.ts';
 import { UpgradeJournal } from '../../engine/workflows/upgrade/upgrade-journal.ts';
@@ -27,9 +27,9 @@ version if that is still possible.`;
   protected async execute(): Promise<Answer<UpgradeReport>> {
     const { args, flags } = await this.parse(UpgradeAbort);
     const plan = await readUpgradePlan(args.plan);
-    return withCluster(connectionOf(plan, flags), async ({ cluster, connection }) => {
+    return withCluster(planConnection(plan, flags), async ({ cluster, connection }) => {
       const list = await cluster.memberList({ timeoutMs: this.globals.timeout ?? TIMEOUT_MS });
-      refuseOther(plan, list, cluster);
+      refuseOtherCluster(plan, list, cluster);
       if (flags.execute) {
         const journal = UpgradeJournal.open(args.plan, plan.planId);
         try {

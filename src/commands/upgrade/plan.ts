@@ -2,7 +2,7 @@ import crypto from 'node:crypto';
 import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { overridesOf, readCluster } from '../../cli/live-command.ts';
+import { checkOverrides, readCluster } from '../../cli/live-command.ts';
 import { lastingEndpoints, lastingFlags } from '../../cli/lasting-connection.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { upgradePlanLines } from '../../cli/render/upgrade.ts';
@@ -65,7 +65,7 @@ written without it and the command exits 11.`;
 
   protected async execute(): Promise<Answer<UpgradePlanReport>> {
     const { flags } = await this.parse(UpgradePlan);
-    const overrides = [...overridesOf(this.globals.override, OVERRIDES['upgrade plan'])];
+    const overrides = [...checkOverrides(this.globals.override, OVERRIDES['upgrade plan'])];
     const asked = flags.to.replace(/^v(?=\d)/, '');
     if (!FULL_VERSION.test(asked))
       throw new UsageError(`--to "${flags.to}" is not a version`, 'Write all three numbers: 3.5.16');

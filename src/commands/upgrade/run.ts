@@ -10,7 +10,7 @@ import { liveFlags } from '../../cli/live-flags.ts';
 import { isTerminal, writeError } from '../../cli/output.ts';
 import { showDuration } from '../../cli/measure.ts';
 import { upgradeReportLines } from '../../cli/render/upgrade.ts';
-import { upgradeAnswer, connectionOf, readUpgradePlan, refuseOther } from '../../cli/upgrade-file.ts';
+import { upgradeAnswer, planConnection, readUpgradePlan, refuseOtherCluster } from '../../cli/upgrade-file.ts';
 import { counted } from '../../cli/render/words.ts';
 import { EXIT, InspectorError, RefusedError } from '../../engine/errors.ts';
 import { finding } from '../../engine/model/finding.ts';
@@ -65,10 +65,10 @@ id.`;
     const plan = await readUpgradePlan(args.plan);
     const onward = command('upgrade run', [args.plan], { execute: true, step: flags.step });
     const again = withFlags(onward, { members: flags.members });
-    return withCluster(connectionOf(plan, flags), async ({ cluster, endpoints, isLab, through, connection }) => {
+    return withCluster(planConnection(plan, flags), async ({ cluster, endpoints, isLab, through, connection }) => {
       const events = UpgradeJournal.read(args.plan, plan.planId);
       const list = await readMembersAtStart(cluster, events, REAL_TIME);
-      refuseOther(plan, list, cluster);
+      refuseOtherCluster(plan, list, cluster);
       const shown = upgradeReport(plan, list, events);
       if (shown.state === 'aborted')
         throw new RefusedError('aborted', 'this upgrade was aborted', `Plan again: ${commandText('upgrade plan')}`);

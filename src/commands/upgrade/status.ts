@@ -3,7 +3,7 @@ import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { withCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
-import { upgradeAnswer, connectionOf, readUpgradePlan, refuseOther } from '../../cli/upgrade-file.ts';
+import { upgradeAnswer, planConnection, readUpgradePlan, refuseOtherCluster } from '../../cli/upgrade-file.ts';
 import { UpgradeJournal } from '../../engine/workflows/upgrade/upgrade-journal.ts';
 import { upgradeReport, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
 import { command } from '../../engine/model/command.ts';
@@ -22,9 +22,9 @@ be verified.`;
   protected async execute(): Promise<Answer<UpgradeReport>> {
     const { args, flags } = await this.parse(UpgradeStatus);
     const plan = await readUpgradePlan(args.plan);
-    return withCluster(connectionOf(plan, flags), async ({ cluster }) => {
+    return withCluster(planConnection(plan, flags), async ({ cluster }) => {
       const list = await cluster.memberList({ timeoutMs: this.globals.timeout ?? TIMEOUT_MS });
-      refuseOther(plan, list, cluster);
+      refuseOtherCluster(plan, list, cluster);
       const report = upgradeReport(plan, list, UpgradeJournal.read(args.plan, plan.planId));
       const isOver = ['done', 'unverified', 'aborted'].includes(report.state);
       return upgradeAnswer(report, plan, list, isOver ? [] : [command('upgrade run', [args.plan], { execute: true })]);
