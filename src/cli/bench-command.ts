@@ -104,10 +104,7 @@ export abstract class BenchCommand extends BaseCommand<BenchRecord> {
     wanted: { readonly [name in Figure]?: number | undefined },
     flags: Values<typeof benchFlags & { against: typeof againstFlag }>,
   ): Promise<Answer<BenchRecord>> {
-    const [{ baselineLimits, thisMachine }, { runBench }] = await Promise.all([
-      import('../engine/workflows/bench/baseline.ts'),
-      import('../engine/workflows/bench/run-bench.ts'),
-    ]);
+    const { baselineLimits, runBench, thisMachine } = await import('../engine/workflows/bench/run-bench.ts');
     const { output, baseline, tolerance = 0, scratch = os.tmpdir(), against } = flags;
     if (output !== undefined) checkNew(output);
     const machine = thisMachine();

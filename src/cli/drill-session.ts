@@ -51,7 +51,7 @@ export class DrillSession {
   async run(request: DrillRequest): Promise<Answer<DrillRecord>> {
     const { flags, isQuiet } = request;
     const { openDrill } = await import('../engine/workflows/drill/source.ts');
-    const { prepareResults } = await import('../engine/workflows/drill/results.ts');
+    const { prepareResults } = await import('../engine/workflows/drill/record.ts');
     const { onStagingCluster } = await import('./staging-drill.ts');
     const source = openDrill(request.scenario, flags.seed);
     const past = history.readHistory(flags.history);
@@ -100,7 +100,7 @@ export class DrillSession {
     past: readonly DrillRecord[],
   ): Promise<DrillRecord> {
     const { runDrill } = await import('../engine/workflows/drill/run.ts');
-    const { writeResults } = await import('../engine/workflows/drill/results.ts');
+    const { writeResults } = await import('../engine/workflows/drill/record.ts');
     const { InterruptedError } = await import('../engine/workflows/drill/stage/stage.ts');
     this.hasBegun = true;
     let isLate = false;
@@ -128,7 +128,7 @@ export class DrillSession {
           `By hand: ${down.map(({ line }) => line).join('; ')}`,
           { next: staging === undefined ? [] : [{ line: staging.command }] },
         );
-      const undone = staging === undefined ? 'everything it started was stopped' : 'all your members run again';
+      const undone = staging === undefined ? 'everything it started was stopped' : 'all your members are running again';
       if (isLate)
         throw new UnreachableError(
           `the drill did not finish within ${showDuration(timeoutMs ?? 0)}; ${undone}`,

@@ -5,7 +5,6 @@ import { readTextFile } from '../engine/system/text-file.ts';
 import { isRecord } from '../engine/model/is-record.ts';
 import { PLAN_FORMAT } from '../engine/model/plan.ts';
 import type { RunbookFile } from '../engine/workflows/runbook/runbook-file.ts';
-import { yamlLines } from './yaml-lines.ts';
 import { command, commandText, unquoted } from '../engine/model/command.ts';
 
 const MAX_BYTES = 1024 * 1024;
@@ -35,7 +34,8 @@ export async function openRunbook(word: string, env: NodeJS.ProcessEnv = process
   const text = readTextFile(word, MAX_BYTES);
   const { RUNBOOK_FILE, isPlaceholder, placeholderIn } = await import('../engine/workflows/runbook/runbook-file.ts');
   const value = await parseYaml(word, text);
-  const lineOf = await yamlLines(text);
+  const { findLine } = await import('../engine/formats/yaml-lines.ts');
+  const lineOf = (at: readonly PropertyKey[]): number => findLine(text, at);
   const parsed = RUNBOOK_FILE.safeParse(value);
   if (!parsed.success) {
     refusePlan(word, value);

@@ -5,7 +5,7 @@ import { productNamed } from '../engine/products/index.ts';
 import type { DrillOptions } from '../engine/workflows/drill/run.ts';
 import type { Scenario } from '../engine/workflows/drill/scenario.ts';
 import type { DrillSource } from '../engine/workflows/drill/source.ts';
-import { newSeed } from '../engine/workflows/drill/random.ts';
+import { newSeed } from '../engine/workflows/drill/traffic.ts';
 import { scenarioNamed } from '../engine/workflows/drill/scenarios/index.ts';
 import { StagingJournal } from '../engine/workflows/drill/staging/staging-journal.ts';
 import { planStaging, refuseScenario, tryKey } from '../engine/workflows/drill/staging/staging-plan.ts';
@@ -113,8 +113,8 @@ function requireHooks({ 'hook-stop': hookStop = '', 'hook-start': hookStart = ''
   const missing = [hookStop.trim() === '' ? '--hook-stop' : [], hookStart.trim() === '' ? '--hook-start' : []].flat();
   if (missing.length === 0) return { stop: hookStop, start: hookStart };
   throw new UsageError(
-    `a drill on a cluster of yours stops and starts its members with your commands. Missing: ${missing.join(', ')}`,
-    'Such as --hook-stop \'ssh "$RAFT_INSPECTOR_MEMBER" sudo systemctl stop etcd\'. For a drill on a practice cluster ' +
+    `a drill on your own cluster stops and starts its members with your commands. Missing: ${missing.join(', ')}`,
+    'For example: --hook-stop \'ssh "$RAFT_INSPECTOR_MEMBER" sudo systemctl stop etcd\'. For a drill on a practice cluster ' +
       'leave out --endpoint and the hooks',
   );
 }

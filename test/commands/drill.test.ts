@@ -250,7 +250,7 @@ describe('drill commands', function () {
       [[], /no scenario given/],
       [['--endpoint', '127.0.0.1:1'], /with your commands\. Missing: --hook-stop, --hook-start/],
       [['leader-stop', '--hook-stop', 'true'], /Missing: --hook-start/],
-      [['torn-wal', '--hook-stop', 'true', '--hook-start', 'true'], /does not run on a cluster of yours/],
+      [['torn-wal', '--hook-stop', 'true', '--hook-start', 'true'], /does not run on your own cluster/],
     ];
     for (const [args, words] of cases) {
       const ran = runCli(['drill', 'run', ...args, '--history', path.join(root, 'unused')]);

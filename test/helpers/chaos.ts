@@ -6,7 +6,7 @@ import { toolProgram, supervisorScript } from '../../src/cli/lab-frame.ts';
 import { drillSchema } from '../../src/engine/workflows/drill/drill-file.ts';
 import { finish } from '../../src/engine/workflows/drill/finish.ts';
 import { HistoryFile } from '../../src/engine/workflows/drill/traffic.ts';
-import { Recorder } from '../../src/engine/workflows/drill/recorder.ts';
+import { Recorder } from '../../src/engine/workflows/drill/timeline.ts';
 import { LabStage } from '../../src/engine/workflows/drill/stage/lab-stage.ts';
 import { labPaths } from '../../src/engine/workflows/lab/lab-file.ts';
 import { ensureBuilt, ROOT } from './cli.ts';

@@ -236,16 +236,19 @@ export function* stagingPlanScreen(plan: StagingPlan, hooks: Hooks, endpoints: r
     writesKeys(kind)
       ? ['writes', `${rate} operations a second, on keys under ${prefix} only; removed at the end`]
       : ['writes', `nothing: ${rate} requests a second show whether it serves, and lost writes are not counted`],
-    ['lasts', `about ${seconds} s${steps.length > 1 ? '; a member is well again before the next one is stopped' : ''}`],
+    [
+      'lasts',
+      `about ${seconds} s${steps.length > 1 ? '; a member is healthy again before the next one is stopped' : ''}`,
+    ],
     ['contacts', endpoints.length === 0 ? null : `${endpoints.join(', ')}, and the members they name`],
     [
       'way back',
-      'What is stopped is started again, also after Ctrl-C or an error. After a kill, run the same command again',
+      'Stopped members are restarted, even after Ctrl-C or an error. If the drill is killed, run the same command again',
     ],
   ]);
 }
 
 function whoIs({ stops }: StagingStep): string {
   if (stops === 'majority') return 'a majority: nothing is served meanwhile';
-  return stops === 'leader' ? 'the leader, or whoever leads by then' : 'a follower';
+  return stops === 'leader' ? 'the leader at that time' : 'a follower';
 }

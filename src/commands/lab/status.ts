@@ -28,7 +28,7 @@ and 0 if the practice cluster is stopped.`;
         finding(
           'member-failed',
           'warn',
-          `${member.id} ended by itself: ${member.ended?.error?.message ?? `exit ${member.ended?.code}`}`,
+          `${member.id} exited by itself: ${member.ended?.error?.message ?? `exit ${member.ended?.code}`}`,
           { member: member.id, fix: member.ended?.error?.hint ?? '' },
         ),
       ),

@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { type BenchSettings, judgeBench } from '../../../src/engine/model/bench-record.ts';
-import { baselineLimits, thisMachine } from '../../../src/engine/workflows/bench/baseline.ts';
+import { baselineLimits, thisMachine } from '../../../src/engine/workflows/bench/run-bench.ts';
 import { drive, percentile } from '../../../src/engine/workflows/bench/measures.ts';
 import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 

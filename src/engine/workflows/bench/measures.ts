@@ -211,7 +211,7 @@ async function fill(cluster: BenchCluster, keys: number, valueBytes: number): Pr
   await waitUntilSettled(cluster);
   // It is safe to repeat a write after a change of leader, because it puts the same value.
   await repeat(keys, 32, (number) =>
-    waitForCluster('takes no write', () =>
+    waitForCluster('accepts no write', () =>
       cluster.put(benchKey(number), value, CALL_MS).then(
         () => true,
         () => null,

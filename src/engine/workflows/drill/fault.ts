@@ -84,7 +84,6 @@ export const faultSchema = z.discriminatedUnion('kind', [
 ]);
 
 export type Fault = z.output<typeof faultSchema>;
-export type FaultKind = Fault['kind'];
 
 /** Describes a fault, such as `delay 200 ms + up to 50 ms on all`. */
 export function showFault(fault: Fault): string {

@@ -72,7 +72,8 @@ async function checkEqual(stage: ClusterStage): Promise<void> {
   if (seen === null) return stage.recorder.check(name, null, `not run: ${stage.software} reports no hash of its state`);
   const detail = `state hash ${[...new Set(seen.map(({ hash, at }) => `${hash} ${at}`))].join(', ') || '-'}`;
   if (!wasComparable) {
-    const why = seen.length < wanted ? `only ${seen.length} of ${wanted} told their state` : 'others write as well';
+    const why =
+      seen.length < wanted ? `only ${seen.length} of ${wanted} reported their state` : 'other clients also write';
     return stage.recorder.check(name, null, `not compared, ${why}: ${detail}`);
   }
   stage.recorder.check(name, isEqual, isEqual ? detail : `${seen.length} answered: ${detail}`);

@@ -5,24 +5,85 @@ import path from 'node:path';
 import type { DrillRecord, FollowUp, DrillObjective } from '../../model/drill-record.ts';
 import { FINISHED_CHECK } from '../../model/drill-names.ts';
 import { hideSecretsIn } from '../../model/secrets.ts';
-import type { DrillLimits } from './drill-file.ts';
+import type { DrillLimits, DrillFile } from './drill-file.ts';
 import type { Finish, Audit } from './finish.ts';
 import { HISTORY_FILE } from './traffic.ts';
-import {
-  carryFollowUps,
-  calculateFailureRate,
-  type Measure,
-  type Measured,
-  judgeObjectives,
-  decideVerdict,
-} from './judge.ts';
 import { limitsOn } from './engines.ts';
 import type { Scenario, ScenarioResult } from './scenario.ts';
 import type { ClusterStage, ToolPlace } from './stage/stage.ts';
-import { buildTimeline } from './timeline.ts';
+import { buildTimeline, type Measure, type Completion } from './timeline.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import { counted, missedWords } from '../../report/words.ts';
 import { runSync } from '../../system/process.ts';
+import { UsageError } from '../../errors.ts';
+import { writeNewFile } from '../recover/case/case-directory.ts';
+import { pageOfDrill } from './page.ts';
+import { renderHtml } from '../../report/html.ts';
+import { renderJunit } from '../../report/junit.ts';
+import { renderMarkdown } from '../../report/markdown.ts';
+import { makeDirectory, RECORD_FILE } from './history.ts';
+
+/** The measurements of a run. An objective counts as missed if its value is null, which means not measured. */
+export type Measured = Readonly<Record<DrillObjective['name'], number | null>>;
+
+const CLOCK = 'monotonic clock of the drill process';
+
+/** Compares each limit with its measurement, in the order in which reports show them. */
+export function judgeObjectives(
+  limits: DrillLimits,
+  measured: Measured,
+  points: Readonly<Record<'rto' | 'election', readonly [from: string, to: string]>>,
+  isOutageExcused: boolean,
+): DrillObjective[] {
+  const words: Record<DrillObjective['name'], readonly [from: string, to: string]> = {
+    rtoMs: points.rto,
+    rpoLost: ['every acknowledged write', 'read back at the end'],
+    rpoDuplicated: ['every write', 'counted in the final state'],
+    electionMs: points.election,
+    failureRatePercent: [
+      'first operation',
+      `last operation${isOutageExcused ? ', not counting the outage until clients were let back in' : ''}`,
+    ],
+    replicaLag: ['traffic ends', 'slowest member, entries behind the commit index'],
+  };
+  return (Object.keys(words) as DrillObjective['name'][]).flatMap((name) => {
+    const limit = limits[name];
+    if (limit === undefined) return [];
+    const value = measured[name];
+    const [from, to] = words[name];
+    const clock = name.startsWith('rpo') ? 'none: counted' : CLOCK;
+    return [{ name, limit, measured: value, ok: value !== null && value <= limit, from, to, clock }];
+  });
+}
+
+/** The percentage of operations that failed outside the excused periods, or null if there were no operations. */
+export function calculateFailureRate(
+  endings: readonly Completion[],
+  excused: readonly { readonly fromMs: number; readonly toMs: number }[],
+): number | null {
+  const counted = endings.filter(
+    ({ atMs }) => !excused.some((stretch) => atMs >= stretch.fromMs && atMs <= stretch.toMs),
+  );
+  if (counted.length === 0) return null;
+  return Math.round((counted.filter((ending) => !ending.ok).length / counted.length) * 10_000) / 100;
+}
+
+/** A failed check or a missed objective fails the run, and checks are reported first. A skipped check does not. */
+export function decideVerdict(
+  checks: readonly CheckLine[],
+  objectives: readonly DrillObjective[],
+): { verdict: 'pass' | 'fail'; problem: string | null } {
+  const failed = checks.find((check) => check.ok === false);
+  if (failed !== undefined) return { verdict: 'fail', problem: `check failed: ${failed.name}: ${failed.detail}` };
+  const missed = objectives.find((objective) => !objective.ok);
+  return missed === undefined ? { verdict: 'pass', problem: null } : { verdict: 'fail', problem: missedWords(missed) };
+}
+
+/** Combines the action items of the file with the open ones of the last run. For the same id, the file wins. */
+export function carryFollowUps(file: Pick<DrillFile, 'followUps'>, last: readonly FollowUp[]): FollowUp[] {
+  const named = new Set(file.followUps.map((item) => item.id));
+  return [...file.followUps, ...last.filter((item) => item.state === 'open' && !named.has(item.id))];
+}
 
 const PIPELINES = ['GITHUB_RUN_ID', 'CI_PIPELINE_URL', 'CI_PIPELINE_ID', 'BUILD_URL', 'BUILDKITE_BUILD_URL'] as const;
 
@@ -221,7 +282,7 @@ function writeStatement({ result, judged, checks, objectives, audit, stage, ackn
   const onPractice =
     `Your own network, disks, data size and version were not tested: ${file.nodes} processes of the ${file.engine} ` +
     `engine ran on one machine, ${writes}${file.backup === undefined ? '' : ', on a copy of your own backup'}.`;
-  const load = stage.hasKeys ? writes : 'which were asked and not written to';
+  const load = stage.hasKeys ? writes : 'which were queried but not written to';
   const notTested = stage.isShared ? `${elsewhere} ${load}.` : onPractice;
   const unproven = [`The reason: ${judged.problem ?? 'unknown'}.`, 'Nothing was proven.', notTested];
   if (judged.verdict === 'could-not-run')
@@ -244,7 +305,38 @@ function writeStatement({ result, judged, checks, objectives, audit, stage, ackn
       : ` ${counted(doubtful, 'write')} got no answer; reading back showed whether ${doubtful === 1 ? 'it' : 'each'} had been applied.`;
   // A missed limit does not affect what the checks have proven.
   const proven = checks.some((check) => check.ok === false)
-    ? `Not all of it held: ${judged.problem ?? 'a check failed'}.`
+    ? `Not every check passed: ${judged.problem ?? 'a check failed'}.`
     : `${result.proven}${doubt}`;
   return [result.broken, result.done, proven, notTested, held];
+}
+
+/** Checks that the results can be written, before the drill spends its time. @throws {UsageError} */
+export function prepareResults(directory: string): void {
+  makeDirectory(directory, '--output');
+  const taken = fs.readdirSync(directory);
+  if (taken.includes(RECORD_FILE))
+    throw new UsageError(
+      `${directory} holds the results of an earlier drill`,
+      'Name a new directory with --output: nothing is overwritten',
+    );
+}
+
+/** Writes the record, the history of the clients, and the report in every format. */
+export function writeResults(
+  directory: string,
+  record: DrillRecord,
+  past: readonly DrillRecord[],
+  historyFile: string,
+): void {
+  const page = pageOfDrill(record, past);
+  fs.copyFileSync(historyFile, path.join(directory, HISTORY_FILE), fs.constants.COPYFILE_EXCL);
+  const files = {
+    'drill.yaml': record.drillFile,
+    'report.html': renderHtml(page),
+    'report.md': renderMarkdown(page),
+    'junit.xml': renderJunit(page),
+    // The record is written last, so its presence shows that the other files are complete.
+    [RECORD_FILE]: `${JSON.stringify(record, null, 1)}\n`,
+  };
+  for (const [name, text] of Object.entries(files)) writeNewFile(path.join(directory, name), text);
 }

@@ -1,6 +1,6 @@
 import type { MachineName } from '../../raft/native/machine-names.ts';
 import type { DrillLimits, DrillLoad } from './drill-file.ts';
-import type { Measure } from './judge.ts';
+import type { Measure } from './timeline.ts';
 import type { ClusterStage } from './stage/stage.ts';
 import type { LabStage } from './stage/lab-stage.ts';
 import type { DrillStage } from './stage/drill-stage.ts';

@@ -344,17 +344,9 @@ export class LabAgent {
     const agent = new LabAgent();
     process.once('disconnect', orphaned);
     await new Promise<void>((resolve, reject) => {
-      const timer = setTimeout(
-        () =>
-          reject(
-            new RefusedError(
-              'lab-only',
-              'the practice cluster did not answer',
-              `Start the member through its lab: ${commandText('lab start', [placeholder('id')])}`,
-            ),
-          ),
-        SETTINGS_TIMEOUT_MS,
-      );
+      const hint = `Start the member through its lab: ${commandText('lab start', [placeholder('id')])}`;
+      const giveUp = (): void => reject(new RefusedError('lab-only', 'the practice cluster did not answer', hint));
+      const timer = setTimeout(giveUp, SETTINGS_TIMEOUT_MS);
       process.on('message', (message) => {
         agent.receive(message as ToMember);
         clearTimeout(timer);
@@ -419,16 +411,10 @@ function toSelfReport(status: NodeStatus): MemberSelfReport {
 }
 
 function toMemberError(error: Error): MemberError {
-  const rule = (error as { rule?: unknown }).rule;
-  if (error instanceof InspectorError)
-    return {
-      code: error.code,
-      rule: typeof rule === 'string' ? rule : null,
-      message: error.message,
-      hint: error.hint,
-      exit: error.exitCode,
-    };
-  return { code: 'BUG', rule: null, message: error.message, hint: '', exit: EXIT.bug };
+  if (!(error instanceof InspectorError))
+    return { code: 'BUG', rule: null, message: error.message, hint: '', exit: EXIT.bug };
+  const { code, message, hint, exitCode: exit } = error;
+  return { code, rule: 'rule' in error && typeof error.rule === 'string' ? error.rule : null, message, hint, exit };
 }
 
 /** Removed members and learners are not shown as followers, because they cannot become leader. */

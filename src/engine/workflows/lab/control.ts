@@ -41,7 +41,7 @@ export async function labDown(
 
 async function waitUntilExited(pids: readonly number[]): Promise<void> {
   if (await waitUntil(() => !pids.some(isAlive), { timeoutMs: EXIT_TIMEOUT_MS, intervalMs: 10 })) return;
-  throw new Error(`processes ${pids.filter(isAlive).join(', ')} do not end`);
+  throw new Error(`processes ${pids.filter(isAlive).join(', ')} did not exit`);
 }
 
 /** Finds members that outlived their supervisor, because they were paused when it was killed. */
@@ -87,19 +87,15 @@ function request(socketPath: string, order: Order, timeoutMs: number): Promise<R
     let text = '';
     const fail = (problem: string): void => {
       socket.destroy();
-      reject(
-        new UnreachableError(
-          `the lab's supervisor ${problem}`,
-          `See its log: log/supervisor.log in the lab's directory`,
-        ),
-      );
+      const hint = "See its log: log/supervisor.log in the lab's directory";
+      reject(new UnreachableError(`the lab's supervisor ${problem}`, hint));
     };
     socket.setTimeout(timeoutMs, () => fail(`did not answer within ${timeoutMs} ms`));
     socket.setEncoding('utf8');
     socket.on('connect', () => socket.end(`${JSON.stringify(order)}\n`));
     socket.on('data', (piece: string) => {
       text += piece;
-      if (text.length > MAX_LINE_BYTES) fail('answered too much');
+      if (text.length > MAX_LINE_BYTES) fail('sent an answer that is too long');
     });
     socket.on('error', (error: NodeJS.ErrnoException) => fail(`cannot be reached (${error.code ?? error.message})`));
     socket.on('end', () => {
@@ -159,23 +155,11 @@ export class ControlServer {
 }
 
 function toReplyError(error: unknown): Extract<Reply, { ok: false }>['error'] {
-  if (error instanceof UsageError)
-    return { kind: 'usage', rule: error.code, message: error.message, hint: error.hint, exit: error.exitCode };
-  if (error instanceof RefusedError)
-    return {
-      kind: 'refused',
-      rule: error.rule,
-      message: error.reason,
-      hint: error.hint,
-      exit: error.exitCode,
-    };
-  if (error instanceof InspectorError)
-    return { kind: 'failed', rule: error.code, message: error.message, hint: error.hint, exit: error.exitCode };
-  return {
-    kind: 'failed',
-    rule: 'BUG',
-    message: error instanceof Error ? error.message : String(error),
-    hint: '',
-    exit: EXIT.bug,
-  };
+  if (!(error instanceof InspectorError)) {
+    const message = error instanceof Error ? error.message : String(error);
+    return { kind: 'failed', rule: 'BUG', message, hint: '', exit: EXIT.bug };
+  }
+  const { code, message, hint, exitCode: exit } = error;
+  if (error instanceof RefusedError) return { kind: 'refused', rule: error.rule, message: error.reason, hint, exit };
+  return { kind: error instanceof UsageError ? 'usage' : 'failed', rule: code, message, hint, exit };
 }

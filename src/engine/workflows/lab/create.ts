@@ -215,7 +215,7 @@ export function findRecovered(dir: string, lab: LabFile, id: string): Recovered 
     `${labPaths.data(dir, id)} holds ${what}`,
     identity?.clusterId === lab.clusterId
       ? `Move it to ${labPaths.data(dir, identity.memberId)}: a member's directory in a lab has its id`
-      : 'Only members of this practice cluster can be taken in',
+      : 'Only members of this practice cluster can be started in it',
   );
 }
 

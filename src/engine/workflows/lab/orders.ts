@@ -35,7 +35,7 @@ export type CheckedOrder = z.output<typeof orderSchema>;
 export type MemberState = 'starting' | 'running' | 'silent' | 'paused' | 'killed' | 'failed' | 'stopped';
 
 /** One member of a lab. The values that the member itself reports are null if it did not answer. */
-export interface LabMemberStatus {
+export interface LabMemberStatus extends MemberSelfReport {
   readonly id: string;
   readonly name: string;
   readonly address: string;
@@ -52,15 +52,6 @@ export interface LabMemberStatus {
     readonly signal: string | null;
     readonly error: MemberError | null;
   } | null;
-  readonly role: string | null;
-  readonly term: number | null;
-  readonly leader: string | null;
-  readonly commitIndex: number | null;
-  readonly appliedIndex: number | null;
-  readonly firstIndex: number | null;
-  readonly lastIndex: number | null;
-  readonly stateHash: string | null;
-  readonly eventLoopDelayMs: number | null;
   readonly faults: readonly string[];
 }
 
@@ -125,15 +116,14 @@ export type FromMember =
   | { readonly kind: 'ended'; readonly error: MemberError };
 
 /** The part of its status that a member reports itself. */
-export type MemberSelfReport = Pick<
-  LabMemberStatus,
-  | 'role'
-  | 'term'
-  | 'leader'
-  | 'commitIndex'
-  | 'appliedIndex'
-  | 'firstIndex'
-  | 'lastIndex'
-  | 'stateHash'
-  | 'eventLoopDelayMs'
->;
+export interface MemberSelfReport {
+  readonly role: string | null;
+  readonly term: number | null;
+  readonly leader: string | null;
+  readonly commitIndex: number | null;
+  readonly appliedIndex: number | null;
+  readonly firstIndex: number | null;
+  readonly lastIndex: number | null;
+  readonly stateHash: string | null;
+  readonly eventLoopDelayMs: number | null;
+}

@@ -35,7 +35,7 @@ export function parseOneWay(text: string): [string, string] {
   if (from === '' || to === '' || rest.length > 0 || from === to)
     throw new UsageError(
       `--one-way ${text} is not a pair of members`,
-      'Write --one-way n1:n2 when what n1 says must not reach n2',
+      'Write --one-way n1:n2 to keep messages from n1 from reaching n2',
     );
   return [from, to];
 }

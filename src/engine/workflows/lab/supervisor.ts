@@ -34,13 +34,6 @@ import { commandText } from '../../model/command.ts';
 const READY_TIMEOUT_MS = 20_000;
 const STATUS_TIMEOUT_MS = 500;
 
-/** How to start a member: `[node, run.js, node, start, --config, file]`. */
-export interface MemberCommand {
-  readonly file: string;
-  readonly args: readonly string[];
-  readonly logFile: string;
-}
-
 /** The process of one member. The supervisor starts it as a child, and talks to it over the IPC channel. */
 class MemberProcess {
   private child: ChildProcess | null = null;
@@ -54,7 +47,9 @@ class MemberProcess {
   private exitWaiters: (() => void)[] = [];
 
   constructor(
-    private readonly command: MemberCommand,
+    /** `[node, run.js, node, start, --config, file]`. */
+    private readonly command: Tool['program'],
+    private readonly logFile: string,
     /** The first message to a new process. */
     private readonly settings: () => ToMember,
     private readonly onChange: () => void,
@@ -81,8 +76,9 @@ class MemberProcess {
   /** Resolves when the member is serving or has exited. Check `isRunning` and `outcome` afterwards. */
   async start(): Promise<void> {
     if (this.child !== null) return this.waitUntilReady();
-    const log = fs.openSync(this.command.logFile, 'a', 0o600);
-    const child = spawn(this.command.file, this.command.args, { stdio: ['ignore', 'ignore', log, 'ipc'] });
+    const log = fs.openSync(this.logFile, 'a', 0o600);
+    const [file, ...args] = this.command;
+    const child = spawn(file, args, { stdio: ['ignore', 'ignore', log, 'ipc'] });
     fs.closeSync(log);
     Object.assign(this, { child, isReady: false, isPaused: false, lastError: null, ended: null });
     child.on('message', (message) => this.receive(message as FromMember));
@@ -146,16 +142,8 @@ class MemberProcess {
 
   private onExit(child: ChildProcess, code: number | null, signal: string | null, error?: Error): void {
     if (this.child !== child) return;
-    const reason =
-      error === undefined
-        ? this.lastError
-        : {
-            code: 'SPAWN',
-            rule: null,
-            message: error.message,
-            hint: 'Check that the program still exists',
-            exit: 1 as const,
-          };
+    const hint = 'Check that the program still exists';
+    const reason = error ? { code: 'SPAWN', rule: null, message: error.message, hint, exit: EXIT.bug } : this.lastError;
     Object.assign(this, { child: null, isReady: false, isPaused: false, ended: { code, signal, error: reason } });
     for (const resolve of [...this.readyWaiters.splice(0), ...this.exitWaiters.splice(0)]) resolve();
     this.onChange();
@@ -263,7 +251,7 @@ export class LabSupervisor {
     if (order.kind === 'status') return this.status();
     if (this.isStopping)
       return Promise.reject(
-        new RefusedError('lab-down', 'the lab is ending', `Start it again: ${commandText('lab up')}`),
+        new RefusedError('lab-down', 'the lab is shutting down', `Start it again: ${commandText('lab up')}`),
       );
     if (order.kind === 'start' && this.members.has(order.id) && this.recovered(order.id) === null)
       return this.execute(order);
@@ -404,14 +392,10 @@ export class LabSupervisor {
   }
 
   private createProcess(id: string): MemberProcess {
-    const [file, ...args] = this.options.program;
-    const command = {
-      file,
-      args: [...args, 'node', 'start', '--config', labPaths.config(this.options.dir, id)],
-      logFile: labPaths.log(this.options.dir, id),
-    };
+    const { program, dir } = this.options;
     return new MemberProcess(
-      command,
+      [...program, 'node', 'start', '--config', labPaths.config(dir, id)],
+      labPaths.log(dir, id),
       () => this.settingsMessage(id),
       () => this.save(this.lab.supervisor),
     );

@@ -33,7 +33,7 @@ async function probeWrite(connection: LabConnection, timeoutMs: number): Promise
   } catch (error) {
     throw new UnreachableError(
       `no write was accepted: ${(error as Error).message}`,
-      `Look at it: ${commandText('lab status')}`,
+      `Check its state: ${commandText('lab status')}`,
       { cause: error },
     );
   } finally {
@@ -185,7 +185,7 @@ async function waitUntilReady(
   const why = failed?.ended?.error ? `; ${failed.id}: ${failed.ended.error.message}` : '';
   throw new UnreachableError(
     `the lab is not ready: ${problem}${why}`,
-    `Look at it: ${commandText('lab status', [], { dir })}; logs are in ${path.join(dir, 'log')}`,
+    `Check its state: ${commandText('lab status', [], { dir })}; logs are in ${path.join(dir, 'log')}`,
   );
 }
 

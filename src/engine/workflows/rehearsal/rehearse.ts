@@ -245,6 +245,6 @@ function withSourcePaths(error: unknown, copy: string, source: string): unknown 
 function describePass(software: string, checks: readonly CheckLine[]): string {
   const skipped = checks.filter(({ ok }) => ok === null).map(({ name }) => name);
   return skipped.length === 0
-    ? `${software} started on the result, and every check held`
+    ? `${software} started on the result, and every check passed`
     : `${software} started on the result, and no check failed. Not checked: ${skipped.join(', ')}`;
 }

@@ -20,8 +20,8 @@ import {
   type Measured,
   judgeObjectives,
   decideVerdict,
-} from '../../../../src/engine/workflows/drill/judge.ts';
-import { seededRandom } from '../../../../src/engine/workflows/drill/random.ts';
+} from '../../../../src/engine/workflows/drill/record.ts';
+import { seededRandom } from '../../../../src/engine/workflows/drill/traffic.ts';
 import type { FollowUp } from '../../../../src/engine/model/drill-record.ts';
 import { drillRecord } from '../../../helpers/drill-record.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { type Fault, faultSchema } from '../../../../src/engine/workflows/drill/fault.ts';
 import { checkLeadership } from '../../../../src/engine/workflows/drill/scenarios/faults.ts';
-import { Recorder } from '../../../../src/engine/workflows/drill/recorder.ts';
+import { Recorder } from '../../../../src/engine/workflows/drill/timeline.ts';
 import type { LaneState } from '../../../../src/engine/model/drill-record.ts';
 
 const cut = (forMs: number): Fault => faultSchema.parse({ kind: 'disconnect', target: 'leader', forMs });

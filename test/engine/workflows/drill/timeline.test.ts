@@ -1,6 +1,12 @@
 import assert from 'node:assert/strict';
-import { Recorder, type Sample } from '../../../../src/engine/workflows/drill/recorder.ts';
-import { gapAfter, buildLanes, longestPause, buildTimeline } from '../../../../src/engine/workflows/drill/timeline.ts';
+import {
+  Recorder,
+  type Sample,
+  gapAfter,
+  buildLanes,
+  longestPause,
+  buildTimeline,
+} from '../../../../src/engine/workflows/drill/timeline.ts';
 
 const ack = (atMs: number) => ({ atMs, ok: true, isWrite: true });
 const sample = (atMs: number, hasMargin: boolean, lanes: Record<string, 'leader' | 'voter' | 'down'>): Sample => ({

@@ -73,6 +73,7 @@ describe('a stand-in for Consul on the result of a plan', function () {
       planId: '5c2e9100-0000-4000-8000-000000000000',
       store: 'raft-boltdb',
       product: 'consul',
+      target: 'raft-append',
       source: 'srv1',
       checks: [],
       fences: [],

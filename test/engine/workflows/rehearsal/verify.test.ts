@@ -2,11 +2,14 @@ import assert from 'node:assert/strict';
 import net from 'node:net';
 import { RefusedError } from '../../../../src/engine/errors.ts';
 import type { StateHash } from '../../../../src/engine/live/cluster.ts';
-import type { RehearsedState } from '../../../../src/engine/workflows/rehearsal/state-check.ts';
+import {
+  type RehearsedState,
+  verifyRecovery,
+  type Verification,
+} from '../../../../src/engine/workflows/rehearsal/verify.ts';
 import type { KvRead, KvSwapped, KvWritten } from '../../../../src/engine/raft/client/kv-client.ts';
 import type { MemberList } from '../../../../src/engine/live/member-list.ts';
 import type { RecoveryPlan } from '../../../../src/engine/model/plan.ts';
-import { verifyRecovery, type Verification } from '../../../../src/engine/workflows/rehearsal/verify.ts';
 import { FakeCluster, listOf, member } from '../../../helpers/fake-live-cluster.ts';
 import { fakePlan, plantFake } from '../../../helpers/fake-recovery.ts';
 import { SimulatedFiles } from '../../../helpers/simulated-files.ts';

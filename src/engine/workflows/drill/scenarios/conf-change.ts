@@ -1,7 +1,7 @@
 import { InspectorError } from '../../../errors.ts';
 import { NOTHING_LOST, type Scenario, USUAL } from '../scenario.ts';
 import { changeMembers, type DrilledChange, memberList } from '../membership.ts';
-import { pickOne } from '../random.ts';
+import { pickOne } from '../traffic.ts';
 import { type LabStage, NO_APPENDS } from '../stage/lab-stage.ts';
 
 const CHANGE_MS = 15_000;
@@ -47,7 +47,7 @@ async function checkOneConfiguration(stage: LabStage): Promise<void> {
   const expected = [...stage.members].sort().join(' ');
   let list = await memberList(stage);
   // The leader may not have heard from a member that was just started.
-  const isOne = await stage.becomesTrue('no change pending, all members heard of', async () => {
+  const isOne = await stage.becomesTrue('all members to be healthy with no change pending', async () => {
     list = await memberList(stage);
     const healthy = list.members.filter((member) => member.healthy).map((member) => member.id);
     const isWhole = healthy.length === list.members.length && healthy.sort().join(' ') === expected;
@@ -105,7 +105,7 @@ export const confChangeKill: Scenario = {
       election: victim === leader ? stage.election(killedAt, 'the leader killed') : null,
       broken: `${victim} was killed while the entry that adds n4 was appended on the leader and committed nowhere.`,
       done: `${victim} was started again, and the same command was given again.`,
-      proven: 'The change took effect once, on every member, and writes went on.',
+      proven: 'The change took effect once, on every member, and writes continued.',
     };
   },
 };

@@ -124,7 +124,7 @@ export async function readBackupClusterId(stage: DrillStage, backup: string): Pr
 }
 
 function encrypted(backup: string): CouldNotRunError {
-  return new CouldNotRunError(`${backup} is encrypted, and drills take no key: try it with snapshot restore`);
+  return new CouldNotRunError(`${backup} is encrypted, and drills do not accept a key: test it with snapshot restore`);
 }
 
 /** The number of recent writes that are damaged on a disk. */
@@ -139,13 +139,13 @@ const YOUNGER_WRITES = 50;
 async function copyDisk(stage: LabStage, id: string, name: string): Promise<string> {
   const committed = (await stage.member(await stage.leader())).commitIndex ?? 0;
   const isLevel = stage.allMatch([id], ({ lastIndex }) => (lastIndex ?? 0) >= committed);
-  await stage.waitForPrecondition(`${id} level with its leader`, isLevel);
+  await stage.waitForPrecondition(`${id} to catch up with its leader`, isLevel);
   await stage.kill([id], 'SIGTERM', `${id} stopped for a copy of its disk`);
   const copy = stage.copyDataDir(id, name);
   const copiedMs = stage.nowMs();
   await stage.start(id);
   await stage.waitForPrecondition(
-    'writes younger than the copy',
+    'writes that are newer than the copy',
     () => stage.traffic.acksAfter(copiedMs) > YOUNGER_WRITES,
   );
   return copy;
@@ -309,7 +309,7 @@ async function fromOwnBackup(stage: LabStage): Promise<ScenarioResult> {
       recorder.check(
         'the backup holds what was acknowledged before it was made',
         early.length === 0,
-        `${lacks.size} acknowledged writes are younger than the backup`,
+        `${lacks.size} acknowledged writes are newer than the backup`,
       );
     },
   });

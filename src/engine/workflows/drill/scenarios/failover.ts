@@ -251,7 +251,7 @@ export const rollingRestart: Scenario = {
       election: stage.election(stoppedAt, 'the leader stopped, last of all'),
       broken: 'Every member was stopped once, the leader last.',
       done: 'Each was started again and had caught up before the next was stopped.',
-      proven: 'Writes went on, and nothing acknowledged was lost.',
+      proven: 'Writes continued, and nothing acknowledged was lost.',
     };
   },
 };

@@ -1,13 +1,12 @@
 import { expandFaults, type Preset } from '../presets.ts';
 import { NOTHING_LOST, type Scenario, type ScenarioResult, USUAL } from '../scenario.ts';
 import { showFault, type Fault } from '../fault.ts';
-import { longestPause } from '../timeline.ts';
+import { longestPause, type Recorder } from '../timeline.ts';
 import type { LabStage } from '../stage/lab-stage.ts';
 import { sleep } from '../../../system/wait.ts';
 import { type LinkFault, NO_FAULT } from '../../lab/faults.ts';
 import type { Link, Order } from '../../lab/orders.ts';
-import { pickOne } from '../random.ts';
-import type { Recorder } from '../recorder.ts';
+import { pickOne } from '../traffic.ts';
 
 /** An injected fault and the members that it affected. */
 export interface Begun {
@@ -261,7 +260,7 @@ async function runFaults(stage: LabStage, faults: readonly Fault[]): Promise<Sce
     election: {
       ms: first === undefined ? null : stage.election(first.atMs).ms,
       from: 'the fault hits the leader',
-      to: 'first write acknowledged after the gap it tears',
+      to: 'first write acknowledged after the gap that it causes',
     },
     broken: `${faults.map(showFault).join('; ')}.`,
     done: 'The faults were ended; nothing else was done.',

@@ -47,7 +47,7 @@ export function refuseEngine(scenario: Scenario, engine: ClusterKind): void {
   throw new FieldError(
     ['engine'],
     `${scenario.name} does not run on ${engine}; these drills do: ${others.join(', ')}`,
-    'Take one of them, or leave the engine out: then it runs on the embedded engine',
+    'Choose one of them, or leave out engine to run this drill on the embedded engine',
   );
 }
 
@@ -57,7 +57,7 @@ export function scenarioNamed(name: string): Scenario {
   if (found !== undefined) return found;
   throw new UsageError(
     `unknown drill ${name}`,
-    `List all drills: ${commandText('drill init')}. Or name a drill file of your own`,
+    `List all drills: ${commandText('drill init')}. Or name your own drill file`,
   );
 }
 

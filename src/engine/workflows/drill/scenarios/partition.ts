@@ -108,7 +108,7 @@ export const partition32: Scenario = {
       election,
       broken: `${minority.join(' and ')}, ${leader} being the leader, were cut off from ${majority.join(', ')}.`,
       done: 'Nothing was done by hand; the links were healed after five seconds.',
-      proven: 'The larger side went on, the smaller one acknowledged nothing, and all five agree afterwards.',
+      proven: 'The larger side kept serving, the smaller one acknowledged nothing, and all five agree afterwards.',
     };
   },
 };

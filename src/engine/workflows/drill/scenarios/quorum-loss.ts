@@ -1,7 +1,7 @@
 import type { LabMemberStatus } from '../../lab/orders.ts';
 import { examine } from '../../recover/pick/pick.ts';
 import { type Outage, rescue, survey, findMissingWrites, findReading } from '../rescue.ts';
-import { pickOne } from '../random.ts';
+import { pickOne } from '../traffic.ts';
 import { NOTHING_LOST, type Scenario, type ScenarioResult, USUAL } from '../scenario.ts';
 import { LabStage } from '../stage/lab-stage.ts';
 import type { DrillStage } from '../stage/drill-stage.ts';

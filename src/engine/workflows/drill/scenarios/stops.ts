@@ -87,10 +87,12 @@ async function run(stage: ClusterStage, order: readonly Stopped[]): Promise<Scen
         to: `first ${answer} of another leader`,
       },
     }),
-    broken: `${words.join(', then ')} stopped in good order, under load.`,
+    broken: `${words.join(', then ')} stopped gracefully under load.`,
     done: `Each was down for at least ${AWAY_MS / 1000} s, was restarted, and had caught up before the drill continued.`,
     proven: [
-      hasLostAll ? 'The members serve again once they are started' : 'The others went on, and every member came back',
+      hasLostAll
+        ? 'The members serve again once they are started'
+        : 'The others kept serving, and every member came back',
       stage.hasKeys ? '; nothing that was acknowledged is lost.' : '.',
     ].join(''),
   };

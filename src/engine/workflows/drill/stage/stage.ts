@@ -7,9 +7,8 @@ import type { LaneState } from '../../../model/drill-record.ts';
 import { sleep, waitUntil } from '../../../system/wait.ts';
 import type { LabMemberStatus } from '../../lab/orders.ts';
 import type { DrillFile } from '../drill-file.ts';
-import { type HistoryFile, type KvPort, type ProbePort, Traffic } from '../traffic.ts';
-import { pickOne } from '../random.ts';
-import type { Recorder } from '../recorder.ts';
+import { type HistoryFile, type KvPort, type ProbePort, Traffic, pickOne } from '../traffic.ts';
+import type { Recorder } from '../timeline.ts';
 
 const SAMPLE_MS = 150;
 const PRECONDITION_MS = 60_000;
@@ -208,7 +207,7 @@ export abstract class ClusterStage {
         statuses.every(({ appliedIndex }) => appliedIndex === null || committed - appliedIndex < CAUGHT_UP_ENTRIES)
       );
     };
-    await this.until('all members to be well', isHealthy, timeoutMs);
+    await this.until('all members to be healthy', isHealthy, timeoutMs);
   }
 
   /** Waits for the first acknowledgement after `atMs`, and returns its time. */

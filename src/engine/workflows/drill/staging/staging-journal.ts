@@ -68,8 +68,8 @@ export class StagingJournal extends RunJournal<StagingEvent> {
       (holder) =>
         new RefusedError(
           'drill-running',
-          `another drill on a running cluster is under way (${holder})`,
-          'Wait for it, or stop it with Ctrl-C: it starts again what it has stopped',
+          `another drill is already running on a cluster (${holder})`,
+          'Wait for it, or end it with Ctrl-C, which restarts the members that it stopped',
         ),
     );
   }

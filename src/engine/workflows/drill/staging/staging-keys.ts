@@ -56,7 +56,7 @@ export async function undoEarlier(
     if (memberOf(list, member.id)?.healthy !== true)
       throw new RefusedError(
         'not-settled',
-        `${member.name} is still down since an earlier drill, and its start command fails`,
+        `${member.name} is still down after an earlier drill, and its start command fails`,
         `Start it by hand, then run this again: ${hookLine(member, start)}`,
       );
     journal.noteStarted(member);
@@ -65,7 +65,7 @@ export async function undoEarlier(
   if (keys !== null && writesKeys(keys.kind) && keys.clusterId !== list.clusterId)
     throw new UsageError(
       `an earlier drill was killed and left keys in cluster ${keys.clusterId}, below ${keys.prefix}`,
-      'Run it once more on that cluster, which removes them, or take another --history',
+      'Run a drill on that cluster again to remove them, or use another --history',
     );
   const problem = await removeDrillKeys(cluster, journal);
   const removed = writesKeys(cluster.kind) ? ', and its keys are removed' : '';
@@ -214,7 +214,7 @@ function withFailover(routes: readonly LiveCluster[]): <T>(work: (cluster: LiveC
   return async (work) => {
     const at = now;
     const route = routes[at % routes.length];
-    if (route === undefined) throw new RangeError('a cluster without a way to it');
+    if (route === undefined) throw new RangeError('there is no route to the cluster');
     try {
       return await work(route);
     } catch (error) {

@@ -2,7 +2,7 @@ import { InspectorError, RefusedError, UsageError } from '../../../errors.ts';
 import type { ClusterKind, LiveCluster } from '../../../live/cluster.ts';
 import { type MemberList, nameOf } from '../../../live/member-list.ts';
 import type { DrillLoad } from '../drill-file.ts';
-import { seededRandom } from '../random.ts';
+import { seededRandom } from '../traffic.ts';
 import type { Scenario } from '../scenario.ts';
 import { catalogue } from '../scenarios/index.ts';
 import { AWAY_MS } from '../scenarios/stops.ts';
@@ -36,17 +36,13 @@ export interface StagingPlan {
   readonly seconds: number;
 }
 
-/** The drills that only stop and start members, by name. */
-export function stagingDrills(): string[] {
-  return catalogue().flatMap(({ name, stops }) => (stops === undefined ? [] : [name]));
-}
-
 /** @throws {UsageError} When the drill does more than stop and start members. */
 export function refuseScenario({ name, stops }: Scenario): void {
   if (stops !== undefined) return;
+  const suitable = catalogue().flatMap((other) => (other.stops === undefined ? [] : [other.name]));
   throw new UsageError(
-    `${name} does not run on a cluster of yours; these drills do: ${stagingDrills().join(', ')}`,
-    'Take one of them, or leave out --endpoint and the hooks: then a practice cluster is made for it',
+    `${name} does not run on your own cluster; these drills do: ${suitable.join(', ')}`,
+    'Choose one of them, or leave out --endpoint and the hooks to run this drill on a practice cluster',
   );
 }
 
@@ -97,24 +93,24 @@ export function planStaging(
 
 /** A drill starts only if all members are healthy, because stopping another one could otherwise lose the quorum. */
 function refuseUnhealthy(list: MemberList): void {
-  const look = `Look at it first: ${commandText('doctor')}`;
+  const look = `Check the cluster first: ${commandText('doctor')}`;
   if (list.leader === null) throw new RefusedError('no-leader', 'the cluster has no leader', look);
   const unwell = list.members.find(({ healthy }) => !healthy);
   if (unwell !== undefined)
     throw new RefusedError(
       'not-settled',
-      `${nameOf(list, unwell.id)} is not well (${unwell.problem ?? 'it does not answer'}), and a drill stops another member`,
+      `${nameOf(list, unwell.id)} is not healthy (${unwell.problem ?? 'it does not answer'}), and the drill would stop another member`,
       look,
     );
   const voters = list.members.filter(({ role }) => role === 'voter').length;
   if (voters < LEAST_VOTERS)
     throw new RefusedError(
       'margin-lost',
-      `with ${voters} ${voters === 1 ? 'voter' : 'voters'} the cluster stops as soon as one is stopped`,
+      `with ${voters} ${voters === 1 ? 'voter' : 'voters'} the cluster loses its quorum as soon as one is stopped`,
       `A drill needs ${LEAST_VOTERS} voters`,
     );
   const [alarm] = list.alarms ?? [];
-  if (alarm !== undefined) throw new RefusedError('alarm', `the cluster raises an alarm: ${alarm}`, look);
+  if (alarm !== undefined) throw new RefusedError('alarm', `the cluster has an active alarm: ${alarm}`, look);
 }
 
 /** The same seed gives the same order. */

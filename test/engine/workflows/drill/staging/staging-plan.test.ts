@@ -36,7 +36,7 @@ describe('drill: the plan for a running cluster', () => {
   it('refuses a cluster that could be harmed, and a drill that does more than stop members', () => {
     const three = ['n1', 'n2', 'n3'].map((id) => member(id));
     const cases: [string, MemberList, RegExp][] = [
-      ['one is down', listOf([member('n1'), member('n2'), down('n3')]), /not-settled: n3 is not well/],
+      ['one is down', listOf([member('n1'), member('n2'), down('n3')]), /not-settled: n3 is not healthy/],
       ['two voters', listOf([member('n1'), member('n2')]), /margin-lost: with 2 voters the cluster stops/],
       ['no leader', listOf(three, { leader: null }), /no-leader/],
       ['an alarm', listOf(three, { alarms: ['no space left'] }), /alarm: .*no space left/],
@@ -44,7 +44,7 @@ describe('drill: the plan for a running cluster', () => {
     for (const [what, list, words] of cases) assert.throws(() => plan('failover', list), words, what);
     assert.throws(
       () => refuseScenario(scenarioNamed('torn-wal')),
-      /torn-wal does not run on a cluster of yours; these drills do: failover, follower-stop, leader-stop, majority-stop/,
+      /torn-wal does not run on your own cluster; these drills do: failover, follower-stop, leader-stop, majority-stop/,
     );
   });
 });
