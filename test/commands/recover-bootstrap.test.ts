@@ -107,7 +107,7 @@ describe('recover bootstrap', function () {
     );
     const again = bootstrap(['n1', '--execute', '--confirm', '8c6d8b45']);
     assert.equal(again.code, 4);
-    assert.match(again.stderr, /quorum-present: n1 is the only voter, and whole/);
+    assert.match(again.stderr, /quorum-present: n1 is the only voter, and it is intact/);
   });
 
   it('takes a directory of this machine only', () => {

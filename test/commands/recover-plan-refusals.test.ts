@@ -36,7 +36,7 @@ describe('recover plan refuses', function () {
     const trap = unpackCase('etcd/double-trap-3516');
     const quorum = recover('plan', trap, ['n1', 'n2', '--case', path.join(work, 'case-q')]);
     assert.equal(quorum.code, 4);
-    assert.match(quorum.stderr, /quorum-present: n1 and n2 are whole, a majority of the 3 voters/);
+    assert.match(quorum.stderr, /quorum-present: n1 and n2 are intact, a majority of the 3 voters/);
     assert.match(quorum.stderr, /--override quorum-present/);
     // Nobody qualifies: without its log, nothing replaces the db.
     for (const part of ['snap/db', 'wal']) fs.rmSync(path.join(work, 'n1/member', part), { recursive: true });

@@ -27,7 +27,7 @@ describe('recover pick', function () {
       [
         0,
         [
-          'NOTHING TO RECOVER  n1 and n2 are whole, a majority of the 3 voters: start them as they are',
+          'NOTHING TO RECOVER  n1 and n2 are intact, a majority of the 3 voters: start them as they are',
           'SOURCE n1  LOSS NONE (proven)                 etcd 3.5  cluster 55c00990150d08f5  3 voters, quorum 2',
           '     MEMBER  LAST ENTRY  ENTRIES  COMMIT  CURRENT TERM  HEALTH   WHY',
           '  *  n1           3/488    1-488     488             3  ok       newest last entry',
@@ -36,7 +36,7 @@ describe('recover pick', function () {
           '  n1  1 ======== term 2 ======== 465 | 466 == term 3 == 488',
           '  n2  1 ======== term 2 ======== 465 | 466 ------- term 2, never committed ------- 665',
           '                                       ^ the logs diverge here',
-          '  Proof     2 of 3 voters read, both whole: no committed entry can be missing from the newer of them',
+          '  Proof     2 of 3 voters read, both intact: no committed entry can be missing from the newer of them',
           "  Drops     n2's 466-665: 200 puts under /lostwrite/, provably never committed",
         ],
       ],

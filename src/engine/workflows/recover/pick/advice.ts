@@ -239,13 +239,13 @@ function remainingOptions({ surveys, resort }: Omit<PickOutcome, 'report'>): str
     const { report } = evidence;
     if (hasRestorableDb(report))
       ways.push(
-        `The db of ${member.label} is whole up to revision ${report.state?.revision}: snapshot ` +
+        `The db of ${member.label} is intact up to revision ${report.state?.revision}: snapshot ` +
           'restore makes a new cluster of it. What was written after that revision is lost then',
       );
     const snapshot = findRestorableSnapshot(report);
     if (snapshot !== undefined)
       ways.push(
-        `${snapshot.file} of ${member.label} is ${snapshot.status === 'verified' ? 'whole' : 'encrypted, and its checksums hold'}: ` +
+        `${snapshot.file} of ${member.label} is ${snapshot.status === 'verified' ? 'intact' : 'encrypted, and its checksums hold'}: ` +
           'snapshot restore makes a new cluster of it. ' +
           `What was written after entry ${snapshot.index} is lost then`,
       );

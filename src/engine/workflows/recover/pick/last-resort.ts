@@ -157,7 +157,7 @@ function assessSnapshotOnlyLoss(
     statement: isKnown
       ? describeLost('Entry', first, last, other)(reason)
       : `Everything written after entry ${from.index} is lost: ${reason}. ${other} may still hold it.`,
-    why: `no disk can be started with its log, and this snapshot is the newest that is whole. ${label}: ${why}`,
+    why: `no disk can be started with its log, and this snapshot is the newest that is intact. ${label}: ${why}`,
     floor: floor.index,
     safeTo: from.index,
     inDoubt: null,

@@ -27,7 +27,7 @@ interface CertainLoss {
 export interface LossQuestion {
   source: Survey;
   /** All members of the cluster that were read, including the source. */
-  kin: readonly Survey[];
+  inCluster: readonly Survey[];
   ranking: Ranking;
   proof: ProofReport;
   facts: OperatorFacts;
@@ -172,11 +172,11 @@ function isOnlyVoter({ source, proof }: LossQuestion): boolean {
 }
 
 /** Only a member that can be started is called intact. A member that cannot may still have a complete log. */
-function describeLogs({ proof, kin }: LossQuestion, many: number): string {
-  const isWhole = kin
+function describeLogs({ proof, inCluster }: LossQuestion, many: number): string {
+  const isWhole = inCluster
     .filter((survey) => proof.counted.includes(survey.member.label))
     .every((survey) => survey.assessment.isWhole);
-  if (isWhole) return many === 2 ? 'both whole' : 'all whole';
+  if (isWhole) return many === 2 ? 'both intact' : 'all intact';
   return many === 2 ? 'and it is known where both logs ended' : 'and it is known where all their logs ended';
 }
 

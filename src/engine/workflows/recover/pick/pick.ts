@@ -92,7 +92,7 @@ export function examine(
   const showKey = options.showKey ?? ((key: string) => key);
   const question = shown && {
     source: shown,
-    kin: inCluster,
+    inCluster,
     ranking,
     proof,
     facts,

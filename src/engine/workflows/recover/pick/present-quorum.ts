@@ -67,9 +67,9 @@ function describeQuorum({ start, running }: Omit<NothingToRecover, 'statement'>,
   if (voters === 1)
     return running.length > 0
       ? `${running[0]} is the only voter, and it is running`
-      : `${start[0]} is the only voter, and whole: start it as it is`;
+      : `${start[0]} is the only voter, and it is intact: start it as it is`;
   const majority = `a majority of the ${voters} voters`;
-  if (running.length === 0) return `${showList(start)} are whole, ${majority}: start them as they are`;
+  if (running.length === 0) return `${showList(start)} are intact, ${majority}: start them as they are`;
   if (start.length === 0) return `${showList(running)} are running, ${majority}`;
   const are = running.length === 1 ? 'is' : 'are';
   return (

@@ -54,14 +54,14 @@ export async function makePlan(request: PlanRequest): Promise<RecoveryPlan> {
   const evidences = disks.map((disk) => disk.evidence);
   const facts = normalizeFacts({ ...request.facts, dead: request.dead }, evidences);
   const outcome = examine(evidences, facts);
-  const kin = clusterSurveys(outcome);
+  const inCluster = clusterSurveys(outcome);
   const used = new Set<string>();
   const useOverride: UseOverride = (rule) => request.overrides.includes(rule) && used.add(rule).has(rule);
 
-  refuseRunning(kin, (label) => findDirectoryUser(disks.find((disk) => disk.evidence.report.label === label)));
+  refuseRunning(inCluster, (label) => findDirectoryUser(disks.find((disk) => disk.evidence.report.label === label)));
   const ranked = chooseSource(report, outcome, request.source, useOverride);
   const disk = disks.find((disk) => disk.evidence.report.label === ranked.label);
-  const survey = kin.find((survey) => survey.member.label === ranked.label);
+  const survey = inCluster.find((survey) => survey.member.label === ranked.label);
   if (disk === undefined || survey === undefined)
     throw new Error(`the pick names ${ranked.label}, which is not among the disks`);
   const loss = lossAsDecided(
@@ -71,7 +71,7 @@ export async function makePlan(request: PlanRequest): Promise<RecoveryPlan> {
   const member = disk.evidence.report;
   const members = listMembers(member);
   const serverId = requireServerId(survey, members);
-  checkDead(facts.dead ?? [], kin, members, serverId);
+  checkDead(facts.dead ?? [], inCluster, members, serverId);
   const isElsewhere = request.selfAddress !== null || request.newAddresses != null;
   // An intact majority is no reason to refuse if new addresses are given, because it cannot start as it is. Nor is it
   // for a cluster of one that only gets a higher revision.
@@ -84,8 +84,8 @@ export async function makePlan(request: PlanRequest): Promise<RecoveryPlan> {
     resort,
     loss,
     members,
-    kin,
-    newAddresses: resolveNewAddresses(request, member, kin, members),
+    inCluster,
+    newAddresses: resolveNewAddresses(request, member, inCluster, members),
     planId: randomUuid(request.randomHex ?? randomHex),
     now: request.now ?? new Date(),
   };
@@ -98,7 +98,9 @@ export async function makePlan(request: PlanRequest): Promise<RecoveryPlan> {
   refuseLostVoters(first, known.newAddresses);
   const copies: DraftedDisk[] = [];
   // If all voters stay, each intact one gets the same change. The others join again later.
-  for (const other of known.newAddresses === null ? [] : kin.filter((value) => value !== survey && isWhole(value))) {
+  for (const other of known.newAddresses === null
+    ? []
+    : inCluster.filter((value) => value !== survey && isWhole(value))) {
     const further = disks.find((disk) => disk.evidence.report.label === other.member.label);
     if (further === undefined || other.member.role !== 'voter') continue;
     const decision = decide(request, { ...known, survey: other, serverId: requireServerId(other, members) });
@@ -124,7 +126,7 @@ function refuseLostVoters({ draft, source }: DraftedDisk, addresses: Readonly<Re
 function resolveNewAddresses(
   { newAddresses }: PlanRequest,
   { store }: MemberReport,
-  kin: readonly Survey[],
+  inCluster: readonly Survey[],
   members: readonly PlannedMember[],
 ): Record<MemberId, string> | null {
   if (newAddresses == null) return null;
@@ -134,7 +136,7 @@ function resolveNewAddresses(
       'Point the old names at the new machines (DNS, /etc/hosts) and start the members. If that ' +
         'is impossible, --self-address makes a cluster of one, which the others join',
     );
-  return addressesById(newAddresses, kin, members);
+  return addressesById(newAddresses, inCluster, members);
 }
 
 /** The statement of a pick assumes that entries in doubt are kept. */
@@ -154,11 +156,11 @@ interface PlanningFacts extends Pick<Decision, 'members' | 'serverId' | 'newAddr
   readonly survey: Survey;
   readonly resort: LastResort | null;
   readonly loss: LossReport;
-  readonly kin: readonly Survey[];
+  readonly inCluster: readonly Survey[];
 }
 
 function decide(request: PlanRequest, known: PlanningFacts): Decision {
-  const { survey, resort, loss, members, serverId, newAddresses, kin, planId, now } = known;
+  const { survey, resort, loss, members, serverId, newAddresses, inCluster, planId, now } = known;
   const { report } = survey.evidence;
   const last = (resort?.last ?? report.heldTo ?? report.lastEntry).index;
   // An entry that this member holds is never cut if any member knows that it is committed.
@@ -175,7 +177,7 @@ function decide(request: PlanRequest, known: PlanningFacts): Decision {
       mayLoseWrites: loss.verdict !== 'none' || loss.proof !== 'proven' || (inDoubt === 'drop' && floor < last),
       highestSeen: Math.max(
         request.facts.seenRevision ?? 0,
-        ...kin.map(({ evidence }) => evidence.report.state?.revision ?? 0),
+        ...inCluster.map(({ evidence }) => evidence.report.state?.revision ?? 0),
       ),
     },
     selfAddress: request.selfAddress,
@@ -185,7 +187,7 @@ function decide(request: PlanRequest, known: PlanningFacts): Decision {
     members,
     targetMembers: request.targetMembers,
     highestTerm: Math.max(
-      ...kin.map(({ member, evidence }) =>
+      ...inCluster.map(({ member, evidence }) =>
         Math.max(evidence.report.hardState.currentTerm, member.last.term, member.end.term),
       ),
     ),
@@ -233,15 +235,15 @@ const EXAMPLE = 'Give each voter its own: --new-address <member>=<host:port>';
  */
 export function addressesById(
   words: Readonly<Record<string, string>>,
-  kin: readonly Survey[],
+  inCluster: readonly Survey[],
   members: readonly PlannedMember[],
 ): Record<MemberId, string> {
-  const spell = idNormalizer(kin.map(({ evidence }) => evidence));
+  const spell = idNormalizer(inCluster.map(({ evidence }) => evidence));
   const voters = members.filter((member) => member.role === 'voter');
   const nameOf = (member: PlannedMember): string => member.name ?? member.id;
   const addresses: Record<MemberId, string> = {};
   for (const [word, address] of Object.entries(words)) {
-    const labelled = kin.find(({ member }) => member.label === word)?.member.serverId;
+    const labelled = inCluster.find(({ member }) => member.label === word)?.member.serverId;
     const id = spell(word);
     const found =
       members.find((member) => member.id === word || member.name === word) ??
@@ -264,16 +266,16 @@ export function addressesById(
       `--new-address is missing for ${forgotten.map(nameOf).join(', ')}`,
       'Give the address of every voter, even of those that do not move',
     );
-  refuseMinority(kin, voters);
+  refuseMinority(inCluster, voters);
   return addresses;
 }
 
 /** Fewer than a majority cannot elect a leader, wherever they are. */
-function refuseMinority(kin: readonly Survey[], voters: readonly PlannedMember[]): void {
-  const whole = kin.filter((survey) => isWhole(survey) && voters.some(({ id }) => id === survey.member.serverId));
+function refuseMinority(inCluster: readonly Survey[], voters: readonly PlannedMember[]): void {
+  const whole = inCluster.filter((survey) => isWhole(survey) && voters.some(({ id }) => id === survey.member.serverId));
   if (new Set(whole.map((survey) => survey.member.serverId)).size >= quorumOf(voters.length)) return;
-  const faulty = kin.find((survey) => !isWhole(survey) && survey.assessment.whatHelps !== '');
-  const nameless = kin.filter(({ member }) => member.serverId === null && member.barred === null);
+  const faulty = inCluster.find((survey) => !isWhole(survey) && survey.assessment.whatHelps !== '');
+  const nameless = inCluster.filter(({ member }) => member.serverId === null && member.barred === null);
   throw new RefusedError(
     'majority-missing',
     `new addresses help a majority of the ${voters.length} voters, and ` +

@@ -31,8 +31,8 @@ export function clusterSurveys({ ranking, surveys }: PickOutcome): Survey[] {
  * @param findUser Finds the process that has a member's directory open on this machine.
  * @throws {RefusedError} `process-running`, because a running member may acknowledge more writes at any moment.
  */
-export function refuseRunning(kin: readonly Survey[], findUser: (label: string) => DirectoryUser | null): void {
-  const running = kin.map(({ evidence }) => evidence.report).filter((report) => report.running !== null);
+export function refuseRunning(inCluster: readonly Survey[], findUser: (label: string) => DirectoryUser | null): void {
+  const running = inCluster.map(({ evidence }) => evidence.report).filter((report) => report.running !== null);
   const [first] = running;
   if (first === undefined) return;
   const user = findUser(first.label);
@@ -131,19 +131,19 @@ export function refusePresentQuorum(
 
 /** Assesses the loss for a source other than the one that the pick chose, by the same rules. */
 export function lossFrom(label: string, outcome: PickOutcome, facts: OperatorFacts): LossReport {
-  const kin = clusterSurveys(outcome);
-  const source = kin.find((survey) => survey.member.label === label);
+  const inCluster = clusterSurveys(outcome);
+  const source = inCluster.find((survey) => survey.member.label === label);
   if (source === undefined) throw new Error(`${label} was not surveyed`);
-  const proof = proveFrom(source, kin, outcome, facts);
+  const proof = proveFrom(source, inCluster, outcome, facts);
   return assessLoss({
     source,
-    kin,
+    inCluster,
     ranking: outcome.ranking,
     proof,
     facts,
     running: [],
     unread: outcome.unread.map((member) => member.name),
-    nameless: kin.filter((survey) => survey.member.serverId === null && survey.member.barred === null).length,
+    nameless: inCluster.filter((survey) => survey.member.serverId === null && survey.member.barred === null).length,
     showKey: (key) => key,
   });
 }

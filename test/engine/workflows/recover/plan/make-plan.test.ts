@@ -125,7 +125,7 @@ describe('making a plan', () => {
       planOf({ directory, disks: two }),
       (error) =>
         refuses('quorum-present')(error) &&
-        /A and B are whole, a majority of the 3 voters/.test((error as Error).message),
+        /A and B are intact, a majority of the 3 voters/.test((error as Error).message),
     );
     const plan = await planOf({ directory, disks: two, request: { overrides: ['quorum-present', 'certain-loss'] } });
     assert.deepEqual(
