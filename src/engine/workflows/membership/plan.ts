@@ -355,7 +355,7 @@ function explainRisk(members: readonly LiveMember[]): string | null {
   const { voters, quorum, failuresTolerated } = toleranceOf(members);
   if (failuresTolerated > 0) return null;
   if (voters === 1) return 'with 1 voter, the cluster stops when that member does';
-  if (voters === 2) return 'with 2 voters, both must stay up until you add a third';
+  if (voters === 2) return 'with 2 voters, the cluster stops if either one fails';
   return `with ${voters} voters, ${quorum} must be up, and no more than that are`;
 }
 

@@ -10,8 +10,6 @@ import {
 import { compareVersions, parseVersion } from '../../model/version.ts';
 import { productNamed } from '../../products/index.ts';
 
-export { compareVersions, majorMinor as minorOf } from '../../model/version.ts';
-
 /** @throws {RefusedError} `not-supported`, for a product without upgrade rules. */
 export function upgradeRules(kind: ClusterKind): UpgradeRules {
   const { upgrade, title } = productNamed(kind);

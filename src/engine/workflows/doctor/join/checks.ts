@@ -5,7 +5,8 @@ import { type ClusterKind } from '../../../live/cluster.ts';
 import { type LiveMember, type MemberList, nameOf, toleranceOf } from '../../../live/member-list.ts';
 import { planMembership } from '../../membership/plan.ts';
 import { shellQuote } from '../../../model/shell-quote.ts';
-import { compareVersions, judgeStep, minorOf } from '../../upgrade/version-rules.ts';
+import { compareVersions, majorMinor } from '../../../model/version.ts';
+import { judgeStep } from '../../upgrade/version-rules.ts';
 import { type DoctorCheck, good, notKnown, warning, wrong, shellFix, unread } from '../check.ts';
 import { showList } from '../../../model/measure-words.ts';
 import { command, commandText, helpText } from '../../../model/command.ts';
@@ -197,7 +198,7 @@ export function judgeVersion(kind: ClusterKind, version: string | null, { member
   if (version === null) return notKnown(name, 'name the server binary of the new member with --binary');
   if (oldest === undefined) return notKnown(name, 'the members do not report their versions');
   const take = `Install ${oldest}, the version that the cluster runs`;
-  if (minorOf(version) === minorOf(oldest)) return good(name, `${version}; the cluster runs ${oldest}`);
+  if (majorMinor(version) === majorMinor(oldest)) return good(name, `${version}; the cluster runs ${oldest}`);
   const detail = `${version}, and the cluster runs ${oldest}`;
   const { title, health } = productNamed(kind);
   if (compareVersions(version, oldest) < 0)
