@@ -251,7 +251,7 @@ APPLIED  plan 5c2e91 in 1.9 s: n1 is a cluster of one  undo: recover undo 5c2e91
       assert.equal(cut.data.refusals[0]?.exit, 8);
       assert.match(
         run('recover', 'apply').stdout,
-        /was begun and cut off: goes on with the backup[^]*\n {2}Would continue with backup, build, check, swap:/,
+        /was interrupted, and continues with the backup[^]*\n {2}Would continue with backup, build, check, swap:/,
       );
     });
 

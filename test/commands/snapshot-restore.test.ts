@@ -80,7 +80,7 @@ describe('snapshot restore, as typed', function () {
   it('refuses a damaged file with the reason, and leaves nothing', () => {
     const { code, stderr } = run('flipped.db', '--into', 'other', '--execute');
     assert.equal(code, 4);
-    assert.match(stderr, /^REFUSED {2}bad-snapshot: .*\n {2}All that is wrong with it: raft-inspector snapshot verify/);
+    assert.match(stderr, /^REFUSED {2}bad-snapshot: .*\n {2}List its faults: raft-inspector snapshot verify/);
     assert.deepEqual(
       fs.readdirSync(root).filter((name) => name.includes('other')),
       [],

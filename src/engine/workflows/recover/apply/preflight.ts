@@ -54,7 +54,7 @@ export async function runPreflight(job: RecoveryJob<ApplyWorld>): Promise<Prefli
     await checks.add('loss', () => acceptedLoss(job));
     if (isInPlace) await checks.add('other plans', () => noOtherPlan(job, journal));
     const where = already.length === 0 ? 'with the backup' : 'after the backup';
-    if (isResuming) await checks.add('journal', () => `plan ${shortId} was begun and cut off: goes on ${where}`);
+    if (isResuming) await checks.add('journal', () => `plan ${shortId} was interrupted, and continues ${where}`);
   }
   const [{ neededBytes, freeBytes } = { neededBytes: 0, freeBytes: ops.freeBytes(path.dirname(dataDir)) }] = rooms;
   return { checks, journal, begun, isPastBuild, already, neededBytes, freeBytes };
@@ -125,7 +125,7 @@ async function checkSwapProgress(
   await checks.add('in use', () => checkNotInUse(dataDir, job.world));
   await checks.add('others', () => checkOthersAreDown(job, 'begun'));
   await refuseMovedOn(job);
-  return `the exchange of plan ${name} was cut off, and continues`;
+  return `the swap of plan ${name} was interrupted, and continues`;
 }
 
 async function filesAsPlanned(job: RecoveryJob, { state }: PlanProgress): Promise<CheckOutcome> {
@@ -174,7 +174,7 @@ function checkPlanLint({ plan, shortId, world }: RecoveryJob): CheckOutcome {
   const [wrong, ...more] = lintPlan(plan, world.now()).filter(
     (finding) => finding.severity === 'error' && finding.rule !== 'certain-loss',
   );
-  if (wrong === undefined) return `plan ${shortId} is whole`;
+  if (wrong === undefined) return `plan ${shortId} is valid`;
   throw new RefusedError(
     'plan-lint',
     `${wrong.message}${more.length > 0 ? `; and ${more.length} more` : ''}`,

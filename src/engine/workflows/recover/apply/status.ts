@@ -16,7 +16,7 @@ import { type ApplyOptions, findWorkArea } from './work-area.ts';
 import { type LocatedPlan, locatePlan } from './world.ts';
 import { commandText, placeholder } from '../../../model/command.ts';
 
-/** Where a plan stands on its data directory, from its journal. Only reads. */
+/** Reads the state of a plan from the journal of its data directory. */
 export function recoveryStatus(
   plan: RecoveryPlan,
   options: Pick<ApplyOptions, 'dataDir'>,
@@ -102,7 +102,7 @@ export async function lostPlans(caseDir: string): Promise<UsageError[]> {
   });
 }
 
-/** Where one disk of a plan lies, if known. With several, only the plan says: the case's journal has one directory. */
+/** The data directory of one member of a plan, if known. The case's journal helps only if the plan has one member. */
 export function memberDirectory(
   disk: RecoveryPlan,
   { copies }: RecoveryPlan,
@@ -114,12 +114,12 @@ export function memberDirectory(
 
 const MAX_CASE_BYTES = 64 * 1024 ** 2;
 
-/** Where the plan was applied: the directory that the case's own copy of the journal names last, else the plan's. */
+/** Where the plan was applied: the last directory in the case's journal, or else the one in the plan. */
 export function lastDirectory(plan: RecoveryPlan, caseDir: string): string | null {
   return recordedDirectory(plan, caseDir) ?? plan.dataDir;
 }
 
-/** Where the case says that a plan was begun, if its journal is no longer there: the disk was moved or unmounted. */
+/** The directory in which a plan was begun, if its journal is gone because the disk was moved or unmounted. */
 export function lostDirectory(plan: RecoveryPlan, caseDir: string): string | null {
   const dataDir = plan.copies === undefined ? recordedDirectory(plan, caseDir) : null;
   return dataDir !== null && recoveryStatus(plan, { dataDir }).state === 'planned' ? dataDir : null;
@@ -139,7 +139,7 @@ function recordedDirectory(plan: RecoveryPlan, caseDir: string): string | null {
   try {
     text = readSmallFile(REAL_FILES, path.join(caseDir, CASE_JOURNAL), MAX_CASE_BYTES)?.toString('utf8') ?? '';
   } catch {
-    // The journal beside the data is the one that counts; this copy is for people.
+    // This copy is only a convenience. The journal beside the data is authoritative.
   }
   for (const line of text.split('\n').toReversed()) {
     const value = tryParseJson(line);
@@ -150,8 +150,8 @@ function recordedDirectory(plan: RecoveryPlan, caseDir: string): string | null {
 }
 
 /**
- * The plan that was last begun on a data directory, from its backup: an undo needs nothing else.
- * @throws {RefusedError} `nothing-to-undo` when none was, or its backup is not there.
+ * Reads the plan that was last begun on a data directory from its backup, which is all that an undo needs.
+ * @throws {RefusedError} `nothing-to-undo` if no plan was begun, or its backup holds no plan.
  */
 export async function planBeside(dataDir: string): Promise<RecoveryPlan> {
   const at = findWorkArea(dataDir);
@@ -167,7 +167,7 @@ export async function planBeside(dataDir: string): Promise<RecoveryPlan> {
   if (bytes !== null) return parsePlan(bytes.toString('utf8'), file);
   throw new RefusedError(
     'nothing-to-undo',
-    `the backup of plan ${begun.plan.slice(0, 6)} holds no plan: it was cut off, and nothing was changed`,
+    `the backup of plan ${begun.plan.slice(0, 6)} holds no plan: it was interrupted, and nothing was changed`,
     `Name the plan file: ${commandText('recover undo', [placeholder('plan.json')])}`,
   );
 }

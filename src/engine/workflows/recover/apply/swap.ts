@@ -155,7 +155,7 @@ export function swapDirectory(job: RecoveryJob, swap: DirectorySwap): void {
   if (state === 'foreign')
     throw movedOnError(
       job,
-      `a new ${live} has appeared in the middle of the exchange`,
+      `a new ${live} has appeared in the middle of the swap`,
       'A server was started meanwhile, with no data. Stop it, check what it wrote, and move that away: ' +
         `mv ${live} ${live}.empty; then run this again`,
     );

@@ -215,7 +215,7 @@ async function runUndoPreflight(job: RecoveryJob): Promise<UndoPreflight> {
   if (checks.errors.length === 0 && manner !== null)
     await checks.add('backup', async () => {
       const { path: kept } = await verifyBackup(begun.backup, plan.planId, ops);
-      return `the backup in ${kept} is whole`;
+      return `the backup in ${kept} is intact`;
     });
   return { checks, manner, isUndone: isUndone && checks.errors.length === 0, found };
 }
@@ -239,7 +239,7 @@ function checkIsLatestPlan(job: RecoveryJob, begun: PlanProgress, journal: Journ
       'Undo that first',
       { next: [undoCommand(later)] },
     );
-  return state === 'undoing' ? 'an undo was cut off, and continues' : '';
+  return state === 'undoing' ? 'an undo was interrupted, and continues' : '';
 }
 
 async function checkStillUndone({ plan, shortId, dataDir, ops }: RecoveryJob): Promise<UndoMethod> {
@@ -267,7 +267,7 @@ async function chooseUndoMethod(job: RecoveryJob, begun: PlanProgress): Promise<
     return checkUntouched(job);
   const manner: UndoManner = { kind: 'files', path: '', setAside: null };
   if (swapped === 'gap')
-    return { detail: 'the exchange of the apply was cut off half-way: it is finished first, then undone', manner };
+    return { detail: 'the swap of the apply was interrupted: it is finished first, then undone', manner };
   const found = await filesNow(job);
   const blocker = isBlocked(job, job.blocked) ? job.blocked : null;
   const moved = movedFiles(plan, begun, found).filter((file) => file !== blocker);
@@ -294,15 +294,15 @@ async function checkUntouched(job: RecoveryJob): Promise<UndoMethod> {
   const rows = await differencesFromPlan(job);
   const unexpected = rows.map((row) => `${row.path} ${row.what}`);
   const few = listFirstFew(unexpected, '; ');
-  const cutOff = 'the apply was cut off before it changed anything';
+  const interrupted = 'the apply was interrupted before it changed anything';
   const count = plan.files.length;
   if (unexpected.length === 0)
-    return { detail: `${cutOff}: ${count} of ${count} files as the plan found them`, manner: null };
+    return { detail: `${interrupted}: ${count} of ${count} files as the plan found them`, manner: null };
   if (options.overrides.includes(MOVED_ON))
-    return { detail: { ok: null, detail: `${cutOff}, and what differs stays as it is: ${few}` }, manner: null };
+    return { detail: { ok: null, detail: `${interrupted}, and what differs stays as it is: ${few}` }, manner: null };
   throw movedOnError(
     job,
-    `${dataDir} is not as plan ${shortId} found it, and ${cutOff}: ${few}`,
+    `${dataDir} is not as plan ${shortId} found it, and ${interrupted}: ${few}`,
     'Something else wrote there, probably a server. There is nothing to undo, and nothing was changed. ' +
       `To abandon the plan and keep the data: --override ${MOVED_ON}; then pick and plan again`,
     rows.map((row) => row.path),

@@ -11,8 +11,9 @@ import { type CaseRecord, findMilestones, lastRun, type Milestones, wasUndone } 
 const DAY_MS = 86_400_000;
 
 /**
- * The report of a real recovery: everything its case directory tells, and nothing else. `tool` is the version that
- * writes it, `undo` the way back as it is typed.
+ * Builds the report of a recovery from its case directory alone.
+ * @param tool The version that writes the report.
+ * @param undo The command that undoes the plan.
  */
 export function buildRecoveryPage(
   record: CaseRecord,
@@ -58,7 +59,7 @@ export function buildRecoveryPage(
   };
 }
 
-/** Applied, and there is nothing that could tell whether it works: this tool does not speak to such clusters. */
+/** The plan was applied, but this tool cannot query such a cluster to see whether it works. */
 function isOnlyApplied({ plan, verification }: CaseRecord, moments: Milestones): boolean {
   return moments.appliedMs !== null && !wasUndone(moments) && verification === null && !canBeAsked(plan);
 }
@@ -121,7 +122,7 @@ function buildTiles({ plan, verification }: CaseRecord, moments: Milestones): Re
   ];
 }
 
-/** What was known and chosen when the plan was made, in lines as its screens show it. */
+/** The facts and decisions at the time of planning, as the screens show them. */
 function describeDecision(plan: RecoveryPlan): string[] {
   const { loss, ranking, quorum } = plan.why;
   const width = Math.max(6, ...ranking.map((member) => member.label.length));
@@ -194,7 +195,7 @@ function listChecks({ rehearsal, verification, events }: CaseRecord, moments: Mi
           },
           ...prefixed('rehearsal', rehearsal.checks),
         ];
-  // What ran before the undo is no longer there: its checks say nothing of what is.
+  // After an undo, earlier checks of the running result no longer apply.
   const verified: CheckLine[] = wasUndone(moments)
     ? []
     : verification === null
@@ -203,7 +204,7 @@ function listChecks({ rehearsal, verification, events }: CaseRecord, moments: Mi
   return [...verified, ...steps, ...rehearsed];
 }
 
-/** What is left to people: nobody can see from a case that it was done. */
+/** The tasks that are left to people. A case does not show whether they were done. */
 function listFollowUps(plan: RecoveryPlan, now: Date): ReportPage['followUps'] {
   const called = calledIn(plan);
   const openedAt = plan.createdAt.slice(0, 10);
@@ -374,13 +375,13 @@ function sentence(text: string): string {
   return /[.!?]$/.test(text) ? text : `${text}.`;
 }
 
-/** What follows the last event by less is no phase of its own. */
+/** The time after the last event is shown as a phase only if it is at least this long. */
 const SHORT_MS = 1000;
 
 /** Converts a time since the epoch to a position on the timeline. */
 type Clock = (atMs: number) => number;
 
-/** The recovery as a picture. Zero is the first command on the case: when the majority was lost is not recorded. */
+/** The timeline starts at the first command on the case, because the time of the outage is not recorded. */
 function buildTimeline(record: CaseRecord, moments: Milestones): DrillTimeline {
   const from: Clock = (atMs) => Math.max(0, Math.round(atMs - moments.beganMs));
   const toMs = Math.max(1000, from(moments.endMs));
@@ -423,7 +424,7 @@ function buildPhases(record: CaseRecord, moments: Milestones, from: Clock): Dril
   return phases;
 }
 
-/** What is known of each member: when the source was down, rebuilt and in service; of the others that they are gone. */
+/** Shows when the source was down, being rebuilt and in service. The other members are shown as down. */
 function buildLanes(
   plan: RecoveryPlan,
   { applyMs, appliedMs, verifiedMs }: Milestones,
@@ -462,7 +463,7 @@ function buildBrackets({ applyMs, appliedMs, verifiedMs }: Milestones, from: Clo
   ];
 }
 
-/** `recover apply --execute`: what a reader needs to find the step; the whole command stands there. */
+/** A short label such as `recover apply --execute`. The list of steps has the full command. */
 function shortCommand(command: string): string {
   const words = command.split(' ').slice(1);
   const verb = words.slice(0, 2).join(' ');

@@ -102,7 +102,7 @@ async function verifyForRestore({ file, overrides, progress, keys }: RestoreRequ
       'bad-snapshot',
       `${file} is damaged: ` +
         `${findings.find((finding) => finding.severity === 'error')?.message ?? 'see snapshot verify'}`,
-      `All that is wrong with it: ${commandText('snapshot verify', [file])}`,
+      `List its faults: ${commandText('snapshot verify', [file])}`,
     );
   if (report.verdict === 'unverifiable' && !overrides.includes(UNVERIFIED)) {
     const why = report.checks.find((check) => check.ok === null)?.detail ?? 'it carries no checksum';

@@ -84,7 +84,7 @@ describe('what happens between an apply that was cut off and the next run', () =
         assert.equal((await previewUndo(plan, FAKE_OPTIONS, fakeWorld(ops))).refusals[0]?.exit, 7);
         const drift = await refused(undoPlan(plan, FAKE_OPTIONS, fakeWorld(ops)));
         assert.equal(drift.exitCode, 7, drift.message);
-        assert.match(drift.message, new RegExp(`cut off before it changed anything: ${file} has other content`));
+        assert.match(drift.message, new RegExp(`interrupted before it changed anything: ${file} has other content`));
         assert.deepEqual(ops.dump(FAKE_DATA), moved, file);
         // There is a way on: nothing was exchanged, so nothing has to be brought back.
         const abandoned = await undoPlan(plan, { ...FAKE_OPTIONS, overrides: ['data-moved-on'] }, fakeWorld(ops));
@@ -130,7 +130,7 @@ describe('what happens between an apply that was cut off and the next run', () =
       );
       assert.match(
         preview.checks.find((check) => check.name === 'journal')?.detail ?? '',
-        /was begun and cut off: goes on after the backup/,
+        /was interrupted, and continues after the backup/,
       );
       assert.notEqual(preview.backup, null);
       assert.deepEqual(ops.dump('/'), before);
@@ -186,7 +186,7 @@ describe('what happens between an apply that was cut off and the next run', () =
   }
 
   for (const swap of SWAPS.slice(1)) {
-    it(`an undo was cut off, and a server ran on the result (${JSON.stringify(swap)})`, async () => {
+    it(`an undo was interrupted, and a server ran on the result (${JSON.stringify(swap)})`, async () => {
       ops = new SimulatedFiles();
       plantFake(ops);
       plan = await fakePlan(ops, swap);

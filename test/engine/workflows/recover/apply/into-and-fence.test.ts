@@ -156,8 +156,8 @@ describe('recover apply on real files', () => {
       assert.deepEqual(findDirectoryUsers(dataDir).users, [], 'this process itself is no server');
       const source = JSON.stringify(path.resolve('src/engine/places/directory-use.ts'));
       const script =
-        `const {useOf} = await import(${source}); ` +
-        `process.stdout.write(JSON.stringify(useOf(${JSON.stringify(dataDir)}).users.map(({ pid }) => pid)))`;
+        `const {findDirectoryUsers} = await import(${source}); ` +
+        `process.stdout.write(JSON.stringify(findDirectoryUsers(${JSON.stringify(dataDir)}).users.map(({ pid }) => pid)))`;
       const seen = execFileSync(process.execPath, ['--import', 'tsx', '--input-type=module', '-e', script], {
         encoding: 'utf8',
       });
