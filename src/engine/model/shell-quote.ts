@@ -22,7 +22,7 @@ export function shellQuote(word: string): string {
   return `${text === '' ? '' : quoted}${LINE_END.repeat(end.length)}`;
 }
 
-function singleQuoted(text: string): string {
+export function singleQuoted(text: string): string {
   return `'${text.replaceAll("'", "'\\''")}'`;
 }
 

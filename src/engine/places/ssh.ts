@@ -3,7 +3,7 @@ import path from 'node:path';
 import { Transform } from 'node:stream';
 import { PermissionError, UnreachableError, UnreadableError } from '../errors.ts';
 import { LOST_AND_FOUND, WORK_DIRECTORY } from '../system/not-data.ts';
-import { shellQuote as quoteLocal } from '../model/shell-quote.ts';
+import { shellQuote, singleQuoted } from '../model/shell-quote.ts';
 import { run, type RunResult } from '../system/process.ts';
 import { looksLikeEvidence } from './evidence-file.ts';
 import type { Place } from './place.ts';
@@ -39,7 +39,7 @@ export async function fetchRemote(
     const file = path.join(scratch, 'remote.evidence.json');
     const tool =
       `command -v raft-inspector >/dev/null 2>&1 || exit ${NO_TOOL}; exec ` +
-      `raft-inspector recover collect --quiet -o - -- ${shellQuote(place.directory)}`;
+      `raft-inspector recover collect --quiet -o - -- ${singleQuoted(place.directory)}`;
     const end = await ssh(place, tool, file, idleMs, MAX_EVIDENCE_BYTES);
     if (end.code === 0 && looksLikeEvidence(file)) return { kind: 'evidence', file };
     fs.rmSync(file, { force: true });
@@ -53,7 +53,7 @@ export async function fetchRemote(
       place.path,
       'another user',
       `${place.user ?? 'this user'} may not read it on ${place.host} (${denied.trim().slice(0, 200)})`,
-      `Connect as a user who may read it: ${quoteLocal(`root@${bracketed(place.host)}:${place.directory}`)}`,
+      `Connect as a user who may read it: ${shellQuote(`root@${bracketed(place.host)}:${place.directory}`)}`,
     );
   // GNU tar exits with 1 if a file changed while it was read. That means a running server, which the reader detects.
   if (end.code === 0 || (end.code === 1 && fs.statSync(file).size > 0)) return { kind: 'archive', file };
@@ -74,13 +74,13 @@ export async function fetchRemote(
 /** Leaves out what no reader needs: preallocated and unfinished files, gossip state, and reserved space. */
 function tarCommand(directory: string): string {
   const left = ['*.tmp', 'db.tmp*', '*.part', '*.snap.broken', 'serf', 'ballast', LOST_AND_FOUND, `${WORK_DIRECTORY}*`]
-    .map((name) => `--exclude=${shellQuote(name)}`)
+    .map((name) => `--exclude=${singleQuoted(name)}`)
     .join(' ');
-  const where = shellQuote(directory);
+  const where = singleQuoted(directory);
   return (
     `if test -d ${where}; then cd ${where} && exec env LC_ALL=C tar -czSf - ${left} ` +
     '.; else exec env LC_ALL=C tar -czSf - -C ' +
-    `${shellQuote(path.posix.dirname(directory))} -- ${shellQuote(path.posix.basename(directory))}; fi`
+    `${singleQuoted(path.posix.dirname(directory))} -- ${singleQuoted(path.posix.basename(directory))}; fi`
   );
 }
 
@@ -141,9 +141,4 @@ async function ssh(place: Remote, command: string, file: string, idleMs: number,
 
 function bracketed(host: string): string {
   return host.includes(':') ? `[${host}]` : host;
-}
-
-/** Quotes any text for the remote shell. */
-function shellQuote(word: string): string {
-  return `'${word.replaceAll("'", "'\\''")}'`;
 }

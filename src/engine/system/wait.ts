@@ -15,6 +15,8 @@ export interface WaitOptions {
   readonly timeoutMs: number;
   /** The pause between two attempts; 300 ms by default. */
   readonly intervalMs?: number;
+  /** If set, the pause doubles after every attempt, up to this value. */
+  readonly maxIntervalMs?: number;
   readonly clock?: Clock;
   /**
    * Gives up as soon as another pause would reach the timeout, so that the caller can report its own error before an
@@ -22,7 +24,7 @@ export interface WaitOptions {
    */
   readonly endsEarly?: boolean;
   /** Selects the errors after which to try again. Any other error, and an error of the last attempt, is thrown. */
-  readonly retryOn?: (error: unknown) => boolean;
+  readonly retryOn?: (error: unknown) => boolean | Promise<boolean>;
 }
 
 /** Resolves after `ms`, or as soon as `signal` is aborted. It never rejects. */
@@ -37,19 +39,26 @@ export async function sleep(ms: number, signal?: AbortSignal): Promise<void> {
  */
 export async function waitUntil<T>(
   check: (leftMs: number) => T | null | false | Promise<T | null | false>,
-  { timeoutMs, intervalMs = POLL_MS, clock = REAL_CLOCK, endsEarly = false, retryOn }: WaitOptions,
+  {
+    timeoutMs,
+    intervalMs = POLL_MS,
+    maxIntervalMs = intervalMs,
+    clock = REAL_CLOCK,
+    endsEarly = false,
+    retryOn,
+  }: WaitOptions,
 ): Promise<T | null> {
   const endsAt = clock.nowMs() + timeoutMs;
-  const isOver = (): boolean => clock.nowMs() + (endsEarly ? intervalMs : 0) >= endsAt;
-  for (;;) {
+  for (let pauseMs = intervalMs; ; pauseMs = Math.min(2 * pauseMs, maxIntervalMs)) {
+    const isOver = (): boolean => clock.nowMs() + (endsEarly ? pauseMs : 0) >= endsAt;
     try {
       const result = await check(Math.max(1, endsAt - clock.nowMs()));
       if (result !== null && result !== false) return result;
       if (isOver()) return null;
     } catch (error) {
-      if (retryOn?.(error) !== true || isOver()) throw error;
+      if ((await retryOn?.(error)) !== true || isOver()) throw error;
     }
-    await clock.pause(intervalMs);
+    await clock.pause(pauseMs);
   }
 }
 

@@ -16,6 +16,7 @@ describe('waitUntil', () => {
   for (const [options, expected] of [
     [{ timeoutMs: 250 }, [250, 150, 50, 1]],
     [{ timeoutMs: 250, endsEarly: true }, [250, 150, 50]],
+    [{ timeoutMs: 1000, endsEarly: true, maxIntervalMs: 300 }, [1000, 900, 700, 400, 100]],
     [{ timeoutMs: 0 }, [1]],
   ] as const)
     it(`makes ${expected.length} attempts with ${JSON.stringify(options)}`, async () => {

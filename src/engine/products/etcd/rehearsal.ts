@@ -3,6 +3,7 @@ import path from 'node:path';
 import { programMissing } from '../../live/servers/child-server.ts';
 import type { NotRehearsable, RecoveredCopy, Rehearsable } from '../../live/servers/driver.ts';
 import { listFiles } from '../../system/tree.ts';
+import { majorMinor, parseVersion } from '../../model/version.ts';
 import { etcdReader } from './disk/reader.ts';
 import { openEtcdCluster } from './live/etcd-cluster.ts';
 import { findEtcd, startEtcd } from './server.ts';
@@ -26,8 +27,9 @@ export async function prepareRehearsal(copy: RecoveredCopy): Promise<Rehearsable
   const dataVersion = etcdReader.read(directory, { depth: 'log' }).report.software?.version ?? null;
   if (dataVersion === null)
     return { why: `the etcd version that wrote the data is unknown, so etcd ${found.version} was not started on it` };
-  const [dataMinor, programMinor] = [minorVersion(dataVersion), minorVersion(found.version)];
-  if (programMinor !== dataMinor && programMinor !== minorVersion(dataVersion, 1))
+  const [dataMinor, programMinor] = [majorMinor(dataVersion), majorMinor(found.version)];
+  const [major, minor] = parseVersion(dataVersion) ?? [0, 0];
+  if (programMinor !== dataMinor && programMinor !== `${major}.${minor + 1}`)
     return {
       why:
         `the data is from etcd ${dataMinor}, but ${found.binary} is ${found.version} and would change its format. ` +
@@ -65,10 +67,4 @@ export function quotaFlags(dataDir: string, known: number | undefined): string[]
 function startTimeoutMs(directory: string): number {
   const bytes = listFiles(directory).reduce((sum, file) => sum + file.facts.allocatedBytes, 0);
   return START_MS + Math.round(bytes / BYTES_PER_MS);
-}
-
-/** Returns `3.4` for `3.4.23`, or `3.5` if `ahead` is 1. */
-function minorVersion(version: string, ahead = 0): string {
-  const [major = 0, minor = 0] = version.split('.').map(Number);
-  return `${major}.${minor + ahead}`;
 }

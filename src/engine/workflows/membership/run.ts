@@ -12,7 +12,7 @@ import {
   unknownMember,
 } from '../../live/member-list.ts';
 import type { PlannedStep, MembershipPlan } from './plan.ts';
-import { type Clock, waitUntil } from '../../system/wait.ts';
+import { type Clock, retry, waitUntil } from '../../system/wait.ts';
 import { productNamed } from '../../products/index.ts';
 import { commandText } from '../../model/command.ts';
 
@@ -50,8 +50,6 @@ export interface RunReport {
   readonly warnings: readonly Finding[];
 }
 
-const RETRY_MS = 100;
-const LONGEST_RETRY_MS = 1000;
 const TRUST_MS = 5000;
 /** The promotion of a learner that is this close is retried. For one further behind, the cluster's refusal stands. */
 const CLOSE_ENTRIES = 1000;
@@ -140,21 +138,20 @@ async function takeStep(
     return { index: null };
   }
   const { change, changeId } = step;
-  for (let pauseMs = RETRY_MS; ; pauseMs = Math.min(LONGEST_RETRY_MS, pauseMs * 2)) {
-    const leftMs = endsAt - options.nowMs();
-    try {
-      return await cluster.changeMembership(change, { changeId, expectedIndex: null, timeoutMs: Math.max(1, leftMs) });
-    } catch (error) {
-      // After a lost answer, the request is repeated with the same change id. It is also repeated if the leader is new,
-      // missing, or handing over because it is being removed. A permanent refusal goes to the caller.
-      const isLagging = error instanceof RefusedError && error.rule === 'learner-lagging';
-      const mayRetry = isLagging
-        ? options.nowMs() < trustedUntil || (await isNearlyCaughtUp(cluster, step.target, options))
-        : mayPass(error);
-      if (!mayRetry || options.nowMs() + pauseMs >= endsAt) throw error;
-      await options.pause(pauseMs);
-    }
-  }
+  // After a lost answer, the request is repeated with the same change id. It is also repeated if the leader is new,
+  // missing, or handing over because it is being removed. A permanent refusal goes to the caller.
+  const retryOn = async (error: unknown): Promise<boolean> =>
+    error instanceof RefusedError && error.rule === 'learner-lagging'
+      ? options.nowMs() < trustedUntil || (await isNearlyCaughtUp(cluster, step.target, options))
+      : mayPass(error);
+  return await retry((timeoutMs) => cluster.changeMembership(change, { changeId, expectedIndex: null, timeoutMs }), {
+    timeoutMs: endsAt - options.nowMs(),
+    intervalMs: 100,
+    maxIntervalMs: 1000,
+    endsEarly: true,
+    clock: options,
+    retryOn,
+  });
 }
 
 /**

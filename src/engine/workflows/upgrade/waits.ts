@@ -19,8 +19,6 @@ import { majorMinor } from '../../model/version.ts';
 const ASK_MS = 5000;
 const LIST_MS = 10_000;
 const RESTART_MS = 60_000;
-const RESTART_POLL_MS = 300;
-const FEATURE_POLL_MS = 500;
 /** A restart may happen some time after its command has ended, as with a static pod. */
 const LATE_RESTART_MS = 30_000;
 
@@ -47,7 +45,8 @@ export async function waitUntilRestarted(
 ): Promise<boolean> {
   const startedAt = run.nowMs();
   let wasDown = false;
-  for (;;) {
+  let problem = '';
+  const check = async (): Promise<{ isRestarted: boolean } | null> => {
     const list = await cluster.memberList({ timeoutMs: ASK_MS }).catch(() => null);
     const member = list === null ? undefined : memberOf(list, id);
     const isHealthy = member?.healthy === true;
@@ -58,7 +57,7 @@ export async function waitUntilRestarted(
     const isTakenOnTrust = isConfirmed() || (sign === 'unknown' && (plan.hookRestart === null ? wasDown : isOverdue));
     const isOver = isHealthy && (sign === 'restarted' || isTakenOnTrust);
     const isSilent = isOver && (await presence?.isBack()) === false;
-    if (isOver && !isSilent && (member.matchIndex ?? 0) >= mark) return sign === 'restarted';
+    if (isOver && !isSilent && (member.matchIndex ?? 0) >= mark) return { isRestarted: sign === 'restarted' };
     if (sign === 'same' && isOverdue && waitedMs > LATE_RESTART_MS) {
       forgetCommand(run.journal.restartFile(id));
       throw presence === null
@@ -71,20 +70,20 @@ export async function waitUntilRestarted(
             'The command has to restart the member that RAFT_INSPECTOR_MEMBER names',
           );
     }
-    if (waitedMs > run.restartMs) {
-      const unchanged =
-        presence === null ? `it runs ${member?.version ?? 'an unknown version'}` : 'it was not seen to stop';
-      const reason = isSilent ? 'nothing listens at its address' : isOver ? 'it has not caught up' : unchanged;
-      throw new UnreachableError(
-        `${name} did not come back in ${plan.to} within ${Math.round(run.restartMs / 1000)} s: ` +
-          (member === undefined ? 'the cluster does not report on it' : (member.problem ?? reason)),
-        'Read its log. When it is up, run the same command again',
-      );
-    }
+    const unchanged =
+      presence === null ? `it runs ${member?.version ?? 'an unknown version'}` : 'it was not seen to stop';
+    const reason = isSilent ? 'nothing listens at its address' : isOver ? 'it has not caught up' : unchanged;
+    problem = member === undefined ? 'the cluster does not report on it' : (member.problem ?? reason);
     const still = presence === null ? `still ${member?.version ?? 'the old version'}` : 'not restarted yet';
     run.progress(`waiting for ${name}: ${isHealthy ? still : 'it is restarting'}`);
-    await run.pause(RESTART_POLL_MS);
-  }
+    return null;
+  };
+  const back = await waitUntil(check, { timeoutMs: run.restartMs, clock: run });
+  if (back !== null) return back.isRestarted;
+  throw new UnreachableError(
+    `${name} did not come back in ${plan.to} within ${Math.round(run.restartMs / 1000)} s: ${problem}`,
+    'Read its log. When it is up, run the same command again',
+  );
 }
 
 function judgeByVersion({ version }: LiveMember, plan: UpgradePlan): ProcessSign {
@@ -266,18 +265,21 @@ export async function versionInUse(cluster: LiveCluster, timeoutMs: number, time
       behind.map(({ id, version }) => `${nameOf(list, id)} runs ${version}, not ${newest}`).join('; '),
       `Upgrade every member first: ${commandText('upgrade plan')}`,
     );
-  for (;;) {
-    const levels = (await cluster.features?.({ timeoutMs: Math.max(1, endsAt - time.nowMs()) })) ?? [];
-    const old = levels.find(({ versions: own }) => own.some((version) => majorMinor(version) !== majorMinor(newest)));
-    if (old === undefined) return newest;
-    const still = old.versions.find((version) => majorMinor(version) !== majorMinor(newest)) ?? '';
-    if (time.nowMs() + FEATURE_POLL_MS >= endsAt)
-      throw new RefusedError(
-        'version-mixed',
-        `${nameOf(list, old.member)} runs ${newest} and works as ${still}`,
-        'The leader raises it when every member has the new version; its log says why not. ' +
-          'If a downgrade of etcd was begun, end it: etcdctl downgrade cancel',
-      );
-    await time.pause(FEATURE_POLL_MS);
-  }
+  const isOlder = (version: string): boolean => majorMinor(version) !== majorMinor(newest);
+  let problem = '';
+  const isRaised = async (leftMs: number): Promise<boolean> => {
+    const levels = (await cluster.features?.({ timeoutMs: leftMs })) ?? [];
+    const old = levels.find(({ versions }) => versions.some(isOlder));
+    if (old !== undefined)
+      problem = `${nameOf(list, old.member)} runs ${newest} and works as ${old.versions.find(isOlder)}`;
+    return old === undefined;
+  };
+  if (await waitUntil(isRaised, { timeoutMs: endsAt - time.nowMs(), intervalMs: 500, endsEarly: true, clock: time }))
+    return newest;
+  throw new RefusedError(
+    'version-mixed',
+    problem,
+    'The leader raises it when every member has the new version; its log says why not. ' +
+      'If a downgrade of etcd was begun, end it: etcdctl downgrade cancel',
+  );
 }

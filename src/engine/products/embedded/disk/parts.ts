@@ -1,5 +1,4 @@
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { InspectorError, UnreadableError } from '../../../errors.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
@@ -20,6 +19,7 @@ import {
   type LockRecord,
 } from '../../../raft/native/lock-record.ts';
 import { FileSource, toInode } from '../../../system/file-source.ts';
+import { thisHost } from '../../../raft/adapters/host-facts.ts';
 
 /** Everything that was read of one member. `log` is null when its environment leads nowhere. */
 export interface MemberParts {
@@ -109,7 +109,7 @@ function openLog(
  */
 function runningOn(
   directory: NativeDir,
-  facts: HostFacts = thisHost(),
+  facts: HostFacts = thisHost,
 ): { running: HeldLock | null; findings: Finding[] } {
   const { root, log, lock } = directory;
   const record = lock === null ? null : readLock(root, lock);
@@ -149,36 +149,5 @@ function inodesOf(file: string): { inode: FileSource['inode'] }[] {
     return [{ inode: toInode(fs.statSync(file)) }];
   } catch {
     return [];
-  }
-}
-
-function thisHost(): HostFacts {
-  return {
-    host: os.hostname(),
-    bootId: readText('/proc/sys/kernel/random/boot_id').trim(),
-    startTicksOf(pid) {
-      if (!fs.existsSync('/proc/self')) return isAlive(pid) ? 0 : null;
-      // The name of the program, in parentheses, may hold blanks: fields are counted behind it (man 5 proc, starttime
-      // is field 22).
-      const stat = readText(`/proc/${pid}/stat`);
-      return stat === '' ? null : Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19] ?? '0');
-    },
-  };
-}
-
-function isAlive(pid: number): boolean {
-  try {
-    process.kill(pid, 0);
-    return true;
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'EPERM';
-  }
-}
-
-function readText(file: string): string {
-  try {
-    return fs.readFileSync(file, 'latin1');
-  } catch {
-    return '';
   }
 }
