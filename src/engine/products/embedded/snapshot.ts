@@ -20,7 +20,7 @@ import { commandText } from '../../model/command.ts';
 
 type Part = Verified['report']['parts'][number];
 
-/** Kinds of rows that are counted apart; no machine has as many. */
+/** The most kinds of rows that are counted separately. No state machine has this many. */
 const MAX_PARTS = 32;
 const FIX_KEY = 'Give the key with --encryption-key-file or --encryption-key-command';
 const FIX_BASE = `Copy the whole snapshots directory of the member. ${commandText('snapshot save')} writes one file that needs no other`;
@@ -55,8 +55,8 @@ function listSnapshots(directory: string, folder: string): SnapshotLocation[] {
 }
 
 /**
- * A snapshot file of the embedded engine: trailer, manifest, the checksum of each chunk and SHA-256 over all; the kv content
- * is counted, and in a trial restore its digest is computed anew.
+ * Verifies a snapshot file of the embedded engine: the trailer, the manifest, each chunk's checksum and the SHA-256.
+ * The kv content is counted, and a trial restore also recomputes its digest.
  */
 export async function verifyNativeSnapshot(
   source: FileSource,
@@ -181,7 +181,7 @@ async function countKeys(
   return { keys, revision, parts: [...parts.values()] };
 }
 
-/** Keys of jobs, config and registry begin with what the row is: `job/`, `instance/`. */
+/** The keys of the jobs, config and registry machines start with the kind of row, such as `job/` or `instance/`. */
 function kindOfRow({ machine }: SnapshotManifest, key: Uint8Array): string {
   return `${machine}: ${/^[a-z]*/.exec(Buffer.from(key.subarray(0, 16)).toString('latin1'))?.[0]}`;
 }

@@ -13,18 +13,18 @@ import { openLmdb } from '../../../raft/native/pages/lmdb-file.ts';
 import { InspectorError } from '../../../errors.ts';
 import { FileSource, isDirectory, isFile } from '../../../system/file-source.ts';
 
-/** Where the parts of a member lie. Names are below `root`, with `/`. */
+/** The locations of a member's parts, relative to `root` and with forward slashes. */
 export interface NativeDir {
   readonly root: string;
-  /** `raft/data.mdb`, or `data.mdb` where only the Raft directory is at hand. */
+  /** `raft/data.mdb`, or `data.mdb` if only the Raft directory was given. */
   readonly log: string;
-  /** Null where only the Raft directory is at hand. */
+  /** Null if only the Raft directory was given. */
   readonly snapshots: string | null;
   readonly state: string | null;
   readonly lock: string | null;
 }
 
-/** The data directory of a member, its `raft` directory, or a file of that; null when it is none. Never throws. */
+/** Accepts a data directory, its `raft` directory, or a file in that. Returns null otherwise, and never throws. */
 export function findNativeDir(place: string): NativeDir | null {
   if ([DATA_FILE, WAL_FILE].includes(path.basename(place)) && isFile(place)) return findNativeDir(path.dirname(place));
   if (isMember(place)) return whole(place);
@@ -46,7 +46,7 @@ function whole(root: string): NativeDir {
   };
 }
 
-/** By the log's own format record; where that is destroyed or gone, by what lies beside it. */
+/** Goes by the format record of the log or, if that is destroyed or missing, by the directories next to it. */
 function isMember(root: string): boolean {
   const log = path.join(root, RAFT_DIRECTORY, DATA_FILE);
   return isFile(log)
@@ -58,7 +58,7 @@ function hasSiblings(root: string): boolean {
   return isDirectory(path.join(root, SNAPSHOT_DIRECTORY)) && isDirectory(path.join(root, STATE_DIRECTORY));
 }
 
-/** Whether an environment holds a format record of ours, of any version, in either of its views. */
+/** Whether either view of an LMDB environment has a format record of the embedded engine, of any version. */
 function isOurs(file: string): boolean {
   try {
     using source = FileSource.open(file);

@@ -14,20 +14,20 @@ const ATTEMPTS = 8;
 export interface Environment {
   readonly source: FileSource;
   readonly name: string;
-  /** What is read; null when no view is left. */
+  /** The view that is read. Null if neither is usable. */
   readonly view: LmdbView | null;
-  /** The newest view, when another is read because this one leads into damage. */
+  /** The newest view, if it is damaged and the previous one is read instead. */
   readonly forsaken: { readonly view: LmdbView; readonly damage: PageDamage } | null;
-  /** What the read view itself leads into; null when every page of its databases holds together. */
+  /** The damage in the view that is read. Null if all pages of its databases are consistent. */
   readonly damage: PageDamage | null;
-  /** What is wrong with the list of free pages: nothing of the content is lost by it. */
+  /** Damage in the list of free pages, which loses no content. */
   readonly freeDamage: PageDamage | null;
   readonly badMetas: readonly BadMeta[];
 }
 
 /**
- * Opens an environment and runs `work` on it, closing it behind. A server may be writing: where damage shows and a
- * commit has happened meanwhile, pages may have been reused under the reading, so it is done again.
+ * Opens an environment, runs `work` on it and closes it. If damage shows up and a running server has committed
+ * meanwhile, pages may have been reused during the read, so the read is repeated.
  * @throws {UnreadableError} When the file cannot be opened.
  */
 export function readEnvironment<T extends { readonly isDamaged: boolean }>(
@@ -49,10 +49,7 @@ export function readEnvironment<T extends { readonly isDamaged: boolean }>(
   }
 }
 
-/**
- * The newest view; where it leads into damage and the one before it does not, that one: it is whole, and the commit
- * that it lacks is told of.
- */
+/** Chooses the newest view, or the previous one if only that is intact. The commit that it lacks is reported. */
 export function openEnvironment(source: FileSource, name: string): Environment {
   const { views, badMetas } = openLmdb(source);
   const [newest = null, older = null] = views;
@@ -75,7 +72,7 @@ export function openEnvironment(source: FileSource, name: string): Environment {
   };
 }
 
-/** What the commit behind a view wrote, as far as its small records are found. */
+/** The small records that can be found of the commit after a view. */
 export interface LaterRecords {
   readonly tail: { readonly position: ChainPosition; readonly byteOffset: number } | null;
   readonly hardState: HardState | null;
@@ -84,8 +81,8 @@ export interface LaterRecords {
 }
 
 /**
- * Records in pages of the commit behind `view`, whose meta page is lost: how far the log went at most. That commit may
- * also never have been finished; the file does not show it.
+ * Searches for records of the commit after `view`, whose meta page is lost. They give an upper bound for the end of the
+ * log. The file does not show whether that commit was ever finished.
  */
 export function laterRecords(view: LmdbView): LaterRecords {
   let tail: LaterRecords['tail'] = null;

@@ -25,8 +25,7 @@ class FileErrors {
 }
 
 /**
- * What is wrong with the environment `raft`, causes before what follows from them. Rules are those the engine's own
- * start refuses with.
+ * Reports the problems of the `raft` environment, causes first, with the rules that the engine refuses to start with.
  */
 export function logFindings(file: string, log: LogReading): Finding[] {
   const errors = new FileErrors(file);
@@ -98,7 +97,7 @@ function checkEntries(errors: FileErrors, { survey }: LogReading): void {
     errors.add(rule, byteOffset, message);
 }
 
-/** Where the log ends, as entries, both descriptors and hard state tell it. */
+/** Checks that the entries, both descriptors and the hard state agree on where the log ends. */
 function checkEnd(errors: FileErrors, { records, survey, tail }: LogReading): void {
   const { tail: first, tailCopy: second, hardState, base, snapshots } = records;
   if (first.value !== null && second.value !== null && !isSame(first.value, second.value)) {

@@ -6,23 +6,23 @@ import { decodeKvCommand, type KvCommand } from '../../../raft/native/kv-command
 import { recoveryOf, type RecoveryMark } from '../../../raft/native/recovery-record.ts';
 import { whyNotStorable } from '../../../raft/native/storable-json.ts';
 
-/** Entries of our own log with commands of the kv state machine: operation, key and sizes; values only in `value`. */
+/** Decodes entries of the kv state machine into operation, key and sizes. Values appear only in `value`. */
 export const decodeNativeEntry: EntryDecoder = ({ kind, data }) => {
   try {
     if (kind === 'noop' || kind === 'session') return plain(kind, kind === 'noop' ? '' : 'opened');
     return kind === 'confChange' ? decodeMembers(data) : decodeCommand(decodeKvCommand(data));
   } catch (error) {
-    // The decoders' own error; anything else is a bug of ours.
+    // The decoders throw RangeError. Any other error is a bug.
     if (!(error instanceof RangeError)) throw error;
     return { ...plain(kind === 'confChange' ? 'configuration' : 'undecodable', error.message), undecodable: true };
   }
 };
 
-/** For state machines that this tool does not know: our own entries, and sizes of the rest. */
+/** For unknown state machines: decodes the engine's own entries, and shows only the size of commands. */
 export const decodeOtherEntry: EntryDecoder = (entry) =>
   entry.kind === 'command' ? { ...plain('command'), valueBytes: entry.bytes } : decodeNativeEntry(entry);
 
-/** Of the machines whose commands are JSON: what is done, and to what. Payloads and values only in `value`. */
+/** For state machines with JSON commands: shows the operation and its subject. Payloads appear only in `value`. */
 export const decodeJsonEntry: EntryDecoder = (entry) => {
   if (entry.kind !== 'command') return decodeNativeEntry(entry);
   try {
@@ -83,7 +83,7 @@ function decodeCommand(command: KvCommand): DecodedEntry {
   };
 }
 
-/** The value that is compared with is a value too: only its size is told. */
+/** The expected value is data too, so only its size is shown. */
 function expectation(expected: Extract<KvCommand, { op: 'cas' }>['expected']): string {
   if (expected.kind === 'absent') return 'absent';
   return expected.kind === 'revision' ? `at revision ${expected.revision}` : `equal to ${expected.value.length} bytes`;

@@ -13,17 +13,17 @@ import { laterRecords, readEnvironment, type Environment } from './environment.t
 import { LogView, placeIn, shownEntry } from './log-view.ts';
 import { walkLog, type LogBounds, type WalkedEntry } from './log-walk.ts';
 import { surveyLog, type LogSurvey } from './log-survey.ts';
-import { readStoredRecords, tailOf, type StoredRecords } from './stored-records.ts';
+import { readStoredRecords, newestTail, type StoredRecords } from './stored-records.ts';
 import type { NativeDir } from './data-dir.ts';
 
 const RESTARTS = 8;
 
 type PlacedTail = { readonly position: ChainPosition; readonly byteOffset: number };
 
-/** A commit behind the one that was read: it cannot be read itself. */
+/** An unreadable commit that came after the one that was read. */
 export interface LostCommit {
   readonly damage: PageDamage;
-  /** How far the log went with it; null where that cannot be told. */
+  /** Where the log ended after it. Null if that is unknown. */
   readonly tail: PlacedTail | null;
   readonly hardState: HardState | null;
 }
@@ -47,8 +47,8 @@ export interface LogReading {
 }
 
 /**
- * Reads the log and what lies beside it; null when neither meta page leads anywhere.
- * @param snapshotIndex Of the newest sound snapshot, given the records: what is lost below it is in the snapshot.
+ * Reads the log and the records next to it. Returns null if neither meta page is usable.
+ * @param snapshotIndex Gives the index of the newest intact snapshot, which covers any entries lost below it.
  * @throws {UnreadableError} When the file cannot be opened.
  */
 export function readLog(
@@ -73,8 +73,8 @@ function readView(
 ): LogReading {
   const { source, name, badMetas, damage, freeDamage } = environment;
   const records = readStoredRecords(view);
-  const tail = tailOf(records);
-  const survey = surveyLog(walkLog(view, name, boundsOf(records), keysFor(records, keys)), {
+  const tail = newestTail(records);
+  const survey = surveyLog(walkLog(view, name, logBounds(records), keysFor(records, keys)), {
     file: name,
     base: records.base.value,
     snapshotIndex: snapshotIndex(records),
@@ -91,23 +91,27 @@ function readView(
     pageDamage: damage,
     freeDamage,
     walDamage: view.walDamage,
-    lostCommit: lostCommitOf(environment, directory, view),
-    storedCommit: storedCommitOf(view),
+    lostCommit: findLostCommit(environment, directory, view),
+    storedCommit: readStoredCommit(view),
     isDamaged: survey.damagedPlaces > 0 || badMetas.length > 0 || view.walDamage.length > 0,
   };
 }
 
-function storedCommitOf({ stored }: LogView): LogIndex {
+function readStoredCommit({ stored }: LogView): LogIndex {
   const found = stored.get(META_DATABASE, Buffer.from(META_KEY.hardState));
   const hardState = found !== undefined && 'value' in found ? decodeHardState(found.value) : null;
   return hardState?.ok === true ? hardState.value.commit : 0;
 }
 
-function lostCommitOf({ forsaken, badMetas }: Environment, { root, log }: NativeDir, view: LogView): LostCommit | null {
+function findLostCommit(
+  { forsaken, badMetas }: Environment,
+  { root, log }: NativeDir,
+  view: LogView,
+): LostCommit | null {
   if (forsaken !== null) {
     const newest = new LogView(forsaken.view, root, log);
     const records = readStoredRecords(newest);
-    const tail = newest.walCut === null ? tailOf(records) : null;
+    const tail = newest.walCut === null ? newestTail(records) : null;
     return { damage: forsaken.damage, tail, hardState: records.hardState.value };
   }
   const [bad] = badMetas;
@@ -118,13 +122,13 @@ function lostCommitOf({ forsaken, badMetas }: Environment, { root, log }: Native
   return { damage: bad, tail: view.isWalThere ? null : later.tail, hardState: later.hardState };
 }
 
-/** As a start judges it: where all should be encrypted, a command in clear is damage. */
+/** Follows the engine's own rule that a command in clear is damage if everything should be encrypted. */
 function keysFor({ format }: StoredRecords, keys: Keyring): Keyring {
   return format.value?.keys?.includes(NO_KEY) === false ? keys.to('encrypt-all') : keys;
 }
 
-function boundsOf(records: StoredRecords): LogBounds {
-  const tail = tailOf(records);
+function logBounds(records: StoredRecords): LogBounds {
+  const tail = newestTail(records);
   return {
     base: records.base.value?.index ?? null,
     tail: tail && { index: tail.position.index, byteOffset: tail.byteOffset },
@@ -132,8 +136,8 @@ function boundsOf(records: StoredRecords): LogBounds {
 }
 
 /**
- * Walks the log anew, in the view that was read before while it is there. A server may write meanwhile: where a page
- * was reused under the walk, it goes on in the newest view.
+ * Walks the log again, in the same view as before while that exists. If a running server reuses a page during the walk,
+ * it continues in the newest view.
  */
 export function* readRecords(
   directory: NativeDir,
@@ -152,7 +156,7 @@ export function* readRecords(
     const view = new LogView(stored, directory.root, directory.log);
     let isMoved = false;
     const records = readStoredRecords(view);
-    for (const item of walkLog(view, directory.log, boundsOf(records), keysFor(records, keys), from)) {
+    for (const item of walkLog(view, directory.log, logBounds(records), keysFor(records, keys), from)) {
       isMoved = item.type === 'damage' && attempt < RESTARTS && hasMoved(stored);
       if (isMoved) break;
       if (item.type === 'damage') {
@@ -167,12 +171,12 @@ export function* readRecords(
       yield toLogEntry(item, directory.log);
     }
     if (isMoved) continue;
-    if (view.walCut !== null && from <= to) yield lostEnd(view.walCut, directory.log, tailOf(records));
+    if (view.walCut !== null && from <= to) yield lostEnd(view.walCut, directory.log, newestTail(records));
     return;
   }
 }
 
-/** The commits that a write-ahead file no longer gives. */
+/** Reports the commits that are lost from a write-ahead file. */
 function lostEnd({ byteOffset, problem }: PageDamage, log: string, tail: PlacedTail | null): LogRecord {
   const [fromIndex, reason] = [tail && tail.position.index + 1, `the write-ahead file: ${problem}`];
   return { type: 'damage', fromIndex, toIndex: null, ...placeIn(log, byteOffset), reason };
@@ -185,14 +189,11 @@ export function* storedEntries(directory: NativeDir, keys: Keyring, transaction:
   if (stored === undefined) return;
   const view = new LogView(stored, directory.root, directory.log);
   const records = readStoredRecords(view);
-  for (const item of walkLog(view, directory.log, boundsOf(records), keysFor(records, keys)))
+  for (const item of walkLog(view, directory.log, logBounds(records), keysFor(records, keys)))
     if (item.type === 'entry') yield item;
 }
 
-/**
- * The chain hash goes along as an extension, so that two members' digests differ from the first entry on where their
- * logs part.
- */
+/** Passes the chain hash as an extension, so that the digests of two members differ from where their logs diverge. */
 function toLogEntry({ entry, chainHash, byteOffset }: WalkedEntry, file: string): LogEntry {
   const { index, term, payload, wallClockMs } = entry;
   const shown: LogEntry = {

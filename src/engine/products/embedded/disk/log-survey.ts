@@ -11,7 +11,7 @@ import { shownEntry } from './log-view.ts';
 
 const MAX_KEPT = 1000;
 
-/** As the other stores have it. */
+/** Converts a configuration to the form that all stores share. */
 export function toStored(
   { index, configuration }: PlacedConfiguration,
   term: Term,
@@ -30,12 +30,12 @@ export interface LogProblem {
   readonly message: string;
 }
 
-/** What one pass over the log tells. */
+/** The result of one pass over the log. */
 export interface LogSurvey {
-  /** The run that ends the log, up to the first damage behind the snapshot. */
+  /** The final run of entries, up to the first damage after the snapshot. */
   readonly log: LogReport;
   readonly first: LogPosition | null;
-  /** Last entry that can be read, behind damage as well. */
+  /** The last readable entry, which may come after damage. */
   readonly last: ChainPosition | null;
   readonly damage: (DamageReport & { reason: string })[];
   readonly damagedPlaces: number;
@@ -50,12 +50,12 @@ export interface LogSurvey {
 export interface SurveyRules {
   readonly file: string;
   readonly base: ChainPosition | null;
-  /** Index of the newest sound snapshot, 0 for none: what is lost at or below it is in the snapshot. */
+  /** The index of the newest intact snapshot, or 0. The snapshot covers any entries lost up to this index. */
   readonly snapshotIndex: LogIndex;
   readonly chainAt: readonly LogIndex[];
 }
 
-/** Reads the log once: counts, follows the chain of hashes, and notes every place that does not hold. */
+/** Reads the log once to count its entries, follow the hash chain and record every inconsistency. */
 export function surveyLog(items: Iterable<WalkItem>, rules: SurveyRules): LogSurvey {
   const pass = new SurveyPass(rules);
   for (const item of items) {
@@ -127,9 +127,7 @@ class SurveyPass {
     };
   }
 
-  /**
-   * An entry that holds in itself and does not belong behind the one before it: one of the two is from another history.
-   */
+  /** An intact entry does not continue the chain of the previous one, so one of the two is from another history. */
   private breakChain({ entry, byteOffset }: WalkedEntry): void {
     const message =
       `entry ${entry.index} does not continue the chain of hashes of entry ` +

@@ -15,27 +15,27 @@ import { decodeSessionCall } from '../../../raft/native/session-call.ts';
 /** Both files of the log share one range of offsets: those of the write-ahead file begin here. See `placeIn`. */
 const WAL_OFFSET = 2 ** 50;
 
-/** A value of the write-ahead file does not lie in one piece: `offsetOf` says where a byte of it is. */
+/** A value in the write-ahead file is not contiguous. `offsetOf` gives the file offset of one of its bytes. */
 export type LogPair = Pair & { readonly offsetOf?: (inValue: number) => number };
 
 export function isInWal(offset: number): boolean {
   return offset >= WAL_OFFSET;
 }
 
-/** The file and the byte in it that an offset of a `LogView` of `log` stands for. */
+/** Converts an offset in a `LogView` of `log` to a file and a byte in it. */
 export function placeIn(log: string, offset: number): { file: string; byteOffset: number } {
   return offset < WAL_OFFSET
     ? { file: log, byteOffset: offset }
     : { file: walBeside(log), byteOffset: offset - WAL_OFFSET };
 }
 
-/** The environment `raft` as a start finds it: one view of `data.mdb`, and over it the commits of the write-ahead file. */
+/** The `raft` environment as the engine sees it at its start: a view of `data.mdb` plus the write-ahead file. */
 export class LogView {
   private readonly puts = new Map<string, Map<string, LogPair>>();
   readonly walDamage: readonly PageDamage[];
-  /** The damage behind which commits of the write-ahead file are missing, or may be. */
+  /** The damage after which commits of the write-ahead file may be missing. */
   readonly walCut: PageDamage | null;
-  /** Whether such a file lies there or is named. */
+  /** Whether a write-ahead file exists, or the store names one. */
   readonly isWalThere: boolean;
   readonly walMtimeMs: number;
 
@@ -72,7 +72,7 @@ export class LogView {
     return this.puts.get(database)?.get(key.toString('latin1')) ?? this.stored.get(database, key);
   }
 
-  /** Pairs and losses of one database in key order. */
+  /** Yields the pairs and the lost ranges of one database in key order. */
   *items(database: string): Generator<LogPair | Lost, void, void> {
     const puts = this.puts.get(database) ?? new Map<string, LogPair>();
     const waiting = [...puts.values()].sort((a, b) => b.key.compare(a.key));
@@ -94,7 +94,7 @@ function walBeside(log: string): string {
 
 type ReadWal = WalContent & { readonly mtimeMs: number };
 
-/** Null when the store names no such file: one that lies there all the same is a leftover. */
+/** Returns null if the store names no write-ahead file. A file that exists anyway is a leftover. */
 function readWal(stored: LmdbView, root: string, name: string): ReadWal | null {
   const found = stored.get(META_DATABASE, Buffer.from(META_KEY.format));
   const format = found !== undefined && 'value' in found ? decodeFormat(found.value) : null;
@@ -110,7 +110,7 @@ function readWal(stored: LmdbView, root: string, name: string): ReadWal | null {
   }
 }
 
-/** A member that writes meanwhile makes holes in what is read: they are no damage where a second look finds new commits. */
+/** A running member causes apparent gaps. They are not damage if a second read finds new commits. */
 function readSettled(file: string, mark: WalMark): ReadWal {
   using source = FileSource.open(file);
   const look = (): ReadWal => ({ ...decodeWal(source.read(0, WAL_BYTES), mark), mtimeMs: source.mtimeMs });
@@ -126,7 +126,7 @@ function unread(problem: string): ReadWal {
   return { puts: [], soundPuts: 0, damage: [cut], cut, newest: 0, mtimeMs: 0 };
 }
 
-/** An entry as readers show it: a command is one, whether it came in a client session or not. */
+/** An entry as it is shown. A command is shown the same way whether or not it came in a client session. */
 export function shownEntry({ kind, payload, lockedChain }: StoredEntry): {
   readonly kind: Entry['kind'];
   readonly data: Uint8Array;

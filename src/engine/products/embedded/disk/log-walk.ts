@@ -32,9 +32,9 @@ interface Loss {
 }
 
 /**
- * Walks the entries of a view in index order, with every damaged place between those that bound it. Reads batch after
- * batch: memory holds one. A batch that does not decode gives the entries that hold on their own.
- * @param from Batches that end before it are passed over.
+ * Yields the entries of a view in index order, with each damaged place between its neighbours. Only one batch is in
+ * memory at a time. From a batch that does not decode, the entries that are intact by themselves are kept.
+ * @param from Batches that end before this index are skipped.
  */
 export function* walkLog(
   view: LogView,
@@ -81,7 +81,7 @@ class LogWalk {
     this.losses.push({ start, byteOffset, reason });
   }
 
-  /** Decodes a batch only when the one behind it begins after `from`: keys alone tell where a batch ends. */
+  /** Decodes a batch only if the next one starts after `from`, which the keys alone show. */
   private *segment(name: string, start: LogIndex): Generator<WalkItem, void, void> {
     let held: LogPair | null = null;
     for (const item of this.view.items(name)) {
@@ -101,7 +101,7 @@ class LogWalk {
   private losePages({ from, byteOffset, problem }: Lost, start: LogIndex): void {
     const index = from === null ? null : parseIndexKey(from);
     const isInside = index !== null && index >= start && index < start + SEGMENT_ENTRIES;
-    // The lower bound may be the last batch that was read: what is lost begins behind it.
+    // The lower bound may be the last batch that was read. The loss then starts after that batch.
     this.lose(isInside && (this.next === null || index >= this.next) ? index : null, byteOffset, problem);
   }
 
@@ -148,7 +148,7 @@ class LogWalk {
     }
   }
 
-  /** Hands out what was lost before `index`: each loss reaches to the next one, the last to `index`. */
+  /** Yields the losses before `index`. Each one extends to the next, and the last one to `index`. */
   private *flush(index: LogIndex | null, byteOffset: number): Generator<LogDamage, void, void> {
     const { losses } = this;
     this.losses = [];

@@ -3,9 +3,9 @@ import { toChanges } from '../../../disk/configurations.ts';
 import { findNativeDir } from './data-dir.ts';
 import { readRecords } from './log-reading.ts';
 import { readNativeParts } from './parts.ts';
-import { assemble, configurationsOf } from './report.ts';
+import { assemble, listConfigurations } from './report.ts';
 
-/** Members of our own engine: docs/formats/native.md. The storage library is never asked: it dies on damaged files. */
+/** Reads members of the embedded engine (docs/formats/native.md) without LMDB, which crashes on damaged files. */
 export const nativeReader: StoreReader = {
   store: 'native',
   detect: (place) => findNativeDir(place) !== null,
@@ -14,7 +14,7 @@ export const nativeReader: StoreReader = {
     const { directory, keys, log } = parts;
     return {
       ...assemble(parts),
-      configurations: toChanges(configurationsOf(parts)),
+      configurations: toChanges(listConfigurations(parts)),
       records: (range = {}) => (log === null ? [].values() : readRecords(directory, keys, log.transaction, range)),
     };
   },

@@ -21,7 +21,7 @@ import type { NativeDir } from './data-dir.ts';
 import type { MemberState } from './state.ts';
 
 /** Configurations of snapshots and log, oldest first, each index once. */
-export function configurationsOf({ log, snapshots }: Pick<MemberParts, 'log' | 'snapshots'>): StoredConfiguration[] {
+export function listConfigurations({ log, snapshots }: Pick<MemberParts, 'log' | 'snapshots'>): StoredConfiguration[] {
   const inLog = log?.survey.configurations ?? [];
   const known = new Map(inLog.map((configuration) => [configuration.index, configuration]));
   for (const { named, manifest, problem, position } of snapshots) {
@@ -29,7 +29,7 @@ export function configurationsOf({ log, snapshots }: Pick<MemberParts, 'log' | '
     if (placed !== undefined && !known.has(placed.index))
       known.set(placed.index, toStored(placed, position.term, 'snapshot'));
   }
-  // A recovery says who is left, also where its entry cannot be read.
+  // The record of a recovery names the remaining member, even if its log entry cannot be read.
   const [mark] = log?.records.recoveries.value ?? [];
   if (mark !== undefined && [...known.keys()].every((index) => index <= mark.kept.index)) {
     const [index, term] = [mark.kept.index + 1, log?.records.hardState.value?.term ?? mark.kept.term];
@@ -42,13 +42,13 @@ export function configurationsOf({ log, snapshots }: Pick<MemberParts, 'log' | '
 export function assemble(parts: MemberParts): Pick<MemberReading, 'report' | 'findings'> {
   const { place, directory, log, snapshots, state, running } = parts;
   const identity = log?.records.identity.value ?? null;
-  const hardState = hardStateOf(log);
+  const hardState = readHardState(log);
   const newest = snapshots.find((snapshot) => isUsable(snapshot, areNamesKnown(log)))?.position ?? null;
   const run = log?.survey.log ?? emptyLog(1);
   const lastEntry = latestPosition(run, newest);
   const commitFloor = Math.max(hardState.commitIndex ?? 0, state.appliedIndex ?? 0, newest?.index ?? 0);
-  const configuration = configurationsOf(parts).at(-1);
-  const end = log && endOf(log);
+  const configuration = listConfigurations(parts).at(-1);
+  const end = log && findLogEnd(log);
   const findings = [...parts.findings];
   if (running === null && (state.appliedIndex ?? 0) > Math.max(lastEntry.index, end?.index ?? 0)) {
     const message =
@@ -60,7 +60,7 @@ export function assemble(parts: MemberParts): Pick<MemberReading, 'report' | 'fi
   const used = log?.records.format.value?.keys;
   const encryption = used && { keys: [...used], missing: parts.keys.lacking(used) };
   if (used !== undefined) findings.push(...encryptionFindings(used, parts));
-  const whyNotStartable = faultOf(parts, findings, configuration, lastEntry);
+  const whyNotStartable = findStartFault(parts, findings, configuration, lastEntry);
   const [salvage] = whyNotStartable === null ? [] : salvagesOf(parts);
   const lineage = readLineage(parts, lastEntry);
   const report = memberReport({
@@ -82,8 +82,8 @@ export function assemble(parts: MemberParts): Pick<MemberReading, 'report' | 'fi
     commitFloor,
     confState: configuration === undefined ? null : toConfState(configuration, commitFloor),
     state: state.state,
-    damage: damageOf(directory.log, log, end),
-    health: healthOf(log, findings),
+    damage: listDamage(directory.log, log, end),
+    health: judgeHealth(log, findings),
     name: identity?.name || null,
     running,
     whyNotStartable,
@@ -94,16 +94,16 @@ export function assemble(parts: MemberParts): Pick<MemberReading, 'report' | 'fi
   return { report, findings };
 }
 
-/** That of the lost commit where it can still be read: a vote given there binds. */
-function hardStateOf(log: LogReading | null): MemberReport['hardState'] {
+/** Prefers the hard state of a lost commit if it can still be read, because a vote in it is binding. */
+function readHardState(log: LogReading | null): MemberReport['hardState'] {
   const held = [log?.lostCommit?.hardState, log?.records.hardState.value].filter((value) => value != null);
   const [newest] = held.sort((a, b) => b.term - a.term || b.commit - a.commit);
   if (newest === undefined) return { currentTerm: log?.survey.last?.term ?? 0, votedFor: null, commitIndex: null };
   return { currentTerm: newest.term, votedFor: newest.vote || null, commitIndex: newest.commit };
 }
 
-/** Where the log is known to have ended, by its descriptors, that of a lost commit too; null when none can be read. */
-function endOf({ tail, lostCommit, survey: { last } }: LogReading): LogPosition | null {
+/** Where the log ended according to its descriptors, including that of a lost commit. Null if none can be read. */
+function findLogEnd({ tail, lostCommit, survey: { last } }: LogReading): LogPosition | null {
   const described = (lostCommit ?? { tail }).tail?.position;
   if (described === undefined) return null;
   const { term, index } = last !== null && comparePositions(last, described) > 0 ? last : described;
@@ -111,10 +111,10 @@ function endOf({ tail, lostCommit, survey: { last } }: LogReading): LogPosition 
 }
 
 /**
- * Places in the log that cannot be read, each with where the log is known to end. Lost descriptors and a lost commit
- * are such places: what lay behind the last entry read is not known then.
+ * The unreadable places in the log, each with the known end of the log. Lost descriptors and a lost commit count too,
+ * because it is then unknown what followed the last entry.
  */
-function damageOf(file: string, log: LogReading | null, tail: LogPosition | null): DamageReport[] {
+function listDamage(file: string, log: LogReading | null, tail: LogPosition | null): DamageReport[] {
   if (log === null) return [{ file, byteOffset: 0, fromIndex: null, toIndex: null, tail }];
   const { survey, records, lostCommit } = log;
   const places = survey.damage.map((place) => damageReport({ ...place, tail }));
@@ -131,18 +131,15 @@ function damageOf(file: string, log: LogReading | null, tail: LogPosition | null
   return places.map((place) => ({ ...place, ...placeIn(file, place.byteOffset) }));
 }
 
-function healthOf(log: LogReading | null, findings: readonly Finding[]): Health {
+function judgeHealth(log: LogReading | null, findings: readonly Finding[]): Health {
   if (log === null || findings.some((finding) => finding.rule === 'record-newer')) return 'unreadable';
   if (findings.some((finding) => finding.rule === 'record-encrypted')) return 'unreadable';
   if (findings.some((finding) => finding.severity === 'error')) return 'damaged';
   return findings.some((finding) => finding.rule === 'encrypted') ? 'encrypted' : 'ok';
 }
 
-/**
- * Why the member cannot be started, as the engine's own start decides: anything that cannot be true keeps it out, and
- * nothing is repaired in silence.
- */
-function faultOf(
+/** Why the engine would refuse to start the member. It refuses any inconsistency, and never repairs silently. */
+function findStartFault(
   { log, directory }: MemberParts,
   findings: readonly Finding[],
   configuration: StoredConfiguration | undefined,
@@ -177,7 +174,7 @@ interface Parts {
   readonly keys: Keyring;
 }
 
-/** What there is to say of a member whose data is under the keys `used`. */
+/** Reports on a member whose data is encrypted with the keys `used`. */
 function encryptionFindings(used: readonly string[], { directory, snapshots, state, keys }: Parts): Finding[] {
   const findings: Finding[] = [];
   const missing = keys.lacking(used);

@@ -11,7 +11,7 @@ import { isInWal } from './log-view.ts';
 import type { WalkedEntry } from './log-walk.ts';
 import type { MemberParts } from './parts.ts';
 
-/** One way to rebuild a damaged member: something sound to begin with, and the entries that provably follow it. */
+/** One way to rebuild a damaged member: an intact starting point, and the entries that provably follow it. */
 export type Salvage = Way & { readonly committed: LogIndex };
 
 type Way = { base: ChainPosition; last: ChainPosition; isEnded: boolean } & (
@@ -20,10 +20,7 @@ type Way = { base: ChainPosition; last: ChainPosition; isEnded: boolean } & (
   | { readonly from: 'state'; readonly stateHash: string; configuration: PlacedConfiguration | null }
 );
 
-/**
- * Every way to rebuild a stopped member, the best first: what is known committed counts before what is in doubt. Reads
- * its log once more.
- */
+/** Reads the log again and lists the ways to rebuild a stopped member, best first. Committed entries count most. */
 export function salvagesOf(parts: MemberParts): Salvage[] {
   const { log, directory, keys, running } = parts;
   if (log === null || running !== null || directory.snapshots === null) return [];
@@ -32,7 +29,7 @@ export function salvagesOf(parts: MemberParts): Salvage[] {
   const known = knownCommitted(log, parts.state.appliedIndex ?? 0);
   const manifests = soundSnapshots(parts, log);
   const ways: Way[] = [
-    ...manifests.map((manifest) => ({ from: 'snapshot' as const, manifest, ...startAt(positionOf(manifest)) })),
+    ...manifests.map((manifest) => ({ from: 'snapshot' as const, manifest, ...startAt(snapshotPosition(manifest)) })),
     { from: 'log', ...startAt({ index: 0, term: 0, chainHash: EMPTY_CHAIN }) },
     ...stateWay(parts, log, manifests),
   ];
@@ -41,7 +38,7 @@ export function salvagesOf(parts: MemberParts): Salvage[] {
   for (const item of storedEntries(directory, keys, log.transaction)) {
     if (!isWalUsable && isInWal(item.byteOffset)) break;
     const configuration = item.entry.kind === 'confChange' ? configurationIn(item.entry) : undefined;
-    if (configuration === null) return []; // its checksum holds, so newer software wrote it
+    if (configuration === null) return []; // its checksum is valid, so newer software wrote it
     for (const way of ways) {
       if (way.from === 'state' && Math.min(item.entry.index, way.base.index) <= known) anchor(way, item, configuration);
       follow(way, item);
@@ -57,7 +54,7 @@ export function toSalvageReport({ from, base, last, committed }: Salvage): Salva
   return { from, baseIndex: base.index, lastEntry: { term: last.term, index: last.index }, committed };
 }
 
-/** A record whose checksum holds and which makes no sense is no damage. */
+/** A record that has a valid checksum but cannot be understood is not damage. */
 function isOfNewerSoftware({ rule }: Finding): boolean {
   return rule === 'record-newer' || rule === 'record-invalid';
 }
@@ -67,8 +64,8 @@ function lacksStoreCommit({ lostCommit }: LogReading): boolean {
 }
 
 /**
- * Up to where the entries that can be read are the committed ones. A commit that is lost may have replaced entries, so
- * nothing that came after it vouches for them, and neither does the state.
+ * The index up to which the readable entries are the committed ones. A lost commit may have replaced entries, so
+ * neither the state nor anything after that commit proves them.
  */
 function knownCommitted(log: LogReading, applied: LogIndex): LogIndex {
   const { lostCommit, records, storedCommit, tail } = log;
@@ -77,7 +74,9 @@ function knownCommitted(log: LogReading, applied: LogIndex): LogIndex {
   return lostCommit === null && applied <= (tail?.position.index ?? 0) ? Math.max(commit, applied) : commit;
 }
 
-/** Newest first. The commit that named one may be lost; only what is committed gets into a snapshot. */
+/**
+ * Newest first. A snapshot counts even if the commit that named it is lost, because it holds only committed entries.
+ */
 function soundSnapshots({ snapshots }: MemberParts, { records }: LogReading): SnapshotManifest[] {
   const own = records.identity.value;
   const marks = records.recoveries.value ?? [];
@@ -97,8 +96,8 @@ function soundSnapshots({ snapshots }: MemberParts, { records }: LogReading): Sn
 }
 
 /**
- * A state that was verified to its last row. It becomes a snapshot, which a recovery could not encrypt. It records
- * neither term nor chain hash: until its entry is met, the newest term and the state's digest stand in for them.
+ * Uses a fully verified state as the base. It becomes a snapshot, which a recovery could not encrypt. The state has
+ * neither term nor chain hash, so the newest term and its digest are used until its entry is found in the log.
  */
 function stateWay({ state }: MemberParts, log: LogReading, manifests: readonly SnapshotManifest[]): Way[] {
   const { appliedIndex: index, state: content, isVerified } = state;
@@ -113,10 +112,10 @@ function stateWay({ state }: MemberParts, log: LogReading, manifests: readonly S
   ];
 }
 
-/** Learns from the log what the state does not record. */
+/** Takes the term and the chain hash, which the state does not record, from the log. */
 function anchor(way: Way & { from: 'state' }, { entry, chainHash }: WalkedEntry, placed?: PlacedConfiguration): void {
   if (entry.index === way.base.index + 1 && way.isEnded) {
-    // Its own entry is damaged, and the log goes on right behind it.
+    // The state's own entry is damaged, and the log continues right after it.
     const base = { ...way.base, term: Math.min(way.base.term, entry.term) };
     Object.assign(way, startAt(base), { last: copied(entry, chainHash) });
   }
@@ -128,7 +127,7 @@ function anchor(way: Way & { from: 'state' }, { entry, chainHash }: WalkedEntry,
 function follow(way: Way, { entry, chainHash }: WalkedEntry): void {
   const { last } = way;
   if (way.isEnded || entry.index < last.index) return;
-  // An encrypted entry is taken at its word, so another history shows only at the snapshot's own entry.
+  // The chain hash of an encrypted entry cannot be recomputed, so another history shows only at this entry.
   if (entry.index === last.index) way.isEnded = Buffer.compare(chainHash, last.chainHash) !== 0;
   else if (
     entry.index === last.index + 1 &&
@@ -152,7 +151,7 @@ function startAt(base: ChainPosition): Pick<Way, 'base' | 'last' | 'isEnded'> {
   return { base, last: base, isEnded: false };
 }
 
-function positionOf({ index, term, chainHash }: SnapshotManifest): ChainPosition {
+function snapshotPosition({ index, term, chainHash }: SnapshotManifest): ChainPosition {
   return { index, term, chainHash: chainBytes(chainHash) ?? EMPTY_CHAIN };
 }
 

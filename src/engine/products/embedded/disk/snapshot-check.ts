@@ -17,7 +17,7 @@ import {
 import { chunkBytes, MAX_INCREMENTS } from '../../../raft/native/snapshot-manifest.ts';
 import { FileSource } from '../../../system/file-source.ts';
 
-/** Something in a snapshot file that does not hold. */
+/** A problem in a snapshot file. */
 export interface SnapshotProblem {
   readonly check: 'trailer' | 'manifest' | 'base' | 'chunks' | 'sha256';
   readonly byteOffset: number;
@@ -32,7 +32,7 @@ export interface CheckedSnapshot {
   readonly lockedBy: string | null;
 }
 
-/** A snapshot file and, for an increment, the files beside it that it builds on. */
+/** A snapshot file and, for an increment, the files next to it that it builds on. */
 class OpenChain {
   readonly problems: SnapshotProblem[] = [];
   readonly manifest: SnapshotManifest | null;
@@ -132,7 +132,7 @@ function readChunk(content: SnapshotContent<FileSource>, number: number): Decode
   return step.value;
 }
 
-/** All that can be checked without the key: the checksum and place of every chunk and patch in the chain. */
+/** Checks what can be checked without the key: the checksum and position of every chunk and patch in the chain. */
 function checkFrames(content: SnapshotContent<FileSource>, problems: SnapshotProblem[]): void {
   for (const link of content.chain)
     for (let number = 0; number < link.manifest.chunks; number++) {
@@ -147,7 +147,7 @@ function checkFrames(content: SnapshotContent<FileSource>, problems: SnapshotPro
     }
 }
 
-/** Each bad chunk of a full snapshot in clear is named. Others end at their first: nothing stands in for it. */
+/** Reports each bad chunk of an unencrypted full snapshot. For other snapshots the check ends at the first one. */
 function checkContent(content: SnapshotContent<FileSource>, problems: SnapshotProblem[]): void {
   const { file, manifest, base } = content;
   const hash = createHash('sha256');

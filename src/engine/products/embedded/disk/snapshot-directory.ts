@@ -14,7 +14,7 @@ import { FileSource, listDirectory } from '../../../system/file-source.ts';
 import { checkSnapshotFile } from './snapshot-check.ts';
 import type { NativeDir } from './data-dir.ts';
 
-/** A snapshot file, or one that is named and gone. */
+/** A snapshot file, or one that the log names but that is missing. */
 export interface MemberSnapshot {
   readonly file: string;
   readonly id: string;
@@ -34,8 +34,7 @@ const MAX_DATE_MS = 253_402_300_799_999;
 const NAME = /^(\d{1,16})-(\d{1,16})-[0-9a-f]{16}$/;
 
 /**
- * Sound, and named by the log's environment: what a start would build on. Where the names are lost, every sound file
- * counts.
+ * Whether the engine would start from it: it is intact, and the log names it. If the names are lost, intact is enough.
  */
 export function isUsable(snapshot: MemberSnapshot, areNamesKnown: boolean): boolean {
   return snapshot.problem === null && snapshot.manifest !== null && (snapshot.named !== null || !areNamesKnown);
@@ -59,7 +58,7 @@ export function readSnapshots(
   return read.sort((a, b) => b.position.index - a.position.index || b.position.term - a.position.term);
 }
 
-/** Only the Raft directory is at hand: what it names may well be sound. */
+/** Only the Raft directory was given, so a snapshot that it names may well be intact. */
 function elsewhere(named: NamedSnapshot): MemberSnapshot {
   const { id, term, index } = named;
   return {
@@ -108,7 +107,7 @@ function readOne(
   }
 }
 
-/** A sound file under the wrong name, or one that is not what the environment calls by that id. */
+/** Detects an intact file that has the wrong name, or differs from what the environment records for its id. */
 function misfit(
   manifest: SnapshotManifest | null,
   id: string,
@@ -152,7 +151,7 @@ export interface Lineage {
 
 export interface SnapshotSurroundings {
   readonly areNamesKnown: boolean;
-  /** The member's own, then those it was recovered from; null where its identity is lost. */
+  /** The member's own lineage, then those it was recovered from. Null if its identity is lost. */
   readonly lineages: readonly Lineage[] | null;
   readonly isRunning: boolean;
 }

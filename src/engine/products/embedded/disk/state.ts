@@ -23,7 +23,7 @@ export interface MemberState {
   readonly mtimeMs: number;
   readonly findings: readonly Finding[];
   readonly isDamaged: boolean;
-  /** Every row was read, and together they have the digest that is recorded, whatever else is damaged. */
+  /** All rows were read and match the recorded digest, whatever else is damaged. */
   readonly isVerified?: boolean;
   /** Judged by its first row. */
   readonly hasClearRows?: boolean;
@@ -33,8 +33,8 @@ const NO_STATE: MemberState = { appliedIndex: null, state: null, mtimeMs: 0, fin
 const FIX = 'Log and snapshots are not affected: if they are whole, move state/ away, and the next start rebuilds it';
 
 /**
- * The kv state: counted and hashed in `full` depth, else only how far it is. What is wrong here is a warning, since
- * snapshot and log build it anew.
+ * Reads the applied index of the kv state, and at `full` depth also counts and hashes it. Problems are only warnings,
+ * because the state can be rebuilt from the snapshot and the log.
  */
 export function readState(
   directory: NativeDir,
@@ -44,7 +44,7 @@ export function readState(
 ): MemberState {
   if (directory.state === null || (machine !== null && !isBuiltIn(machine))) return NO_STATE;
   try {
-    return readEnvironment(directory.root, directory.state, (environment) => stateOf(environment, depth, keyring));
+    return readEnvironment(directory.root, directory.state, (environment) => readKvState(environment, depth, keyring));
   } catch (error) {
     if (!(error instanceof InspectorError)) throw error;
     const problem = error instanceof UnreadableError ? error.problem : error.message;
@@ -54,7 +54,7 @@ export function readState(
   }
 }
 
-/** A state in clear that `readState` has verified, as the content of a snapshot. */
+/** Streams an unencrypted state that `readState` has verified, as the content of a snapshot. */
 export function* stateContent({ root, state: file }: NativeDir): Generator<Uint8Array> {
   if (file === null) return;
   using source = FileSource.open(path.join(root, file), file);
@@ -64,13 +64,13 @@ export function* stateContent({ root, state: file }: NativeDir): Generator<Uint8
   const [session] = view.items(sessionsOf(record.database));
   yield streamHead(session !== undefined);
   if (session !== undefined) {
-    yield* framesOf(view, sessionsOf(record.database), file);
+    yield* encodeFrames(view, sessionsOf(record.database), file);
     yield END_OF_SESSIONS;
   }
-  yield* framesOf(view, record.database, file);
+  yield* encodeFrames(view, record.database, file);
 }
 
-function* framesOf(view: LmdbView, database: string, file: string): Generator<Uint8Array> {
+function* encodeFrames(view: LmdbView, database: string, file: string): Generator<Uint8Array> {
   for (const item of view.items(database)) {
     if (item.kind === 'lost') throw new UnreadableError(file, item.problem);
     yield frameOf(item.value);
@@ -92,7 +92,7 @@ function damagedState(problems: readonly Problem[]): Pick<MemberState, 'findings
   return { findings, isDamaged: problems.length > 0 };
 }
 
-function stateOf(environment: Environment, depth: 'log' | 'full', keyring: Keyring): MemberState {
+function readKvState(environment: Environment, depth: 'log' | 'full', keyring: Keyring): MemberState {
   const { source, name: file, view, forsaken, damage, badMetas } = environment;
   const problems: Problem[] = [
     ...badMetas,
@@ -103,7 +103,7 @@ function stateOf(environment: Environment, depth: 'log' | 'full', keyring: Keyri
   const content =
     view === null || record === null || depth === 'log'
       ? { keys: null, revision: null }
-      : contentOf(view, record, keyring, file, problems);
+      : summariseContent(view, record, keyring, file, problems);
   const state = record && {
     revision: content.revision,
     keys: content.keys,
@@ -136,7 +136,7 @@ function stateRecord(view: LmdbView, file: string, problems: Problem[]): StateRe
   return null;
 }
 
-function contentOf(
+function summariseContent(
   view: LmdbView,
   record: StateRecord,
   keyring: Keyring,
@@ -150,7 +150,7 @@ function contentOf(
     for (const item of view.items(database)) {
       if (item.kind === 'lost') {
         bad++;
-        continue; // told by the check of the pages
+        continue; // the page check reports it
       }
       if (database === record.database) keys++;
       const row = decodeRow(keyring, database, item.key, item.value);

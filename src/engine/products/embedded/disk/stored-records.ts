@@ -23,7 +23,7 @@ export type Stored<T> =
       readonly problem: string;
     };
 
-/** Everything beside the entries. */
+/** All records other than the entries. */
 export interface StoredRecords {
   readonly format: Stored<StoreFormat>;
   readonly identity: Stored<Identity>;
@@ -33,7 +33,7 @@ export interface StoredRecords {
   readonly base: Stored<ChainPosition>;
   readonly tail: Stored<ChainPosition>;
   readonly tailCopy: Stored<ChainPosition>;
-  /** Newest first; an empty list where none was ever done: most stores have no such record. */
+  /** Newest first. Empty if there was never a recovery, in which case the record does not exist. */
   readonly recoveries: Stored<readonly RecoveryMark[]>;
 }
 
@@ -81,8 +81,8 @@ function absentIs<T>(value: T, stored: Stored<T>): Stored<T> {
   return 'rule' in stored && stored.rule === 'record-missing' ? { value, byteOffset: stored.byteOffset } : stored;
 }
 
-/** The tail descriptor, from whichever home still has it; the further one where they differ. */
-export function tailOf(records: StoredRecords): { position: ChainPosition; byteOffset: number } | null {
+/** The tail descriptor, which is stored in two places. If the copies differ, this is the later one. */
+export function newestTail(records: StoredRecords): { position: ChainPosition; byteOffset: number } | null {
   const held = [records.tail, records.tailCopy].flatMap((stored) =>
     stored.value === null ? [] : [{ position: stored.value, byteOffset: stored.byteOffset }],
   );

@@ -8,33 +8,33 @@ import { FileSource, isFile } from '../../../system/file-source.ts';
 import type { DataDir } from './data-dir.ts';
 import { readEtcdDb, type EtcdDb } from './db/index.ts';
 
-/** The member's `db` as read; `problem` says why it is not to be relied on. */
+/** The result of reading a member's `db`. `problem` says why it cannot be relied on. */
 export interface Backend {
   db: EtcdDb | null;
   name: string | null;
   bytes: number | null;
   mtimeMs: number;
   problem: string | null;
-  /** The file was read, and its bytes are wrong; false too where it could not be read at all. */
+  /** The file was read and its content is wrong. False if it could not be read at all. */
   isDamaged: boolean;
-  /** What the page that ends a start says of itself, when the db has one. */
+  /** The header of the broken page that would stop etcd from starting, if there is one. */
   brokenPage: PageMark | null;
   findings: Finding[];
   source: Pick<FileSource, 'inode'> | null;
 }
 
-/** Id and flags as they stand in a page's header, and where the ids end that it claims as a free list. */
+/** The id and the flags in a page's header. `idsEnd` is where its ids would end if it were a freelist. */
 export interface PageMark {
   id: bigint;
   flags: number;
   idsEnd: number;
 }
 
-/** A server that writes moves the file under the reader; it is read again this often before it is taken as it is. */
+/** A running server changes the file while it is read, so it is read up to this many times. */
 const ATTEMPTS = 3;
 const FIX = 'Take the state of another member, or a snapshot file';
 
-/** Reads `member/snap/db` (or `file` in its place). Damage ends as findings and `problem`. */
+/** Reads `member/snap/db`, or a file that replaces it. Damage is reported in the findings and in `problem`. */
 export function readBackend(place: { path: string; name: string } | null, options: ReadOptions): Backend {
   const nothing: Backend = {
     db: null,
@@ -55,7 +55,13 @@ export function readBackend(place: { path: string; name: string } | null, option
     const byteOffset = error instanceof CorruptDataError ? error.byteOffset : null;
     const bad = finding('db-unreadable', 'error', error.problem, { file: place.name, byteOffset, fix: FIX });
     const problem = `its db cannot be read: ${error.problem}`;
-    return { ...nothing, ...sizeOf(place), problem, isDamaged: error instanceof CorruptDataError, findings: [bad] };
+    return {
+      ...nothing,
+      ...describeFile(place),
+      problem,
+      isDamaged: error instanceof CorruptDataError,
+      findings: [bad],
+    };
   }
 }
 
@@ -86,26 +92,26 @@ function readAttempts(place: { path: string; name: string }, options: ReadOption
       mtimeMs: source.mtimeMs,
       problem,
       isDamaged: problem !== null,
-      brokenPage: markOf(source, db),
+      brokenPage: readPageHeader(source, db),
       findings,
       source: { inode: source.inode },
     };
   }
 }
 
-function markOf(source: FileSource, { bolt, faults }: EtcdDb): PageMark | null {
+function readPageHeader(source: FileSource, { bolt, faults }: EtcdDb): PageMark | null {
   const page = (faults?.get('broken') ?? faults?.get('freelist'))?.page;
   if (page === undefined) return null;
   const at = page * bolt.pageSize;
   const header = source.read(at, PAGE_HEADER_BYTES);
   if (header.length < PAGE_HEADER_BYTES) return null;
   const count = header.readUInt16LE(10);
-  // The highest count says that the true one follows: what is too long then has no end that matters.
+  // The highest count means that the real count follows, so the end of the list is unknown.
   const idsEnd = count === FREELIST_COUNT_IN_FIRST ? Infinity : at + PAGE_HEADER_BYTES + count * 8;
   return { id: header.readBigUInt64LE(0), flags: header.readUInt16LE(8), idsEnd };
 }
 
-function sizeOf(place: { path: string; name: string }): Partial<Backend> {
+function describeFile(place: { path: string; name: string }): Partial<Backend> {
   try {
     using source = FileSource.open(place.path, place.name);
     return { bytes: source.size, mtimeMs: source.mtimeMs, source: { inode: source.inode } };
@@ -114,9 +120,7 @@ function sizeOf(place: { path: string; name: string }): Partial<Backend> {
   }
 }
 
-/**
- * `<index>.snap.db`: a backend received from a leader and not yet swapped in, which etcd would take at its next start.
- */
+/** Finds `<index>.snap.db`, a backend that was received from a leader and that etcd would swap in at its next start. */
 export function pendingBackend(directory: DataDir, index: number): { path: string; name: string } | null {
   if (!directory.snapDir) return null;
   const name = `${index.toString(16).padStart(16, '0')}.snap.db`;

@@ -1,16 +1,16 @@
 /**
- * Fields of a raftpb.Entry {1 V type, 2 V term, 3 V index, 4 L data}, decoded in place: one object serves all entries
- * of a walk, so that nothing is allocated per entry. Missing fields are 0 (proto2 with explicit zeros, proto3 without).
+ * The fields of a raftpb.Entry {1 V type, 2 V term, 3 V index, 4 L data}. One object is reused for all entries, so that
+ * nothing is allocated per entry. A missing field is 0, because proto3 omits zeros.
  */
 export class EntryHeader {
   type = 0;
   term = 0;
   index = 0;
-  /** Bounds of the payload in the buffer given to `decode`; equal where there is none. */
+  /** The bounds of the payload in the buffer that was passed to `decode`. They are equal if there is none. */
   dataFrom = 0;
   dataTo = 0;
 
-  /** Returns what is wrong, undefined when nothing is. */
+  /** Returns a description of the problem, or undefined on success. */
   decode(buffer: Uint8Array, from: number, to: number): string | undefined {
     this.type = 0;
     this.term = 0;

@@ -1,4 +1,4 @@
-/** JSON with exact integers: a number above 2^53 - 1 in size comes as a bigint. */
+/** JSON with exact integers. A number beyond 2^53 - 1 is a bigint. */
 export type ExactJson = null | boolean | number | bigint | string | ExactJson[] | ExactJsonObject;
 export interface ExactJsonObject {
   [key: string]: ExactJson;
@@ -6,7 +6,7 @@ export interface ExactJsonObject {
 
 const DEFAULT_MAX_DEPTH = 64;
 const NUMBER = /^-?(?:0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?$/;
-/** No number of a sane writer is longer; a bound keeps BigInt from chewing on megabytes of digits. */
+/** Real numbers are far shorter. The limit keeps BigInt from parsing megabytes of digits. */
 const MAX_NUMBER_CHARS = 400;
 // eslint-disable-next-line no-control-regex
 const NEEDS_UNESCAPING = /[\\\u0000-\u001f]/;
@@ -98,7 +98,7 @@ class Parser {
     return NEEDS_UNESCAPING.test(raw) ? (JSON.parse(`"${raw}"`) as string) : raw;
   }
 
-  /** Whether an odd number of backslashes stands before `at`. */
+  /** Whether an odd number of backslashes precedes `at`. */
   private isEscaped(at: number): boolean {
     let first = at;
     while (this.text[first - 1] === '\\') first -= 1;
@@ -145,7 +145,7 @@ function isNumberChar(code: number): boolean {
 
 const MAX_ID = 2n ** 64n - 1n;
 
-/** A 64-bit id spelled as etcd's tools print it (lower-case hexadecimal, no padding); null when the value is none. */
+/** Formats a 64-bit id as etcd's tools do, in lower-case hex without padding. Null if the value is not an id. */
 export function hexId(value: ExactJson | undefined): string | null {
   if (typeof value !== 'number' && typeof value !== 'bigint') return null;
   if (typeof value === 'number' && !Number.isSafeInteger(value)) return null;
@@ -153,7 +153,7 @@ export function hexId(value: ExactJson | undefined): string | null {
   return id < 0n || id > MAX_ID ? null : id.toString(16);
 }
 
-/** The ids of an array (`voters`), null when it is not an array of ids. A missing or null array is an empty one. */
+/** Formats an array of ids. A missing or null array counts as empty, and any other value gives null. */
 export function hexIds(value: ExactJson | undefined): string[] | null {
   if (value === undefined || value === null) return [];
   if (!Array.isArray(value)) return null;
@@ -165,7 +165,7 @@ export function isJsonObject(value: ExactJson | undefined): value is ExactJsonOb
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** The strings of an array, anything else left out. */
-export function stringsOf(value: ExactJson | undefined): string[] {
+/** The strings in an array. Other items are left out. */
+export function stringItems(value: ExactJson | undefined): string[] {
   return Array.isArray(value) ? value.filter((item) => typeof item === 'string') : [];
 }

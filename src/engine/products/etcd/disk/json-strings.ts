@@ -1,12 +1,10 @@
-/**
- * Which parts of a document are wanted: whether `key` may lead to one, below keys that all may. `depth` counts from 0.
- */
+/** Whether `key` may lead to a wanted string, given that the keys above it do. `depth` counts from 0. */
 export type Wanted = (key: string, depth: number) => boolean;
 
-/** Called with the keys that lead to a string, and its value; null for the key of an object. Valid until it returns. */
+/** Receives the path and the value of a string, or null for the key of an object. The path is reused afterwards. */
 export type Found = (path: readonly string[], value: string | null) => void;
 
-/** A wanted string that is longer is left out, as if it were empty. */
+/** A longer string is treated as empty. */
 const MAX_STRING_BYTES = 1 << 20;
 const MAX_DEPTH = 10_000;
 
@@ -15,13 +13,13 @@ const BACKSLASH = 0x5c;
 const [OPEN_OBJECT, CLOSE_OBJECT, OPEN_ARRAY, CLOSE_ARRAY, COMMA, COLON] = [0x7b, 0x7d, 0x5b, 0x5d, 0x2c, 0x3a];
 
 /**
- * Reads a few strings out of a JSON document of any size, chunk by chunk: only what is wanted is ever held. Arrays are
- * stepped over. It does not check the grammar beyond what it needs.
+ * Extracts a few strings from a JSON document of any size, chunk by chunk, and holds only those in memory. It skips
+ * arrays, and checks only as much of the grammar as it needs.
  */
 export class JsonStrings {
   /** Keys that lead here, as long as all of them are wanted. */
   private readonly path: string[] = [];
-  /** For each open bracket, whether it is an object's. */
+  /** For each open bracket, whether it opened an object. */
   private readonly open: boolean[] = [];
   private isKey = false;
   private inString = false;
@@ -49,7 +47,7 @@ export class JsonStrings {
     return !this.isBroken && !this.inString && this.open.length === 0;
   }
 
-  /** Goes on in a string from `from`; returns where its end quote is, or the end of the chunk. */
+  /** Continues a string at `from`. Returns the position of its closing quote, or the end of the chunk. */
   private string(chunk: Buffer, from: number): number {
     let at = from;
     if (this.isEscaped) at++;
@@ -86,12 +84,12 @@ export class JsonStrings {
     } else if (byte === COLON) this.isKey = false;
   }
 
-  /** Behind a value: of the innermost object no key leads on. */
+  /** After a value, the current key of the innermost object no longer applies. */
   private leaveKey(): void {
     this.path.length = Math.min(this.path.length, Math.max(0, this.open.length - 1));
   }
 
-  /** A string counts when wanted keys led to its object, and for a value its own key is wanted too. */
+  /** A string is kept if wanted keys led to its object. For a value, its own key must be wanted too. */
   private beginString(): void {
     this.inString = true;
     this.held = this.path.length === this.open.length - (this.isKey ? 1 : 0) ? [] : null;
@@ -108,7 +106,7 @@ export class JsonStrings {
   private endString(): void {
     this.inString = false;
     if (this.held === null) return;
-    const text = this.heldBytes > MAX_STRING_BYTES ? '' : textOf(Buffer.concat(this.held));
+    const text = this.heldBytes > MAX_STRING_BYTES ? '' : decodeString(Buffer.concat(this.held));
     this.held = null;
     if (!this.isKey) return this.found(this.path, text);
     if (!this.wanted(text, this.path.length)) return;
@@ -117,7 +115,7 @@ export class JsonStrings {
   }
 }
 
-function textOf(raw: Buffer): string {
+function decodeString(raw: Buffer): string {
   const text = raw.toString('utf8');
   if (!text.includes('\\')) return text;
   try {

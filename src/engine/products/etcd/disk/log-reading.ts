@@ -15,11 +15,11 @@ export interface LogReading {
   ends: WalEnds;
   inodes: Pick<FileSource, 'inode'>[];
   mtimeMs: number;
-  /** The newest segment is full and closed: another one came after it, save for a crash in the moment of the change. */
+  /** The newest segment is full and closed, so another one followed, unless etcd crashed just as it switched. */
   lacksNext: boolean;
 }
 
-/** Walks the whole log once, and a second time when entries were overwritten, to count without them. */
+/** Walks the whole log. If entries were overwritten, it walks a second time to count without them. */
 export function readLog(segments: readonly WalSegment[], appliedIndex: number, progress?: Progress): LogReading {
   const survey = new LogSurvey(appliedIndex);
   const reading: LogReading = { survey, ends: segments.map(() => 0), inodes: [], mtimeMs: 0, lacksNext: false };
@@ -44,9 +44,9 @@ export function readLog(segments: readonly WalSegment[], appliedIndex: number, p
 }
 
 /**
- * The log read on across damage in its newest segment, where that gives more entries without a gap: from the first one
- * on, or from what the db has applied. A server would drop them; a log that is made anew keeps them. Null where there
- * is nothing to gain.
+ * Reads the log across damage in its newest segment, if that gives more entries without a gap, counting from the first
+ * entry or from the db's applied index. A server would drop those entries, but a rebuilt log keeps them. Returns null
+ * if there is nothing to gain.
  */
 export function readAcross(
   segments: readonly WalSegment[],
@@ -87,8 +87,8 @@ function recount(
 }
 
 /**
- * Walks the effective entries and damaged places again, in index order. Stops where the first walk stopped, so that a
- * server that goes on writing does not change what is seen.
+ * Yields the effective entries and the damaged places in index order. It stops where the first walk stopped, so that a
+ * running server does not change the result.
  */
 export function* readRecords(
   segments: readonly WalSegment[],
@@ -123,7 +123,9 @@ export function* readRecords(
   }
 }
 
-/** The newest segment whose name promises all entries from `index` on; the first where one in between is missing. */
+/**
+ * The newest segment that, by its name, starts at or before `index`. The first segment if one is missing in between.
+ */
 function firstOrdinal(segments: readonly WalSegment[], index: number): number {
   let ordinal = 0;
   for (const segment of segments) if (segment.ordinal > 0 && segment.firstIndex < index) ordinal = segment.ordinal;

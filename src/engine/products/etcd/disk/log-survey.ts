@@ -22,7 +22,7 @@ export interface FilePlace {
   byteOffset: number;
 }
 
-/** A membership change as logged; `change` null where the tool (and etcd) cannot apply it. */
+/** A membership change in the log. `change` is null if neither this tool nor etcd can apply it. */
 export interface LoggedConfChange extends LogPosition {
   change: StoredConfChange | null;
 }
@@ -34,12 +34,12 @@ export interface LoggedMemberWrite extends LogPosition {
 /** Type of an entry that changes the members. */
 const CONF_CHANGE = 1;
 
-/** Member-related records are few in any real log; a hostile one must not fill the memory. */
+/** A real log has few records about members. The limit keeps a hostile one from filling the memory. */
 const MAX_KEPT = 50_000;
 
 /**
- * What a first walk over the WAL learns, in memory that does not grow with the log: the run of entries that ends it,
- * the last hard state, snapshot records, membership changes, and damage.
+ * The result of the first walk over the WAL: the final run of entries, the last hard state, snapshot records,
+ * membership changes and damage. Its memory use does not grow with the log.
  * @see etcd v3.6.14, server/storage/wal/wal.go (ReadAll, ValidSnapshotEntries)
  */
 export class LogSurvey {
@@ -47,44 +47,44 @@ export class LogSurvey {
   readonly stepBacks = new StepBacks();
   readonly snapshots: LogPosition[] = [];
   readonly damages: WalDamage[] = [];
-  /** Damage with the indexes that its neighbours tell; a torn tail is none. */
+  /** The damaged places, with the indexes that their neighbours imply. A torn tail is not listed. */
   readonly reports: DamageReport[] = [];
   confChanges: LoggedConfChange[] = [];
   memberWrites: LoggedMemberWrite[] = [];
   memberId: string | null = null;
   clusterId: string | null = null;
   metadataConflict: FilePlace | null = null;
-  /** As etcd would load it: the last one before damage in the newest segment. */
+  /** The hard state that etcd would load, which is the last one before any damage in the newest segment. */
   hardState: StoredHardState | null = null;
-  /** Highest commit of any whole hard state, those behind damage included: what this member's data proves. */
+  /** The highest commit index in any intact hard state, including those after damage. */
   provenCommit: LogIndex = 0;
   provenTerm: Term = 0;
   termFall: (FilePlace & LogPosition & { before: Term }) | null = null;
-  /** The first record that releases before 3.5.5 write and do not read again; its size in bytes, padding included. */
+  /** The first record that releases before 3.5.5 write but cannot read back. Its size includes the padding. */
   oversized: (FilePlace & { bytes: number }) | null = null;
-  /** A hard state of term 1 with a vote: no server writes it, `snapshot restore` does. */
+  /** A hard state of term 1 has a vote. Only `snapshot restore` writes that, and a server never does. */
   votedInFirstTerm = false;
   /**
-   * Entries that a change of members replaced within their own term, which raft never does: an operator made this
+   * Entries that a membership change replaced within their own term. Raft never does that, so an operator made this
    * member the only one.
    */
   dropped: { from: LogIndex; to: LogIndex } | null = null;
-  /** Entries above the applied index that can make a revision. */
+  /** The number of entries after the applied index that can create a revision. */
   revisions = 0;
   /** Where damage in the newest segment ended the log. */
   closedAt: number | null = null;
   readonly header = new EntryHeader();
   private pendingJump: LogPosition | null = null;
   private lastSeen: LogPosition | null = null;
-  /** Place of damage that the log was read across, until the next entry tells what it took. */
+  /** The position of the damage that is being crossed, until the next entry shows what was lost in it. */
   private crossedAt: number | null = null;
-  /** Damage whose far end is not known yet. */
+  /** Damaged places whose end is not known yet. */
   private readonly waiting: DamageReport[] = [];
   private readonly behindSeen = new Set<DamageReport>();
 
   /**
-   * @param atDamage What damage in the newest segment does: it `ends` the log, as for a server, or the log is read
-   * `across` it, up to the first entry that neither the log nor the db has.
+   * @param atDamage With `ends`, damage in the newest segment ends the log, as it does for a server. With `across`, the
+   * log is read up to the first entry that is in neither the log nor the db.
    */
   constructor(
     private readonly appliedIndex: LogIndex,
@@ -135,8 +135,8 @@ export class LogSurvey {
   }
 
   /**
-   * Behind damage the run goes on where the next entry follows in the same term: then no entry is lost, and none was
-   * replaced. Else what is lost has to be in the db, or the log ends there.
+   * The run continues after damage if the next entry follows in the same term, because then no entry was lost or
+   * replaced. Otherwise the lost entries must be in the db, or the log ends there.
    */
   private cross({ index, term }: LogPosition): void {
     const { crossedAt, lastSeen, run } = this;
@@ -151,7 +151,7 @@ export class LogSurvey {
     const jump = this.pendingJump;
     const commit = this.hardState?.commit ?? 0;
     if (this.closedAt === null && jump && this.leaves(jump) && jump.index <= commit) {
-      if (jump.index < this.run.last) this.stepBack(Number.MAX_SAFE_INTEGER, jump.index + 1); // of the branch that the snapshot replaced
+      if (jump.index < this.run.last) this.stepBack(Number.MAX_SAFE_INTEGER, jump.index + 1); // drop the branch that the snapshot replaced
       this.run.close('snapshot', jump.index + 1, jump.term);
     }
     for (const report of this.reports)
@@ -190,9 +190,7 @@ export class LogSurvey {
     return this.noteMembers(frame);
   }
 
-  /**
-   * Makes room for an entry that does not follow the last one: a snapshot jump, or indexes that are simply not there.
-   */
+  /** Prepares for an entry that does not follow the last one, after a snapshot jump or missing indexes. */
   private joinRun(frame: WalFrameReader, segment: WalSegment): void {
     const { run, pendingJump } = this;
     const { index } = this.header;
@@ -202,7 +200,7 @@ export class LogSurvey {
       return;
     }
     if (index === run.last + 1) return;
-    if (index <= run.last) return run.close('damage'); // below a run that began behind a jump
+    if (index <= run.last) return run.close('damage'); // it is below a run that started after a jump
     const report = this.addReport(segment.name, frame.offset);
     this.waiting.pop();
     Object.assign(report, { fromIndex: run.last + 1, toIndex: index - 1 });
@@ -254,10 +252,7 @@ export class LogSurvey {
     if (this.closedAt === null && position.index > 0 && this.leaves(position)) this.pendingJump = position;
   }
 
-  /**
-   * Whether a snapshot is not of the run: it lies behind it, or the run holds an entry of another branch there, which a
-   * leader's snapshot replaced.
-   */
+  /** Whether a snapshot is beyond the run, or replaced an entry of another branch that the run has at its index. */
   private leaves({ index, term }: LogPosition): boolean {
     const { run } = this;
     if (run.isEmpty || index > run.last) return index > run.last;
@@ -286,10 +281,7 @@ export class LogSurvey {
     return report;
   }
 
-  /**
-   * The first entry behind damage tells where the hole ends; neighbours without a hole between them mean no entry is
-   * lost.
-   */
+  /** The first entry after damage shows where the gap ends. If it follows the previous entry, nothing is lost. */
   private seenBehindDamage(index: LogIndex): void {
     for (const report of this.waiting.splice(0)) {
       this.behindSeen.add(report);
@@ -306,13 +298,13 @@ export interface HistoryRun {
   endedBy: 'snapshot' | 'damage';
 }
 
-/** More term runs than any log has; past them neighbouring runs are not told apart. */
+/** No real log has this many term runs. Beyond the limit, neighbouring runs are merged. */
 const MAX_TERM_RUNS = 100_000;
 
-/** The run of consecutive entries that ends the log as far as it was read, and the runs before it. */
+/** The consecutive entries at the end of the log as read so far, and the runs before them. */
 class LogRun {
   readonly history: HistoryRun[] = [];
-  /** 0 while the run is empty and nothing says where it would begin. */
+  /** 0 while the run is empty and its start is unknown. */
   first: LogIndex = 0;
   last: LogIndex = 0;
   bytes = 0;
@@ -345,7 +337,7 @@ class LogRun {
     this.byKind[entry.kind]++;
   }
 
-  /** Drops `index` and all behind it. The counts no longer fit then: they need a second walk. */
+  /** Drops the entries from `index` on. The counts are then wrong, and need a second walk. */
   truncateFrom(index: LogIndex): void {
     if (this.isEmpty || index > this.last) return;
     if (index <= this.first) return this.clear(0);
@@ -356,7 +348,7 @@ class LogRun {
     this.lastTerm = run?.term ?? 0;
   }
 
-  /** Ends the run: what it held is history, the next one begins at `first` (0: wherever the next entry is). */
+  /** Ends the run. The next one starts at `first`, or at the next entry if that is 0. */
   close(endedBy: HistoryRun['endedBy'], first: LogIndex = 0, lastTerm: Term = 0): void {
     if (!this.isEmpty) this.history.push({ first: this.first, last: this.last, endedBy });
     this.clear(first, lastTerm);

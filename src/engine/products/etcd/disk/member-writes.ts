@@ -2,7 +2,7 @@ import type { MemberId } from '../../../raft/core/types.ts';
 import { ProtobufError, ProtobufReader, WIRE } from '../../../formats/protobuf.ts';
 import { memberFacts, parseJson } from './raft-messages.ts';
 
-/** A log entry that changes what is known of the members or the cluster, besides configuration changes. */
+/** An entry, other than a configuration change, that updates the attributes of a member or of the cluster. */
 export type MemberWrite =
   | { type: 'attributes'; id: MemberId; name: string | null; clientUrls: string[] }
   | { type: 'version'; version: string };
@@ -12,10 +12,7 @@ const MEMBER_ATTRIBUTES = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
 const KEYSPACE_TAGS = new Set([0x22, 0x2a, 0x32, 0x3a, 0x42, 0x4a]);
 const REVISION_TAGS = new Set([0x22, 0x2a, 0x32, 0x4a]);
 
-/**
- * Whether applying the entry can make a revision: put, delete_range, txn, or a lease_revoke, which deletes the lease's
- * keys.
- */
+/** Whether the entry can create a revision: put, delete_range, txn, or lease_revoke, which deletes the lease's keys. */
 export function makesRevision(buffer: Uint8Array, from: number, to: number): boolean {
   if (to <= from) return false;
   const first = buffer[from] as number;
@@ -33,9 +30,8 @@ export function makesRevision(buffer: Uint8Array, from: number, to: number): boo
 }
 
 /**
- * Reads a member's own name and addresses or the cluster version out of an entry: before 3.6 as a v2 request, since
- * then as fields 1300 and 1301 of InternalRaftRequest. Null for all other entries, decided by the first byte in nearly
- * all cases.
+ * Decodes a member's name and addresses, or the cluster version. Before 3.6 these are v2 requests, and since then
+ * fields 1300 and 1301 of InternalRaftRequest. Returns null for other entries, nearly always after their first byte.
  */
 export function readMemberWrite(buffer: Uint8Array, from: number, to: number): MemberWrite | null {
   if (to <= from || KEYSPACE_TAGS.has(buffer[from] as number)) return null;
@@ -50,7 +46,7 @@ export function readMemberWrite(buffer: Uint8Array, from: number, to: number): M
 const V2_METHODS = new Set(['GET', 'PUT', 'POST', 'DELETE', 'QGET', 'SYNC', 'HEAD']);
 
 /**
- * Whether the payload is a bare etcdserverpb.Request of the v2 API: field 2 is then a method in plain letters; in an
+ * Whether the payload is an etcdserverpb.Request of the v2 API. Its field 2 is a method name, whereas in an
  * InternalRaftRequest it is an embedded message.
  */
 export function isV2(buffer: Uint8Array, from: number, to: number): boolean {

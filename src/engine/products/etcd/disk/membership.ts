@@ -5,27 +5,27 @@ import type { StoredConfChange } from './raft-messages.ts';
 import type { SnapFile } from './snap-file.ts';
 import type { StoreMember } from './v2-store.ts';
 
-/** Where releases of etcd differ in what they make of a change. */
+/** The ways in which releases of etcd treat a membership change differently. */
 export interface StoreRules {
-  /** More learners at once are refused: 1 before 3.6, `--max-learners` since then. */
+  /** The most learners at a time: 1 before 3.6, and `--max-learners` since then. */
   maxLearners: number;
   /**
-   * A new address leaves a learner one: since 3.5.31 and 3.6.12. Before, and in all of 3.4, the member list calls it a
-   * voter from then on, raft does not, and no promotion is accepted.
+   * Whether a learner stays a learner when its address is updated (since 3.5.31 and 3.6.12). In earlier releases and in
+   * all of 3.4, the member list then calls it a voter although raft does not, and it cannot be promoted.
    */
   keepsLearners: boolean;
 }
 
 export const USUAL_RULES: StoreRules = { maxLearners: 1, keepsLearners: false };
 
-/** Who votes and who is who, as raft and the store believe it at `index`. */
+/** The voters, learners and member attributes according to raft and the store at `index`. */
 export class Membership {
   voters = new Set<MemberId>();
   learners = new Set<MemberId>();
   members = new Map<MemberId, StoreMember>();
   removed = new Set<MemberId>();
   version: string | null = null;
-  /** Of the newest configuration: a change in the log, or the snapshot where the change is no longer in the log. */
+  /** The index of the newest change, or of the snapshot if that change is no longer in the log. */
   index: LogIndex = 0;
 
   constructor(private readonly rules: StoreRules = USUAL_RULES) {}
@@ -44,7 +44,7 @@ export class Membership {
   }
 
   /**
-   * Applies a change the way the store does: what it rejects never reaches raft (it is handed on with member id 0).
+   * Applies a change as the store does. A rejected change is passed on with member id 0, so it has no effect on raft.
    * @returns Whether it took effect.
    * @see etcd v3.5.30, server/etcdserver/api/membership/cluster.go (ValidateConfigurationChange)
    */
@@ -86,7 +86,7 @@ export class Membership {
     }
   }
 
-  /** Whether the store would refuse the change now. Where it does not know a member, raft's word is taken. */
+  /** Whether the store would refuse the change now. For a member that the store does not know, raft decides. */
   rejects(change: StoredConfChange): boolean {
     const { id } = change;
     if (this.removed.has(id)) return true;
@@ -115,19 +115,19 @@ export interface MembershipHistory {
   configurations: ConfigurationChange[];
 }
 
-/** What the history is made of; each list ascends by index. */
+/** The inputs for the membership history. Each list is in ascending order of index. */
 export interface MembershipSources {
   /** Verified snapshots that the log names. */
   snaps: readonly SnapFile[];
   changes: readonly LoggedConfChange[];
   writes: readonly LoggedMemberWrite[];
-  /** Default: those of most releases. */
+  /** The default is the rules of most releases. */
   rules?: StoreRules;
 }
 
 type Event = { index: LogIndex; order: number; happen: () => void };
 
-/** Follows snapshots and log in order of index up to `upTo`, the snapshot after the entry of the same index. */
+/** Applies snapshots and log entries in index order up to `upTo`. A snapshot comes after the entry with its index. */
 export function followMembership(
   { snaps, changes, writes, rules }: MembershipSources,
   upTo = Number.POSITIVE_INFINITY,

@@ -96,8 +96,8 @@ export function decodeConfChange(data: Uint8Array): StoredConfChange | null {
 }
 
 /**
- * What etcd's member JSON tells besides the id (server/etcdserver/api/membership/member.go); wrong shapes count as
- * absent.
+ * The fields of etcd's member JSON other than the id (server/etcdserver/api/membership/member.go). A field of the wrong
+ * type counts as absent.
  */
 export function memberFacts(json: unknown): {
   isPromote: boolean;

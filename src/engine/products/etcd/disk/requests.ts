@@ -3,13 +3,13 @@ import { ProtobufError, ProtobufReader, WIRE } from '../../../formats/protobuf.t
 import { isV2 } from './member-writes.ts';
 import { decodeConfChange } from './raft-messages.ts';
 
-/** A transaction may hold transactions; no client nests this deep. */
+/** Transactions can be nested, but no client nests them this deep. */
 const MAX_DEPTH = 16;
 const MAX_NESTED = 10_000;
 
 /**
- * Turns an etcd payload into what an operator may see: operation, key, sizes. Values only in `value`, secrets
- * (passwords, hashes, tokens) nowhere.
+ * Decodes an etcd payload into its operation, key and sizes. Values appear only in `value`, and secrets (passwords,
+ * hashes, tokens) never.
  * @see etcd v3.6.14, api/etcdserverpb/raft_internal.proto and rpc.proto; v2 requests: api/etcdserverpb/etcdserver.proto
  */
 export const decodeEtcdEntry: EntryDecoder = ({ kind, data }) => {
@@ -65,11 +65,11 @@ const OPERATIONS: Record<number, Decode> = {
   7: counters('compaction', [[1, 'revision']]),
   8: (message) => {
     const fields = numbers(message);
-    return decoded('lease-grant', null, `lease ${hexOf(fields, 2)}, ttl ${fields.get(1) ?? 0n} s`);
+    return decoded('lease-grant', null, `lease ${hexField(fields, 2)}, ttl ${fields.get(1) ?? 0n} s`);
   },
-  9: (message) => decoded('lease-revoke', null, `lease ${hexOf(numbers(message), 1)}`),
+  9: (message) => decoded('lease-revoke', null, `lease ${hexField(numbers(message), 1)}`),
   10: decodeAlarm,
-  11: (message) => decoded('lease-checkpoint', null, `${countOf(message, 1)} leases`),
+  11: (message) => decoded('lease-checkpoint', null, `${countField(message, 1)} leases`),
   1000: plain('auth-enable'),
   1011: plain('auth-disable'),
   1012: named('authenticate'),
@@ -89,7 +89,7 @@ const OPERATIONS: Record<number, Decode> = {
   1204: named('auth-role-revoke-permission', 2),
   1300: named('cluster-version-set'),
   1301: decodeMemberAttributes,
-  1302: (message) => decoded('downgrade-info-set', null, textOf(message, 2)),
+  1302: (message) => decoded('downgrade-info-set', null, textField(message, 2)),
   9900: named('downgrade-version-test'),
 };
 
@@ -100,7 +100,7 @@ function decodeV3(data: Uint8Array): DecodedEntry {
   for (const reader = new ProtobufReader(data); reader.next();) {
     if (reader.field === 1) continue; // request id
     if (reader.wire !== WIRE.bytes) throw new ProtobufError(`field ${reader.field} has wire type ${reader.wire}`);
-    if (reader.field === 100) user = textOf(reader.message, 2);
+    if (reader.field === 100) user = textField(reader.message, 2);
     else if (reader.field === 2) entry ??= decodeV2(reader.bytes);
     else {
       const decode = OPERATIONS[reader.field];
@@ -180,14 +180,14 @@ function decodeAlarm(message: ProtobufReader): DecodedEntry {
   const fields = numbers(message);
   const action = ['get', 'activate', 'deactivate'][Number(fields.get(1) ?? 0n)] ?? 'unknown action';
   const alarm = ['none', 'NOSPACE', 'CORRUPT'][Number(fields.get(3) ?? 0n)] ?? 'unknown alarm';
-  return decoded('alarm', null, `${action} ${alarm}, member ${hexOf(fields, 2)}`);
+  return decoded('alarm', null, `${action} ${alarm}, member ${hexField(fields, 2)}`);
 }
 
 function decodeMemberAttributes(message: ProtobufReader): DecodedEntry {
   const entry = decoded('cluster-member-attr-set');
   for (; message.next();) {
     if (message.field === 1) entry.key = message.hex;
-    else if (message.field === 2) entry.detail = textOf(message.message, 1);
+    else if (message.field === 2) entry.detail = textField(message.message, 1);
   }
   return entry;
 }
@@ -196,7 +196,7 @@ function plain(op: string): Decode {
   return () => decoded(op);
 }
 
-/** The name in field 1 and, where asked for, one more harmless text; passwords and tokens lie in the other fields. */
+/** Shows the name in field 1, and optionally one more harmless field. The others may hold passwords and tokens. */
 function named(op: string, second?: number): Decode {
   return (message) => {
     const entry = decoded(op, '');
@@ -221,17 +221,17 @@ function numbers(message: ProtobufReader): Map<number, bigint> {
   return fields;
 }
 
-function hexOf(fields: Map<number, bigint>, field: number): string {
+function hexField(fields: Map<number, bigint>, field: number): string {
   return (fields.get(field) ?? 0n).toString(16);
 }
 
-function countOf(message: ProtobufReader, field: number): number {
+function countField(message: ProtobufReader, field: number): number {
   let count = 0;
   while (message.next()) if (message.field === field) count++;
   return count;
 }
 
-function textOf(message: ProtobufReader, field: number): string {
+function textField(message: ProtobufReader, field: number): string {
   while (message.next()) if (message.field === field && message.wire === WIRE.bytes) return message.text;
   return '';
 }

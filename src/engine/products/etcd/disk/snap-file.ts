@@ -14,25 +14,25 @@ interface SnapDirectory {
   readonly snapPrefix: string;
 }
 
-/** A `.snap` file as read: `problem` null when its checksum holds and its content is a raft snapshot. */
+/** A `.snap` file. `problem` is null if its checksum matches and it contains a raft snapshot. */
 export interface SnapFile {
   /** Path below the member's directory. */
   file: string;
-  /** As the content says where it can be read, else as the name says. */
+  /** Taken from the content, or from the name if the content cannot be read. */
   position: LogPosition;
   bytes: number;
   problem: string | null;
   confState: StoredConfState | null;
-  /** Null where it was not asked for, or is broken. */
+  /** Null if it was not requested, or is broken. */
   store: V2Store | null;
   mtimeMs: number;
 }
 
 const SNAP_NAME = /^([0-9a-f]{16})-([0-9a-f]{16})\.snap$/;
-/** Term, index and a list of members: more than this is not metadata. */
+/** Metadata is only a term, an index and a list of members, so anything larger is invalid. */
 const MAX_METADATA_BYTES = 1 << 20;
 
-/** Term first, then index; null for a file of another name. */
+/** Parses `<term>-<index>.snap`. Null for any other name. */
 export function parseSnapName(file: string): LogPosition | null {
   const match = SNAP_NAME.exec(file);
   if (!match) return null;
@@ -99,13 +99,13 @@ function readInto(snap: SnapFile, source: FileSource, wantsStore: boolean): void
 
 interface FileField {
   field: number;
-  /** Of a varint field. */
+  /** The value of a varint field. */
   value: number;
   from: number;
   to: number;
 }
 
-/** Fields of a message that may be larger than memory: only tags and lengths are read. */
+/** Lists the fields of a message that may be larger than memory, by reading only tags and lengths. */
 function topFields(source: FileSource, start: number, end: number): FileField[] {
   const fields: FileField[] = [];
   for (let at = start; at < end;) {
@@ -136,13 +136,10 @@ function varintAt(source: FileSource, at: number, end: number): { value: number;
   throw new ProtobufError('a number runs past the end');
 }
 
-/**
- * Stores are read of so many of the newest sound files: enough for the history of members, bounded for a directory full
- * of files.
- */
+/** The v2 store is read from at most this many of the newest intact files, which is enough for the member history. */
 const STORES_READ = 64;
 
-/** All `.snap` files, newest first; one that cannot be read has its problem instead of its content. */
+/** Reads all `.snap` files, newest first. A file that cannot be read has a `problem`. */
 export function readSnapDirectory(directory: SnapDirectory): SnapFile[] {
   const { snapDir, snapPrefix } = directory;
   if (!snapDir) return [];
@@ -166,16 +163,13 @@ function readOne(file: string, name: string, store: boolean): SnapFile {
   }
 }
 
-/**
- * Snapshots that a start could load: sound, and named by a valid snapshot record of the log, which is one not above the
- * commit.
- */
+/** The snapshots that etcd could load: intact, and named by a snapshot record that is not above the commit index. */
 export function usableSnaps(snaps: readonly SnapFile[], named: readonly LogPosition[], commit: number): SnapFile[] {
   const valid = new Set(named.filter(({ index }) => index <= commit).map(({ term, index }) => `${term}/${index}`));
   return snaps.filter(({ position, problem }) => problem === null && valid.has(`${position.term}/${position.index}`));
 }
 
-/** The newest snapshot that the log names, when no file of the directory holds it. */
+/** Reports the newest snapshot that the log names if its file is missing. */
 export function missingSnap(
   directory: SnapDirectory,
   snaps: readonly SnapFile[],

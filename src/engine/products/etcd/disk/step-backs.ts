@@ -1,12 +1,12 @@
-/** Orders records across segments: ordinal and offset in one safe integer. */
+/** Combines segment and offset into one safe integer, which orders records across segments. */
 export function filePosition(ordinal: number, offset: number): number {
   return ordinal * 2 ** 40 + offset;
 }
 
 /**
- * Remembers where the log steps back. An entry whose index is not above the last one replaces that index and drops all
- * behind it (etcd's ReadAll), so an entry is effective when no later step goes back to its index or below. Only steps
- * that no later one covers are kept: with leader changes that is a handful, however long the log is.
+ * Records where the log steps back. An entry whose index is not above the last one replaces that index and drops all
+ * later ones (etcd's ReadAll). So an entry is effective if no later step goes back to its index or below. Only steps
+ * that no later step covers are kept, which are few however long the log is.
  */
 export class StepBacks {
   private readonly positions: number[] = [];
@@ -27,7 +27,7 @@ export class StepBacks {
 
   /** Whether the entry `index` stored at `position` is still part of the log. */
   keeps(position: number, index: number): boolean {
-    // Indexes ascend with positions, so the first step behind the entry goes back the furthest.
+    // Indexes rise with positions, so the first step after the entry goes back the furthest.
     let low = 0;
     let high = this.positions.length;
     while (low < high) {

@@ -10,7 +10,7 @@ export interface StoreMember {
   isLearner: boolean;
 }
 
-/** What the v2 store in a snapshot says of the cluster: the truth about members before etcd 3.6. */
+/** The cluster data in the v2 store of a snapshot, which is the authority on members before etcd 3.6. */
 export interface V2Store {
   members: StoreMember[];
   removed: MemberId[];
@@ -18,20 +18,17 @@ export interface V2Store {
 }
 
 const HEX_ID = /^[0-9a-f]{1,16}$/;
-/** More members than any cluster has; what lies behind them is not kept. */
+/** More members than any cluster has. Any further ones are ignored. */
 const MAX_MEMBERS = 10_000;
-/** Keys that lead to what a cluster knows of itself; user keys of the v2 API lie beside `0`. */
+/** The path to the cluster's own data. User keys of the v2 API are stored next to `0`. */
 const CLUSTER = ['Root', 'Children', '0', 'Children'];
-/**
- * `members/<id>/raftAttributes` is as deep as anything of interest lies: each level is a name and then `Children` or
- * `Value`.
- */
+/** `members/<id>/raftAttributes` is the deepest path of interest. Each level is a name, then `Children` or `Value`. */
 const MAX_DEPTH = CLUSTER.length + 6;
 
 /**
- * Takes members, removed members and cluster version out of the store's JSON, which comes in chunks and may be larger
- * than memory: it holds the last thousand events with their values, and all keys of the v2 API. Its numbers are
- * counters; member ids occur only as hex in names.
+ * Extracts the members, removed members and cluster version from the store's JSON. That arrives in chunks and may be
+ * larger than memory, because it holds the last thousand events and all keys of the v2 API. Member ids appear only as
+ * hex in names, never as numbers.
  * @see etcd v3.5.30, server/etcdserver/api/v2store/store.go (Save), membership/storev2.go
  */
 export class V2StoreReader {
@@ -47,7 +44,7 @@ export class V2StoreReader {
     this.json.push(chunk);
   }
 
-  /** Null when it is no such JSON, or names no member. */
+  /** Returns null if the JSON is not a v2 store, or names no member. */
   end(): V2Store | null {
     if (!this.json.end() || this.members.size === 0) return null;
     return { members: [...this.members.values()], removed: [...this.removed], version: this.version };

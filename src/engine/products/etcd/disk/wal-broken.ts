@@ -6,24 +6,23 @@ import { RECORD } from './wal-frame.ts';
 import { walkWal } from './wal-scan.ts';
 import { listBroken, type WalSegment } from './wal-segments.ts';
 
-/** What a copy that etcd kept of a segment before it cut it still holds. */
+/** The content of a copy that etcd made of a segment before truncating it. */
 export interface BrokenCopy {
   name: string;
-  /** Whole entries above all that is known committed which the log does not hold; null when there are none. */
+  /** Intact entries above the commit floor that the log itself lacks. Null if there are none. */
   later: { first: LogIndex; last: LogIndex; term: Term } | null;
-  /** Why it could not be read to its end; null when it was. */
+  /** Why it could not be read to its end, or null. */
   problem: string | null;
 }
 
 /**
- * etcd keeps one copy for each segment at most, and cuts a log rarely: of a directory full of them the newest are read.
+ * etcd keeps at most one copy per segment and rarely truncates a log. If there are more copies, the newest are read.
  */
 const COPIES_READ = 16;
 
 /**
- * Looks into the copies beside the log. etcd cuts its log at what it takes for an unfinished write, and with it all
- * that lies behind, acknowledged or not. Such a copy stays forever, so only entries above `floor` say anything of
- * today.
+ * Reads the copies next to the log. etcd truncates its log at what it considers an unfinished write, and drops
+ * everything after it, acknowledged or not. A copy is never deleted, so only its entries above `floor` still matter.
  * @see etcd v3.6.14, server/storage/wal/repair.go, and isTornEntry in decoder.go
  */
 export function readBroken(segments: readonly WalSegment[], runs: readonly TermRun[], floor: LogIndex): BrokenCopy[] {
@@ -44,7 +43,7 @@ function readCopy(copy: WalSegment, runs: readonly TermRun[], floor: LogIndex): 
     )
       continue;
     const { index, term } = header;
-    // An entry replaces all from its index on.
+    // An entry replaces all entries from its index on.
     if (result.later && index <= result.later.last)
       result.later = index > result.later.first ? { ...result.later, last: index - 1 } : null;
     if (index <= floor || termIn(runs, index) === term) continue;
@@ -64,7 +63,7 @@ function termIn(runs: readonly TermRun[], index: LogIndex): Term | null {
   return run && run.first <= index ? run.term : null;
 }
 
-/** `wal-repaired` as a `warn` means: what this log lost may have been acknowledged. */
+/** Warns that the entries which this log lost may have been acknowledged. */
 export function brokenFindings(copies: readonly BrokenCopy[]): Finding[] {
   return copies.map(({ name, later, problem }) => {
     const cut = 'etcd once truncated its own log and kept the original file';

@@ -1,9 +1,9 @@
 import type { FileSource } from '../../../system/file-source.ts';
 
 /**
- * What lies at a position of a WAL segment. `end`: a zero length field or the exact end of the file; `short`: fewer
- * than 8 bytes left; `beyond`: a body that runs past the end of the file (or past any sane size); `malformed`: a body
- * that is no record.
+ * What is at a position in a WAL segment. `end` is a zero length field or the exact end of the file, and `short` is
+ * fewer than 8 bytes. `beyond` is a body that exceeds the file or any sane size, and `malformed` one that is not a
+ * record.
  */
 export type FrameStatus = 'record' | 'end' | 'short' | 'beyond' | 'malformed';
 
@@ -12,10 +12,7 @@ export const RECORD = { metadata: 1, entry: 2, state: 3, crc: 4, snapshot: 5 } a
 
 /** Before 3.5.5 etcd refused a log with a record of this size or more. */
 export const SERVER_MAX_RECORD_BYTES = 10 << 20;
-/**
- * No record is believed to be larger: etcd's own limit was 10 MiB before 3.5.5, requests are bounded by 1.5 MiB by
- * default.
- */
+/** The largest record that is accepted. etcd's limit was 10 MiB before 3.5.5, and requests are 1.5 MiB by default. */
 export const MAX_RECORD_BYTES = 64 << 20;
 
 const WINDOW_BYTES = 1 << 20;
@@ -23,10 +20,9 @@ const HEADER_BYTES = 8;
 const NO_BYTES = Buffer.alloc(0);
 
 /**
- * Reads the frames of one WAL segment one after another: a length field of 8 bytes, a walpb.Record, zeros up to the
- * next multiple of 8. Segments begun by etcd 2.0 to 2.2 lack the zeros, and later releases go on in them. The fields
- * describe the last frame read; their bytes lie in `buffer` until the next call, so that nothing is allocated per
- * record.
+ * Reads the frames of one WAL segment. A frame is a length field of 8 bytes, a walpb.Record, and zeros up to the next
+ * multiple of 8. Segments that etcd 2.0 to 2.2 started have no padding, and later releases continue them that way. The
+ * fields describe the last frame, whose bytes stay in `buffer` until the next call, so nothing is allocated per record.
  * @see etcd v3.6.14, server/storage/wal/decoder.go and walpb/record.proto
  */
 export class WalFrameReader {
@@ -43,7 +39,7 @@ export class WalFrameReader {
   /** The frame's body and padding in `buffer`. */
   bodyFrom = 0;
   bodyTo = 0;
-  /** Size of the body as the length field says, believable or not. */
+  /** The size of the body according to the length field, which may be wrong. */
   claimedBytes = 0;
   readonly size: number;
   /** Bytes from one possible start of a frame to the next. */
@@ -55,7 +51,7 @@ export class WalFrameReader {
 
   constructor(
     private readonly source: FileSource,
-    /** Read no further than this: the end as it was when the file was read first. */
+    /** Where to stop reading. A second walk passes the end that the first one saw. */
     limit = source.size,
   ) {
     this.size = Math.min(source.size, limit);
@@ -83,7 +79,7 @@ export class WalFrameReader {
     this.bodyFrom = 0;
     this.bodyTo = 0;
     this.claimedBytes = (high & 0xff_ffff) * 2 ** 32 + low;
-    // Frames always end where another may begin, and bits 59 to 62 are never set: anything else is not a length field.
+    // In a valid length field bits 59 to 62 are clear, and the frame ends where another can start.
     if ((high & 0x7800_0000) !== 0 || (low + padding) % this.step !== 0) return 'malformed';
     if ((high & 0xff_ffff) !== 0 || low > MAX_RECORD_BYTES || low + padding > left - HEADER_BYTES) return 'beyond';
     if (!this.load(offset, HEADER_BYTES + low + padding)) return 'beyond';
@@ -94,14 +90,14 @@ export class WalFrameReader {
     return this.decodeRecord(this.bodyFrom + low) ? 'record' : 'malformed';
   }
 
-  /** Whether the frame's length field alone is believable, so that its end may be where the next frame starts. */
+  /** Whether the length field is plausible, so that the next frame may start at this frame's end. */
   get hasPlausibleEnd(): boolean {
     return this.nextOffset > this.offset && this.nextOffset % this.step === 0;
   }
 
   /**
-   * Splits body and padding at the file's 512-byte sectors; true when one piece is all zero, which is how a write looks
-   * that did not reach the disk as a whole (isTornEntry, decoder.go).
+   * Splits the body and the padding at 512-byte sectors, and returns true if one piece is all zeros. That is the sign
+   * of a write that only partly reached the disk (isTornEntry, decoder.go).
    */
   hasZeroSector(): boolean {
     const { buffer, bodyTo } = this;
@@ -118,8 +114,8 @@ export class WalFrameReader {
   }
 
   /**
-   * Compares the frame last read with the file once more. A server that writes meanwhile fills in what was still zero
-   * or half written when it was buffered: then the buffer is dropped, and `at` sees the file anew.
+   * Compares the last frame with the file again. A running server may have filled in bytes that were zero or half
+   * written when they were buffered. In that case the buffer is dropped, so that `at` reads the file again.
    * @returns Whether the bytes of the frame changed.
    */
   hasChanged(): boolean {
@@ -132,7 +128,7 @@ export class WalFrameReader {
     return true;
   }
 
-  /** Makes `[offset, offset + length)` available at `this.cursor`; false when the file has become shorter. */
+  /** Makes `[offset, offset + length)` available at `this.cursor`. Returns false if the file has become shorter. */
   private load(offset: number, length: number): boolean {
     if (offset >= this.windowStart && offset + length <= this.windowEnd) {
       this.cursor = offset - this.windowStart;
@@ -146,9 +142,7 @@ export class WalFrameReader {
     return offset + length <= this.windowEnd;
   }
 
-  /**
-   * walpb.Record {1 V type, 2 V crc, 3 L data}, by hand: this runs once per record. Unknown fields make it malformed.
-   */
+  /** Decodes walpb.Record {1 V type, 2 V crc, 3 L data} by hand, for speed. An unknown field makes it malformed. */
   private decodeRecord(end: number): boolean {
     const { buffer } = this;
     let at = this.bodyFrom;
@@ -180,11 +174,11 @@ export class WalFrameReader {
   }
 }
 
-/** The first records of a segment are small; one of the first has a size that would need padding. */
+/** The first records of a segment are small, and one of them has a size that would need padding. */
 const TELLING_FRAMES = 8;
 const RECORD_TAG = 0x08;
 
-/** Whether the first record whose size is not a multiple of 8 is followed by the next one at once. */
+/** Whether the first record whose size is not a multiple of 8 is directly followed by the next one. */
 function isUnpadded(source: FileSource, size: number): boolean {
   for (let at = 0, frame = 0; frame < TELLING_FRAMES && at + HEADER_BYTES <= size; frame++) {
     const field = source.read(at, HEADER_BYTES);

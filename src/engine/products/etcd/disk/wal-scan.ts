@@ -5,33 +5,28 @@ import { MAX_RECORD_BYTES, RECORD, SERVER_MAX_RECORD_BYTES, WalFrameReader, type
 import type { WalSegment } from './wal-segments.ts';
 
 /**
- * A place where the log cannot be read on. `torn`: an unfinished write at the very end, harmless; `bad-record`: bytes
- * inside are wrong; `missing-segment`: a file is missing before this segment; `broken-chain`: records are missing at
- * the end of the segment before; `unreadable`: the file cannot be read.
+ * A place where the log cannot be read. `torn` is a harmless unfinished write at the very end, and `bad-record` has
+ * wrong bytes. `missing-segment` means that the previous file is missing, and `broken-chain` that records are missing
+ * at its end. `unreadable` means that the file cannot be read.
  */
 export interface WalDamage {
   kind: 'torn' | 'bad-record' | 'missing-segment' | 'broken-chain' | 'unreadable';
   segment: WalSegment;
   byteOffset: number;
   reason: string;
-  /** In the newest segment the log ends before it; in an older one the log starts again behind it. */
+  /** Damage in the newest segment ends the log. After damage in an older one, the log starts again. */
   inNewest: boolean;
-  /** What the record called itself, where its header can still be read. */
+  /** The type of the record, if its header can still be read. */
   recordType: number;
-  /**
-   * What etcd makes of it: `cuts` the log off here, `refuses` to start; null where that depends on its patch release.
-   */
+  /** Whether etcd `cuts` the log off here or `refuses` to start. Null if that depends on the patch release. */
   server: 'cuts' | 'refuses' | null;
-  /** What of the checksums is wrong: a record's own, or the `chain` from one record or segment to the next. */
+  /** Which checksum is wrong: the record's own, or the `chain` from one record or segment to the next. */
   checksum: 'record' | 'chain' | null;
-  /** Size of the record as its length field says, believable or not; 0 where there is none. */
+  /** The size of the record according to its length field, which may be wrong. 0 if there is no length field. */
   claimedBytes: number;
 }
 
-/**
- * One step of a walk over the WAL: a record whose checksum holds, or damage. The same object every time, valid until
- * the next step.
- */
+/** One step of a walk over the WAL: a record with a valid checksum, or damage. The object is reused for each step. */
 export interface WalEvent {
   damage: WalDamage | null;
   frame: WalFrameReader;
@@ -39,10 +34,7 @@ export interface WalEvent {
   inNewest: boolean;
 }
 
-/**
- * How far each segment was read: offsets by ordinal, so that a second walk sees the same log though a server goes on
- * writing.
- */
+/** How far each segment was read, by ordinal, so that a second walk sees the same log while a server is writing. */
 export type WalEnds = number[];
 
 export interface WalScanOptions {
@@ -50,7 +42,7 @@ export interface WalScanOptions {
   onBytes?: ((bytes: number) => void) | undefined;
   /** Called with each file as it is opened. */
   onOpen?: ((source: FileSource) => void) | undefined;
-  /** Called with the offset behind the last frame of a segment. */
+  /** Called with the offset after the last frame of a segment. */
   onEnd?: ((segment: WalSegment, offset: number) => void) | undefined;
   /** Segments before this ordinal are left out. */
   fromOrdinal?: number | undefined;
@@ -58,26 +50,25 @@ export interface WalScanOptions {
 
 const PROGRESS_RECORDS = 0x3fff;
 /**
- * Records besides its checksum record that a segment has before it gets its name: metadata, then the hard state, or in
- * the first segment a snapshot record. Both are synced before the rename (cut and Create, wal.go, the same in 3.3 to
- * 3.6), so a crash takes neither. Only a cut right after a start, before the hard state changes, leaves the state out:
- * an entry follows it at once.
+ * A segment has this many records, apart from its checksum record, before it gets its name: the metadata, then the hard
+ * state, or a snapshot record in the first segment. They are synced before the rename (cut and Create, wal.go, 3.3 to
+ * 3.6), so a crash cannot lose them. Only a cut right after a start omits the hard state, and an entry then follows.
  */
 const NAMED_RECORDS = 2;
-/** Past this many damaged places the rest of a segment counts as one. */
+/** After this many damaged places, the rest of a segment counts as one. */
 const MAX_DAMAGES = 1000;
-/** A frame that changes while it is looked at is being written; it is read again this often before it is judged. */
+/** A frame that changes while it is read is being written. It is read again up to this many times. */
 const MAX_REREADS = 16;
 
-/** Running checksum; `known` is false where reading begins or goes on without a predecessor. */
+/** The running checksum. `known` is false when reading starts or resumes without a previous record. */
 interface Chain {
   crc: number;
   known: boolean;
 }
 
 /**
- * Walks the records of all segments in order, checks the checksum chain, and goes on behind damage where the chain can
- * be taken up again. Checksum records are not reported.
+ * Walks the records of all segments in order and checks the checksum chain. After damage it resumes where the chain can
+ * be picked up again. Checksum records are not reported.
  * @see etcd v3.6.14, server/storage/wal/wal.go (ReadAll), decoder.go (decodeRecord, isTornEntry)
  */
 export function* walkWal(
@@ -148,16 +139,16 @@ function missingReason(previous: WalSegment, segment: WalSegment): string {
     : `${missing} segments are missing from ${previous.seq + 1} on`;
 }
 
-/** One segment's walk. */
+/** The walk over one segment. */
 class SegmentScan {
   /** Start of the next frame. */
   offset = 0;
-  /** The records cannot be read to their end: what lies behind `offset` is damage, not the tail of the file. */
+  /** The bytes after `offset` are damage, and not the normal end of the file. */
   endsInDamage = false;
   private damages = 0;
   private rereads = { offset: -1, left: 0 };
   private records = 0;
-  /** Whole records besides checksum records. */
+  /** The number of intact records, not counting checksum records. */
   private content = 0;
   private reported = 0;
   private done = false;
@@ -219,11 +210,11 @@ class SegmentScan {
     this.reported = offset;
   }
 
-  /** Takes a record into the chain; returns what is wrong with its checksum. */
+  /** Adds a record to the chain. Returns the problem with its checksum, if any. */
   private accept(frame: WalFrameReader): string | undefined {
     const { chain } = this;
     if (frame.type === RECORD.crc) {
-      // The chain's seed. Adopted where reading begins (decoder.go), compared everywhere else.
+      // This record seeds the chain. It is adopted where reading starts (decoder.go), and compared everywhere else.
       const isBroken = chain.known && chain.crc !== 0 && chain.crc !== frame.storedCrc;
       if (isBroken && frame.offset !== 0) return 'checksum record does not continue the records before it';
       if (isBroken)
@@ -246,7 +237,7 @@ class SegmentScan {
     return undefined;
   }
 
-  /** A zero length field ends the log, unless whole records follow: then a part of the file was zeroed. */
+  /** A zero length field ends the log. If intact records follow it, a part of the file was zeroed instead. */
   private behindEnd(frame: WalFrameReader): Resumption | 'changed' | null {
     const { offset } = frame;
     if ((offset >= frame.size && !this.isHollow) || this.damages >= MAX_DAMAGES) return null;
@@ -268,16 +259,13 @@ class SegmentScan {
     return resumption;
   }
 
-  /**
-   * The newest segment lacks what it had when it got its name: it lost its content, which no unfinished write explains.
-   */
+  /** The newest segment lacks the records that it had when it got its name, which no unfinished write can explain. */
   private get isHollow(): boolean {
     return this.inNewest && this.content < NAMED_RECORDS;
   }
 
   /**
-   * A server appends: what was found behind the frame was written after it, so the frame is compared with the file last
-   * of all, when everything behind it has been looked at.
+   * A running server writes in order, so the frame is compared with the file only after everything beyond it was read.
    */
   private isBeingWritten(frame: WalFrameReader): boolean {
     if (this.rereads.offset !== frame.offset) this.rereads = { offset: frame.offset, left: MAX_REREADS };
@@ -317,7 +305,8 @@ class SegmentScan {
   }
 
   /**
-   * A body beyond the file counts as an unfinished write, save in 3.5.5 and 3.5.6; before 3.5.5 only up to a sane size.
+   * A body that exceeds the file counts as an unfinished write, except in 3.5.5 and 3.5.6. Before 3.5.5 that applies
+   * only up to the size limit.
    * @see etcd v3.6.14, server/storage/wal/decoder.go
    */
   private serverOn(frame: WalFrameReader, status: FrameStatus, hasZeroSector: boolean): WalDamage['server'] {
@@ -345,7 +334,7 @@ function reasonFor(status: FrameStatus): string {
   return 'not a record of the write-ahead log';
 }
 
-/** Where reading may go on behind a damaged place: the next record's frame, and the running checksum before it. */
+/** Where reading can resume after damage: the frame of the next record, and the running checksum before it. */
 export interface Resumption {
   offset: number;
   crc: number;
@@ -355,14 +344,14 @@ const CHUNK_BYTES = 1 << 20;
 const ZEROS = Buffer.alloc(CHUNK_BYTES);
 /** A frame's length field and the first three bytes of its record, rounded up to the frame alignment. */
 const OVERLAP_BYTES = 16;
-/** Hostile files can look like frames at every step; past these the search gives up. */
+/** A hostile file can look like a frame at every offset, so the search gives up after this many. */
 const MAX_CANDIDATES = 20_000;
 const MAX_HASHED_BYTES = 512 << 20;
 
 /**
- * Looks behind a damaged place for records that are provably whole. The checksum of a record continues that of the
- * record before it, so a record can be checked against the checksum that its predecessor stores. The first frame found
- * is therefore never returned itself (its own predecessor is lost): it only vouches for the next.
+ * Searches after a damaged place for records that are provably intact. The checksum of a record continues that of the
+ * previous one, so it can be checked against the checksum stored there. The first frame that is found has lost its
+ * predecessor, so it is never returned and only serves to verify the next one.
  */
 function findResumption(source: FileSource, from: number, limit: number): Resumption | null {
   const probe = new WalFrameReader(source, limit);
@@ -388,7 +377,7 @@ function continuesAt(source: FileSource, offset: number, crc: number, limit: num
   return probe.at(offset) === 'record' && probe.dataTo > probe.dataFrom && crc32c(probe.data, crc) === probe.storedCrc;
 }
 
-/** Cheap test first: record type 1 to 5 in field 1, then field 2, behind a length field whose upper bytes are sane. */
+/** A cheap first test: a length field with sane upper bytes, then a record type of 1 to 5 in field 1, then field 2. */
 function looksLikeFrame(chunk: Buffer, at: number): boolean {
   const type = chunk[at + 9] as number;
   return (

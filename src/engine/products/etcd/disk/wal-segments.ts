@@ -7,25 +7,22 @@ export interface WalSegment {
   /** Path below the member's directory, for people. */
   name: string;
   seq: number;
-  /** Index of the first entry it was expected to hold when it was made. */
+  /** The index that its first entry was expected to have when it was created. */
   firstIndex: number;
-  /** Place in the list of segments present. */
+  /** Its position among the segments that are present. */
   ordinal: number;
 }
 
 /**
- * Where etcd ends a segment and begins the next, before it acknowledges what crossed it (SegmentSizeBytes and Save,
- * wal.go, the same in 3.3 to 3.6). A build with larger ones preallocates larger files, which then do not end with their
- * last record.
+ * The size at which etcd starts the next segment, before it acknowledges the write that crossed it (SegmentSizeBytes
+ * and Save, wal.go, 3.3 to 3.6). A build with a larger size preallocates larger files, which do not end at their last
+ * record.
  */
 export const SEGMENT_BYTES = 64 * 1000 * 1000;
 
 const SEGMENT_NAME = /^([0-9a-f]{16})-([0-9a-f]{16})\.wal$/;
 
-/**
- * The segments of a WAL directory in order of sequence; files of other names (`0.tmp`) are no part of the log, and see
- * `listBroken`.
- */
+/** The segments of a WAL directory in sequence. Other files, such as `0.tmp`, are not part of the log. */
 export function listSegments(directory: string, namePrefix: string): WalSegment[] {
   const segments: WalSegment[] = [];
   for (const file of listDirectory(directory)) {
@@ -38,10 +35,7 @@ export function listSegments(directory: string, namePrefix: string): WalSegment[
 
 const BROKEN = '.broken';
 
-/**
- * The copies that etcd made of segments before it cut them, oldest first (Repair, etcd v3.6.14,
- * server/storage/wal/repair.go).
- */
+/** The copies that etcd made of segments before truncating them, oldest first (etcd v3.6.14, wal/repair.go). */
 export function listBroken(segments: readonly WalSegment[]): WalSegment[] {
   const [oldest] = segments;
   if (!oldest) return [];
@@ -50,14 +44,14 @@ export function listBroken(segments: readonly WalSegment[]): WalSegment[] {
   const copies: WalSegment[] = [];
   for (const file of listDirectory(directory)) {
     const parsed = file.endsWith(BROKEN) ? parseSegmentName(file.slice(0, -BROKEN.length)) : null;
-    // What a purged segment held has long been applied.
+    // The entries of a purged segment were applied long ago.
     if (parsed && parsed.seq >= oldest.seq)
       copies.push({ path: path.join(directory, file), name: prefix + file, ...parsed, ordinal: 0 });
   }
   return copies;
 }
 
-/** A lone segment file, wherever it lies and whatever it is called. */
+/** Treats a single file as a segment, whatever its name is. */
 export function loneSegment(file: string): WalSegment {
   const name = path.basename(file);
   return { path: file, name, ...(parseSegmentName(name) ?? { seq: 0, firstIndex: 0 }), ordinal: 0 };

@@ -14,10 +14,7 @@ import { blankReport, CheckList, concluded, type Verified } from '../../../disk/
 import { findDataDir } from '../disk/data-dir.ts';
 
 const HASH_BYTES = 32;
-/**
- * A bolt image is a multiple of its page size, so of 512; the appended hash leaves this remainder (etcd clientv3
- * snapshot).
- */
+/** A bolt image is a multiple of 512 bytes, so a remainder shows the appended hash (etcd clientv3 snapshot). */
 const SECTOR_BYTES = 512;
 /** A script may give a file its name after it has verified it. */
 const NAMED_LATER_MS = 3_600_000;
@@ -89,13 +86,13 @@ function readImage(
 ): Partial<Image> & { origin?: SnapshotOrigin } {
   try {
     const db = readEtcdDb(source, { depth: 'full', ...(progress ? { progress } : {}) });
-    const problem = problemOf(db);
+    const problem = firstProblem(db);
     if (problem === null) list.pass('pages', `all pages reachable, none twice; bolt transaction ${db.bolt.txid}`);
     else list.fail('pages', problem.message, problem.byteOffset);
     if (depth === 'restore' && problem === null) tryRestore(db, list);
-    if (records !== undefined && problem === null) tellKeys(BoltFile.open(source), records);
-    if (readsOrigin !== true || problem !== null) return imageOf(db, list);
-    return { ...imageOf(db, list), origin: readOrigin(db) };
+    if (records !== undefined && problem === null) emitKeys(BoltFile.open(source), records);
+    if (readsOrigin !== true || problem !== null) return describeImage(db, list);
+    return { ...describeImage(db, list), origin: readOrigin(db) };
   } catch (error) {
     if (!(error instanceof CorruptDataError)) throw error;
     list.fail('pages', error.problem, error.byteOffset);
@@ -103,8 +100,8 @@ function readImage(
   }
 }
 
-/** In the order of revisions, so that each key ends as it is now. Create and mod revision count as content. */
-function tellKeys(bolt: BoltFile, records: RecordSink): void {
+/** Passes the keys in revision order, so that each ends in its current state. Their revisions count as content. */
+function emitKeys(bolt: BoltFile, records: RecordSink): void {
   for (const { key, value } of bolt.bucket('key')?.items() ?? []) {
     const name = userKeyOf(value)?.toString('utf8');
     if (name === undefined) continue;
@@ -113,7 +110,7 @@ function tellKeys(bolt: BoltFile, records: RecordSink): void {
   }
 }
 
-/** Reading at full depth has decoded every row; a restore needs the position the server would start from as well. */
+/** Every row has already been decoded. A restore also needs the position that the server would start from. */
 function tryRestore(db: EtcdDb, list: CheckList): void {
   const { revision, liveKeys, hash, consistentIndex } = db;
   if (revision === null || liveKeys === null || hash === null)
@@ -126,12 +123,12 @@ function tryRestore(db: EtcdDb, list: CheckList): void {
     );
 }
 
-function problemOf(db: EtcdDb): { message: string; byteOffset: number | null } | null {
+function firstProblem(db: EtcdDb): { message: string; byteOffset: number | null } | null {
   if (db.problem !== null) return { message: db.problem.problem, byteOffset: db.problem.byteOffset };
   return db.findings.find((finding) => finding.severity === 'error') ?? null;
 }
 
-function imageOf(db: EtcdDb, list: CheckList): Partial<Image> {
+function describeImage(db: EtcdDb, list: CheckList): Partial<Image> {
   const state = { revision: db.revision, keys: db.liveKeys, hash: db.hash };
   const fields = {
     term: db.term,
@@ -147,7 +144,7 @@ function imageOf(db: EtcdDb, list: CheckList): Partial<Image> {
   const totalKeys = countsLiveKeys(db) && db.liveKeys !== null ? db.liveKeys : totalRows;
   return {
     ...fields,
-    parts: db.scan?.buckets ?? bucketsOf(db.bolt),
+    parts: db.scan?.buckets ?? countBuckets(db.bolt),
     state: { ...state, statusHash: statusHash.toString(16), totalKeys },
   };
 }
@@ -168,7 +165,7 @@ function membersAsConfState(db: EtcdDb): SnapshotFileReport['confState'] {
   return { voters: ids(false), learners: ids(true) };
 }
 
-function bucketsOf(bolt: BoltFile): SnapshotFileReport['parts'] {
+function countBuckets(bolt: BoltFile): SnapshotFileReport['parts'] {
   const parts: SnapshotFileReport['parts'] = [];
   for (const bucket of bolt.buckets()) {
     const part = { type: bucket.name, count: 0, bytes: 0 };

@@ -5,8 +5,8 @@ import type { VerifyOptions } from '../../../disk/snapshots/reader.ts';
 import { blankReport, CheckList, concluded, type Verified } from '../../../disk/snapshots/check-list.ts';
 
 /**
- * A `.snap` file of an etcd member: a Raft snapshot's metadata, CRC-32C guarded, and the v2 store with the members. The
- * keys are not in it but in the `db` beside it.
+ * Verifies a `.snap` file of an etcd member, which holds the metadata of a Raft snapshot and the v2 store with the
+ * members, under a CRC-32C. The keys are in the `db` next to it.
  */
 export function verifyEtcdSnap(source: FileSource, file: string, options: VerifyOptions = {}): Verified {
   const list = new CheckList(source.name);
@@ -47,7 +47,7 @@ function counted(type: string, rows: readonly unknown[]): { type: string; count:
   return { type, count: rows.length, bytes: null };
 }
 
-/** etcd finds a snapshot by its name: one that says something else is not found, or stands for another. */
+/** etcd finds a snapshot by its name, so a wrong name hides it or makes it pass for another one. */
 function checkName(list: CheckList, name: string, position: { term: number; index: number }): void {
   const named = parseSnapName(name);
   if (named === null) return;

@@ -64,10 +64,7 @@ export const decodeConsulEntry: EntryDecoder = (entry) => {
   return body === undefined ? undecodable(name, 'broken msgpack') : consulBody(name, fields(body) ?? {}, entry.bytes);
 };
 
-/**
- * A part of a command over 512 KiB, null for a whole one. Only the first part says what the command is: the others
- * begin anywhere in it.
- */
+/** Decodes a part of a command over 512 KiB, or returns null. Only the first part shows what the command is. */
 function decodePart(entry: LogEntry, name: string | null): DecodedEntry | null {
   const chunk = chunkOf(entry);
   if (chunk === null || chunk.parts === 1) return null;
@@ -79,7 +76,7 @@ function unpack(bytes: Uint8Array): unknown {
   try {
     return decodeMsgpack(bytes, { rawStrings: true, useBigInt64: true });
   } catch {
-    return undefined; // broken bytes are told by the caller
+    return undefined; // the caller reports broken bytes
   }
 }
 
@@ -272,10 +269,10 @@ function consulTypeName(type: number): string | null {
 }
 
 const PROTO = '__proto__';
-/** What the key `__proto__` is called in a decoded value: an object that had it would get another prototype. */
+/** Replaces the key `__proto__` in a decoded value, because that key would change the object's prototype. */
 export const PROTO_KEY = `\0${PROTO}`;
 
-/** Takes over for keys of the one length that matters; the library decodes the others itself. */
+/** Decodes only keys of the length of `__proto__`, and leaves the others to the library. */
 const KEY_DECODER: NonNullable<DecoderOptions<undefined>['keyDecoder']> = {
   canBeCached: (byteLength) => byteLength === PROTO.length,
   decode: (bytes, offset, byteLength) => {
@@ -293,6 +290,6 @@ export function decodeMsgpack(bytes: Uint8Array, options: DecoderOptions<undefin
   try {
     return decode(bytes, options);
   } catch {
-    return decode(bytes, { ...options, keyDecoder: KEY_DECODER }); // slower, so only where the usual way failed
+    return decode(bytes, { ...options, keyDecoder: KEY_DECODER }); // slower, so it is only the fallback
   }
 }

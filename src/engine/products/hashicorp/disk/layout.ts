@@ -8,21 +8,18 @@ import { SNAPSHOT_NAME } from '../snapshot/name.ts';
 
 export type { Program } from './program.ts';
 
-/** Where one member keeps its parts. All paths but `root` are below `root`, with forward slashes. */
+/** The locations of a member's parts. All other paths are relative to `root`, with forward slashes. */
 export interface RaftLayout {
   program: Program;
   /** The member's directory: findings name files below it. */
   root: string;
   store: 'raft-boltdb' | 'raft-wal';
   /**
-   * Directory that the program hands to raft and looks for peers.json in; '' when it is `root` itself. rqlite: `raft`,
-   * beside its log.
+   * The directory that the program passes to raft and searches for peers.json, or '' for `root` itself. For rqlite it
+   * is `raft`, next to the log.
    */
   raft: string;
-  /**
-   * Bolt file with the log; the directory of the segments for raft-wal. The file may be missing beside what is left of
-   * a known program.
-   */
+  /** The Bolt file with the log, or the segment directory of raft-wal. For a known program, the file may be missing. */
   log: string;
   /** Bolt file with term and vote. */
   stable: string;
@@ -31,7 +28,7 @@ export interface RaftLayout {
   nodeId: string | null;
   /** vault.db: the state machine that stands in for snapshots. */
   vault: string | null;
-  /** Another store beside the live one, which is never read. `refuses`: the program does not start with both. */
+  /** A second store next to the current one, which is never read. With `refuses`, the program does not start. */
   other: { file: string; kind: 'stale' | 'ignored' | 'refuses' } | null;
 }
 
@@ -43,8 +40,8 @@ const MAX_PROBED_FILES = 16;
 const MAX_CLIMB = 3;
 
 /**
- * The layout that `place` belongs to, null when it is none of the family. `place` is the program's data directory, its
- * raft directory or wal directory, or one of the store's files; the outermost directory that explains it wins.
+ * Finds the layout that `place` belongs to, or returns null. `place` may be the data directory, the raft or wal
+ * directory, or a file of the store. The outermost directory that fits is chosen.
  */
 export function findLayout(place: string): RaftLayout | null {
   const file = isFile(place) ? place : null;
@@ -59,8 +56,8 @@ export function findLayout(place: string): RaftLayout | null {
 }
 
 /**
- * A directory above belongs to a member only where a known program put it there: for an embedder in /var/lib/raft that
- * would be all of /var/lib. Only the wal directory is surely a part of what holds it.
+ * A parent directory belongs to a member only if a known program created it. Otherwise a service in /var/lib/raft would
+ * own all of /var/lib. Only a wal directory is always a part of its parent.
  */
 function explains({ program, root }: RaftLayout, directory: string): boolean {
   return (
@@ -116,16 +113,15 @@ export function layoutAt(root: string): RaftLayout | null {
 }
 
 /**
- * The raft directory of Consul (`<data>/raft`) or Nomad (`<data>/server/raft`), or of an embedder that keeps one. The
- * files in it say whose it is; where they are silent, its place does. What lies in a directory of that name may be a
- * data directory of its own.
+ * The layout for a raft directory of Consul (`<data>/raft`), Nomad (`<data>/server/raft`) or another service. Its files
+ * identify the program, or else its location does. A directory called raft may also be a data directory itself.
  */
 function raftBelow(root: string, above: '' | 'server', byPlace: Program): RaftLayout | null {
   const beside = path.join(root, above);
   const raft = path.join(beside, 'raft');
   if (!isDirectory(raft) || isVault(beside) || isRqlite(beside) || isVault(raft) || isRqlite(raft)) return null;
   const program = markedProgram(raft, beside) ?? byPlace;
-  // Consul's data directory may be called server: then it begins there.
+  // Consul's data directory may itself be called server, and is then the root.
   if (above === 'server' && program !== 'nomad') return null;
   return withStore(root, above === '' ? 'raft' : 'server/raft', program, {
     nodeId: above === '' ? 'node-id' : 'server/node-id',
@@ -167,7 +163,7 @@ function withStore(root: string, below: string, program: Program, extras: Extras
     nodeId: extras.nodeId ?? null,
     vault: extras.vault ?? null,
   } as const;
-  if (!bolt && wal === undefined && !isLeftOf(base)) return null;
+  if (!bolt && wal === undefined && !isRemainderOfKnownProgram(base)) return null;
   if (!bolt && wal !== undefined) {
     return {
       ...base,
@@ -183,17 +179,14 @@ function withStore(root: string, below: string, program: Program, extras: Extras
   return { ...base, store: 'raft-boltdb', log: at(SINGLE), stable: at(SINGLE), other };
 }
 
-/**
- * Whether a known program's directory is there but for its log: its snapshots, or what it puts beside them at its first
- * start.
- */
-function isLeftOf({
+/** Whether this is a known program's directory without its log, going by snapshots or the files of its first start. */
+function isRemainderOfKnownProgram({
   program,
   root,
   raft,
   snapshots,
 }: Pick<RaftLayout, 'program' | 'root' | 'raft' | 'snapshots'>): boolean {
-  if (program === 'hashicorp/raft') return false; // an embedder calls its log what it likes
+  if (program === 'hashicorp/raft') return false; // other services may give their log any name
   if (program === 'vault' || isFile(path.join(root, raft, 'peers.info'))) return true;
   return listDirectory(path.join(root, snapshots.directory)).some((name) => SNAPSHOT_NAME.test(name));
 }
@@ -221,7 +214,7 @@ function splitLayout(root: string): RaftLayout {
   };
 }
 
-/** Any Bolt file with both buckets: embedders choose their own names. */
+/** Accepts any Bolt file with both buckets, because other services choose their own file names. */
 function unnamedBolt(root: string): RaftLayout | null {
   const names = listDirectory(root)
     .filter((name) => name.endsWith('.db'))

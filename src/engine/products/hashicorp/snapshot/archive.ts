@@ -6,7 +6,7 @@ import type { SnapshotMeta } from '../disk/snapshot-meta.ts';
 import type { ContentDepth, VerifyOptions } from '../../../disk/snapshots/reader.ts';
 import { blankReport, CheckList, concluded, SEALED_CHECK, type Verified } from '../../../disk/snapshots/check-list.ts';
 import { readUncompressed, readGzip } from '../../../formats/archives/gzip.ts';
-import { checkContent, formatVersionOf, MAX_META_BYTES, metaFields, parseMeta } from './snapshot-meta.ts';
+import { checkContent, contentVersion, MAX_META_BYTES, metaFields, parseMeta } from './snapshot-meta.ts';
 import { StateCounter } from './state-content.ts';
 import type { StateContent } from './part-counter.ts';
 import { readTar, type EntrySink, type TarEntry } from '../../../formats/archives/tar.ts';
@@ -22,15 +22,15 @@ const SEALED = 'SHA256SUMS.sealed';
 
 type ContentOptions = { readonly depth: ContentDepth } & Pick<VerifyOptions, 'records'>;
 
-/** What an archive held, hashed as it went by. */
+/** The files of an archive, hashed while they were read. */
 interface Contents {
   small: Map<string, Buffer>;
   digests: Map<string, string>;
   stateBytes: number | null;
   state: StateContent | null;
-  /** What was counted of a state that never came to its end. */
+  /** The counts so far, for a state that was cut short. */
   counter: StateCounter | null;
-  /** Where each file's content began, in packed bytes: the place a finding names. */
+  /** The offset of each file's content in the compressed stream, for findings. */
   offsets: Map<string, number>;
   /** When the server wrote meta.json into the archive. */
   writtenMs: number | null;
@@ -76,14 +76,14 @@ export async function verifyArchive(source: FileSource, path: string, options: V
     if (!(error instanceof CorruptDataError)) throw error;
     list.fail('archive', error.problem, error.byteOffset);
   }
-  const format = formatOf(contents);
+  const format = detectProduct(contents);
   if (trailingBytes > 0) checkTrailing(list, format, trailingBytes, source.size);
   const meta = checkMeta(list, contents);
   checkSums(list, contents, format);
   if (contents.state !== null)
     checkContent(list, contents.state, meta, { file: source.name, byteOffset: contents.offsets.get('state.bin') ?? 0 });
   const origin = format === 'vault-archive' && sampleSink !== undefined ? vaultOrigin(sampleSink.samples) : {};
-  return { ...concluded(reportOf(path, format, source, contents, meta), list), origin };
+  return { ...concluded(buildReport(path, format, source, contents, meta), list), origin };
 }
 
 async function* reported(chunks: AsyncIterable<Buffer>, report: () => void): AsyncGenerator<Buffer> {
@@ -93,7 +93,7 @@ async function* reported(chunks: AsyncIterable<Buffer>, report: () => void): Asy
   }
 }
 
-function reportOf(
+function buildReport(
   path: string,
   format: SnapshotFileReport['format'],
   source: FileSource,
@@ -108,12 +108,12 @@ function reportOf(
     ...blank,
     ...(meta === null ? {} : metaFields(meta)),
     parts: state?.parts ?? [],
-    formatVersion: state === null ? (meta?.Version ?? null) : formatVersionOf(state, meta),
+    formatVersion: state === null ? (meta?.Version ?? null) : contentVersion(state, meta),
     takenAt: (meta && metaFields(meta).takenAt) ?? written,
   };
 }
 
-/** Any file beyond the known four is refused, as the servers do: nothing is ever unpacked, whatever its name says. */
+/** Refuses any file other than the four known ones, as the servers do. Nothing is ever written to disk. */
 function openEntry(
   entry: TarEntry,
   contents: Contents,
@@ -168,14 +168,14 @@ function smallSink(name: string, contents: Contents): EntrySink {
   };
 }
 
-function formatOf(contents: Contents): SnapshotFileReport['format'] {
+function detectProduct(contents: Contents): SnapshotFileReport['format'] {
   const kind = (contents.state ?? contents.counter?.end())?.kind;
   if (contents.offsets.has(SEALED) || kind === 'vault') return 'vault-archive';
   if (kind === 'consul') return 'consul-archive';
   return kind === 'nomad' ? 'nomad-archive' : 'raft-archive';
 }
 
-/** Consul and Nomad refuse plain bytes behind the tar (consul snapshot/archive.go `concludeGzipRead`). */
+/** Consul and Nomad refuse uncompressed bytes after the tar (consul snapshot/archive.go `concludeGzipRead`). */
 function checkTrailing(list: CheckList, format: string, trailingBytes: number, size: number): void {
   const detail = `${trailingBytes} bytes follow the end of the tar`;
   if (format === 'vault-archive') list.note('snapshot-trailing-bytes', 'warn', detail, 'Find out what repacked it');
@@ -205,7 +205,7 @@ function checkSize(list: CheckList, meta: SnapshotMeta, bytes: number, at: numbe
   else list.fail('size', `state.bin has ${bytes} bytes, meta.json says ${meta.Size}`, at);
 }
 
-/** Of an archive that could not be read to its end, what is missing says nothing new. */
+/** If an archive could not be read to its end, its missing files are not worth reporting as well. */
 function isBroken(list: CheckList): boolean {
   return list.checks.some((check) => check.name === 'archive' && check.ok === false);
 }

@@ -5,7 +5,7 @@ import { FileSource } from '../../../system/file-source.ts';
 import type { SnapshotMeta } from '../disk/snapshot-meta.ts';
 import type { VerifyOptions } from '../../../disk/snapshots/reader.ts';
 import { blankReport, CheckList, concluded, type Verified } from '../../../disk/snapshots/check-list.ts';
-import { checkContent, formatVersionOf, MAX_META_BYTES, metaFields, parseMeta } from './snapshot-meta.ts';
+import { checkContent, contentVersion, MAX_META_BYTES, metaFields, parseMeta } from './snapshot-meta.ts';
 import { StateCounter } from './state-content.ts';
 import type { StateContent } from './part-counter.ts';
 import { timeInName } from './name.ts';
@@ -35,7 +35,7 @@ export function verifyFileSnapshot(directory: string, name: string, options: Ver
       index: index === undefined ? null : Number(index),
       ...(meta === null ? {} : metaFields(meta)),
       parts: state?.content.parts ?? [],
-      formatVersion: state === null ? (meta?.Version ?? null) : formatVersionOf(state.content, meta),
+      formatVersion: state === null ? (meta?.Version ?? null) : contentVersion(state.content, meta),
       takenAt: timeInName(meta?.ID ?? id) ?? timeInName(id),
     },
     list,
@@ -97,7 +97,7 @@ function checkMeta(list: CheckList, meta: SnapshotMeta, id: string, file: string
   list.pass('meta', `version ${meta.Version}, term ${meta.Term}, index ${meta.Index}`);
 }
 
-/** Raft itself only compares the CRC; a wrong size tells a truncated copy from a flipped bit. */
+/** Raft compares only the CRC. The size distinguishes a truncated copy from a flipped bit. */
 function checkState(list: CheckList, meta: SnapshotMeta, state: State, name: string): void {
   const file = `${name}/state.bin`;
   if (meta.Size === state.bytes) list.pass('size', `state.bin has ${state.bytes} bytes`);

@@ -116,7 +116,7 @@ export class JsonCounter implements PartCounter {
     this.expect = this.closers.length === 0 ? 'end' : 'separator';
   }
 
-  /** Takes the string's bytes from `at` on; returns the place of the last one taken. */
+  /** Consumes the string's bytes from `at` on, and returns the position of the last one consumed. */
   private inString(chunk: Uint8Array, at: number): number {
     for (; at < chunk.length; at++) {
       const byte = chunk[at] as number;
@@ -186,7 +186,7 @@ export class JsonCounter implements PartCounter {
   }
 }
 
-/** A key as it was meant; one that was too long to keep whole stays as written. */
+/** Unescapes a key. A key that was truncated stays as it is. */
 function unescaped(text: string): string {
   if (!text.includes('\\')) return text;
   try {

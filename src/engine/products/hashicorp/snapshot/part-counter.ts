@@ -1,8 +1,10 @@
-/** What a trial restore made of a state: `ok` null when it could not be tried. */
+/** The result of a trial restore. `ok` is null if it could not be tried. */
 export interface TrialResult {
   ok: boolean | null;
   detail: string;
-  /** Highest ModifyIndex of a record. Consul's own header may say less: not every write moves it. */
+  /**
+   * The highest ModifyIndex of any record. Consul's header may have a lower one, because not every write updates it.
+   */
   newestIndex?: bigint;
 }
 
@@ -12,21 +14,21 @@ export interface Part {
   bytes: number | null;
 }
 
-/** What a state machine's snapshot holds, as far as its bytes tell. */
+/** The content of a state machine's snapshot, as far as its bytes show. */
 export interface StateContent {
   kind: 'consul' | 'nomad' | 'vault' | 'json' | 'opaque';
   parts: Part[];
-  /** The index the content itself names, null where it names none. */
+  /** The index that the content records, or null. */
   lastIndex: number | null;
   /** A version inside the content (JSON); null when it has none. */
   formatVersion: number | string | null;
-  /** Why it cannot be whole, at which byte of the state; null when it reads to its end. */
+  /** Why and at which byte the state is invalid. Null if it can be read to its end. */
   problem: { byteOffset: number; message: string } | null;
   /** Only where a trial restore was asked for. */
   trial?: TrialResult;
 }
 
-/** Counts what goes by; holds no more than one field of it. */
+/** Counts a state while it is streamed, holding at most one field in memory. */
 export interface PartCounter {
   write(chunk: Uint8Array): void;
   end(): StateContent;

@@ -109,7 +109,7 @@ export class RecordCounter implements PartCounter {
       const index = Number(header.LastIndex);
       return Number.isSafeInteger(index) && index >= 0 ? index : null;
     } catch {
-      return null; // a broken header is already a problem, told with its place
+      return null; // a broken header has already been reported
     }
   }
 }
@@ -207,11 +207,11 @@ function recordTypeName(product: 'consul' | 'nomad', type: number): string {
 }
 
 /**
- * Steps over MessagePack values fed in pieces, without building them: it counts the values still owed, so nesting costs
- * no memory and a length of 2^32 costs nothing until its bytes come (msgpack spec, `format` table).
+ * Skips MessagePack values that arrive in pieces, without building them. It only counts the values that are still to
+ * come, so neither nesting nor a huge length costs any memory (msgpack spec, `format` table).
  */
 class MsgpackSkipper {
-  /** Values still to come before the one begun is whole. */
+  /** The number of values that are still needed to complete the current one. */
   private owed = 0;
   /** Payload bytes of the present value still to come. */
   private payload = 0;
@@ -229,10 +229,7 @@ class MsgpackSkipper {
     return this.owed === 0;
   }
 
-  /**
-   * Takes bytes from `at` on until the value is whole or the chunk ends; returns where it stopped, -1 on an invalid
-   * byte.
-   */
+  /** Consumes bytes from `at` until the value or the chunk ends. Returns where it stopped, or -1 on an invalid byte. */
   take(chunk: Uint8Array, at: number): number {
     while (at < chunk.length && this.owed > 0) {
       if (this.payload > 0) {

@@ -17,7 +17,7 @@ const STORES = ['rsnapshots', 'wsnapshots'];
 const FULL = 'data.db';
 const MAX_SIDECAR_BYTES = 1024;
 
-/** Whether a directory with a meta.json is rqlite's: by what lies in it, or by the name of the store it lies in. */
+/** Whether a directory with a meta.json is rqlite's, going by its files or by the name of its parent. */
 export function isRqliteSnapshot(directory: string): boolean {
   if (isFile(path.join(directory, 'state.bin'))) return false;
   const store = path.basename(path.dirname(path.resolve(directory)));
@@ -33,10 +33,7 @@ function fileBeside(directory: string): string {
   return `${path.resolve(directory)}.db`;
 }
 
-/**
- * One snapshot of an rqlite store. Only those of v10 carry checksums; an older one is unverifiable when nothing is
- * wrong with it.
- */
+/** Verifies one rqlite snapshot. Only v10 has checksums, so an older snapshot is at best unverifiable. */
 export function verifyRqliteSnapshot(directory: string, name: string): Verified {
   const list = new CheckList(name);
   const meta = readMeta(list, directory, name);
@@ -68,7 +65,7 @@ function readMeta(list: CheckList, directory: string, name: string): SnapshotMet
   return null;
 }
 
-/** What `inspect member` looks at as well, and the checksums, for which the files are read through. */
+/** Makes the same checks as `inspect member`, and also reads the files in full to verify their checksums. */
 function checkState(list: CheckList, directory: string, name: string, meta: SnapshotMeta): number {
   const inside = filesInside(directory);
   const { bytes, problem, needsFull } = rqliteState(directory, meta, inside.length > 0 ? 'rqlite-10' : 'rqlite-8');
@@ -81,7 +78,7 @@ function checkState(list: CheckList, directory: string, name: string, meta: Snap
   return bytes;
 }
 
-/** Write-ahead logs alone say only what changed since the snapshot before them. */
+/** A snapshot with only write-ahead logs needs the snapshot before it. */
 function checkBase(list: CheckList, directory: string): void {
   const store = path.dirname(path.resolve(directory));
   const id = path.basename(path.resolve(directory));

@@ -26,13 +26,13 @@ export function metaFields(
   return {
     term: meta.Term,
     index: meta.Index,
-    confState: confStateOf(meta),
+    confState: confStateInMeta(meta),
     formatVersion: meta.Version,
     takenAt: timeInName(meta.ID),
   };
 }
 
-function confStateOf(meta: SnapshotMeta): SnapshotFileReport['confState'] {
+function confStateInMeta(meta: SnapshotMeta): SnapshotFileReport['confState'] {
   try {
     const servers = meta.Configuration
       ? toServers(meta.Configuration.Servers)
@@ -45,7 +45,7 @@ function confStateOf(meta: SnapshotMeta): SnapshotFileReport['confState'] {
   }
 }
 
-/** Files what the content says: whole or not, its own version, and an index that cannot lie past the snapshot's. */
+/** Checks that the content is intact, and that its version and its index fit the snapshot. */
 export function checkContent(
   list: CheckList,
   content: StateContent,
@@ -104,6 +104,6 @@ function checkTrial(
 }
 
 /** The version of what was read: the state's own where it is JSON, else the one of meta.json. */
-export function formatVersionOf(content: StateContent, meta: SnapshotMeta | null): SnapshotFileReport['formatVersion'] {
+export function contentVersion(content: StateContent, meta: SnapshotMeta | null): SnapshotFileReport['formatVersion'] {
   return content.kind === 'json' ? content.formatVersion : (meta?.Version ?? null);
 }

@@ -10,7 +10,7 @@ const OPAQUE: StateContent = { kind: 'opaque', parts: [], lastIndex: null, forma
 const CONSUL_HEADER = Buffer.from('\x81\xa9LastIndex', 'latin1');
 const DECIDING_BYTES = 16;
 
-/** Counts a state.bin by its own first bytes: Consul, Nomad, Vault, JSON; anything else is opaque. */
+/** Counts a state.bin of Consul, Nomad, Vault or JSON, chosen by its first bytes. Anything else is opaque. */
 export class StateCounter implements PartCounter {
   private head = Buffer.alloc(0);
   private counter: PartCounter | null = null;
@@ -30,7 +30,7 @@ export class StateCounter implements PartCounter {
     if (this.head.length === 0) return { ...OPAQUE, problem: { byteOffset: 0, message: 'is empty' } };
     if (this.counter === null) this.decide();
     const content = this.counter?.end() ?? OPAQUE;
-    // Nomad and Vault have no magic number: what does not fit to the end is some other program's state.
+    // Nomad and Vault have no magic number, so a state that does not parse to its end belongs to another program.
     const isGuess = content.kind === 'nomad' || content.kind === 'vault';
     return isGuess && content.problem !== null ? OPAQUE : content;
   }

@@ -17,7 +17,7 @@ export class StorageEntryCounter implements PartCounter {
   private offset = 0;
   private entryStart = 0;
   private problem: StateContent['problem'] = null;
-  /** The present entry, kept only for who wants the records. */
+  /** The current entry, kept only if the caller wants the records. */
   private entry: Uint8Array[] = [];
 
   constructor(private readonly records?: RecordSink) {}

@@ -3,7 +3,7 @@ import { anyKey } from '../../../formats/msgpack-keys.ts';
 import { type RecordSink } from '../../../disk/snapshots/reader.ts';
 import type { TrialResult, Part, StateContent } from './part-counter.ts';
 
-/** More than one record or one JSON state may take; larger ones are counted, not decoded. */
+/** The most bytes of one record or one JSON state that are decoded. Larger ones are only counted. */
 export const MAX_TRIAL_BYTES = 64 << 20;
 
 /** Decodes every record the way a restore would, and recounts; one record in memory at a time. */
@@ -74,7 +74,7 @@ export class JsonTrial {
     try {
       const state: unknown = JSON.parse(Buffer.concat(this.held).toString('utf8'));
       parts = countedParts(state);
-      if (this.records !== undefined) tellParts(state, this.records);
+      if (this.records !== undefined) emitParts(state, this.records);
     } catch (error) {
       return { ok: false, detail: `the state cannot be parsed (${(error as Error).message.slice(0, 120)})` };
     }
@@ -95,8 +95,8 @@ export class JsonTrial {
   }
 }
 
-/** Members of the top-level parts are records, and so is a part that has none. */
-function tellParts(state: unknown, records: RecordSink): void {
+/** Each member of a top-level part is a record, and so is a part without members. */
+function emitParts(state: unknown, records: RecordSink): void {
   if (typeof state !== 'object' || state === null) return;
   for (const [part, members] of Object.entries(state)) {
     const isGroup = typeof members === 'object' && members !== null;
@@ -116,10 +116,10 @@ function total(parts: readonly Part[]): number {
   return parts.reduce((sum, part) => sum + part.count, 0);
 }
 
-/** Fields by which records of Consul and Nomad are told apart, the first that is there. */
+/** The fields that identify a record of Consul or Nomad. The first one that is present is used. */
 const IDENTITIES = ['Key', 'AccessorID', 'ID', 'CheckID', 'Name', 'Node', 'Address', 'Kind'];
 
-/** What a decoded record is called: stays the same while its content changes. */
+/** A name for a record that stays the same when its content changes. */
 export function recordName(type: string, record: unknown): string {
   const fields = asFields(record);
   // A node, or a service or a check on it: all three are `Register`.

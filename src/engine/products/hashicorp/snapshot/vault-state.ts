@@ -8,13 +8,13 @@ import { blankReport, CheckList, concluded, type Verified } from '../../../disk/
 import path from 'node:path';
 
 /**
- * Vault's `vault.db`: the state machine that stands in for its snapshots. Its pages are walked; they carry no checksum,
- * so a sound one is unverifiable, as every copied bbolt file is.
+ * Verifies Vault's `vault.db`, which takes the place of its snapshots. bbolt pages have no checksums, so a file with a
+ * sound structure is still unverifiable.
  */
 export function verifyVaultState(source: FileSource, target: string): Verified {
   const list = new CheckList(source.name);
   const state = readVaultState(path.dirname(target), path.basename(target));
-  for (const { byteOffset, problem } of problemsOf(source)) list.fail('pages', problem, byteOffset);
+  for (const { byteOffset, problem } of findPageProblems(source)) list.fail('pages', problem, byteOffset);
   if (list.checks.length === 0) list.pass('pages', 'all pages reachable, none twice');
   if (state === null)
     list.unknown(
@@ -39,7 +39,7 @@ export function verifyVaultState(source: FileSource, target: string): Verified {
   );
 }
 
-function problemsOf(source: FileSource): { byteOffset: number; problem: string }[] {
+function findPageProblems(source: FileSource): { byteOffset: number; problem: string }[] {
   try {
     const bolt = BoltFile.open(source);
     const { problems } = checkVaultPages(bolt, source.name);

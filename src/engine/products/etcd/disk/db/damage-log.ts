@@ -1,11 +1,11 @@
 import type { CorruptDataError } from '../../../../errors.ts';
 import { finding, type Finding, type Severity } from '../../../../model/finding.ts';
 
-/** Findings listed one by one; a thoroughly damaged file would otherwise bury everything else. */
+/** Only this many findings are listed, so that a badly damaged file does not bury everything else. */
 const LISTED = 20;
 const FIX = 'Do not use this member as the source; take the db of a member that has none of these findings';
 
-/** Collects what is wrong with one db file, at most `LISTED` of each rule and a count of the rest. */
+/** Collects the problems of one db file: at most `LISTED` for each rule, and a count of the rest. */
 export class DamageLog {
   readonly findings: Finding[] = [];
   /** The first damage that makes the content incomplete. */

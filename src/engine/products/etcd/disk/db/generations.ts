@@ -1,24 +1,23 @@
 import crypto from 'node:crypto';
 
-// What the index remembers of a user key: 1 + the ordinal of its kept revision, or one of these.
+// The state of a user key in the index is 1 + the ordinal of its kept revision, or one of these constants.
 const UNKNOWN = 0;
-/** Its last generation is empty: deleted. */
+/** The key is deleted, so its last generation is empty. */
 const DEAD = 0xfffffffc;
-/** Kept, by a revision after the compaction: those need no bit, they are hashed anyway. */
+/** The key is kept by a revision after the compaction. Those are always hashed, so they need no bit. */
 const KEPT_AFTER = 0xfffffffd;
-/** A tombstone at exactly `at` ended the generation that counts; whatever follows at `at` is not kept. */
+/** A tombstone at exactly `at` ended the generation that counts. Anything that follows at `at` is not kept. */
 const ENDED_LIVE = 0xfffffffe;
 const ENDED_DEAD = 0xffffffff;
 export const MAX_ORDINAL = DEAD - 2;
 
 const TOMBSTONE = 1;
-/** A revision behind the compaction; a tombstone at exactly `at`, which is the only revision of which that matters. */
+/** Marks a revision after the compaction, or a tombstone at exactly `at`. */
 const AFTER_OR_AT = 2;
 
 /**
- * Follows every user key through etcd's generations (mvcc/key_index.go), from its first revision to its last: which are
- * live, and which of the revisions up to the compaction a compaction at `at` would keep. At most 46 bytes a distinct
- * key (see `KeyIndex`) and one bit a compacted revision.
+ * Follows every user key through etcd's generations (mvcc/key_index.go) to find the live keys, and the old revisions
+ * that a compaction at `at` would keep. It needs at most 46 bytes per distinct key and one bit per compacted revision.
  */
 export class Generations {
   private readonly index = new KeyIndex((before, note, ordinal) => this.next(before, note, ordinal));
@@ -43,7 +42,7 @@ export class Generations {
     this.index.meet(bytes, from, to, note, ordinal);
   }
 
-  /** To be called behind the last revision. False when there were more keys than can be followed. */
+  /** Call after the last revision. Returns false if there were too many keys to follow. */
   finish(): boolean {
     this.index.finish();
     return !this.index.isFull;
@@ -54,14 +53,13 @@ export class Generations {
     return this.index.isFull;
   }
 
-  /** Keys that are there at `at`; after `finish`. */
+  /** The number of keys that exist at `at`. Valid after `finish`. */
   get liveKeys(): number {
     return this.live - (this.hasNameless ? 1 : 0);
   }
 
   /**
-   * Whether HashKV covers a revision: without what a compaction would have removed, and without tombstones at the
-   * compaction itself.
+   * Whether HashKV covers a revision. It skips what a compaction would remove, and tombstones at the compaction itself.
    */
   isHashed(main: number, isTombstone: boolean, ordinal: number): boolean {
     if (main > this.compact) return true;
@@ -100,29 +98,27 @@ function isLive(state: number): boolean {
 const LANES = 4; // three hash words and the state
 const PARTS = 256;
 const PART_BITS = 8;
-/** Look-ups that are collected for one part before they are made. */
+/** The number of look-ups that are collected for one part before they are made. */
 const HELD = 1024;
 const FIRST_BITS = 6;
 const MAX_FILL = 0.7;
 /** 2^19 slots in each of 256 parts: some 94 million distinct keys, in 2 GiB. */
 const MAX_BITS = 19;
-/** The lowest bits of the third hash word are the note's. */
+/** The lowest bits of the third hash word hold the note. */
 const NOTE_MASK = 3;
 
 /**
- * What becomes of a key's state when it is met again; 0 is the state of a key that is new.
- * @param note Two bits, and `word` 32, as they were given for this meeting.
+ * Computes the next state of a key when it is seen. A new key has the state 0. `note` (two bits) and `word` (32 bits)
+ * are the values that were passed to `meet`.
  */
 export type NextState = (before: number, note: number, word: number) => number;
 
 /**
- * One u32 of state for each distinct user key, without keeping the keys: they are hashed to 94 bits with a seed drawn
- * anew for every index, so two of 50 million keys meet with a chance below 10^-12 and keys that do cannot be prepared.
- * 16 bytes a slot, filled to between 35 and 70 %: 23 to 46 bytes a key.
- *
- * The index is cut into parts that fit a processor's cache. Keys wait until there are many for one part, since a
- * look-up in a table of hundreds of megabytes takes longer than all the rest that is done for a key. Each key's
- * meetings keep their order.
+ * Keeps one u32 of state for each distinct user key, without keeping the keys. They are hashed to 94 bits with a random
+ * seed, so a collision among 50 million keys has a chance below 10^-12 and cannot be prepared. A slot has 16 bytes and
+ * the table is 35 to 70 % full, which makes 23 to 46 bytes per key. The index is split into parts that fit a
+ * processor's cache, and look-ups are batched per part, because a look-up in a huge table costs more than all other
+ * work on a key. The updates of each key stay in order.
  */
 export class KeyIndex {
   isFull = false;
@@ -140,8 +136,8 @@ export class KeyIndex {
   }
 
   /**
-   * Meets the key `key[from, to)`. Three lanes feed each other after each word, finished as MurmurHash3 does; the first
-   * is never 0, which marks a free slot.
+   * Queues an update for the key `key[from, to)`. The hash has three lanes that feed each other after each word, and is
+   * finished as in MurmurHash3. The first lane is never 0, which marks a free slot.
    */
   meet(key: Uint8Array, from: number, to: number, note: number, word: number): void {
     let a = this.seeds[0] as number;
@@ -178,7 +174,7 @@ export class KeyIndex {
     if (count + 1 === HELD) this.settle(part);
   }
 
-  /** Makes the look-ups that still wait. */
+  /** Makes the look-ups that are still queued. */
   finish(): void {
     for (let part = 0; part < PARTS; part++) this.settle(part);
   }
@@ -204,7 +200,7 @@ export class KeyIndex {
       const b = held[record + 1] as number;
       const noted = held[record + 2] as number;
       const c = (noted & ~NOTE_MASK) >>> 0;
-      let at = placeOf(a, bits) * LANES;
+      let at = slotIndex(a, bits) * LANES;
       while (table[at] !== 0 && (table[at] !== a || table[at + 1] !== b || table[at + 2] !== c))
         at = at + LANES === table.length ? 0 : at + LANES;
       if (table[at] === 0) {
@@ -220,8 +216,8 @@ export class KeyIndex {
   }
 }
 
-/** The bits behind those that chose the part: a table of twice the size holds its keys in the same order. */
-function placeOf(a: number, bits: number): number {
+/** Uses the bits after those that chose the part, so a table of twice the size keeps its keys in the same order. */
+function slotIndex(a: number, bits: number): number {
   return (a << PART_BITS) >>> (32 - bits);
 }
 
@@ -230,14 +226,14 @@ function grown(old: Uint32Array, bits: number): Uint32Array<ArrayBuffer> {
   for (let from = 0; from < old.length; from += LANES) {
     const a = old[from] as number;
     if (a === 0) continue;
-    let at = placeOf(a, bits) * LANES;
+    let at = slotIndex(a, bits) * LANES;
     while (table[at] !== 0) at = at + LANES === table.length ? 0 : at + LANES;
     for (let lane = 0; lane < LANES; lane++) table[at + lane] = old[from + lane] as number;
   }
   return table;
 }
 
-/** Up to three bytes, filled up with zeros: the length is part of the digest. */
+/** Pads the last one to three bytes with zeros, which is safe because the length is part of the digest. */
 function lastWord(key: Uint8Array, from: number, to: number): number {
   let word = 0;
   for (let i = to - 1; i >= from; i--) word = (word << 8) | (key[i] as number);
@@ -250,7 +246,7 @@ function mix(h: number): number {
   return h ^ (h >>> 16);
 }
 
-/** Bits numbered from 0 that grow as needed; unset bits cost nothing beyond the highest set one. */
+/** A bit set that grows as needed, up to its highest set bit. */
 class GrowingBits {
   private bytes = new Uint8Array(1 << 12);
   count = 0;

@@ -5,7 +5,7 @@ import type { PageFault, PageProblem } from '../../../../formats/bbolt/check.ts'
 import { BoltFile } from '../../../../formats/bbolt/file.ts';
 import type { FileSource } from '../../../../system/file-source.ts';
 import { DamageLog } from './damage-log.ts';
-import { currentRevision, lastMainOf, readMvcc, type MvccState } from './mvcc.ts';
+import { currentRevision, readLastRevision, readMvcc, type MvccState } from './mvcc.ts';
 import { scanDb, type DbScan } from './scan.ts';
 import { openBucket, readSchema, type DbSchema } from './schema.ts';
 import { crc32c } from '../../../../raft/native/crc32c.ts';
@@ -23,23 +23,21 @@ export interface EtcdDb extends Omit<DbSchema, 'compaction'> {
   liveKeys: number | null;
   /** HashKV at `revision`; null as `liveKeys`. Compare only where revision and compactRevision agree. */
   hash: number | null;
-  /** What the pass over a sound file counted besides; null at depth `log`, and where something was wrong. */
+  /** Further counts from the pass over an intact file. Null at depth `log`, or if anything was wrong. */
   scan: DbScan | null;
   findings: Finding[];
-  /** The first damage that makes the content incomplete; null when everything that was asked for could be read. */
+  /** The first damage that makes the content incomplete. Null if everything that was requested could be read. */
   problem: CorruptDataError | null;
-  /** The first of each kind that the format's own check found; null at depth `log`, which leaves it out. */
+  /** The first fault of each kind from the structural check. Null at depth `log`, which skips that check. */
   faults: PageFaults | null;
 }
 
 export type PageFaults = ReadonlyMap<PageFault, PageProblem>;
 
 export interface EtcdDbOptions {
-  /** `log` leaves out what needs every page: live keys, hash, the format's own check. */
+  /** `log` skips everything that needs all pages: live keys, the hash and the structural check. */
   depth: 'log' | 'full';
-  /**
-   * Revision to hash at instead of the current one, to compare members; from the compaction to the current revision.
-   */
+  /** The revision to hash at, for comparing members. It must be between the compaction and the current revision. */
   hashAt?: number;
   progress?: Progress;
 }
@@ -57,7 +55,8 @@ export function readEtcdDb(source: FileSource, options: EtcdDbOptions): EtcdDb {
   if (!hasBuckets(bolt, log))
     return { bolt, ...NOTHING, findings: log.close(), problem: log.problem, faults: firstOfEach(bolt.checkPages()) };
   const { compaction, ...schema } = readSchema(bolt, log);
-  const scan = options.depth === 'full' && options.hashAt === undefined ? scanOf(bolt, compaction, log, options) : null;
+  const scan =
+    options.depth === 'full' && options.hashAt === undefined ? scanIfIntact(bolt, compaction, log, options) : null;
   if (scan !== null)
     return { bolt, ...schema, ...scan.mvcc, scan, findings: log.close(), problem: log.problem, faults: new Map() };
   const state = readState(bolt, compaction, log, options);
@@ -119,8 +118,8 @@ function hasBuckets(bolt: BoltFile, log: DamageLog): boolean {
   }
 }
 
-/** Only of a file in which nothing was found so far. */
-function scanOf(
+/** Scans the file only if no problem has been found so far. */
+function scanIfIntact(
   bolt: BoltFile,
   compaction: DbSchema['compaction'],
   log: DamageLog,
@@ -131,9 +130,9 @@ function scanOf(
     const bucket = bolt.bucket('key');
     if (bucket === null) return null;
     const { progress } = options;
-    return scanDb(bolt, { compaction, lastMain: lastMainOf(bucket), ...(progress ? { progress } : {}) });
+    return scanDb(bolt, { compaction, lastMain: readLastRevision(bucket), ...(progress ? { progress } : {}) });
   } catch (error) {
-    if (error instanceof CorruptDataError) return null; // read row by row, it is told with its place
+    if (error instanceof CorruptDataError) return null; // the row-by-row reading reports it with its location
     throw error;
   }
 }
@@ -159,7 +158,7 @@ function readState(bolt: BoltFile, compaction: DbSchema['compaction'], log: Dama
     });
   }
   try {
-    return { ...unknown, revision: currentRevision(lastMainOf(bucket), compaction) };
+    return { ...unknown, revision: currentRevision(readLastRevision(bucket), compaction) };
   } catch (error) {
     if (!(error instanceof CorruptDataError)) throw error;
     log.page(error);
@@ -193,9 +192,9 @@ export interface SnapshotStatus {
 }
 
 /**
- * The hash of `etcdctl snapshot status` (etcd 3.5 etcdutl/snapshot/v3_snapshot.go Status): nothing is left out, so it
- * says whether two files hold the same rows, whatever their pages look like.
- * @throws {CorruptDataError} At the first page that cannot be read: a hash of a part would mislead.
+ * The hash of `etcdctl snapshot status` (etcd 3.5 etcdutl/snapshot/v3_snapshot.go Status). It covers all rows, so it
+ * shows whether two files have the same content, whatever their page layout is.
+ * @throws {CorruptDataError} At the first page that cannot be read, because a partial hash would mislead.
  */
 export function readSnapshotStatus(bolt: BoltFile): SnapshotStatus {
   let hash = 0;

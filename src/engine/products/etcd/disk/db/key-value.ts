@@ -28,7 +28,7 @@ export function u64be(bytes: Buffer, offset: number): number {
   return bytes.readUInt32BE(offset) * 2 ** 32 + bytes.readUInt32BE(offset + 4);
 }
 
-/** Where the user key lies in the bytes that hold a message. */
+/** The position of the user key in the bytes of a message. */
 export interface KeySpan {
   from: number;
   to: number;
@@ -41,8 +41,8 @@ export function userKeyOf(value: Buffer): Buffer | null {
 }
 
 /**
- * Writes where the user key of the `KeyValue` in `bytes[start, end)` lies into `into`; false when there is no such
- * message. All fields are stepped over, so a broken length anywhere shows.
+ * Finds the user key of the `KeyValue` in `bytes[start, end)` and stores its position in `into`. Returns false if the
+ * message is invalid. It steps over all fields, so that a broken length anywhere is noticed.
  */
 export function findUserKey(bytes: Uint8Array, start: number, end: number, into: KeySpan): boolean {
   into.from = into.to = start;
@@ -50,7 +50,7 @@ export function findUserKey(bytes: Uint8Array, start: number, end: number, into:
   while (at < end) {
     const tag = bytes[at++] as number;
     const wire = tag & 7;
-    if (tag >= 0x80 || tag < 8 || (wire !== 0 && wire !== 2)) return false; // fields 1 to 15, varint or bytes, are all there is
+    if (tag >= 0x80 || tag < 8 || (wire !== 0 && wire !== 2)) return false; // only fields 1 to 15 exist, as varint or bytes
     if (at >= end) return false;
     let number = bytes[at++] as number;
     if (number >= 0x80) {

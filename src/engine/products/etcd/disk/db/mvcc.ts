@@ -30,16 +30,13 @@ export interface MvccOptions {
   totalBytes?: number;
 }
 
-/**
- * Highest main revision in the bucket and the `meta` keys: what the server calls the current revision (etcd 3.5
- * mvcc/kvstore.go restore).
- */
+/** The current revision is the highest one in the bucket and the `meta` keys (etcd 3.5 mvcc/kvstore.go restore). */
 export function currentRevision(lastMain: number, { scheduled, finished }: Compaction): number {
   return Math.max(1, lastMain, scheduled, finished);
 }
 
 /** Main revision of the bucket's last key, 0 when it has none. @throws {CorruptDataError} */
-export function lastMainOf(bucket: BoltBucket): number {
+export function readLastRevision(bucket: BoltBucket): number {
   const key = bucket.lastKey();
   return key ? (decodeRevision(key)?.main ?? 0) : 0;
 }
@@ -94,7 +91,7 @@ class MvccReading {
 
   private current(): number {
     try {
-      return currentRevision(lastMainOf(this.bucket), this.compaction);
+      return currentRevision(readLastRevision(this.bucket), this.compaction);
     } catch (error) {
       this.lose(error);
       return Number.MAX_SAFE_INTEGER;
@@ -107,7 +104,7 @@ class MvccReading {
     this.log.page(error);
   }
 
-  /** Items in order with their revision; what is no revision key is reported and left out. */
+  /** Yields the items in order with their revision. An item whose key is not a revision is reported and skipped. */
   private *revisions(what: string): Generator<{ item: BoltItem; revision: Revision; ordinal: number }> {
     let ordinal = 0;
     let previous = { main: 0, sub: -1 };
@@ -165,7 +162,7 @@ class MvccReading {
     );
   }
 
-  /** Above the compaction main revisions follow each other, except across `--bump-revision` (an empty value). */
+  /** After the compaction, main revisions are consecutive, except across `--bump-revision` (an empty value). */
   private noteGap(item: BoltItem, { main }: Revision): void {
     const before = Math.max(this.lastMain, this.compact, 1);
     if (main <= before + 1 || item.value.length === 0 || !this.isWhole) return;

@@ -14,7 +14,7 @@ const TOMBSTONE_MARK = 0x74;
 const MAX_MAIN_HIGH = 2 ** 21;
 const TWO_32 = 2 ** 32;
 
-/** What one pass over a sound file tells. */
+/** The result of one pass over an intact file. */
 export interface DbScan {
   mvcc: MvccState;
   /** As `readSnapshotStatus` computes them. */
@@ -24,17 +24,16 @@ export interface DbScan {
 }
 
 export interface ScanOptions {
-  /** Revision of the last row, as the server starts from it. */
+  /** The revision of the last row, which the server starts from. */
   lastMain: number;
   compaction: Compaction;
   progress?: Progress;
 }
 
 /**
- * Checks the pages, follows the keys and computes both hashes in one pass, a page at a time and without an object for
- * any row; HashKV of a compacted file takes a second one, since only the first tells which rows it covers. Null when
- * anything at all is not as etcd writes it: then the file is read row by row (`readMvcc`, `checkPages`), which tells
- * what is wrong and where.
+ * Checks the pages, follows the keys and computes both hashes in one pass, without allocating an object per row. HashKV
+ * of a compacted file needs a second pass, because the first one determines which rows it covers. Returns null on any
+ * irregularity. The file is then read row by row (`readMvcc`, `checkPages`), which locates the problem.
  */
 export function scanDb(bolt: BoltFile, options: ScanOptions): DbScan | null {
   const scan = new Scan(bolt, options);
@@ -114,7 +113,7 @@ class Scan implements ContentVisitor {
     };
   }
 
-  /** False at the first row that is no revision after the one before, or no KeyValue message. */
+  /** Returns false at the first row that is out of order, or is not a KeyValue message. */
   private follow(bytes: Buffer, cells: LeafCells): boolean {
     const { keys, values, ends, count } = cells;
     const { span, generations } = this;
@@ -129,7 +128,7 @@ class Scan implements ContentVisitor {
       const sub = view.getUint32(at + 13);
       if (high >= MAX_MAIN_HIGH || view.getUint32(at + 9) !== 0) return false;
       if (main === this.main ? sub <= this.sub : main < this.main) return false;
-      // A gap above the compaction is worth a word, except where a restore raised the revision.
+      // A gap after the compaction has to be reported, unless a restore raised the revision.
       if (main > Math.max(this.main, this.compact, 1) + 1 && end > value) return false;
       if (!findUserKey(bytes, value, end, span)) return false;
       generations.add(bytes, span.from, span.to, main, isTombstone, this.ordinal++);
@@ -139,7 +138,7 @@ class Scan implements ContentVisitor {
     return true;
   }
 
-  /** HashKV over the rows that count, as many neighbours at a time as there are. */
+  /** Computes HashKV over the rows that count, hashing adjacent rows together. */
   private hashCompacted(): number {
     let hash = crc32c(Buffer.from('key'));
     let ordinal = 0;

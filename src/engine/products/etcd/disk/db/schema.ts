@@ -1,12 +1,12 @@
 import { CorruptDataError } from '../../../../errors.ts';
 import type { BoltFile } from '../../../../formats/bbolt/file.ts';
-import { hexId, hexIds, isJsonObject, parseExactJson, stringsOf } from '../json-bigint.ts';
+import { hexId, hexIds, isJsonObject, parseExactJson, stringItems } from '../json-bigint.ts';
 import type { BoltBucket, BoltItem } from '../../../../formats/bbolt/bucket.ts';
 import type { DamageLog } from './damage-log.ts';
 import { decodeRevision, u64be } from './key-value.ts';
 import type { Compaction } from './mvcc.ts';
 
-/** A member as the `members` bucket has it: a mirror of the truth before etcd 3.6, the truth itself from 3.6 on. */
+/** A member in the `members` bucket. The bucket is only a copy before etcd 3.6, and the authority from 3.6 on. */
 export interface DbMember {
   id: string;
   name: string | null;
@@ -20,7 +20,7 @@ export interface DbAlarm {
   alarm: 'NOSPACE' | 'CORRUPT' | string;
 }
 
-/** Everything of the backend but its keys (etcd 3.6 server/storage/schema; older versions keep a subset). */
+/** Everything in the backend except its keys (etcd 3.6 server/storage/schema). Older versions have a subset. */
 export interface DbSchema {
   /** Raft index applied to this backend. */
   consistentIndex: number | null;
@@ -39,12 +39,12 @@ export interface DbSchema {
   authEnabled: boolean;
 }
 
-/** More members, alarms or removed ids than any cluster has are damage or an attack; the rest is not read. */
+/** More members, alarms or removed ids than this mean damage or an attack, so the rest is not read. */
 const MAX_ROWS = 10_000;
 const MAX_JSON_BYTES = 1 << 20;
 const ALARMS: Record<string, string> = { '0': 'NONE', '1': 'NOSPACE', '2': 'CORRUPT' };
 
-/** Reads the small buckets. Damage goes to `log`; what cannot be read stays null or empty. */
+/** Reads the small buckets. Damage is reported to `log`, and unreadable fields stay null or empty. */
 export function readSchema(bolt: BoltFile, log: DamageLog): DbSchema {
   const meta = new Map<string, BoltItem>();
   eachRow(bolt, 'meta', log, (item) => meta.set(item.key.toString(), { ...item }));
@@ -62,8 +62,8 @@ export function readSchema(bolt: BoltFile, log: DamageLog): DbSchema {
     term: at(meta.get('term'), 'term'),
     confState: decodeConfState(meta.get('confState'), log),
     compaction: {
-      scheduled: mainOf(meta.get('scheduledCompactRev'), 'scheduledCompactRev', log),
-      finished: mainOf(meta.get('finishedCompactRev'), 'finishedCompactRev', log),
+      scheduled: readMainRevision(meta.get('scheduledCompactRev'), 'scheduledCompactRev', log),
+      finished: readMainRevision(meta.get('finishedCompactRev'), 'finishedCompactRev', log),
     },
     storageVersion: text(meta.get('storageVersion')),
     members,
@@ -141,19 +141,19 @@ function fields(log: DamageLog) {
   };
 }
 
-function mainOf(item: BoltItem | undefined, what: string, log: DamageLog): number {
+function readMainRevision(item: BoltItem | undefined, what: string, log: DamageLog): number {
   if (!item) return -1;
   return (decodeRevision(item.value) ?? bad(log, item, what))?.main ?? -1;
 }
 
-function jsonOf(item: BoltItem) {
+function parseJsonValue(item: BoltItem) {
   const value = item.value.length > MAX_JSON_BYTES ? undefined : parseExactJson(item.value.toString());
   return isJsonObject(value) ? value : null;
 }
 
 function decodeConfState(item: BoltItem | undefined, log: DamageLog): DbSchema['confState'] {
   if (!item) return null;
-  const json = jsonOf(item);
+  const json = parseJsonValue(item);
   const voters = json && hexIds(json['voters']);
   const learners = json && hexIds(json['learners']);
   return voters && learners ? { voters, learners } : bad(log, item, 'confState');
@@ -161,7 +161,7 @@ function decodeConfState(item: BoltItem | undefined, log: DamageLog): DbSchema['
 
 function decodeDowngrade(item: BoltItem | undefined, log: DamageLog): DbSchema['downgrade'] {
   if (!item) return null;
-  const json = jsonOf(item);
+  const json = parseJsonValue(item);
   if (!json) return bad(log, item, 'downgrade');
   const target = json['target-version'];
   return { targetVersion: typeof target === 'string' ? target : '', enabled: json['enabled'] === true };
@@ -169,7 +169,7 @@ function decodeDowngrade(item: BoltItem | undefined, log: DamageLog): DbSchema['
 
 function decodeMember(item: BoltItem, log: DamageLog): DbMember {
   const keyId = item.key.subarray(0, 32).toString();
-  const json = jsonOf(item);
+  const json = parseJsonValue(item);
   const id = json && hexId(json['id']);
   if (!json || !id) {
     bad(log, item, `member ${keyId}`);
@@ -180,8 +180,8 @@ function decodeMember(item: BoltItem, log: DamageLog): DbMember {
   return {
     id,
     name: typeof name === 'string' && name !== '' ? name : null,
-    peerUrls: stringsOf(json['peerURLs']),
-    clientUrls: stringsOf(json['clientURLs']),
+    peerUrls: stringItems(json['peerURLs']),
+    clientUrls: stringItems(json['clientURLs']),
     isLearner: json['isLearner'] === true,
   };
 }

@@ -29,7 +29,10 @@ export class BoltLog implements LogStore {
     };
     const bucket = BoltFile.open(source).bucket(LOGS_BUCKET);
     if (bucket === null) return;
-    for (const visit of bucket.cells({ onDamage, ...(range.from === undefined ? {} : { from: keyOf(range.from) }) })) {
+    for (const visit of bucket.cells({
+      onDamage,
+      ...(range.from === undefined ? {} : { from: encodeIndex(range.from) }),
+    })) {
       if (lost.length > 0) yield* lost.splice(0);
       const { page, cell } = visit;
       if (cell.isBucket) continue;
@@ -64,8 +67,8 @@ export class BoltLog implements LogStore {
 
   /** `before` is the last key read, or the first key of the lost page as its parent has it. */
   private lostPages(error: CorruptDataError, before: Buffer | null, after: Buffer | null, last: number): LogDamage {
-    const first = before && indexOf(before);
-    const end = after && indexOf(after);
+    const first = before && decodeIndex(before);
+    const end = after && decodeIndex(after);
     const fromIndex = first === null ? last + 1 : Math.max(first, last + 1);
     const toIndex = end === null || end <= fromIndex ? null : end - 1;
     return {
@@ -79,13 +82,13 @@ export class BoltLog implements LogStore {
   }
 }
 
-function keyOf(index: number): Buffer {
+function encodeIndex(index: number): Buffer {
   const key = Buffer.alloc(8);
   key.writeBigUInt64BE(BigInt(index));
   return key;
 }
 
-function indexOf(key: Buffer): number | null {
+function decodeIndex(key: Buffer): number | null {
   return indexIn(key, 0, key.length);
 }
 
@@ -104,10 +107,9 @@ interface Position {
 }
 
 /**
- * Of two meta pages one is lost: did it belong to the newest commit? Bolt never writes over pages that the commit
- * before still uses, so the entries of a newer one lie in the file and nothing leads to them. They were acknowledged,
- * since a commit ends with its meta page. Entries that a later leader had taken back lie there too, and have an older
- * term than the end of the log.
+ * Checks whether a lost meta page belonged to the newest commit. Bolt never overwrites pages that the previous commit
+ * uses, so the entries of a newer commit are still in the file, with nothing pointing to them. They were acknowledged,
+ * because a commit ends with its meta page. Entries that a later leader removed are there too, but have an older term.
  */
 export function lostCommit(source: FileSource, bolt: BoltFile): Finding[] {
   if (bolt.metas.every((meta) => meta.problem === null)) return [];

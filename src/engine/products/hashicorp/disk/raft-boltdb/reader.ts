@@ -42,14 +42,14 @@ function readParts(layout: RaftLayout, findings: Finding[], options: ReadOptions
   return parts;
 }
 
-/** Bolt makes a new database where there is no file or an empty one. Which file an embedder would open is unknown. */
+/** Bolt creates a new database if the file is missing or empty. For other services, the file's name is unknown. */
 function isGone({ program, root, log }: RaftLayout): boolean {
   if (program === 'hashicorp/raft') return false;
   return fileState(path.join(root, log)) !== 'other';
 }
 
 function withoutLog({ root, log }: RaftLayout, parts: StoreParts): StoreParts {
-  // Bolt makes the file where the link leads, if there is a directory for it.
+  // Bolt creates the file at the target of the link, if that directory exists.
   const target = danglingLink(path.join(root, log));
   if (target !== null && !isDirectory(path.dirname(path.resolve(root, path.dirname(log), target))))
     noteOpening(parts, { starts: false, says: 'no such file or directory', isReported: true });
@@ -72,7 +72,7 @@ function readFile(
   parts.torn ||= state.torn;
   parts.damaged ||= state.damaged;
   noteOpening(parts, state.opening);
-  if (file === layout.stable) parts.stable = stableOf(bolt);
+  if (file === layout.stable) parts.stable = readStable(bolt);
   if (file !== layout.log) return;
   if (bolt.bucket(LOGS_BUCKET) === null) throw new CorruptDataError(file, 0, 'it has no bucket logs');
   const lost = lostCommit(source, bolt);
@@ -83,7 +83,7 @@ function readFile(
   noteSecondHalf(bolt, layout, findings);
 }
 
-function stableOf(bolt: BoltFile): StableState {
+function readStable(bolt: BoltFile): StableState {
   try {
     return readStableState(bolt.bucket(STABLE_BUCKET), 'big-endian');
   } catch (error) {
@@ -115,7 +115,7 @@ function lostFile(
   const byteOffset = error instanceof CorruptDataError ? error.byteOffset : null;
   const problem = error instanceof CorruptDataError || error instanceof UnreadableError ? error.problem : error.message;
   parts.damaged = true;
-  noteOpening(parts, openingOf(path.join(layout.root, file), error));
+  noteOpening(parts, startOutcome(path.join(layout.root, file), error));
   if (file === layout.stable && parts.stable.isPending === true) parts.stable = lostStableState(problem);
   if (file === layout.log) parts.log = null;
   parts.refusal ??= `${file} cannot be opened: ${problem}`;
@@ -129,18 +129,15 @@ function lostFile(
   );
 }
 
-/**
- * What the server makes of a file that cannot be read; null where it goes on: of an empty one bolt makes a new
- * database.
- */
-function openingOf(file: string, error: InspectorError): ServerStart | null {
+/** How an unreadable file affects the start. Null for an empty file, which Bolt turns into a new database. */
+function startOutcome(file: string, error: InspectorError): ServerStart | null {
   if (isDirectory(file)) return { starts: false, says: 'is a directory' };
   if (fileState(file) === 'empty') return null;
-  return { starts: error instanceof CorruptDataError ? false : null, says: openingWords(error) };
+  return { starts: error instanceof CorruptDataError ? false : null, says: openingMessage(error) };
 }
 
-/** What boltdb says where both meta pages are bad (boltdb 1.3.1 db.go `validate`). */
-function openingWords(error: InspectorError): string | null {
+/** The message of boltdb if both meta pages are bad (boltdb 1.3.1 db.go `validate`). */
+function openingMessage(error: InspectorError): string | null {
   if (!(error instanceof BadMetasError)) return null;
   return error.faults.includes('magic')
     ? 'invalid database'

@@ -34,10 +34,7 @@ export interface Frame {
   bytes: Buffer;
 }
 
-/**
- * Why a walk ended: the end of the file, zeros (nothing written behind), a frame cut by the end of the file, or an
- * impossible header.
- */
+/** Why a walk ended. `zeros` means that nothing more was written, and `cut` that the file ends inside a frame. */
 export type StopReason = 'end of file' | 'zeros' | 'cut' | 'bad header';
 
 /** Walks frames through a sliding window; memory is one window or one frame, whichever is larger. */
@@ -107,7 +104,7 @@ export interface SegmentHeader {
   codec: number;
 }
 
-/** The file header, or why it is none. */
+/** Returns the file header, or why it is invalid. */
 export function readSegmentHeader(source: FileSource): SegmentHeader | string {
   const bytes = source.read(0, FILE_HEADER_BYTES);
   if (bytes.length < FILE_HEADER_BYTES) return 'it is shorter than its header';

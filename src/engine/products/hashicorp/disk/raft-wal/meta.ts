@@ -24,9 +24,7 @@ const segmentSchema = z
   .transform((s) => ({ ...s, sealed: s.SealTime !== UNSEALED, file: segmentFileName(s.BaseIndex, s.ID) }));
 const metaSchema = z.object({ NextSegmentID: counter, Segments: z.array(segmentSchema).max(MAX_SEGMENTS).nullable() });
 
-/**
- * One line of the segment list. `MinIndex` above `BaseIndex`: the front was truncated; `MaxIndex` counts once sealed.
- */
+/** One item of the segment list. `MinIndex` is above `BaseIndex` after a truncation. `MaxIndex` is set once sealed. */
 export type SegmentInfo = z.output<typeof segmentSchema>;
 
 export function segmentFileName(baseIndex: number, id: number): string {
@@ -42,8 +40,8 @@ export function parseSegmentFileName(name: string): { baseIndex: number; id: num
 }
 
 /**
- * The segment list as the library loads it; a string tells why there is none. @throws {CorruptDataError} From the bolt
- * pages.
+ * Returns the segment list as the library loads it, or why that fails.
+ * @throws {CorruptDataError} On damaged pages.
  */
 export function readSegmentList(bolt: BoltFile): SegmentInfo[] | string {
   const value = bolt.bucket(META_BUCKET)?.get(META_KEY) ?? null;
@@ -73,8 +71,8 @@ function listProblem(segments: readonly SegmentInfo[]): string | null {
 }
 
 /**
- * The list as the file names tell it, for a lost wal-meta.db. In order of creation (id); a segment ends where the next
- * one begins (a tail truncation leaves entries behind that are no longer valid), the last one is the tail.
+ * Rebuilds the list from the file names if wal-meta.db is lost. Segments are ordered by id, and each ends where the
+ * next one starts, because a tail truncation leaves invalid entries behind. The last segment is the tail.
  */
 export function guessSegmentList(names: readonly string[]): SegmentInfo[] {
   const found = names.flatMap((file) => {

@@ -44,7 +44,7 @@ function readParts(layout: RaftLayout, findings: Finding[], options: ReadOptions
   return parts;
 }
 
-/** The segment list, term and vote; null when the list is lost and has to be told from the file names. */
+/** Reads the segment list, the term and the vote. Returns null if the list is lost and has to be guessed. */
 function readMeta(
   layout: RaftLayout,
   parts: StoreParts,

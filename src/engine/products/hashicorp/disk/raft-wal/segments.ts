@@ -12,7 +12,7 @@ import {
   type StopReason,
 } from './frames.ts';
 
-/** Neighbouring batches whose commit checksums hold. The n-th entry frame from `from` has index `firstIndex` + n. */
+/** Consecutive batches with valid checksums. The n-th entry frame from `from` has the index `firstIndex` + n. */
 export interface WholePart {
   kind: 'whole';
   /** Bytes [from, to) of the file. */
@@ -23,8 +23,8 @@ export interface WholePart {
 }
 
 /**
- * A batch whose checksum does not hold, or bytes that are not frames. `entries` as far as frames tell, null when they
- * do not. `cause`: `torn` is an unfinished last write, which a crash leaves and which was never acknowledged.
+ * A batch with a bad checksum, or bytes that are not frames. `entries` is null if the frames do not show their number.
+ * The cause `torn` is an unfinished last write, which a crash leaves and which was never acknowledged.
  */
 export interface BrokenPart {
   kind: 'broken';
@@ -38,7 +38,7 @@ export interface BrokenPart {
 
 export type SegmentPart = WholePart | BrokenPart;
 
-/** What a segment file holds, told from its frames and checksums alone. */
+/** The content of a segment file, judged by its frames and checksums alone. */
 export interface SegmentSurvey {
   /** Size of the file. */
   bytes: number;
@@ -61,9 +61,9 @@ const MAX_PARTS = 10_000;
 const ZEROS = Buffer.alloc(FRAME_HEADER_BYTES);
 
 /**
- * Reads every frame of a segment and checks every commit, in sealed segments as well. The library checks the last
- * commit of the tail only (raft-wal v0.4.2 segment/writer.go `recoverFile`) and drops what follows the last good one
- * without a word; here a flipped bit, an overwritten header and an unfinished write are told apart.
+ * Reads every frame of a segment and checks every commit, also in sealed segments. The library checks only the last
+ * commit of the tail (raft-wal v0.4.2 segment/writer.go `recoverFile`), and silently drops what follows the last good
+ * one. This function distinguishes a flipped bit, an overwritten header and an unfinished write.
  */
 export function surveySegment(source: FileSource, baseIndex: number): SegmentSurvey {
   return new Surveyor(source, baseIndex).survey();
@@ -160,7 +160,7 @@ class Surveyor {
     });
   }
 
-  /** Whether nothing was written behind `offset`. */
+  /** Whether nothing was written after `offset`. */
   private isLast(offset: number): boolean {
     return (
       this.source.size <= offset ||
@@ -175,7 +175,7 @@ class Surveyor {
     this.crc = 0;
   }
 
-  /** After the frames broke off: notes what is lost there, and goes on at the next whole batch if there is one. */
+  /** Records what is lost where the frames break off, and continues at the next intact batch if there is one. */
   private resume(): boolean {
     const { stopped, offset } = this.walker;
     const found = this.result.parts.length < MAX_PARTS ? findNextBatch(this.source, offset) : null;
@@ -209,7 +209,7 @@ class Surveyor {
     if (typeof header !== 'string' && header.codec !== BINARY_CODEC) return null;
     const frame = new FrameWalker(this.source, offset).next();
     if (frame?.type !== FRAME.entry) return null;
-    const log = decodeBinaryLog(payloadOf(frame));
+    const log = decodeBinaryLog(framePayload(frame));
     return typeof log === 'string' || log.index < this.nextIndex ? null : log.index;
   }
 
@@ -222,7 +222,7 @@ function hex(crc: number): string {
   return crc.toString(16).padStart(8, '0');
 }
 
-export function payloadOf(frame: Frame): Buffer {
+export function framePayload(frame: Frame): Buffer {
   return frame.bytes.subarray(FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + frame.length);
 }
 
@@ -232,7 +232,7 @@ const MAX_CANDIDATES = 2048;
 const MAX_WALKED_BYTES = 256 << 20;
 const PROBE_WINDOW_BYTES = 16 << 10;
 
-/** Whether bytes [from, to) hold a run of zeros as only an unfinished write leaves. */
+/** Whether bytes [from, to) contain a run of zeros that only an unfinished write leaves. */
 function looksTorn(source: FileSource, from: number, to: number): boolean {
   let run = 0;
   for (const chunk of source.chunks(from, to)) {
@@ -245,8 +245,9 @@ function looksTorn(source: FileSource, from: number, to: number): boolean {
 }
 
 /**
- * The first batch behind `offset` whose checksum holds. A batch begins behind a commit frame, so every aligned word
- * that could be a commit frame is tried; a wrong guess is told by the CRC. Bounded, as bytes may imitate commit frames.
+ * Finds the first batch after `offset` with a valid checksum. A batch starts after a commit frame, so every aligned
+ * word that could be one is tried, and the CRC rejects wrong guesses. The search is bounded, because data can imitate
+ * them.
  */
 function findNextBatch(source: FileSource, offset: number): { from: number } | null {
   const budget = { candidates: MAX_CANDIDATES, bytes: MAX_WALKED_BYTES };
@@ -277,8 +278,8 @@ function isWholeBatch(source: FileSource, from: number, budget: { bytes: number 
 }
 
 /**
- * Whether the last thing written behind `offset` is a commit frame: then the batch was written whole, and a frame that
- * claims to reach past the end of the file has a damaged length.
+ * Whether the last thing written after `offset` is a commit frame. If so, the batch was written completely, and a frame
+ * that seems to exceed the file has a damaged length.
  */
 function endsInCommit(source: FileSource, offset: number): boolean {
   let ends = false;

@@ -6,10 +6,10 @@ import { toLogEntry } from '../raft-log.ts';
 import { BINARY_CODEC, decodeBinaryLog } from './codec.ts';
 import { FRAME, FrameWalker, type Frame, FILE_HEADER_BYTES, type SegmentHeader } from './frames.ts';
 import type { SegmentInfo } from './meta.ts';
-import { payloadOf, type SegmentPart, type SegmentSurvey, type WholePart, type BrokenPart } from './segments.ts';
+import { framePayload, type SegmentPart, type SegmentSurvey, type WholePart, type BrokenPart } from './segments.ts';
 import { finding, type Finding } from '../../../../model/finding.ts';
 
-/** A segment of the list with what its file holds; `survey` is the reason when the file cannot be read. */
+/** A listed segment with the survey of its file. If the file cannot be read, `survey` is the reason. */
 export interface SurveyedSegment {
   info: SegmentInfo;
   /** Path below the member's directory. */
@@ -109,7 +109,7 @@ function decodeFrame(frame: Frame, index: number, { info, name }: SurveyedSegmen
     reason,
   });
   if (info.Codec !== BINARY_CODEC) return damage(`codec ${info.Codec} belongs to an application and cannot be decoded`);
-  const log = decodeBinaryLog(payloadOf(frame));
+  const log = decodeBinaryLog(framePayload(frame));
   if (typeof log === 'string') return damage(`entry ${index} does not decode: ${log}`);
   if (log.index !== index) return damage(`the entry in the place of ${index} says index ${log.index}`);
   return toLogEntry(log, name, frame.offset, times);
@@ -140,13 +140,13 @@ const FROM_COPY = 'Bring the file back from a copy, or recover from another memb
 interface SegmentVerdict {
   torn: boolean;
   damaged: boolean;
-  /** Why the library would not open the log; it is silent about most damage. */
+  /** Why the library would refuse to open the log. It ignores most damage. */
   refusal: string | null;
 }
 
 /**
- * What is wrong with a segment beyond the entries it lost (those are log records). `tail` segments may end in an
- * unfinished write; a sealed one may not.
+ * Reports the problems of a segment other than lost entries, which are log records. Only the tail segment may end in an
+ * unfinished write.
  */
 export function segmentFindings(segment: SurveyedSegment, isTail: boolean, findings: Finding[]): SegmentVerdict {
   const { info, name, survey } = segment;
@@ -189,7 +189,9 @@ function unreadable(
   return { torn: false, damaged: true, refusal: isTail && !info.sealed ? null : `${name}: ${problem}` };
 }
 
-/** A tail cut inside its header: a crash right after its creation leaves that, but so does a lost file. */
+/**
+ * Reports a tail that ends inside its header. A crash right after its creation causes that, but so does a lost file.
+ */
 function cutTail({ info, name }: SurveyedSegment, bytes: number, findings: Finding[]): SegmentVerdict {
   const message =
     `the tail segment ${info.file} is ${bytes} bytes, shorter than its header: ` +
@@ -233,7 +235,7 @@ function brokenPart(
     return;
   }
   verdict.damaged = true;
-  if (part.entries !== 0) return; // told by the log record
+  if (part.entries !== 0) return; // the log record reports it
   findings.push(
     finding(
       'wal-batch-damaged',
