@@ -1,4 +1,5 @@
 import type { CheckLine } from '../model/check-line.ts';
+import { counted } from '../model/measure-words.ts';
 import { type MemberList, nameOf, toleranceOf } from './member-list.ts';
 import type { StateHash } from './cluster.ts';
 
@@ -22,7 +23,7 @@ export function clusterChecks(list: MemberList): CheckLine[] {
     {
       name: 'margin',
       ok: failuresTolerated > 0 ? true : null,
-      detail: `${voters} ${voters === 1 ? 'voter' : 'voters'}, ${failuresTolerated || 'none'} may fail`,
+      detail: `${counted(voters, 'voter')}, ${failuresTolerated || 'none'} may fail`,
     },
     { name: 'alarms', ok: alarms.length === 0, detail: alarms.length === 0 ? 'none' : alarms.join('; ') },
   ];

@@ -33,3 +33,8 @@ export function parseDuration(text: string): number {
   if (parts.length > 0 && whole === text && Number.isSafeInteger(Math.round(total))) return Math.round(total);
   throw new UsageError(`"${text}" is not a duration`, 'Write a number and a unit: 250ms, 5s, 2m, 1h');
 }
+
+/** Returns `1 voter` or `3 voters`. */
+export function counted(count: number, single: string, many = `${single}s`): string {
+  return `${count} ${count === 1 ? single : many}`;
+}

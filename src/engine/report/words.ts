@@ -1,5 +1,5 @@
 import type { DrillObjective, DrillTimeline } from '../model/drill-record.ts';
-import { showDuration } from '../model/measure-words.ts';
+import { counted, showDuration } from '../model/measure-words.ts';
 import { APPLIED, type ReportPage, type ReportTile } from '../model/report-page.ts';
 
 export type Tone = 'good' | 'bad' | 'caution';
@@ -83,9 +83,7 @@ export function secondsWords(ms: number): string {
   return ms < 600_000 ? `${(ms / 1000).toFixed(1)} s` : showDuration(ms);
 }
 
-export function counted(count: number, single: string, many = `${single}s`): string {
-  return `${count} ${count === 1 ? single : many}`;
-}
+export { counted };
 
 /** Returns the facts that identify a report, beginning with its date and id. */
 export function headFacts(page: ReportPage): ReportPage['facts'] {

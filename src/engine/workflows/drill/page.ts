@@ -2,6 +2,7 @@ import type { DrillObjective, DrillRecord, FollowUp } from '../../model/drill-re
 import type { ReportPage, ReportTile } from '../../model/report-page.ts';
 import { DEFAULT_KIND } from '../../products/index.ts';
 import { changeWords, missedWords, NOT_MEASURED, objectiveTitle, objectiveValue } from '../../report/words.ts';
+import { counted } from '../../model/measure-words.ts';
 
 const VERDICTS = { pass: 'PASS', fail: 'FAIL', 'could-not-run': 'COULD NOT RUN' } as const;
 const DAY_MS = 86_400_000;
@@ -25,7 +26,7 @@ export function pageOfDrill(record: DrillRecord, past: readonly DrillRecord[]): 
       { name: 'scenario', value: title === record.scenario ? null : record.scenario },
       { name: 'service', value: record.service },
       { name: 'environment', value: record.environment },
-      { name: 'engine', value: `${record.engine}, ${record.nodes} ${record.nodes === 1 ? 'process' : 'processes'}` },
+      { name: 'engine', value: `${record.engine}, ${counted(record.nodes, 'process', 'processes')}` },
       { name: 'cluster', value: record.cluster?.id ?? null },
       { name: 'seed', value: record.seed },
     ].flatMap(({ name, value }) => (value === null ? [] : [{ name, value }])),

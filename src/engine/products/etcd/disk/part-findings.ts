@@ -1,5 +1,6 @@
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
+import { counted } from '../../../model/measure-words.ts';
 import type { DataDir } from './data-dir.ts';
 import type { MemberParts } from './member-parts.ts';
 import type { Membership } from './membership.ts';
@@ -31,7 +32,7 @@ export function snapshotFindings(
   const [orphan, ...more] = snaps.filter(({ position, problem }) => problem === null && position.index > newest);
   if (orphan) {
     const { file, position } = orphan;
-    const others = more.length === 0 ? '' : `, nor ${more.length} older ${more.length === 1 ? 'one' : 'ones'}`;
+    const others = more.length === 0 ? '' : `, nor ${counted(more.length, 'older one')}`;
     const message =
       'the log does not name this snapshot ' +
       `(${position.term}/${position.index}) as committed${others}: etcd would not load it`;

@@ -1,4 +1,3 @@
-import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import { isIP } from 'node:net';
 import path from 'node:path';
@@ -15,6 +14,7 @@ import type { RaftServer } from '../disk/configuration.ts';
 import { raftBoltdbReader } from '../disk/raft-boltdb/reader.ts';
 import { rewriteBoltStore } from '../write/bolt-store.ts';
 import { snapshotId, writeSnapshot } from '../write/snapshot-files.ts';
+import { runSync } from '../../../system/process.ts';
 import { hostAdviceFor } from './host-advice.ts';
 import { addressProblem, isUuid } from './own-server.ts';
 
@@ -140,14 +140,13 @@ function checkConsul(directory: string, restored: RestoredConsul): CheckLine[] {
 function unpackState(file: string, into: string, shown: string): void {
   const fd = fs.openSync(into, 'wx', 0o600);
   try {
-    const done = spawnSync('tar', ['--extract', '--gzip', '--to-stdout', '--file', file, 'state.bin'], {
-      stdio: ['ignore', fd, 'pipe'],
-      encoding: 'utf8',
+    const done = runSync('tar', ['--extract', '--gzip', '--to-stdout', '--file', file, 'state.bin'], {
+      output: fd,
       env: { PATH: process.env['PATH'] ?? '/usr/bin:/bin', LC_ALL: 'C' },
     });
-    if (done.error !== undefined)
-      throw new UnreadableError(shown, `tar cannot be run: ${done.error.message}`, 'Install tar');
-    if (done.status !== 0)
+    if (done.startError !== null)
+      throw new UnreadableError(shown, `tar cannot be run: ${done.startError.message}`, 'Install tar');
+    if (done.code !== 0)
       throw new UnreadableError(
         shown,
         `tar cannot unpack it: ${done.stderr.split('\n')[0] ?? ''}`,

@@ -9,6 +9,7 @@ import type { LabMemberStatus } from '../../lab/orders.ts';
 import type { DrillFile } from '../drill-file.ts';
 import { type HistoryFile, type KvPort, type ProbePort, Traffic, pickOne } from '../traffic.ts';
 import type { Recorder } from '../timeline.ts';
+import { counted } from '../../../model/measure-words.ts';
 
 const SAMPLE_MS = 150;
 const PRECONDITION_MS = 60_000;
@@ -265,7 +266,7 @@ export abstract class ClusterStage {
   /** The progress message that is shown when the operator ends the run. */
   describeShutdown(): string {
     const { length } = this.members;
-    return `stopping ${length} ${length === 1 ? 'member' : 'members'} ...`;
+    return `stopping ${counted(length, 'member')} ...`;
   }
 
   /** Stops the clients and the members. The directory is kept. */

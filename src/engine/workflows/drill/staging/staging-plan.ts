@@ -10,6 +10,7 @@ import { writesKeys } from '../engines.ts';
 import { STAGING_PREFIX } from './staging-keys.ts';
 import { commandText } from '../../../model/command.ts';
 import { productNamed } from '../../../products/index.ts';
+import { counted } from '../../../model/measure-words.ts';
 
 /** A smaller cluster cannot survive the loss of one member. */
 const LEAST_VOTERS = 3;
@@ -106,7 +107,7 @@ function refuseUnhealthy(list: MemberList): void {
   if (voters < LEAST_VOTERS)
     throw new RefusedError(
       'margin-lost',
-      `with ${voters} ${voters === 1 ? 'voter' : 'voters'} the cluster loses its quorum as soon as one is stopped`,
+      `with ${counted(voters, 'voter')} the cluster loses its quorum as soon as one is stopped`,
       `A drill needs ${LEAST_VOTERS} voters`,
     );
   const [alarm] = list.alarms ?? [];

@@ -2,7 +2,7 @@ import type { LogIndex } from '../../../raft/core/types.ts';
 import type { DoubtSummary, Evidence } from '../../../model/evidence.ts';
 import type { LossReport, LossVerdict } from '../../../model/pick-report.ts';
 import type { OperatorFacts } from './facts.ts';
-import { showList } from '../../../model/measure-words.ts';
+import { counted, showList } from '../../../model/measure-words.ts';
 import { storeNamed } from '../../../products/index.ts';
 import type { ProofReport } from './proof.ts';
 import type { Ranking } from './rank.ts';
@@ -144,7 +144,7 @@ function votersRead(question: LossQuestion): string {
   const weakest = question.proof.weakest;
   if (weakest?.counted === 0 && question.nameless > 0)
     return (
-      `${question.nameless} ${question.nameless === 1 ? 'disk' : 'disks'} read, but not which of the ` +
+      `${counted(question.nameless, 'disk')} read, but not which of the ` +
       `${weakest.voters} voters wrote ${question.nameless === 1 ? 'it' : 'them'}`
     );
   return weakest ? `${weakest.counted} of ${weakest.voters} voters read` : 'no configuration could be read';
@@ -347,7 +347,7 @@ export function describeEntries(doubt: DoubtSummary, showKey: (key: string) => s
   const ops = doubt.ops.slice(0, SHOWN_OPERATIONS).map(({ op, entries }) => `${entries} ${plural(op, entries)}`);
   if (ops.length === 0) return null;
   const others = doubt.ops.slice(SHOWN_OPERATIONS).reduce((sum, { entries }) => sum + entries, 0);
-  if (others > 0) ops.push(`${others} ${others === 1 ? 'other' : 'others'}`);
+  if (others > 0) ops.push(counted(others, 'other'));
   const shown = doubt.prefixes.slice(0, 2).map(({ prefix }) => showKey(prefix));
   const under = shown.length > 0 ? ` under ${shown.join(', ')}${doubt.prefixes.length > 2 ? ' and others' : ''}` : '';
   return `${ops.join(', ')}${others > 0 && under !== '' ? ',' : ''}${under}`;

@@ -3,6 +3,7 @@ import type { MemberReport } from '../../../model/member-report.ts';
 import { commandText } from '../../../model/command.ts';
 import { hasCorruptAlarm, labels, type Survey } from './survey.ts';
 import { storeNamed } from '../../../products/index.ts';
+import { counted } from '../../../model/measure-words.ts';
 
 /** The result of comparing the members' state machines. */
 export interface StateComparison {
@@ -103,7 +104,7 @@ export function stateDifference(a: MemberReport, b: MemberReport): string | null
   if (areCounters && high - low > applied)
     return (
       `do not share one history: ${second.label} is ${high - low} revisions further, ` +
-      `and applied ${applied} ${applied === 1 ? 'entry' : 'entries'} more`
+      `and applied ${counted(applied, 'entry', 'entries')} more`
     );
   const [mine, theirs] = [a.state?.hash ?? null, b.state?.hash ?? null];
   if (mine === null || theirs === null || mine === theirs || !isAtSamePoint(a, b)) return null;

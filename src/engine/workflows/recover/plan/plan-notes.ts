@@ -1,6 +1,7 @@
 import type { LossReport } from '../../../model/pick-report.ts';
 import type { PlannedMember } from '../../../model/plan.ts';
 import { quorumOf } from '../../../raft/core/types.ts';
+import { counted } from '../../../model/measure-words.ts';
 
 export interface NoteFacts {
   readonly members: readonly PlannedMember[];
@@ -38,10 +39,7 @@ function decisionNotes({ loss, inDoubt, keepTo, lastIndex, keepsCommit }: NoteFa
 /** `3 voters: quorum 2, 1 may fail`. */
 export function marginWords(voters: number): string {
   const margin = voters - quorumOf(voters);
-  return (
-    `${voters} ${voters === 1 ? 'voter' : 'voters'}: quorum ${quorumOf(voters)}, ` +
-    `${margin === 0 ? 'none' : margin} may fail`
-  );
+  return `${counted(voters, 'voter')}: quorum ${quorumOf(voters)}, ` + `${margin === 0 ? 'none' : margin} may fail`;
 }
 
 function sizeNotes({ members, targetMembers }: NoteFacts): string[] {

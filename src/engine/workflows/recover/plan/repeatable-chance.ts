@@ -2,9 +2,11 @@ import crypto from 'node:crypto';
 import fs from 'node:fs';
 import os from 'node:os';
 import { listFiles } from '../../../system/tree.ts';
+import { readProcFile } from '../../../system/proc.ts';
 import { memberOps, memberScope } from './data-directory.ts';
 
 /** It changes at each boot. Two machines cloned from one image have the same files, and must not draw the same ids. */
+/** Only Linux has it. Elsewhere, the other inputs tell machines apart. */
 const BOOT_ID = '/proc/sys/kernel/random/boot_id';
 
 /**
@@ -31,7 +33,14 @@ function computeSeed(dataDir: string, scope: string[] | null, decided: unknown):
   return crypto
     .createHash('sha256')
     .update(
-      JSON.stringify([bootId(), os.hostname(), fs.realpathSync(dataDir), directoryIdentity(dataDir), files, decided]),
+      JSON.stringify([
+        readProcFile(BOOT_ID) ?? '',
+        os.hostname(),
+        fs.realpathSync(dataDir),
+        directoryIdentity(dataDir),
+        files,
+        decided,
+      ]),
     )
     .digest();
 }
@@ -40,12 +49,4 @@ function computeSeed(dataDir: string, scope: string[] | null, decided: unknown):
 function directoryIdentity(dataDir: string): string {
   const { dev, ino, birthtimeNs, ctimeNs } = fs.statSync(dataDir, { bigint: true });
   return [dev, ino, birthtimeNs, ctimeNs].join(' ');
-}
-
-function bootId(): string {
-  try {
-    return fs.readFileSync(BOOT_ID, 'utf8');
-  } catch {
-    return ''; // another system: the rest tells machines apart
-  }
 }
