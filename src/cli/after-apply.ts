@@ -20,7 +20,7 @@ import type { ApplyRefusal } from '../engine/model/apply-report.ts';
 
 /**
  * The command that checks the running result; null if no adapter knows such clusters.
- * @param dataDir Where the result lies: it holds the member's own client URL.
+ * @param dataDir The recovered data directory, which holds the member's own client URL.
  */
 export async function verifyCommand(
   plan: RecoveryPlan,
@@ -39,8 +39,8 @@ export async function verifyCommand(
 }
 
 /**
- * The flags that reach the running result, where the plan or its data say so. Null where they do not: a program acts on
- * what it connects to, so nothing is guessed for it.
+ * The flags that reach the recovered member, or null if neither the plan nor the data gives them. Nothing is guessed,
+ * because a runbook changes the cluster that it connects to.
  */
 export async function reachedWith(plan: RecoveryPlan): Promise<ConnectionFlags | null> {
   const lab = labFlags(plan);
@@ -82,7 +82,7 @@ export function productFindings(plan: RecoveryPlan): Finding[] {
   return findProduct(plan)?.recovery.planFindings(plan) ?? [];
 }
 
-/** What the operator must not miss about the result of a plan. */
+/** All warnings about the result of a plan. */
 export function resultFindings(plan: RecoveryPlan): Finding[] {
   return [...productFindings(plan), ...kubernetesFindings(plan.kubernetes), ...keptAlarmFindings(plan.alarms)];
 }

@@ -5,9 +5,7 @@ import type { RecoveryPlan } from '../engine/model/plan.ts';
 import { withoutCredentials } from '../engine/model/secrets.ts';
 import { type ApplyWorld, REAL_WORLD } from '../engine/workflows/recover/apply/world.ts';
 import { findProduct } from '../engine/products/index.ts';
-import { clientEnvironment } from './client-environment.ts';
-import { readPem, readToken } from './credential-files.ts';
-import { checkEndpoint, withTls } from './endpoints.ts';
+import { clientEnvironment, readPem, readToken, checkEndpoint, withTls } from './client-environment.ts';
 import { flagsIn, splitCommas, type Values } from './flags.ts';
 
 const { certificates, text, texts } = flagsIn('CONNECTION TO THE OTHER MEMBERS');

@@ -1,13 +1,16 @@
+import fs from 'node:fs';
 import { isMainThread } from 'node:worker_threads';
 import { Command, type Interfaces } from '@oclif/core';
 import {
+  UsageError,
   DeclinedError,
   type ExitCode,
   exitName,
   type InspectorError,
   UnreachableError,
-  UsageError,
 } from '../engine/errors.ts';
+import { hideSecretsIn } from '../engine/model/secrets.ts';
+import { toJson } from './json-stream.ts';
 import type { Answer } from './answer.ts';
 import { type Run, toFailure } from './failure.ts';
 import { type Format, globalFlags } from './flags.ts';
@@ -16,7 +19,39 @@ import { showDuration } from './measure.ts';
 import { present, presentFailure } from './present.ts';
 import { createProgressDisplay, type ProgressDisplay } from './progress.ts';
 import type { Redaction } from './escape.ts';
-import { RunLog } from './run-log.ts';
+
+/** Appends what a run did to a file, one JSON document per line, for `--log-file`. */
+class RunLog {
+  private constructor(private readonly fd: number | undefined) {}
+
+  static none(): RunLog {
+    return new RunLog(undefined);
+  }
+
+  /** @throws {UsageError} When the file cannot be appended to. */
+  static open(file: string): RunLog {
+    try {
+      return new RunLog(
+        fs.openSync(
+          file,
+          fs.constants.O_WRONLY | fs.constants.O_APPEND | fs.constants.O_CREAT | fs.constants.O_NONBLOCK,
+          0o600,
+        ),
+      );
+    } catch (error) {
+      throw new UsageError(
+        `--log-file ${file} cannot be written: ${(error as NodeJS.ErrnoException).code ?? 'failed'}`,
+        'Choose a file in a directory that you can write to',
+        { cause: error },
+      );
+    }
+  }
+
+  add(level: 'info' | 'warn' | 'error', event: string, fields: Record<string, unknown> = {}): void {
+    if (this.fd === undefined) return;
+    fs.writeSync(this.fd, `${toJson({ time: new Date().toISOString(), level, event, ...hideSecretsIn(fields) })}\n`);
+  }
+}
 
 /** The global flags as parsed. */
 export interface Globals {
@@ -171,5 +206,47 @@ export abstract class BaseCommand<T> extends Command {
 
   private endEarly(reason: EarlyEnd): void {
     void this.fail(this.earlyError(reason)).finally(() => process.exit());
+  }
+}
+
+/** A command that streams output until it is stopped. Ctrl-C is its normal end. */
+export abstract class StreamCommand<T> extends BaseCommand<T> {
+  private readonly stopping = new AbortController();
+
+  /** Aborted by Ctrl-C, and by whatever else ends the stream. */
+  protected get stopped(): AbortSignal {
+    return this.stopping.signal;
+  }
+
+  protected stop(): void {
+    this.stopping.abort();
+  }
+
+  /** Lets the stream run until `--timeout`, if that was given. */
+  protected stopAtTimeout(): void {
+    const { timeout } = this.globals;
+    if (timeout !== undefined) setTimeout(() => this.stop(), timeout).unref();
+  }
+
+  /** A stream that was told to stop may still wait for a call that hangs. */
+  protected override answerTimeout(): void {
+    if (this.stopped.aborted) process.exit(0);
+    super.answerTimeout();
+  }
+
+  protected override answerInterrupts(): () => void {
+    let times = 0;
+    const onInterrupt = (): void => {
+      times += 1;
+      // A second Ctrl-C exits without waiting for a call that hangs.
+      if (times > 1) process.exit(0);
+      this.stop();
+    };
+    process.on('SIGINT', onInterrupt);
+    process.on('SIGTERM', onInterrupt);
+    return () => {
+      process.off('SIGINT', onInterrupt);
+      process.off('SIGTERM', onInterrupt);
+    };
   }
 }

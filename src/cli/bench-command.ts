@@ -15,19 +15,15 @@ import { PRODUCTS } from '../engine/products/index.ts';
 import { KV_MAX_VALUE_BYTES } from '../engine/raft/native/kv-command.ts';
 import type { Answer } from './answer.ts';
 import { BaseCommand } from './base-command.ts';
-import { durationFlag, sizeFlag, type Values } from './flags.ts';
+import { durationFlag, outputFlag, sizeFlag, textFlag, type Values } from './flags.ts';
 import { phaseLines, toolProgram } from './lab-frame.ts';
 import { createProgressDisplay } from './progress.ts';
 import { benchLines } from './render/bench.ts';
 
 /** The flags of every benchmark. */
 export const benchFlags = {
-  output: Flags.string({
-    char: 'o',
-    helpValue: '<file>',
-    summary: 'Save the result to a new file, for use as a baseline',
-  }),
-  baseline: Flags.string({ helpValue: '<file>', summary: 'Exit 10 when the result is worse than this earlier one' }),
+  output: outputFlag('<file>', 'Save the result to a new file, for use as a baseline'),
+  baseline: textFlag('<file>', 'Exit 10 when the result is worse than this earlier one'),
   tolerance: Flags.integer({
     min: 0,
     max: 99,
@@ -35,10 +31,7 @@ export const benchFlags = {
     helpValue: '<percent>',
     summary: 'How much worse than the baseline the result may be',
   }),
-  scratch: Flags.string({
-    helpValue: '<dir>',
-    summary: 'Where the members keep their data (default: the directory for temporary files)',
-  }),
+  scratch: textFlag('<dir>', 'Where the members keep their data (default: the directory for temporary files)'),
 };
 
 export const membersFlag = (options: readonly string[], standard: string) =>
@@ -126,9 +119,7 @@ export abstract class BenchCommand extends BaseCommand<BenchRecord> {
     if (output !== undefined) keep(output, record);
     return {
       data: record,
-      findings: [],
       exits: record.verdict === 'fail' ? [EXIT['objective-missed']] : [],
-      next: [],
       screen: (style) => benchLines(record, style),
     };
   }

@@ -89,6 +89,15 @@ function checkConfirmation(confirm: string, clusterId: string): void {
   }
 }
 
+/** Asks one question on stderr. Call it only on a terminal. It rejects if the operator presses Ctrl-C. */
+export async function promptFor<T>(
+  question: { type: 'input'; message: string } | { type: 'confirm'; message: string; default: false },
+): Promise<T> {
+  const { default: inquirer } = await import('inquirer');
+  const prompt = inquirer.createPromptModule({ output: process.stderr });
+  return (await prompt([{ ...question, name: 'answer' }]))['answer'] as T;
+}
+
 const TERMINAL: Prompter = {
   // The prompt library waits forever on a closed stdin and accepts a piped answer as if it were typed, so it is used
   // only on a terminal.
@@ -100,11 +109,8 @@ const TERMINAL: Prompter = {
     for (const line of preview(errorStyle)) writeError(`${escapeLine(line, errorColour)}\n`);
   },
   async ask(question) {
-    const { default: inquirer } = await import('inquirer');
-    const prompt = inquirer.createPromptModule({ output: process.stderr });
     try {
-      const { typed } = await prompt<{ typed: string }>([{ type: 'input', name: 'typed', message: question }]);
-      return typed;
+      return await promptFor<string>({ type: 'input', message: question });
     } catch (cause) {
       throw new DeclinedError('not confirmed; nothing was changed', '', { cause });
     }

@@ -52,7 +52,6 @@ export async function orderLab(dir: string, order: Order, timeoutMs?: number): P
 export function labAnswer<T extends LabStatus>(data: T, next: Command[], headline?: string): Answer<T> {
   return {
     data,
-    findings: [],
     next,
     *screen(style) {
       if (headline !== undefined) yield headline;

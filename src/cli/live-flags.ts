@@ -3,9 +3,16 @@ import { UsageError } from '../engine/errors.ts';
 import { CLUSTER_KINDS, DEFAULT_KIND, PREFERRED_KIND, productNamed, PRODUCTS } from '../engine/products/index.ts';
 import type { Connection } from '../engine/live/connection.ts';
 import type { ClusterKind, LiveCluster } from '../engine/live/cluster.ts';
-import { type ClientEnvironment, clientEnvironment, isNamedIn } from './client-environment.ts';
-import { readPem, readToken, renewableToken } from './credential-files.ts';
-import { checkEndpoint, withTls } from './endpoints.ts';
+import {
+  type ClientEnvironment,
+  clientEnvironment,
+  isNamedIn,
+  readPem,
+  readToken,
+  renewableToken,
+  checkEndpoint,
+  withTls,
+} from './client-environment.ts';
 import { flagsIn, givenFlags, splitCommas, type Values } from './flags.ts';
 import type { ConnectionFlags } from '../engine/model/command.ts';
 

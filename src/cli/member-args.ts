@@ -2,7 +2,7 @@ import { Args } from '@oclif/core';
 import { UsageError } from '../engine/errors.ts';
 import type { ClusterKind } from '../engine/live/cluster.ts';
 import { DEFAULT_KIND, PREFERRED_KIND, productNamed } from '../engine/products/index.ts';
-import { refuseCredentials } from './endpoints.ts';
+import { refuseCredentials } from './client-environment.ts';
 import { commandText } from '../engine/model/command.ts';
 
 export const memberIdArg = Args.string({ required: true, description: 'Member id; for etcd its name or id' });

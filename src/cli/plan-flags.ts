@@ -2,7 +2,7 @@ import { Flags, type Interfaces } from '@oclif/core';
 import type { RecoveryPlan } from '../engine/model/plan.ts';
 import { type Finding, finding } from '../engine/model/finding.ts';
 import { UsageError } from '../engine/errors.ts';
-import { refuseCredentials } from './endpoints.ts';
+import { refuseCredentials } from './client-environment.ts';
 import { flagsIn, givenFlags, splitCommas, type Values } from './flags.ts';
 
 const helpGroup = 'PLAN';

@@ -10,7 +10,7 @@ import { type MembershipRequest, planMembership } from '../engine/workflows/memb
 import { canBeAsked, ownApi } from '../engine/workflows/recover/plan-product.ts';
 import type { RecoveryPlan } from '../engine/model/plan.ts';
 import { withoutCredentials } from '../engine/model/secrets.ts';
-import { refuseCredentials } from './endpoints.ts';
+import { refuseCredentials } from './client-environment.ts';
 import { recoveryRunbook } from '../engine/workflows/runbook/recovery-runbook.ts';
 import { replaceRunbook } from '../engine/workflows/runbook/replace-runbook.ts';
 import { type Blank, blank, type Runbook, blanksIn, plainIntro } from '../engine/workflows/runbook/runbook.ts';

@@ -9,6 +9,7 @@ import { isTerminal, writeError } from './output.ts';
 import { stepHead } from './render/runbook.ts';
 import { PROGRAM } from '../engine/model/command.ts';
 import { shellQuote } from '../engine/model/shell-quote.ts';
+import { promptFor } from './consent.ts';
 
 /** What a run says while it works, on stderr: each step as it begins, and what its commands print. */
 export function createRunbookReporter(
@@ -70,16 +71,8 @@ export function checkSteps(flag: string, ids: readonly string[], steps: readonly
 /** Asks on a terminal; null when there is none, or when nothing was typed. */
 export async function askOperator(question: string): Promise<string | null> {
   if (!isTerminal(0) || !isTerminal(2)) return null;
-  const { default: inquirer } = await import('inquirer');
-  const prompt = inquirer.createPromptModule({ output: process.stderr });
-  try {
-    const { typed } = await prompt<{ typed: string }>([
-      { type: 'input', name: 'typed', message: escapeControl(question) },
-    ]);
-    return typed;
-  } catch {
-    return null; // Ctrl-C at the question
-  }
+  // Ctrl-C at the question counts as no answer.
+  return promptFor<string>({ type: 'input', message: escapeControl(question) }).catch(() => null);
 }
 
 /**

@@ -5,7 +5,7 @@ import { liveFlags } from '../../cli/live-flags.ts';
 import { writeError } from '../../cli/output.ts';
 import { kvEventLine } from '../../cli/render/cluster.ts';
 import { escapeControl } from '../../cli/escape.ts';
-import { StreamCommand } from '../../cli/stream-command.ts';
+import { StreamCommand } from '../../cli/base-command.ts';
 import { jsonValue } from '../../cli/kv-args.ts';
 import type { KvEvent } from '../../engine/raft/native/kv-query.ts';
 

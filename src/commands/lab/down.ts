@@ -32,7 +32,6 @@ export default class LabDown extends BaseCommand<LabDownReport> {
     const inspect = command('inspect timeline', data);
     return {
       data: { dir: flags.dir, clusterId: before.clusterId, changed: wasRunning || isPurged, purged: isPurged, data },
-      findings: [],
       next: isPurged ? [] : [inspect, command('lab up', [], labFlags(flags.dir))],
       *screen(style) {
         const left = isPurged ? `${flags.dir} removed` : `data kept in ${flags.dir}`;

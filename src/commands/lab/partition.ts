@@ -1,7 +1,7 @@
 import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { durationFlag, REPEATABLE, sizeFlag } from '../../cli/flags.ts';
+import { durationFlag, REPEATABLE, sizeFlag, textFlag, textsFlag } from '../../cli/flags.ts';
 import { labAnswer, labDirFlag, labFlags, orderLab } from '../../cli/lab-frame.ts';
 import { UsageError } from '../../engine/errors.ts';
 import type { LabStatus } from '../../engine/workflows/lab/orders.ts';
@@ -32,12 +32,9 @@ them all. Clients connect to members directly and are not affected.`;
       helpValue: '<id>',
       summary: 'Cut this member off from all others',
     }),
-    groups: Flags.string({ helpValue: '<a,b/c>', summary: 'Let members reach only the others in their group' }),
-    bridge: Flags.string({
-      helpValue: '<id>',
-      summary: 'Split the other members in two (or into --groups); only this member reaches both sides',
-    }),
-    'one-way': Flags.string({ ...REPEATABLE, helpValue: '<a:b>', summary: 'Block messages from a to b' }),
+    groups: textFlag('<a,b/c>', 'Let members reach only the others in their group'),
+    bridge: textFlag('<id>', 'Split the other members in two (or into --groups); only this member reaches both sides'),
+    'one-way': textsFlag('<a:b>', 'Block messages from a to b'),
     mode: Flags.option({ options: ['cut', 'stall'] as const })({ summary: 'How links break (default cut)' }),
     delay: durationFlag({ summary: 'Delay to add in each direction' }),
     jitter: durationFlag({ summary: 'Random extra delay, up to this much' }),

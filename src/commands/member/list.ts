@@ -6,7 +6,7 @@ import { liveFlags, type OpenedCluster } from '../../cli/live-flags.ts';
 import { parseDuration } from '../../cli/measure.ts';
 import { WatchMemory, memberListLines, prometheusLines } from '../../cli/render/cluster.ts';
 import { isTerminal } from '../../cli/output.ts';
-import { StreamCommand } from '../../cli/stream-command.ts';
+import { StreamCommand } from '../../cli/base-command.ts';
 import { EXIT, type ExitCode, InspectorError, UsageError } from '../../engine/errors.ts';
 import type { ClusterKind } from '../../engine/live/cluster.ts';
 import { productNamed } from '../../engine/products/index.ts';

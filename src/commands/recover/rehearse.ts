@@ -1,5 +1,4 @@
 import path from 'node:path';
-import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { CaseCommand, caseFlags, planArg } from '../../cli/case-command.ts';
 import { escapeControl } from '../../cli/escape.ts';
@@ -18,6 +17,7 @@ import { encryptionFlags, parseKeySource } from '../../cli/encryption-flags.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { commandText, withFlags } from '../../engine/model/command.ts';
 import { planCommand } from '../../engine/workflows/recover/commands.ts';
+import { textFlag } from '../../cli/flags.ts';
 
 export default class RecoverRehearse extends CaseCommand<RehearsalReport> {
   static override summary = 'Try the plan on a copy, with a real server';
@@ -38,18 +38,9 @@ offline checks passed but no server is available to run the copy.`;
   ];
   static override args = { plan: planArg };
   static override flags = {
-    data: Flags.string({
-      helpValue: '<dir>',
-      summary: 'Data directory of the source, if it differs from the one in the plan',
-    }),
-    scratch: Flags.string({
-      helpValue: '<dir>',
-      summary: 'Where to make the copy (default: the directory for temporary files)',
-    }),
-    binary: Flags.string({
-      helpValue: '<file>',
-      summary: 'The etcd or Consul binary to start (default: ETCD_BINARY or CONSUL_BINARY, then PATH)',
-    }),
+    data: textFlag('<dir>', 'Data directory of the source, if it differs from the one in the plan'),
+    scratch: textFlag('<dir>', 'Where to make the copy (default: the directory for temporary files)'),
+    binary: textFlag('<file>', 'The etcd or Consul binary to start (default: ETCD_BINARY or CONSUL_BINARY, then PATH)'),
     ...caseFlags,
     ...encryptionFlags,
   };

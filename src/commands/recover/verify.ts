@@ -1,7 +1,6 @@
-import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { CaseCommand, caseFlags, planArg } from '../../cli/case-command.ts';
-import { durationFlag, REPEATABLE } from '../../cli/flags.ts';
+import { durationFlag, textsFlag } from '../../cli/flags.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { verifyAnswer } from '../../cli/verify-answer.ts';
 import type { VerifyReport } from '../../engine/model/verify-report.ts';
@@ -24,11 +23,7 @@ member answers, and 11 if an endpoint could not be read or a check was not permi
   ];
   static override args = { plan: planArg };
   static override flags = {
-    check: Flags.string({
-      ...REPEATABLE,
-      helpValue: '<command>',
-      summary: 'Your own check: a shell command that exits 0 on success; may be repeated',
-    }),
+    check: textsFlag('<command>', 'Your own check: a shell command that exits 0 on success; may be repeated'),
     'check-timeout': durationFlag({ summary: 'Time limit for each --check (default 1m)' }),
     ...caseFlags,
     ...liveFlags,

@@ -2,7 +2,7 @@ import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { ChangeCommand } from '../../cli/change-command.ts';
 import { changeFlags } from '../../cli/consent.ts';
-import { REPEATABLE } from '../../cli/flags.ts';
+import { textsFlag } from '../../cli/flags.ts';
 import { toolProgram } from '../../cli/lab-frame.ts';
 import { runbookLines } from '../../cli/render/runbook.ts';
 import { openRunbook, type OpenedRunbook } from '../../cli/runbook-file.ts';
@@ -45,21 +45,9 @@ recorded in the journal.`;
   static override flags = {
     execute: changeFlags.execute,
     step: Flags.boolean({ summary: 'Run one step, then stop' }),
-    answer: Flags.string({
-      ...REPEATABLE,
-      helpValue: '<step>=<text>',
-      summary: 'Answer the question of a step; may be repeated',
-    }),
-    skip: Flags.string({
-      ...REPEATABLE,
-      helpValue: '<step>',
-      summary: 'Skip a step that you did by hand; may be repeated',
-    }),
-    repeat: Flags.string({
-      ...REPEATABLE,
-      helpValue: '<step>',
-      summary: 'Run a step again that was interrupted; may be repeated',
-    }),
+    answer: textsFlag('<step>=<text>', 'Answer the question of a step; may be repeated'),
+    skip: textsFlag('<step>', 'Skip a step that you did by hand; may be repeated'),
+    repeat: textsFlag('<step>', 'Run a step again that was interrupted; may be repeated'),
   };
 
   protected async execute(): Promise<Answer<RunbookRunReport>> {

@@ -2,7 +2,7 @@ import path from 'node:path';
 import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { ChangeCommand } from '../../cli/change-command.ts';
-import { refuseCredentials } from '../../cli/endpoints.ts';
+import { refuseCredentials } from '../../cli/client-environment.ts';
 import { withPartialResult } from '../../cli/failure.ts';
 import { checkOverrides } from '../../cli/live-command.ts';
 import { BUMP_SUMMARY } from '../../cli/plan-flags.ts';

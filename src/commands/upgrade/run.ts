@@ -2,7 +2,7 @@ import { createInterface, type Interface } from 'node:readline';
 import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { ChangeCommand } from '../../cli/change-command.ts';
-import { changeFlags, consentTo } from '../../cli/consent.ts';
+import { changeFlags, consentTo, promptFor } from '../../cli/consent.ts';
 import { escapeControl } from '../../cli/escape.ts';
 import { durationFlag } from '../../cli/flags.ts';
 import { REAL_TIME, withCluster } from '../../cli/live-command.ts';
@@ -161,11 +161,9 @@ id.`;
   private async passNoReturn(name: string, { from }: UpgradePlan): Promise<boolean> {
     if (this.globals.yes || !isTerminal(0) || !isTerminal(2)) return true;
     this.clearProgress();
-    const { default: inquirer } = await import('inquirer');
-    const prompt = inquirer.createPromptModule({ output: process.stderr });
+
     const message = `Upgrade ${escapeControl(name)}, the last member? After that, you need a snapshot to go back to ${from}`;
-    const { isYes } = await prompt<{ isYes: boolean }>([{ type: 'confirm', name: 'isYes', message, default: false }]);
-    return isYes;
+    return promptFor<boolean>({ type: 'confirm', message, default: false });
   }
 }
 
