@@ -1,6 +1,6 @@
 import dns from 'node:dns';
 import { setTimeLimit } from '../engine/system/time-limit.ts';
-import { stoppableLookup } from '../engine/live/others/lookup.ts';
+import { stoppableLookup } from '../engine/live/lookup.ts';
 
 /** Commands apply `--timeout` to their own calls, and can then say what was slow. They get this long to do so. */
 const GRACE_MS = 5000;

@@ -99,7 +99,7 @@ export function toFailure(error: CallError, what: string, howToFindOut: string |
 const READ_IT_BACK = `See what is stored now: ${commandText('kv get', [placeholder('key')], { consistency: 'linearizable' })}`;
 
 /** Like `toFailure`, for any error that a call of the embedded engine's client rejects with. */
-export function failureOf(error: unknown, what: string, howToFindOut: string | null = READ_IT_BACK): Error {
+export function toCommandError(error: unknown, what: string, howToFindOut: string | null = READ_IT_BACK): Error {
   if (error instanceof CallError) return toFailure(error, what, howToFindOut);
   if (error instanceof InspectorError) return error;
   if (error instanceof RangeError) return new UsageError(`${what}: ${error.message}`, LIMITS, { cause: error });

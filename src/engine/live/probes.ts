@@ -2,7 +2,7 @@ import net from 'node:net';
 import { createSecureContext } from 'node:tls';
 import { type HttpAnswer, HttpClient, NoAnswerError, readAnswer } from '../system/http.ts';
 import type { PemTexts } from './connection.ts';
-import { stoppableLookup } from './others/lookup.ts';
+import { stoppableLookup } from './lookup.ts';
 import type { OtherVoter, VoterAnswer } from '../model/other-voters.ts';
 
 /** The result of a probe. `unreadable` means that the connection was accepted, but no valid answer came. */

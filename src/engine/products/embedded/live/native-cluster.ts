@@ -15,7 +15,7 @@ import type {
   SnapshotOffer,
   StateHash,
 } from '../../../live/cluster.ts';
-import { failureOf, SAFE_TO_REPEAT, unusableCertificates } from '../../../live/failures.ts';
+import { toCommandError, SAFE_TO_REPEAT, unusableCertificates } from '../../../live/failures.ts';
 import type { LiveMember, MemberList, LeaderView } from '../../../live/member-list.ts';
 import type { Connection, PemTexts } from '../../../live/connection.ts';
 import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoints.ts';
@@ -67,7 +67,7 @@ class NativeCluster implements LiveCluster {
   /** Requests a transfer to an id that no member can have. The server checks the caller's rights before the target. */
   async checkMayOperate({ timeoutMs }: CallOptions): Promise<void> {
     await this.client.transfer('(nobody)', { timeoutMs }).catch((error: unknown) => {
-      if (error instanceof CallError && error.rule === 'not-authorized') throw failureOf(error, 'move the leader');
+      if (error instanceof CallError && error.rule === 'not-authorized') throw toCommandError(error, 'move the leader');
     });
   }
 
@@ -91,7 +91,7 @@ class NativeCluster implements LiveCluster {
         try {
           yield* client.downloadSnapshot(id, { member, timeoutMs });
         } catch (error) {
-          throw failureOf(error, `download snapshot ${id} of ${member}`, 'You can run it again');
+          throw toCommandError(error, `download snapshot ${id} of ${member}`, 'You can run it again');
         }
       },
     };
@@ -177,7 +177,7 @@ class NativeCluster implements LiveCluster {
     const informative = answered.find(
       (answer) => answer.error !== null && answer.error.rule !== 'unreachable' && answer.error.rule !== 'timeout',
     );
-    if (informative?.error) throw failureOf(informative.error, 'status');
+    if (informative?.error) throw toCommandError(informative.error, 'status');
     const failures = answered.map((answer) => answer.error?.message ?? answer.address).join('; ');
     const only = answered.length === 1 ? answered[0]?.error : null;
     throw new UnreachableError(
@@ -216,7 +216,7 @@ export async function openNativeCluster(connection: Connection): Promise<LiveClu
 /** Returns a `catch` handler that throws the error which commands exit with. */
 function failAs(what: string, howToFindOut?: string): (error: unknown) => never {
   return (error) => {
-    throw failureOf(error, what, howToFindOut);
+    throw toCommandError(error, what, howToFindOut);
   };
 }
 
@@ -255,7 +255,7 @@ function nativeKv(client: RaftClient, traceparent?: string): KvAccess {
       isKv = true;
       return await call();
     } catch (error) {
-      throw error instanceof UsageError ? error : failureOf(error, what, howToFindOut);
+      throw error instanceof UsageError ? error : toCommandError(error, what, howToFindOut);
     }
   };
   return {
@@ -275,7 +275,7 @@ function nativeKv(client: RaftClient, traceparent?: string): KvAccess {
             if (event.kind !== 'lost') yield event;
           }
         } catch (error) {
-          if (!options.signal.aborted) throw failureOf(error, 'watch', null);
+          if (!options.signal.aborted) throw toCommandError(error, 'watch', null);
         }
         if (!options.signal.aborted) options.onResume?.('the member installed a snapshot from the leader');
       }

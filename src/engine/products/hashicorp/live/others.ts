@@ -3,7 +3,7 @@ import type { OthersQuestion, OtherVoter, VoterAnswer } from '../../../model/oth
 import { openApi, parseAnswer, type HashicorpKind, APIS } from './api.ts';
 import type { OthersAccess } from '../../../live/client-conventions.ts';
 import { probeRaftPort } from '../../../live/probes.ts';
-import { stoppableLookup } from '../../../live/others/lookup.ts';
+import { stoppableLookup } from '../../../live/lookup.ts';
 
 /** A server in the leader's health report. Consul and Nomad send `voter` and `serfstatus`, Vault sends `status`. */
 const SERVER = z

@@ -11,7 +11,7 @@ import { PRODUCTS } from '../../../products/index.ts';
 import type { Vitals } from '../../../live/health-rules.ts';
 import { showSize } from '../../../model/measure-words.ts';
 import type { PemTexts } from '../../../live/connection.ts';
-import { stoppableLookup } from '../../../live/others/lookup.ts';
+import { stoppableLookup } from '../../../live/lookup.ts';
 
 /** The reply of one endpoint when it is asked alone. */
 export type EndpointReply =

@@ -10,7 +10,7 @@ import { judgeStep } from '../../upgrade/version-rules.ts';
 import { type DoctorCheck, good, notKnown, warning, wrong, shellFix, unread } from '../check.ts';
 import { showList } from '../../../model/measure-words.ts';
 import { command, commandText, helpText } from '../../../model/command.ts';
-import { stoppableLookup } from '../../../live/others/lookup.ts';
+import { stoppableLookup } from '../../../live/lookup.ts';
 import { parseHost, isLoopback } from '../cluster/host-commands.ts';
 import type { Listener } from '../host/ports.ts';
 import { productNamed, loadReaders } from '../../../products/index.ts';

@@ -1,7 +1,7 @@
 import dns from 'node:dns';
 import { setMaxListeners } from 'node:events';
 import net from 'node:net';
-import { run } from '../../system/process.ts';
+import { run } from '../system/process.ts';
 
 /** Saved now, because `--timeout` replaces it with `stoppableLookup`. */
 const systemLookup = dns.lookup;
