@@ -36,7 +36,7 @@ describe('recover pick', function () {
           '  n1  1 ======== term 2 ======== 465 | 466 == term 3 == 488',
           '  n2  1 ======== term 2 ======== 465 | 466 ------- term 2, never committed ------- 665',
           '                                       ^ the logs diverge here',
-          '  Proof     2 of 3 voters read, both intact: no committed entry can be missing from the newer of them',
+          '  Proof     2 of 3 voters read, both intact: no committed entry can be missing from the newer one',
           "  Drops     n2's 466-665: 200 puts under /lostwrite/, provably never committed",
         ],
       ],

@@ -196,7 +196,7 @@ function explainProof(proof: ProofReport['proof'], question: LossQuestion): stri
       if (weakest?.voters === 1) return explainSoleVoter(source);
       return (
         `${read}, ${describeLogs(question, many)}: no committed entry can ` +
-        `be missing from the ${many === 2 ? 'newer' : 'newest'} of them`
+        `be missing from the ${many === 2 ? 'newer' : 'newest'} one`
       );
     case 'proven-if-torn':
       return (
