@@ -17,7 +17,7 @@ interface DrillInitReport {
     title: string;
     nodes: number;
     seconds: number;
-    /** What `engine` may say in its drill file. */
+    /** The values of `engine` that it supports. */
     engines: string[];
     /** Whether it also runs on a cluster of the operator's own. */
     isForStaging: boolean;

@@ -16,7 +16,7 @@ export interface FlowShape {
 interface Held {
   /** The time at which the bytes may be sent, by `performance.now()`. */
   due: number;
-  /** Null: the end of the stream. */
+  /** Null marks the end of the stream. */
   bytes: Buffer | null;
 }
 

@@ -163,7 +163,7 @@ describe('orders to the supervisor of a practice cluster', () => {
       ['{', /is not JSON/],
       ['{}', /./],
       [JSON.stringify({ ...lab(), more: 1 }), /./],
-      ['x'.repeat(2_000_000), /larger than/],
+      ['x'.repeat(2_000_000), /has 2000000 bytes, limit 1048576/],
     ] as const) {
       fs.writeFileSync(path.join(dir, 'lab.json'), text);
       assert.throws(() => readLabFile(dir), problem);

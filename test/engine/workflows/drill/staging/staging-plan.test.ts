@@ -37,7 +37,7 @@ describe('drill: the plan for a running cluster', () => {
     const three = ['n1', 'n2', 'n3'].map((id) => member(id));
     const cases: [string, MemberList, RegExp][] = [
       ['one is down', listOf([member('n1'), member('n2'), down('n3')]), /not-settled: n3 is not healthy/],
-      ['two voters', listOf([member('n1'), member('n2')]), /margin-lost: with 2 voters the cluster stops/],
+      ['two voters', listOf([member('n1'), member('n2')]), /margin-lost: with 2 voters the cluster loses its quorum/],
       ['no leader', listOf(three, { leader: null }), /no-leader/],
       ['an alarm', listOf(three, { alarms: ['no space left'] }), /alarm: .*no space left/],
     ];
