@@ -257,13 +257,13 @@ function refuseUnstarted(id: MemberId, list: MemberList, assignsIds: boolean): v
       `${listMembers(list)}. To add it: ${commandText('member add', [id, placeholder(assignsIds ? 'peer URL' : 'host:port')])}`,
     );
   if (member.hasStarted !== false) return;
-  const [address = placeholder('peer URL')] = member.addresses;
+  const [address = '<peer URL>'] = member.addresses;
   throw new RefusedError(
     'learner-lagging',
     id === member.id
       ? `the member at ${address} has not started yet`
       : `${id} has not started yet: the new member at ${address} gets its name at its first start`,
-    `Start it first. The command again: ${commandText('member add', [id === member.id ? placeholder('name') : id, address])}`,
+    `Start it first. The command again: ${commandText('member add', [id === member.id ? placeholder('name') : id, member.addresses[0] ?? placeholder('peer URL')])}`,
   );
 }
 
