@@ -42,7 +42,7 @@ export async function openRunbook(word: string, env: NodeJS.ProcessEnv = process
     const [issue] = parsed.error.issues;
     // A field that is not known is named in the message, and stands below the place that does not know it.
     const at = [...(issue?.path ?? []), ...(issue?.code === 'unrecognized_keys' ? issue.keys.slice(0, 1) : [])];
-    throw wrong(word, lineOf(at), nameOf(value, at), issue?.message ?? 'unknown format');
+    throw wrong(word, lineOf(at), describeField(value, at), issue?.message ?? 'unknown format');
   }
   const runbook = parsed.data;
   for (const [at, step] of runbook.steps.entries())
@@ -96,7 +96,7 @@ async function parseYaml(file: string, text: string): Promise<unknown> {
 }
 
 /** `step apply, timeout` for `steps.3.timeout`. */
-function nameOf(value: unknown, at: Path): string {
+function describeField(value: unknown, at: Path): string {
   const [list, index, ...field] = at;
   const step = (value as { steps?: { id?: unknown }[] } | null)?.steps?.[Number(index)];
   if (list !== 'steps' || index === undefined) return at.map(String).join('.');

@@ -6,7 +6,7 @@ import type { CompareReport } from '../../engine/workflows/recover/pick/invarian
 import { checks, findingLines, head, mark, paragraphs, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { padTo } from './text.ts';
-import { counted, listOf, nameOf, rangeOf } from './words.ts';
+import { counted, listOf, nameOf, formatRange } from './words.ts';
 
 const CELL_WIDTH = 40;
 /** The width of the longest rule name, including its mark. */
@@ -110,8 +110,8 @@ export function* compareScreen(
       { header: 'SAME UP TO', cell: (pair) => pair.commonPrefixEnd },
       { header: 'DIVERGE AT', cell: (pair) => pair.divergesAt && style.caution(`${pair.divergesAt}`), align: 'right' },
       { header: 'TERMS', cell: (pair) => pair.divergesAt && `${pair.aTerm} and ${pair.bTerm}` },
-      { header: 'ONLY IN FIRST', cell: (pair) => pair.onlyInA && rangeOf(pair.onlyInA), align: 'right', drop: 1 },
-      { header: 'ONLY IN SECOND', cell: (pair) => pair.onlyInB && rangeOf(pair.onlyInB), align: 'right', drop: 2 },
+      { header: 'ONLY IN FIRST', cell: (pair) => pair.onlyInA && formatRange(pair.onlyInA), align: 'right', drop: 1 },
+      { header: 'ONLY IN SECOND', cell: (pair) => pair.onlyInB && formatRange(pair.onlyInB), align: 'right', drop: 2 },
     ]);
   const rules = invariants.map(
     ({ name, holds, where }) => [`${padTo(mark(style, holds), 4)}  ${name}`, where] as const,

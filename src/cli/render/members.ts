@@ -5,7 +5,16 @@ import type { Finding } from '../../engine/model/finding.ts';
 import type { MemberReport } from '../../engine/model/member-report.ts';
 import { findingLines, hang, head, shortList, shortTable } from './screen.ts';
 import type { Lines, Style } from './style.ts';
-import { contextOf, counted, healthWords, listOf, nameOf, positionOf, rangeOf, showMinute } from './words.ts';
+import {
+  describeCluster,
+  counted,
+  healthWords,
+  listOf,
+  nameOf,
+  formatPosition,
+  formatRange,
+  showMinute,
+} from './words.ts';
 
 export type ShownMember = MemberReport | UnreadableMember;
 
@@ -22,25 +31,25 @@ export function* memberLines(
   const read = members.filter(
     (member): member is MemberReport => member.store !== null && member.health !== 'unreadable',
   );
-  yield* head(style, ...verdictOf(members, findings), contextOf(read));
+  yield* head(style, ...summarizeMembers(members, findings), describeCluster(read));
   const vote = (member: ShownMember): string | null => {
-    const { votedFor } = hardStateOf(member);
+    const { votedFor } = trustedHardState(member);
     return votedFor ? nameOf(votedFor, member.confState?.members) : null;
   };
   const doubt = ({ health, inDoubt }: ShownMember): string | null =>
-    health === 'damaged' ? null : inDoubt && style.caution(rangeOf(inDoubt));
+    health === 'damaged' ? null : inDoubt && style.caution(formatRange(inDoubt));
   const sound = ({ snapshots }: ShownMember) => snapshots.find((snapshot) => snapshot.status !== 'bad');
   yield* shortTable(style, members, [
     { header: 'MEMBER', cell: (row) => row.label },
     { header: 'HEALTH', cell: (row) => healthWords(style, row.health) },
-    { header: 'LAST ENTRY', cell: (row) => `${positionOf(row.lastEntry)}${endsInSnapshot(row) ? ' (s)' : ''}` },
+    { header: 'LAST ENTRY', cell: (row) => `${formatPosition(row.lastEntry)}${endsInSnapshot(row) ? ' (s)' : ''}` },
     { header: 'ENTRIES', cell: (row) => (row.store === null ? null : showSpans(readableSpans(row))) },
     { header: 'IN DOUBT', cell: doubt },
-    { header: 'TERM', cell: (row) => hardStateOf(row).currentTerm, align: 'right', drop: 2 },
+    { header: 'TERM', cell: (row) => trustedHardState(row).currentTerm, align: 'right', drop: 2 },
     { header: 'VOTE', cell: vote, drop: 1 },
-    { header: 'COMMIT', cell: (row) => hardStateOf(row).commitIndex, align: 'right' },
+    { header: 'COMMIT', cell: (row) => trustedHardState(row).commitIndex, align: 'right' },
     { header: 'APPLIED', cell: (row) => row.appliedIndex, align: 'right', drop: 3 },
-    { header: 'SNAPSHOT', cell: (row) => positionOf(sound(row)), align: 'right', drop: 4 },
+    { header: 'SNAPSHOT', cell: (row) => formatPosition(sound(row)), align: 'right', drop: 4 },
   ]);
   const shown = shortList(style, members);
   if (shown.some(endsInSnapshot)) yield style.dim('  (s) taken from the snapshot');
@@ -60,13 +69,16 @@ export function* memberLines(
 }
 
 /** Whether something is wrong with the data of a member, or it could not be read. */
-export function isSick(member: ShownMember, findings: readonly Finding[]): boolean {
+export function isFaulty(member: ShownMember, findings: readonly Finding[]): boolean {
   const own = findings.filter((finding) => finding.member === member.label);
   return member.store === null || findFault(member, own) !== null;
 }
 
-function verdictOf(members: readonly ShownMember[], findings: readonly Finding[]): [verdict: string, object: string] {
-  const sick = members.filter((member) => isSick(member, findings));
+function summarizeMembers(
+  members: readonly ShownMember[],
+  findings: readonly Finding[],
+): [verdict: string, object: string] {
+  const sick = members.filter((member) => isFaulty(member, findings));
   const all = counted(members.length, 'member');
   const torn = members.filter((member) => member.health === 'torn-tail').length;
   const locked = members.filter((member) => member.health === 'encrypted').length;
@@ -81,7 +93,7 @@ function verdictOf(members: readonly ShownMember[], findings: readonly Finding[]
 }
 
 /** Empty if reading stopped at damage, because the hard state is then not the member's latest. */
-function hardStateOf({ health, damage, hardState }: ShownMember): Partial<MemberReport['hardState']> {
+function trustedHardState({ health, damage, hardState }: ShownMember): Partial<MemberReport['hardState']> {
   const isCut = health === 'damaged' && damage.some(({ tail }) => tail !== null);
   return isCut || hardState.currentTerm === 0 ? {} : hardState;
 }

@@ -10,7 +10,7 @@ import { hang, head, type Paragraph, paragraphs, shortList, shortTable } from '.
 import type { Lines, Style } from './style.ts';
 import type { Column } from './table.ts';
 import { displayWidth } from './text.ts';
-import { contextOf, counted, healthWords, listOf, lossWords, positionOf, rangeOf } from './words.ts';
+import { describeCluster, counted, healthWords, listOf, lossWords, formatPosition, formatRange } from './words.ts';
 import type { PairComparison } from '../../engine/workflows/recover/pick/divergence.ts';
 
 /** A part of a log drawn as a bar: `1 ==== safe ==== 554`. */
@@ -133,7 +133,7 @@ export function* pickScreen(screen: PickScreen, style: Style): Lines {
   const words = source && lossWords(style, loss, isCertain ? certainWords(screen, source) : undefined);
   const read = (source ? [source] : surveys).map((survey) => survey.evidence.report);
   const { voters, quorum } = report.quorum;
-  const context = contextOf(
+  const context = describeCluster(
     read.filter((disk) => disk.health !== 'unreadable'),
     voters > 0 ? [`${counted(voters, 'voter')}, quorum ${quorum}`] : isMixed ? [`${clusters.length} clusters`] : [],
   );
@@ -183,7 +183,7 @@ function* rankingLines({ report, surveys, unread }: PickOutcome, style: Style): 
   const spec: Column<(typeof rows)[number]>[] = [
     { header: '', cell: (row) => row.mark },
     { header: 'MEMBER', cell: ({ mark, label }) => (mark === '*' ? style.strong(label) : label) },
-    { header: 'LAST ENTRY', cell: (row) => positionOf(row.lastEntry), align: 'right' },
+    { header: 'LAST ENTRY', cell: (row) => formatPosition(row.lastEntry), align: 'right' },
     { header: 'ENTRIES', cell: ({ disk }) => disk && showSpans(readableSpans(disk)), align: 'right', drop: 2 },
     { header: 'COMMIT', cell: ({ disk }) => disk?.hardState.commitIndex, when: isStored },
     { header: 'MIN COMMIT', cell: (row) => row.commitFloor, when: !isStored },
@@ -222,7 +222,7 @@ function reasoning({ outcome, showKey }: PickScreen, { member, evidence }: Surve
     : `Kept: ${promised}; at worst, that keeps a write that no client saw succeed. --in-doubt drop removes it`;
   return [
     loss.verdict === 'none' ? ['Proof', loss.why] : ['Safe', safe],
-    ['In doubt', range && `${rangeOf(range)}${what === null ? '' : `: ${what}`}. ${fate}`],
+    ['In doubt', range && `${formatRange(range)}${what === null ? '' : `: ${what}`}. ${fate}`],
     loss.proof === 'best-effort'
       ? ['Unknown', isOnly ? loss.why : `${others}: ${loss.why}`]
       : ['Why', loss.verdict === 'none' ? null : loss.why],

@@ -9,7 +9,7 @@ import { marginWords } from '../../engine/workflows/recover/plan/plan-notes.ts';
 import { showSize } from '../measure.ts';
 import { grid, hang, head, paragraphs, rest, shortList, unwrapped } from './screen.ts';
 import type { Lines, Style } from './style.ts';
-import { counted, listOf, lossWords, nameOf, positionOf, rangeOf, showMinute, uniqueNames } from './words.ts';
+import { counted, listOf, lossWords, nameOf, formatPosition, formatRange, showMinute, uniqueNames } from './words.ts';
 
 const SHOWN_CHANGES = 8;
 const SHOWN_NOTES = 2;
@@ -89,9 +89,9 @@ function facts(plan: RecoveryPlan): string[] {
   const clusterId = newClusterId ? `${cluster.clusterId ?? 'none'} -> ${newClusterId}` : same;
   const list: [label: string, value: string | null][] = [
     ['voters', voterWords(plan)],
-    ['last', `${ranked === undefined ? '?' : positionOf(ranked.lastEntry)} -> ${positionOf(lastEntry)}`],
+    ['last', `${ranked === undefined ? '?' : formatPosition(ranked.lastEntry)} -> ${formatPosition(lastEntry)}`],
     ['commit', commitIndex === null ? null : `${ranked?.commitFloor ?? '?'} -> ${commitIndex}`],
-    ['in doubt', doubt === null ? 'nothing' : `${rangeOf(doubt)} -> ${kept}`],
+    ['in doubt', doubt === null ? 'nothing' : `${formatRange(doubt)} -> ${kept}`],
     ['lineage', generation === null ? null : `generation ${generation - 1} -> ${generation}`],
     ['revision', revisionWords(plan)],
     ['cluster id', newClusterId || (revision ?? generation) === null ? clusterId : null],

@@ -3,14 +3,14 @@ import { type RestoreReport, restoreFindings } from '../../engine/workflows/reco
 import { showSize } from '../measure.ts';
 import { manualLines, warningLines, capitals, checks, head, paragraphs } from './screen.ts';
 import type { Lines, Style } from './style.ts';
-import { listOf, positionOf } from './words.ts';
+import { listOf, formatPosition } from './words.ts';
 
 /** The screen of `snapshot restore`. */
 export function* restoreLines(report: RestoreReport, style: Style): Lines {
   const { snapshot, member, into } = report;
   const { format, index, term, state } = snapshot;
   const isPreview = report.state === 'preview';
-  const last = term === null ? (index ?? '?') : positionOf(snapshot);
+  const last = term === null ? (index ?? '?') : formatPosition(snapshot);
   const context = `${format}  last entry ${last}  ${showSize(snapshot.bytes)}`;
   const object = `${into}${isPreview ? ', nothing created' : ''}`;
   yield* head(style, capitals(report.state), object, context);

@@ -6,7 +6,7 @@ import { showDuration, showSize } from '../measure.ts';
 import { capitals, hang, head, paragraphs, rest, shortList, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import type { Column } from './table.ts';
-import { counted, positionOf } from './words.ts';
+import { counted, formatPosition } from './words.ts';
 import type { SnapshotDiff } from '../../engine/workflows/snapshot/diff.ts';
 
 const SIGNS = { added: '+', changed: '~', removed: '-' } as const;
@@ -15,7 +15,7 @@ const SIGNS = { added: '+', changed: '~', removed: '-' } as const;
 export function* diffScreen({ older, newer, parts, changes }: Omit<SnapshotDiff, 'findings'>, style: Style): Lines {
   const all = parts.reduce((sum, { added, changed, removed }) => sum + added + changed + removed, 0);
   const [from, to] = [older, newer].map((snapshot) =>
-    `${path.basename(snapshot.path)} ${positionOf(snapshot) ?? ''}`.trim(),
+    `${path.basename(snapshot.path)} ${formatPosition(snapshot) ?? ''}`.trim(),
   );
   yield* head(
     style,
@@ -54,7 +54,7 @@ function* judgedLines<Row extends Judged>(
   yield* table(style, rows, [
     ...names,
     { header: 'VERDICT', cell: (row) => style.state(row.verdict) },
-    { header: 'LAST ENTRY', cell: positionOf, align: 'right' },
+    { header: 'LAST ENTRY', cell: formatPosition, align: 'right' },
     { header: 'SIZE', cell: (row) => showSize(row.bytes), align: 'right', drop: 2 },
     { header: 'AGE', cell: showAge, align: 'right', drop: 4 },
     { header: 'ENTRIES SINCE', cell: (row) => row.entriesPast },
@@ -99,7 +99,7 @@ export function* inspectScreen(reports: readonly SnapshotFileReport[], style: St
     const learners = confState?.learners.length ? `, learners ${confState.learners.join(' ')}` : '';
     const hash = `${typeof state?.hash === 'string' ? 'state hash' : 'HashKV'} ${state?.hash ?? '-'}`;
     yield* paragraphs(style, [
-      ['Last entry', `${positionOf(report)}${past}`],
+      ['Last entry', `${formatPosition(report)}${past}`],
       ['Taken', showTaken(report)],
       ['Size', `${report.bytes} bytes`],
       ['Version', `${report.formatVersion ?? 'none: the format carries no version'}`],
@@ -136,14 +136,14 @@ export function* listScreen(
   else
     yield* judgedLines(style, rows, where, names, {
       header: 'AFTER PREVIOUS',
-      cell: intervalOf,
+      cell: formatInterval,
       align: 'right',
       drop: 3,
     });
   for (const warning of warnings) yield* hang(style, '  ', warning);
 }
 
-function intervalOf({ intervalEntries, intervalMs }: SnapshotRow): string | null {
+function formatInterval({ intervalEntries, intervalMs }: SnapshotRow): string | null {
   const time = intervalMs === null || intervalMs <= 0 ? '' : `, ${showDuration(intervalMs)}`;
   return intervalEntries === null ? null : `${counted(intervalEntries, 'entry', 'entries')}${time}`;
 }

@@ -11,10 +11,10 @@ export { counted } from '../../engine/report/words.ts';
 const MOST_NAMES = 40;
 
 /** `466-665`, or `555` for one entry. */
-export const rangeOf = (range: { from: number; to: number }): string => showSpans([range]);
+export const formatRange = (range: { from: number; to: number }): string => showSpans([range]);
 
 /** `2/555`: term and index; `-` before the first entry. */
-export function positionOf(position?: { term: number | null; index: number | null }): string {
+export function formatPosition(position?: { term: number | null; index: number | null }): string {
   return position?.index ? `${position.term ?? '-'}/${position.index}` : '-';
 }
 
@@ -30,7 +30,7 @@ export function healthWords(style: Style, health: string): string {
 }
 
 /** `etcd 3.5  cluster 4e49d1ea54f219c5  voters n1 n2 n3`, as far as the members agree. */
-export function contextOf(reports: readonly MemberReport[], voters = describeVoters(reports)): string {
+export function describeCluster(reports: readonly MemberReport[], voters = describeVoters(reports)): string {
   const known = (values: (string | null)[]): string[] => [...new Set(values.flatMap((value) => value ?? []))];
   const programs = known(
     reports.map(({ software }) => software && [software.name, software.version ?? []].flat().join(' ')),

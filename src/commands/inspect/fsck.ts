@@ -5,7 +5,7 @@ import { BaseCommand } from '../../cli/base-command.ts';
 import { givenFlags, placeArg, textFlag } from '../../cli/flags.ts';
 import { lockedExits, openNamed, placeFindings, placeFlags } from '../../cli/places.ts';
 import { fsckLines } from '../../cli/render/agreement.ts';
-import { contextOf } from '../../cli/render/words.ts';
+import { describeCluster } from '../../cli/render/words.ts';
 import { EXIT } from '../../engine/errors.ts';
 import { fsck, type FsckReport } from '../../engine/workflows/inspect/fsck.ts';
 import type { EntryDecoder, MemberReading } from '../../engine/model/reading.ts';
@@ -66,7 +66,13 @@ warning when you use --fail-on warn.`;
         ...(flags['fail-on'] === 'warn' && all.some((finding) => finding.severity === 'warn') ? [3 as const] : []),
       ],
       screen: (style) =>
-        fsckLines(report, all, contextOf(readings.map((reading) => reading.report)), style, incomplete.length > 0),
+        fsckLines(
+          report,
+          all,
+          describeCluster(readings.map((reading) => reading.report)),
+          style,
+          incomplete.length > 0,
+        ),
     };
   }
 }

@@ -10,7 +10,7 @@ import {
   placeFlags,
   type PlaceFlagValues,
 } from '../../cli/places.ts';
-import { isSick, memberLines, type ShownMember } from '../../cli/render/members.ts';
+import { isFaulty, memberLines, type ShownMember } from '../../cli/render/members.ts';
 import { fitFindings } from '../../engine/workflows/inspect/fsck-member.ts';
 import { describeOpeningProcess } from '../../engine/workflows/inspect/open-in.ts';
 import type { Evidence } from '../../engine/model/evidence.ts';
@@ -43,7 +43,9 @@ if anything is damaged.`;
           ? { ...member.evidence.report, label: member.label, path: member.path }
           : unreadableMember(member.label, member.path, member.error),
     );
-    const fits = opened.flatMap((member) => (member.kind === 'unreadable' ? [] : fitFindings(readOf(member))));
+    const fits = opened.flatMap((member) =>
+      member.kind === 'unreadable' ? [] : fitFindings(reportAndFindings(member)),
+    );
     const agreement = await compareOpened(opened, this.config.version);
     const findings = [...placeFindings(opened), ...fits, ...findingsToShow(agreement)];
     const usedBy = (label: string): string | null => {
@@ -57,14 +59,16 @@ if anything is damaged.`;
       exits: [
         ...lockedExits(opened),
         ...opened.flatMap((member) => (member.kind === 'unreadable' ? [member.error.exitCode] : [])),
-        ...(members.some((member) => member.store !== null && isSick(member, findings)) ? [3 as const] : []),
+        ...(members.some((member) => member.store !== null && isFaulty(member, findings)) ? [3 as const] : []),
       ],
       screen: (style) => memberLines(members, findings, style, usedBy),
     };
   }
 }
 
-function readOf(opened: Exclude<OpenedMember, { kind: 'unreadable' }>): Pick<Evidence, 'report' | 'findings'> {
+function reportAndFindings(
+  opened: Exclude<OpenedMember, { kind: 'unreadable' }>,
+): Pick<Evidence, 'report' | 'findings'> {
   return opened.kind === 'reading' ? opened.reading : opened.evidence;
 }
 

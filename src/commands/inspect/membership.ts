@@ -3,7 +3,7 @@ import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { givenFlags, placeArg } from '../../cli/flags.ts';
 import { oneReading, openNamed, placeFlags } from '../../cli/places.ts';
-import { contextOf } from '../../cli/render/words.ts';
+import { describeCluster } from '../../cli/render/words.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { membershipLines } from '../../cli/render/agreement.ts';
 import { describeMembership, type MembershipView } from '../../engine/workflows/inspect/membership.ts';
@@ -29,7 +29,7 @@ difference is reported as a finding.`;
         ? []
         : [command('inspect membership', [args.place], { ...givenFlags(placeFlags, flags), history: true })],
       *screen(style) {
-        yield* membershipLines(data, contextOf([reading.report]), flags.history, style);
+        yield* membershipLines(data, describeCluster([reading.report]), flags.history, style);
         yield* findingLines(reading.findings, style);
       },
     };

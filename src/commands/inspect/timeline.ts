@@ -3,7 +3,7 @@ import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
 import { givenFlags, placeArg } from '../../cli/flags.ts';
 import { openNamed, placeFindings, placeFlags } from '../../cli/places.ts';
-import { contextOf } from '../../cli/render/words.ts';
+import { describeCluster } from '../../cli/render/words.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { timelineLines } from '../../cli/render/timeline.ts';
 import { type Timeline, type TimelineSource, buildTimeline } from '../../engine/workflows/inspect/timeline.ts';
@@ -54,7 +54,7 @@ logs diverge. Membership changes and damage are marked too.`;
       ],
       exits: opened.flatMap((member) => (member.kind === 'unreadable' ? [member.error.exitCode] : [])),
       *screen(style) {
-        yield* timelineLines(data, contextOf(sources.map((source) => source.report)), style);
+        yield* timelineLines(data, describeCluster(sources.map((source) => source.report)), style);
         yield* findingLines(
           [...placeFindings(opened).filter(({ severity }) => severity === 'error'), ...across],
           style,
