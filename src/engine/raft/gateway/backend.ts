@@ -1,4 +1,4 @@
-import { setImmediate } from 'node:timers/promises';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { decodeAnswer, encodeJson, type JsonObject, RefusedCommandError } from '../client/json-client.ts';
 import { Deadline, mayRetry, withRetries } from '../client/retry.ts';
 import { realTiming } from '../client/timing.ts';
@@ -97,7 +97,7 @@ export class Backend {
   /** Looked up once in a turn of the event loop. */
   leaderContact(): Promise<LeaderContact> {
     if (this.contact !== null) return this.contact;
-    void setImmediate().then(() => (this.contact = null));
+    void nextTurn().then(() => (this.contact = null));
     const asked = this.node.query(encodeJson({}), { level: { kind: 'stale' }, timeoutMs: TIMEOUT_MS });
     return (this.contact = asked.then(({ leaderContactMs }) => ({
       isKnown: this.node.status().leader !== null,
@@ -125,7 +125,7 @@ export class Backend {
    * share one linearizable read, which starts after the last of them arrived.
    */
   private caughtUp(): Promise<unknown> {
-    return (this.nextRead ??= setImmediate().then(() => {
+    return (this.nextRead ??= nextTurn().then(() => {
       this.nextRead = null;
       return this.query({}, 'linearizable');
     }));
@@ -145,7 +145,7 @@ export class Backend {
   private rendered({ name, question, mark, render }: View): Promise<Rendered> {
     return this.cache.get(mark, name + JSON.stringify(question), async () => {
       // One in each turn of the event loop: a burst of them must not hold up heartbeats.
-      await (this.lastTurn = this.lastTurn.then(() => setImmediate()));
+      await (this.lastTurn = this.lastTurn.then(() => nextTurn()));
       const answer = await this.askUnjudged(question, { stale: true });
       const reply = render(answer);
       return { ...reply, index: Math.max(1, Number(answer['index'])), body: Buffer.from(JSON.stringify(reply.body)) };
