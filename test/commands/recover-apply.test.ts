@@ -265,7 +265,7 @@ APPLIED  plan 5c2e91 in 1.9 s: n1 is a cluster of one  undo: recover undo 5c2e91
         [7, 'data-moved-on', ['raft-inspector recover undo 5c2e91 --override data-moved-on']],
       );
       const look = run('recover', 'undo', name, '--override', 'data-moved-on');
-      assert.match(look.stdout, /what differs stays[^]*\n {2}Would abandon the plan: it changed nothing/);
+      assert.match(look.stdout, /what differs\s+stays[^]*\n {2}Would abandon the plan: it changed nothing/);
       assert.equal(
         look.stderr,
         'Next: raft-inspector recover undo 5c2e91 --override data-moved-on --execute --confirm 8c6d8b45\n',
