@@ -44,12 +44,6 @@ async function* closing<T>(items: AsyncIterable<T>, cluster: LiveCluster): Async
   }
 }
 
-/** Monotonic milliseconds and a pause, for the engine, which has no clock of its own. */
-export const REAL_TIME = {
-  nowMs: (): number => performance.now(),
-  pause: (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms)),
-};
-
 /** Rules that `--override` names have to be ones that this command can lift. @throws {UsageError} For any other. */
 export function checkOverrides(given: readonly string[], liftable: readonly string[]): Set<string> {
   for (const rule of given) {

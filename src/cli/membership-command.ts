@@ -20,7 +20,7 @@ import { caseDirectory } from '../engine/workflows/recover/case/case-directory.t
 import type { Answer } from './answer.ts';
 import { ChangeCommand } from './change-command.ts';
 import { changeFlags, consentTo, executeFlags } from './consent.ts';
-import { changedNothing, checkOverrides, REAL_TIME, withCluster } from './live-command.ts';
+import { changedNothing, checkOverrides, withCluster } from './live-command.ts';
 import { liveFlags, type OpenedCluster } from './live-flags.ts';
 import { escapeControl } from './escape.ts';
 import { writeError } from './output.ts';
@@ -39,6 +39,7 @@ import {
 } from '../engine/model/command.ts';
 import { joinCaution, type ManualStep, retireWords } from '../engine/model/old-members.ts';
 import { planFiles } from '../engine/workflows/recover/case/case-files.ts';
+import { REAL_CLOCK } from '../engine/system/wait.ts';
 import { manualLines } from './render/screen.ts';
 import type { Lines, Style } from './render/style.ts';
 import { textFlag } from './flags.ts';
@@ -204,7 +205,7 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
     const { opened, plan, settings, again } = planned;
     const { cluster } = opened;
     const { timeoutMs } = use;
-    const startedAt = REAL_TIME.nowMs();
+    const startedAt = REAL_CLOCK.nowMs();
     const journal = use.keepsJournal ? openJournal(plan, use.command, caseDir) : null;
     this.changing(again);
     const newcomer = plan.steps.find((step) => step.kind === 'wait' && !step.isDone)?.target ?? '';
@@ -214,13 +215,13 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
       const advice = hostAdviceLines(plan, cluster.kind, settings, manner().errorStyle);
       writeError([what, '', ...start.map((line) => `  ${line}`), '', ...advice, '', ''].map(escapeControl).join('\n'));
     }
-    const options = { timeoutMs, journal: journal ?? NO_JOURNAL, ...REAL_TIME };
+    const options = { timeoutMs, journal: journal ?? NO_JOURNAL, ...REAL_CLOCK };
     const run = await runMembership(cluster, plan, options).finally(() => journal?.close());
     const saysItAll = run.failure !== null && (changedNothing(run.failure) || plan.steps.length === 1);
     if (saysItAll && !hasChanged(plan, run.steps)) throw run.failure;
     const isAwaited =
       run.failure === null && !this.globals['no-wait'] && !productNamed(cluster.kind).membership.assignsIds;
-    const leftMs = timeoutMs - (REAL_TIME.nowMs() - startedAt);
+    const leftMs = timeoutMs - (REAL_CLOCK.nowMs() - startedAt);
     const wait = isAwaited && use.awaits !== null ? await caughtUp(cluster, use.awaits, leftMs) : null;
     const failure = run.failure ?? wait?.failure ?? null;
     const whole = { ...run, steps: [...run.steps, ...(wait?.steps ?? [])], failure };
@@ -256,7 +257,7 @@ async function caughtUp(
 ): Promise<Pick<RunReport, 'steps' | 'failure'>> {
   const step = { id: `wait ${id}`, index: null };
   try {
-    const { waitedMs } = await waitForMember(cluster, id, { timeoutMs: Math.max(1, timeoutMs), ...REAL_TIME });
+    const { waitedMs } = await waitForMember(cluster, id, { timeoutMs: Math.max(1, timeoutMs), ...REAL_CLOCK });
     return { steps: [{ ...step, status: 'done', durationMs: waitedMs }], failure: null };
   } catch (error) {
     const failure = error instanceof Error ? error : new Error(String(error));

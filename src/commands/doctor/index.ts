@@ -3,7 +3,7 @@ import { ChangeCommand } from '../../cli/change-command.ts';
 import { changeFlags, consentTo } from '../../cli/consent.ts';
 import { checkExits, checkFindings, publicReport, doctorLines } from '../../cli/render/doctor.ts';
 import { durationFlag } from '../../cli/flags.ts';
-import { REAL_TIME, withCluster } from '../../cli/live-command.ts';
+import { withCluster } from '../../cli/live-command.ts';
 import { liveFlags, type OpenedCluster } from '../../cli/live-flags.ts';
 import type { Lines, Style } from '../../cli/render/style.ts';
 import {
@@ -17,6 +17,7 @@ import {
 import type { ClusterKind } from '../../engine/live/cluster.ts';
 import { labNeeds, nextOnHosts } from '../../engine/workflows/doctor/cluster/next-steps.ts';
 import { command, type Command } from '../../engine/model/command.ts';
+import { REAL_CLOCK } from '../../engine/system/wait.ts';
 
 const TIMEOUT_MS = 5000;
 const STEP_MS = 5 * 60_000;
@@ -53,7 +54,7 @@ not be read.`;
       const { cluster, isLab, connection } = opened;
       const look = () => {
         this.progress(0, 0, 'asking the members, twice');
-        return examine(cluster, opened, { timeoutMs, ...REAL_TIME });
+        return examine(cluster, opened, { timeoutMs, ...REAL_CLOCK });
       };
       const found = await look();
       const again = command('doctor', [], { ...connection, execute: true });
@@ -68,7 +69,7 @@ not be read.`;
       this.changing(again);
       await applyCures(cluster, found.cures, {
         timeoutMs: flags['step-timeout'] ?? STEP_MS,
-        pause: REAL_TIME.pause,
+        pause: REAL_CLOCK.pause,
         begun: (cure) => this.progress(0, 0, describeCure(cure)),
       });
       const after = await look();

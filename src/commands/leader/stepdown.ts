@@ -2,7 +2,7 @@ import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/answer.ts';
 import { ChangeCommand } from '../../cli/change-command.ts';
 import { changeFlags, consentTo, executeFlags } from '../../cli/consent.ts';
-import { checkOverrides, REAL_TIME, withCluster } from '../../cli/live-command.ts';
+import { checkOverrides, withCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { stepdownLines } from '../../cli/render/cluster.ts';
 import type { Style } from '../../cli/render/style.ts';
@@ -12,6 +12,7 @@ import { chooseTarget, stepDown, type StepdownReport } from '../../engine/live/l
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { command, commandText, withFlags } from '../../engine/model/command.ts';
 import { textFlag } from '../../cli/flags.ts';
+import { REAL_CLOCK } from '../../engine/system/wait.ts';
 
 interface StepdownData {
   state: 'preview' | 'done' | 'already';
@@ -105,7 +106,7 @@ no-leader.`;
         };
       }
       this.changing(command('leader show', [], connection));
-      const done = await stepDown(cluster, before, target, { timeoutMs, ...REAL_TIME });
+      const done = await stepDown(cluster, before, target, { timeoutMs, ...REAL_CLOCK });
       return {
         data: {
           state: 'done',

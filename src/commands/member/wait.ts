@@ -1,6 +1,6 @@
 import type { Answer } from '../../cli/answer.ts';
 import { BaseCommand } from '../../cli/base-command.ts';
-import { readCluster, REAL_TIME } from '../../cli/live-command.ts';
+import { readCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { showDuration } from '../../cli/measure.ts';
 import { memberIdArg } from '../../cli/member-args.ts';
@@ -9,6 +9,7 @@ import { waitForMember } from '../../engine/workflows/membership/run.ts';
 import { productNamed } from '../../engine/products/index.ts';
 import { type LiveMember, memberNamed, nameOf } from '../../engine/live/member-list.ts';
 import { command } from '../../engine/model/command.ts';
+import { REAL_CLOCK } from '../../engine/system/wait.ts';
 
 interface MemberWaitReport {
   member: LiveMember;
@@ -35,7 +36,7 @@ started. Exits 6 if that takes longer than --timeout (default 1m), and 4 if the 
       const id = productNamed(cluster.kind).membership.assignsIds
         ? (memberNamed(await cluster.memberList({ timeoutMs }), args.id)?.id ?? args.id)
         : args.id;
-      const { list, member, waitedMs } = await waitForMember(cluster, id, { timeoutMs, ...REAL_TIME });
+      const { list, member, waitedMs } = await waitForMember(cluster, id, { timeoutMs, ...REAL_CLOCK });
       const name = productNamed(cluster.kind).membership.assignsIds ? nameOf(list, member.id) : member.id;
       return {
         data: { member, waitedMs },

@@ -2,12 +2,13 @@ import { randomUUID } from 'node:crypto';
 import type { Answer } from '../../cli/answer.ts';
 import { ChangeCommand } from '../../cli/change-command.ts';
 import { changeFlags, consentTo, executeFlags } from '../../cli/consent.ts';
-import { REAL_TIME, withCluster } from '../../cli/live-command.ts';
+import { withCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { head } from '../../cli/render/screen.ts';
 import type { Style } from '../../cli/render/style.ts';
 import { versionInUse } from '../../engine/workflows/upgrade/waits.ts';
 import { command, withFlags } from '../../engine/model/command.ts';
+import { REAL_CLOCK } from '../../engine/system/wait.ts';
 
 interface UpgradeEnableReport {
   /** `already`: all features of this version are enabled. */
@@ -41,7 +42,7 @@ old-member if a member does not support the new features.`;
     const { flags } = await this.parse(UpgradeEnable);
     const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
     return withCluster(flags, async ({ cluster, isLab, connection }) => {
-      const version = await versionInUse(cluster, timeoutMs, REAL_TIME);
+      const version = await versionInUse(cluster, timeoutMs, REAL_CLOCK);
       const raising = cluster.raising?.();
       const level = (await raising?.level({ timeoutMs })) ?? null;
       const answer = (state: UpgradeEnableReport['state'], text: string): Answer<UpgradeEnableReport> => ({

@@ -5,7 +5,7 @@ import { ChangeCommand } from '../../cli/change-command.ts';
 import { changeFlags, consentTo, promptFor } from '../../cli/consent.ts';
 import { escapeControl } from '../../cli/escape.ts';
 import { durationFlag } from '../../cli/flags.ts';
-import { REAL_TIME, withCluster } from '../../cli/live-command.ts';
+import { withCluster } from '../../cli/live-command.ts';
 import { liveFlags } from '../../cli/live-flags.ts';
 import { isTerminal, writeError } from '../../cli/output.ts';
 import { showDuration } from '../../cli/measure.ts';
@@ -22,6 +22,7 @@ import type { UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts
 import { upgradeReport, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
 import { watchPresence } from '../../engine/workflows/upgrade/watch-presence.ts';
 import { command, commandText, withFlags } from '../../engine/model/command.ts';
+import { REAL_CLOCK } from '../../engine/system/wait.ts';
 
 const ASK_MS = 10_000;
 const SETTLE_MS = 3 * 60_000;
@@ -67,7 +68,7 @@ id.`;
     const again = withFlags(onward, { members: flags.members });
     return withCluster(planConnection(plan, flags), async ({ cluster, endpoints, isLab, through, connection }) => {
       const events = UpgradeJournal.read(args.plan, plan.planId);
-      const list = await readMembersAtStart(cluster, events, REAL_TIME);
+      const list = await readMembersAtStart(cluster, events, REAL_CLOCK);
       refuseOtherCluster(plan, list, cluster);
       const shown = upgradeReport(plan, list, events);
       if (shown.state === 'aborted')
@@ -93,7 +94,7 @@ id.`;
       try {
         journal.add({ event: 'run' });
         await runUpgrade(cluster, plan, {
-          ...REAL_TIME,
+          ...REAL_CLOCK,
           journal,
           restartMs: flags['restart-timeout'] ?? (plan.hookRestart === null ? PEOPLE_MS : HOOK_MS),
           settleMs: this.globals.timeout ?? SETTLE_MS,
@@ -131,7 +132,7 @@ id.`;
         journal.close();
       }
       const after = await (failure === null
-        ? readMembersAtEnd(cluster, REAL_TIME)
+        ? readMembersAtEnd(cluster, REAL_CLOCK)
         : cluster.memberList({ timeoutMs: ASK_MS }).catch(() => null));
       const report = upgradeReport(plan, after ?? list, journal.events);
       if (failure === null) {

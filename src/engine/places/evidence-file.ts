@@ -14,7 +14,7 @@ const HEAD_BYTES = 1024;
 const MAX_BYTES = 64 * 1024 ** 2;
 /** A real file has a few thousand values. Once parsed, each takes many times its length in memory. */
 const MAX_VALUES = 1_000_000;
-const BEGINS_VALUE = new Set([...',[{'].map((char) => char.charCodeAt(0)));
+const BEGINS_VALUE = new Set(Buffer.from(',[{'));
 
 /** Whether a regular file begins like evidence. Never throws. */
 export function looksLikeEvidence(file: string): boolean {

@@ -9,7 +9,7 @@ import { commandText } from '../../../model/command.ts';
 import { type EndpointGroup, groupByCluster, MIXED_CLUSTERS, showGroup } from '../../../live/mixed-clusters.ts';
 import { PRODUCTS } from '../../../products/index.ts';
 import type { Vitals } from '../../../live/health-rules.ts';
-import { showSize } from '../../../model/measure-words.ts';
+import { counted, showSize } from '../../../model/measure-words.ts';
 import type { PemTexts } from '../../../live/connection.ts';
 import { stoppableLookup } from '../../../live/lookup.ts';
 
@@ -103,7 +103,7 @@ async function describeContents({ endpoints }: EndpointGroup, only: OpenEndpoint
       list.leader === null ? 'no leader' : `leader ${nameOf(list, list.leader)}`,
       ...(list.commitIndex === 0 ? [] : [`index ${list.commitIndex}`]),
       ...(contents === undefined ? [] : [`revision ${contents.revision}`]),
-      ...(contents?.keys == null ? [] : [`${contents.keys} ${contents.keys === 1 ? 'key' : 'keys'}`]),
+      ...(contents?.keys == null ? [] : [counted(contents.keys, 'key')]),
       ...(contents === undefined ? [] : [showSize(contents.usedBytes)]),
     ].join(', ');
   } catch (error) {
