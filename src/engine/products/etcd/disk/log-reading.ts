@@ -2,9 +2,8 @@ import type { Progress, EntryRange, LogRecord } from '../../../model/reading.ts'
 import type { FileSource } from '../../../system/file-source.ts';
 import type { EtcdDb } from './db/index.ts';
 import { EntryHeader } from './entry-header.ts';
-import { LogSurvey } from './log-survey.ts';
+import { LogSurvey, filePosition } from './log-survey.ts';
 import { makesRevision } from './member-writes.ts';
-import { filePosition } from './step-backs.ts';
 import { RECORD } from './wal-frame.ts';
 import { walkWal, type WalEnds } from './wal-scan.ts';
 import { SEGMENT_BYTES, type WalSegment } from './wal-segments.ts';

@@ -7,10 +7,9 @@ import { heldLock } from '../../../system/proc.ts';
 import type { Backend } from './backend.ts';
 import type { EtcdDb } from './db/index.ts';
 import type { MemberParts } from './member-parts.ts';
-import { droppedFindings, logFindings } from './log-findings.ts';
-import { memberFindings, storeFindings, minorVersion } from './member-findings.ts';
-import { followMembership, type Membership } from './membership.ts';
 import {
+  droppedFindings,
+  logFindings,
   fitFindings,
   missingNext,
   missingParts,
@@ -21,6 +20,8 @@ import {
   alarmFindings,
   foreignParts,
 } from './part-findings.ts';
+import { memberFindings, storeFindings, minorVersion } from './member-findings.ts';
+import { followMembership, type Membership } from './membership.ts';
 import { missingSnap, toSnapshotReport, type SnapFile } from './snap-file.ts';
 import { serverMinor, serverStart, withRefusal, oversizedFindings } from './server-start.ts';
 import { membershipSources } from './store-rules.ts';

@@ -249,7 +249,7 @@ export const hashicorpDecoders: EntryDecoders = {
     Object.entries(BY_PROGRAM).find(([name]) => name === software?.name.toLowerCase())?.[1] ?? decodeRaftEntry,
 };
 
-/** Consul's message types, in log entries and in snapshots (consul agent/structs/structs.go); from 64 on Enterprise. */
+/** Consul's message types, in log entries and in snapshots (consul agent/structs/structs.go, 1.8 to 1.20). */
 export const CONSUL_TYPES = (
   'Register Deregister KVS Session ACL Tombstone CoordinateBatchUpdate PreparedQuery Txn Autopilot Area ACLBootstrap Intention ConnectCA ' +
   'ConnectCAProviderState ConnectCAConfig Index ACLToken ACLTokenDelete ACLPolicy ACLPolicyDelete ConnectCALeaf ConfigEntry ACLRole ' +

@@ -5,7 +5,7 @@ import { decodeServers, type RaftServer } from '../disk/configuration.ts';
 import type { RaftLayout } from '../disk/layout.ts';
 import { decodeMsgpackLog } from '../disk/msgpack-log.ts';
 import { LOG_TYPE } from '../disk/raft-log.ts';
-import { decodeBinaryLog } from '../disk/raft-wal/codec.ts';
+import { decodeBinaryLog } from '../disk/raft-wal/frames.ts';
 import { encodeConfiguration, encodePeers, withLogData } from '../write/msgpack-bytes.ts';
 import { withBinaryData } from '../write/wal-segment.ts';
 import { addressProblem, usesUuids } from './own-server.ts';

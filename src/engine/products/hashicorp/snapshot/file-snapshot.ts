@@ -5,7 +5,7 @@ import { FileSource } from '../../../system/file-source.ts';
 import type { SnapshotMeta } from '../disk/snapshot-meta.ts';
 import type { VerifyOptions } from '../../../disk/snapshots/reader.ts';
 import { blankReport, CheckList, concluded, type Verified } from '../../../disk/snapshots/check-list.ts';
-import { checkContent, contentVersion, MAX_META_BYTES, metaFields, parseMeta } from './snapshot-meta.ts';
+import { checkContent, contentVersion, metaFields, readMeta } from './snapshot-meta.ts';
 import { StateCounter } from './state-content.ts';
 import type { StateContent } from './part-counter.ts';
 import { timeInName } from './name.ts';
@@ -46,20 +46,6 @@ interface State {
   bytes: number;
   crc: Buffer;
   content: StateContent;
-}
-
-function readMeta(list: CheckList, directory: string, name: string): SnapshotMeta | null {
-  try {
-    using source = FileSource.open(path.join(directory, 'meta.json'), `${name}/meta.json`);
-    const meta =
-      source.size > MAX_META_BYTES ? `meta.json has ${source.size} bytes` : parseMeta(source.read(0, source.size));
-    if (typeof meta !== 'string') return meta;
-    list.fail('meta', meta, 0, { file: `${name}/meta.json` });
-  } catch (error) {
-    if (!(error instanceof UnreadableError)) throw error;
-    list.fail('meta', `meta.json: ${error.problem}`, null, { file: `${name}/meta.json` });
-  }
-  return null;
 }
 
 function readState(

@@ -1,6 +1,7 @@
 import { decode } from '@msgpack/msgpack';
 import { MAX_TRIAL_BYTES, type RecordTrial } from './trial-restore.ts';
 import type { Part, PartCounter, StateContent } from './part-counter.ts';
+import { CONSUL_TYPES } from '../disk/commands.ts';
 
 /** A header is a map of one or two fields; more than this is not one. */
 const MAX_HEADER_BYTES = 1024;
@@ -114,57 +115,6 @@ export class RecordCounter implements PartCounter {
   }
 }
 
-/**
- * Names of the record types in Consul's state.bin, by number (consul agent/structs/structs.go, `requestTypeStrings`,
- * 1.8 to 1.20). Types from 64 on belong to Enterprise.
- */
-const CONSUL = [
-  'Register',
-  'Deregister',
-  'KVS',
-  'Session',
-  'ACL',
-  'Tombstone',
-  'CoordinateBatchUpdate',
-  'PreparedQuery',
-  'Txn',
-  'Autopilot',
-  'Area',
-  'ACLBootstrap',
-  'Intention',
-  'ConnectCA',
-  'ConnectCAProviderState',
-  'ConnectCAConfig',
-  'Index',
-  'ACLToken',
-  'ACLTokenDelete',
-  'ACLPolicy',
-  'ACLPolicyDelete',
-  'ConnectCALeaf',
-  'ConfigEntry',
-  'ACLRole',
-  'ACLRoleDelete',
-  'ACLBindingRule',
-  'ACLBindingRuleDelete',
-  'ACLAuthMethod',
-  'ACLAuthMethodDelete',
-  'ChunkingState',
-  'FederationState',
-  'SystemMetadata',
-  'ServiceVirtualIP',
-  'FreeVirtualIP',
-  'KindServiceName',
-  'Peering',
-  'PeeringDelete',
-  'PeeringTerminateByID',
-  'PeeringTrustBundle',
-  'PeeringTrustBundleDelete',
-  'PeeringSecret',
-  'RaftLogVerifierCheckpoint',
-  'Resource',
-  'UpdateManualVirtualIP',
-];
-
 /** Names of Nomad's snapshot record types, by number (nomad nomad/fsm.go, `SnapshotType`, 2.0). */
 const NOMAD = [
   'Node',
@@ -203,7 +153,7 @@ const NOMAD = [
 
 function recordTypeName(product: 'consul' | 'nomad', type: number): string {
   if (product === 'nomad' && type === 64) return 'Namespace';
-  return (product === 'consul' ? CONSUL : NOMAD)[type] ?? `Unknown(${type})`;
+  return (product === 'consul' ? CONSUL_TYPES : NOMAD)[type] ?? `Unknown(${type})`;
 }
 
 /**

@@ -1,11 +1,10 @@
 import path from 'node:path';
-import { UnreadableError } from '../../../errors.ts';
 import { crc32c } from '../../../raft/native/crc32c.ts';
 import { FileSource, isDirectory, isFile, listDirectory } from '../../../system/file-source.ts';
 import type { SnapshotMeta } from '../disk/snapshot-meta.ts';
-import { rqliteState } from '../disk/rqlite-snapshots.ts';
+import { rqliteState } from '../disk/file-snapshots.ts';
 import { blankReport, CheckList, concluded, type Verified } from '../../../disk/snapshots/check-list.ts';
-import { MAX_META_BYTES, metaFields, parseMeta } from './snapshot-meta.ts';
+import { metaFields, readMeta } from './snapshot-meta.ts';
 import { timeInName } from './name.ts';
 
 // rqlite keeps SQLite files where hashicorp/raft has state.bin (rqlite snapshot/DESIGN.md, v10; snapshot/store.go, v8
@@ -37,6 +36,7 @@ function fileBeside(directory: string): string {
 export function verifyRqliteSnapshot(directory: string, name: string): Verified {
   const list = new CheckList(name);
   const meta = readMeta(list, directory, name);
+  if (meta !== null) list.pass('meta', `version ${meta.Version}, term ${meta.Term}, index ${meta.Index}`);
   const bytes = meta === null ? 0 : checkState(list, directory, name, meta);
   return concluded(
     {
@@ -46,23 +46,6 @@ export function verifyRqliteSnapshot(directory: string, name: string): Verified 
     },
     list,
   );
-}
-
-function readMeta(list: CheckList, directory: string, name: string): SnapshotMeta | null {
-  const file = `${name}/meta.json`;
-  try {
-    using source = FileSource.open(path.join(directory, 'meta.json'), file);
-    const meta = parseMeta(source.read(0, MAX_META_BYTES));
-    if (typeof meta !== 'string') {
-      list.pass('meta', `version ${meta.Version}, term ${meta.Term}, index ${meta.Index}`);
-      return meta;
-    }
-    list.fail('meta', meta, 0, { file });
-  } catch (error) {
-    if (!(error instanceof UnreadableError)) throw error;
-    list.fail('meta', `meta.json: ${error.problem}`, null, { file });
-  }
-  return null;
 }
 
 /** Makes the same checks as `inspect member`, and also reads the files in full to verify their checksums. */

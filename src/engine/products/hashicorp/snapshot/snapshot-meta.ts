@@ -1,3 +1,6 @@
+import path from 'node:path';
+import { UnreadableError } from '../../../errors.ts';
+import { FileSource } from '../../../system/file-source.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import { decodeServers, learnerIds, toServers, voterIds } from '../disk/configuration.ts';
 import { snapshotMetaSchema, type SnapshotMeta } from '../disk/snapshot-meta.ts';
@@ -106,4 +109,19 @@ function checkTrial(
 /** The version of what was read: the state's own where it is JSON, else the one of meta.json. */
 export function contentVersion(content: StateContent, meta: SnapshotMeta | null): SnapshotFileReport['formatVersion'] {
   return content.kind === 'json' ? content.formatVersion : (meta?.Version ?? null);
+}
+
+/** Reads the meta.json of a snapshot directory. If that fails, records a failed check and returns null. */
+export function readMeta(list: CheckList, directory: string, name: string): SnapshotMeta | null {
+  try {
+    using source = FileSource.open(path.join(directory, 'meta.json'), `${name}/meta.json`);
+    const meta =
+      source.size > MAX_META_BYTES ? `meta.json has ${source.size} bytes` : parseMeta(source.read(0, source.size));
+    if (typeof meta !== 'string') return meta;
+    list.fail('meta', meta, 0, { file: `${name}/meta.json` });
+  } catch (error) {
+    if (!(error instanceof UnreadableError)) throw error;
+    list.fail('meta', `meta.json: ${error.problem}`, null, { file: `${name}/meta.json` });
+  }
+  return null;
 }

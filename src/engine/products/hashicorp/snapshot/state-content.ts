@@ -1,7 +1,7 @@
 import { JsonCounter } from './json-counter.ts';
 import { RecordCounter } from './record-counter.ts';
 import type { RecordSink } from '../../../disk/snapshots/reader.ts';
-import { StorageEntryCounter } from './storage-entry-counter.ts';
+import { StorageEntryCounter } from './vault-origin.ts';
 import { JsonTrial, RecordTrial } from './trial-restore.ts';
 import type { StateContent, PartCounter } from './part-counter.ts';
 import type { ContentDepth } from '../../../disk/snapshots/reader.ts';

@@ -5,7 +5,7 @@ import { BoltFile } from '../../../formats/bbolt/file.ts';
 import { rewriteBolt, withKey } from '../../../formats/bbolt/write/fresh-file.ts';
 import type { LogIndex, Term } from '../../../raft/core/types.ts';
 import { FileSource } from '../../../system/file-source.ts';
-import { BINARY_CODEC } from '../disk/raft-wal/codec.ts';
+import { BINARY_CODEC } from '../disk/raft-wal/frames.ts';
 import { readSegmentList, segmentFileName, type SegmentInfo } from '../disk/raft-wal/meta.ts';
 
 const META_BUCKET = 'wal-meta';

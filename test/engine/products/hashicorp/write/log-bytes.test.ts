@@ -5,7 +5,7 @@ import { FileSource } from '../../../../../src/engine/system/file-source.ts';
 import { decodeServers } from '../../../../../src/engine/products/hashicorp/disk/configuration.ts';
 import { goTimeToRfc3339 } from '../../../../../src/engine/products/hashicorp/disk/raft-log.ts';
 import { decodeMsgpackLog } from '../../../../../src/engine/products/hashicorp/disk/msgpack-log.ts';
-import { decodeBinaryLog } from '../../../../../src/engine/products/hashicorp/disk/raft-wal/codec.ts';
+import { decodeBinaryLog } from '../../../../../src/engine/products/hashicorp/disk/raft-wal/frames.ts';
 import {
   goBinaryTime,
   msgpackTimestamp,

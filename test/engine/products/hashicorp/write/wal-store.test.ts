@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { FileSource } from '../../../../../src/engine/system/file-source.ts';
-import { decodeBinaryLog } from '../../../../../src/engine/products/hashicorp/disk/raft-wal/codec.ts';
+import { decodeBinaryLog } from '../../../../../src/engine/products/hashicorp/disk/raft-wal/frames.ts';
 import { surveySegment } from '../../../../../src/engine/products/hashicorp/disk/raft-wal/segments.ts';
 import type { Decision } from '../../../../../src/engine/disk/recovery-target.ts';
 import { raftAppendTarget } from '../../../../../src/engine/products/hashicorp/recover/raft-append.ts';

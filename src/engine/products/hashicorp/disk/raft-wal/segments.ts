@@ -1,7 +1,8 @@
 import { crc32c } from '../../../../raft/native/crc32c.ts';
 import type { FileSource } from '../../../../system/file-source.ts';
-import { BINARY_CODEC, decodeBinaryLog } from './codec.ts';
 import {
+  BINARY_CODEC,
+  decodeBinaryLog,
   FILE_HEADER_BYTES,
   FRAME,
   FRAME_HEADER_BYTES,

@@ -3,8 +3,15 @@ import type { EntryRange, LogDamage, LogRecord } from '../../../../model/reading
 import { FileSource } from '../../../../system/file-source.ts';
 import type { LogStore } from '../log-store.ts';
 import { toLogEntry } from '../raft-log.ts';
-import { BINARY_CODEC, decodeBinaryLog } from './codec.ts';
-import { FRAME, FrameWalker, type Frame, FILE_HEADER_BYTES, type SegmentHeader } from './frames.ts';
+import {
+  BINARY_CODEC,
+  decodeBinaryLog,
+  FRAME,
+  FrameWalker,
+  type Frame,
+  FILE_HEADER_BYTES,
+  type SegmentHeader,
+} from './frames.ts';
 import type { SegmentInfo } from './meta.ts';
 import { framePayload, type SegmentPart, type SegmentSurvey, type WholePart, type BrokenPart } from './segments.ts';
 import { finding, type Finding } from '../../../../model/finding.ts';
