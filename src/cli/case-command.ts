@@ -29,6 +29,7 @@ import type { PlanName } from '../engine/workflows/recover/commands.ts';
 import { formatCommand, PROGRAM, shellCommand } from '../engine/model/command.ts';
 import { shellQuote } from '../engine/model/shell-quote.ts';
 import { textFlag } from './flags.ts';
+import { loadReaders, type Readers } from '../engine/products/index.ts';
 
 /** `--case`, of every command that belongs to a recovery. */
 export const caseFlags = {
@@ -60,6 +61,8 @@ export interface OpenedPlan {
 
 /** A command that belongs to a recovery. It opens the requested plan, and records each run in the case's transcript. */
 export abstract class CaseCommand<T> extends ChangeCommand<T> {
+  /** Loaded before the command runs, because the transcript is also written on exit, where nothing can be awaited. */
+  protected readers!: Readers;
   private caseDir: string | null = null;
   private data: readonly string[] = [];
   private isGiven = false;
@@ -106,8 +109,8 @@ export abstract class CaseCommand<T> extends ChangeCommand<T> {
     const data = [...this.data, ...(dataDir === undefined ? [] : [dataDir])];
     this.keepIn(caseDir, data);
     try {
-      refuseInsideData(caseDir, data);
-      if (mayKeepIn(caseDir, data) && (await planInCase(caseDir, plan.planId)) !== null) return null;
+      refuseInsideData(this.readers, caseDir, data);
+      if (mayKeepIn(this.readers, caseDir, data) && (await planInCase(caseDir, plan.planId)) !== null) return null;
       const copy = newPlanFile(caseDir);
       writeNewFile(copy, readPlanText(file));
       this.clearProgress();
@@ -123,10 +126,12 @@ export abstract class CaseCommand<T> extends ChangeCommand<T> {
 
   override async run(): Promise<void> {
     const startedAt = new Date();
+    this.readers = await loadReaders();
     // An interrupt exits the process directly: the line is written then.
     const note = (exit: number): void => {
       if (this.caseDir === null) return;
       appendTranscript(
+        this.readers,
         this.caseDir,
         {
           at: startedAt.toISOString(),

@@ -11,7 +11,7 @@ import { type MemberList, nameOf } from '../engine/live/member-list.ts';
 import { type Finding, finding } from '../engine/model/finding.ts';
 import { kubernetesFindings } from '../engine/model/kubernetes.ts';
 import { canBeAsked, ownApi } from '../engine/workflows/recover/plan-product.ts';
-import { findProduct } from '../engine/products/index.ts';
+import { findProduct, loadReaders } from '../engine/products/index.ts';
 import type { RecoveryPlan } from '../engine/model/plan.ts';
 import type { VerifyReport } from '../engine/model/verify-report.ts';
 import { keepResult, passedRehearsal, VERIFICATION_FILE } from '../engine/workflows/recover/case/case-results.ts';
@@ -35,7 +35,7 @@ export async function verifyAnswer(
   const isAsked = canBeAsked(plan) && (isNamed(plan, flags) || ownApi(plan) === null);
   if (!isAsked && plan.checks.length + (flags.check ?? []).length > 0) {
     const report = await verifyByChecks(plan, { ...own, endpoints: flags.endpoint ?? [] });
-    keepResult(caseDir, VERIFICATION_FILE, report);
+    keepResult(await loadReaders(), caseDir, VERIFICATION_FILE, report);
     const next = report.verdict === 'verified' ? [planCommand('recover report', name)] : [];
     return {
       data: report,
@@ -59,7 +59,7 @@ export async function verifyAnswer(
       ...own,
       dataDir: plan.dataDir,
     });
-    keepResult(caseDir, VERIFICATION_FILE, report);
+    keepResult(await loadReaders(), caseDir, VERIFICATION_FILE, report);
     const list = await cluster.memberList({ timeoutMs });
     return {
       data: report,

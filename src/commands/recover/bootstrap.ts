@@ -90,7 +90,7 @@ data.`;
         `${args.place ?? `--from ${flags.from}`} is not a data directory on this machine`,
         'Name the data directory itself; plans of archives are made with recover plan and applied with --into',
       );
-    refuseInsideData(caseDir, [only.directory]);
+    refuseInsideData(this.readers, caseDir, [only.directory]);
     const decided = {
       ...(await readPlanChoices(flags)),
       factWords: flagWords(stated).map(String),

@@ -73,7 +73,7 @@ doubt. It is not written next to the data unless you ask for that with -o.`;
     const caseDir = caseDirectory(flags.case, clusterId, written[0]?.evidence.report.label ?? 'unknown');
     const directories = originals(opened);
     this.keepIn(caseDir, directories);
-    if (flags.output === undefined || flags.case !== undefined) refuseInsideData(caseDir, directories);
+    if (flags.output === undefined || flags.case !== undefined) refuseInsideData(this.readers, caseDir, directories);
     if (flags.output !== undefined) refuseFileInsideData(flags.output, directories);
     const home = path.join(caseDir, CASE_EVIDENCE);
     const files = written.map(({ evidence }) => ({

@@ -80,7 +80,7 @@ A refusal (exit 4) names its rule. You can lift certain-loss, other-source and q
     const directories = originals(opened);
     this.keepIn(caseDir, directories);
     refuseWithoutSource(outcome, command('recover pick', places, { ...givenFlags(placeFlags, flags), ...stated }));
-    if (flags.output === undefined || flags.case !== undefined) refuseInsideData(caseDir, directories);
+    if (flags.output === undefined || flags.case !== undefined) refuseInsideData(this.readers, caseDir, directories);
     if (flags.output !== undefined && flags.output !== '-') refuseFileInsideData(flags.output, directories);
     const plan = await makePlan({
       ...(await readPlanChoices(flags)),

@@ -62,7 +62,7 @@ offline checks passed but no server is available to run the copy.`;
       user: clientEnvironment('etcd', process.env).user,
       progress: this.progress,
     });
-    const isKept = problem === null && keepResult(caseDir, REHEARSAL_FILE, report);
+    const isKept = problem === null && keepResult(this.readers, caseDir, REHEARSAL_FILE, report);
     this.clearProgress();
     const why = problem ?? `${caseDir} cannot be written`;
     if (!isKept && !this.globals.quiet)

@@ -21,7 +21,7 @@ import {
 import { FileSource, toInode } from '../../../system/file-source.ts';
 import { thisHost } from '../../../raft/adapters/host-facts.ts';
 
-/** Everything that was read of one member. `log` is null when its environment leads nowhere. */
+/** Everything that was read from one member. `log` is null if its environment is unusable. */
 export interface MemberParts {
   readonly place: string;
   readonly directory: NativeDir;
@@ -37,10 +37,7 @@ export function areNamesKnown(log: LogReading | null): boolean {
   return log !== null && log.records.snapshots.value !== null;
 }
 
-/**
- * State first, then the log: a member that writes meanwhile leaves the log ahead of the state, never the other way
- * round.
- */
+/** Reads the state before the log, so that a running member leaves the log ahead of the state and never behind it. */
 export function readNativeParts(place: string, options: ReadOptions): MemberParts {
   const directory = findNativeDir(place);
   if (directory === null) throw new UnreadableError(place, 'holds no member of raft-inspector');
@@ -59,7 +56,7 @@ export function readNativeParts(place: string, options: ReadOptions): MemberPart
   findings.push(
     ...snapshotFindings(directory, read, {
       areNamesKnown: areNamesKnown(log),
-      lineages: lineagesOf(log),
+      lineages: listLineages(log),
       isRunning: running !== null,
     }),
     ...state.findings,
@@ -68,10 +65,9 @@ export function readNativeParts(place: string, options: ReadOptions): MemberPart
 }
 
 /**
- * The member's own lineage and those it was recovered from: snapshots of all of them are its own. Null where its
- * identity is lost.
+ * The member's lineage and those it was recovered from, whose snapshots are its own too. Null if its identity is lost.
  */
-function lineagesOf(log: LogReading | null): readonly Lineage[] | null {
+function listLineages(log: LogReading | null): readonly Lineage[] | null {
   const identity = log?.records.identity.value ?? null;
   return identity === null ? null : [identity, ...(log?.records.recoveries.value ?? []).map((mark) => mark.from)];
 }
@@ -104,8 +100,8 @@ function openLog(
 }
 
 /**
- * Whether a member runs on these files, as its lock file, or a lock on its environment's lock file, tells. Nothing is
- * opened for it but the former.
+ * Whether a member is running on these files, according to its lock file or a lock on LMDB's lock file. Only the former
+ * is opened.
  */
 function runningOn(
   directory: NativeDir,
@@ -116,7 +112,7 @@ function runningOn(
   const standing = record === null ? null : lockStanding(record, facts);
   if (record !== null && standing === 'held') return { running: { pid: record.pid }, findings: [] };
   const held = heldLock(
-    [log, log.replace(/data\.mdb$/, 'lock.mdb')].flatMap((name) => inodesOf(path.join(root, name))),
+    [log, log.replace(/data\.mdb$/, 'lock.mdb')].flatMap((name) => readInodes(path.join(root, name))),
   );
   const findings: Finding[] = [];
   if (held === null && record !== null && standing === 'elsewhere') {
@@ -138,13 +134,13 @@ function readLock(root: string, name: string): LockRecord | null {
     using source = FileSource.open(path.join(root, name), name);
     return parseLockRecord(source.read(0, MAX_LOCK_BYTES + 1));
   } catch (error) {
-    // Absent, or half-written: no process holds a directory by it.
+    // A missing or half-written lock file means that no process holds the directory.
     if (error instanceof InspectorError || error instanceof RangeError) return null;
     throw error;
   }
 }
 
-function inodesOf(file: string): { inode: FileSource['inode'] }[] {
+function readInodes(file: string): { inode: FileSource['inode'] }[] {
   try {
     return [{ inode: toInode(fs.statSync(file)) }];
   } catch {

@@ -139,4 +139,3 @@ function* walCommands(raft: string): Generator<Uint8Array | null> {
     yield log !== null && typeof log !== 'string' && log.type === LOG_TYPE.command ? log.data : null;
   }
 }
-export { SNAPSHOT_NAME };

@@ -15,7 +15,7 @@ import type { FileChange } from '../../../model/plan.ts';
 import type { MemberReading } from '../../../model/reading.ts';
 import { listDirectory } from '../../../system/file-source.ts';
 import type { RaftLayout } from '../disk/layout.ts';
-import { SNAPSHOT_NAME } from '../disk/program.ts';
+import { SNAPSHOT_NAME } from '../snapshot/name.ts';
 import { snapshotMetaSchema } from '../disk/snapshot-meta.ts';
 import { MAX_META_BYTES, snapshotId, writeSnapshot } from '../write/snapshot-files.ts';
 import { hasOwnCodec, readWalList } from '../write/wal-store.ts';

@@ -3,8 +3,7 @@ import { RefusedError, UsageError } from '../../../errors.ts';
 import { commandText } from '../../../model/command.ts';
 import type { StoreName } from '../../../model/member-report.ts';
 import { type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
-import { storeNamed } from '../../../products/index.ts';
-import { detectReader } from '../../../products/readers.ts';
+import { storeNamed, loadReaders } from '../../../products/index.ts';
 import { encodeFence } from '../../../raft/native/fence-record.ts';
 import { FENCE_FILE } from '../../../raft/native/layout.ts';
 import { keepOwner } from '../../../system/copy.ts';
@@ -186,6 +185,7 @@ async function examineForFence({ dataDir, plan: given, planIs, lift }: FenceRequ
   const moved = earlier?.isReused === false ? earlier : null;
   const identity = await world.identify(moved?.to ?? first.dataDir);
   if (identity === null && moved === null) {
+    const { detectReader } = await loadReaders();
     readPermitted(() => detectReader(first.dataDir)); // says so when only the rights are missing
     const hint = `Name the data directory of the member. Known formats: ${commandText('inspect stores')}`;
     throw new UsageError(`${dataDir}: holds no Raft data`, hint);

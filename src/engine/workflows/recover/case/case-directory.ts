@@ -1,9 +1,9 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { UsageError } from '../../../errors.ts';
-import { detectReader } from '../../../products/readers.ts';
 import { cannotWrite, linkNew, syncDirectory } from '../../../system/new-file.ts';
 import { directoryHolding } from '../apply/work-area.ts';
+import type { Readers } from '../../../products/index.ts';
 
 /** The directory for the evidence, plan and journal of a recovery. It is named after the cluster id, or `fallback`. */
 export function caseDirectory(given: string | undefined, clusterId: string | null, fallback: string): string {
@@ -14,12 +14,12 @@ export function caseDirectory(given: string | undefined, clusterId: string | nul
  * A case inside a member's data would change the directory that it describes.
  * @throws {UsageError} If the case directory is inside one of `directories`, or is itself a member's data.
  */
-export function refuseInsideData(caseDir: string, directories: readonly string[]): void {
+export function refuseInsideData(readers: Readers, caseDir: string, directories: readonly string[]): void {
   const hint = 'Go to another directory, or name one with --case';
   const data = directoryHolding(caseDir, directories);
   if (data !== undefined)
     throw new UsageError(`the case directory ${caseDir} would be inside the data of ${data}`, hint);
-  if (detectReader(caseDir) !== null)
+  if (readers.detectReader(caseDir) !== null)
     throw new UsageError(`${caseDir} is a member's data directory, not a case directory`, hint);
 }
 

@@ -3,12 +3,12 @@ import path from 'node:path';
 import { InspectorError, UsageError } from '../../../errors.ts';
 import { commandText, placeholder } from '../../../model/command.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
-import { detectReader } from '../../../products/readers.ts';
 import { FileSource, isDirectory, isFile, listDirectory } from '../../../system/file-source.ts';
 import { readPermitted } from '../../../system/permission.ts';
 import { headText, readTextFile } from '../../../system/text-file.ts';
 import { directoryHolding } from '../apply/work-area.ts';
 import { looksLikePlan, MAX_PLAN_BYTES, parsePlan } from '../plan/plan-file.ts';
+import type { Readers } from '../../../products/index.ts';
 
 /** Names inside a case directory. */
 export const CASE_EVIDENCE = 'evidence';
@@ -106,20 +106,25 @@ export function isCaseDirectory(directory: string): boolean {
  * Whether files may be written to a directory. It must already hold a case, and must not be a member's data or inside
  * the `data` that was read, because a new file there would change what the plan is made for.
  */
-export function mayKeepIn(directory: string, data: readonly string[] = []): boolean {
+export function mayKeepIn(readers: Readers, directory: string, data: readonly string[] = []): boolean {
   const isCase =
     isDirectory(path.join(directory, CASE_EVIDENCE)) ||
     isFile(path.join(directory, CASE_TRANSCRIPT)) ||
     planFiles(directory).length > 0;
-  return isCase && detectReader(directory) === null && directoryHolding(directory, data) === undefined;
+  return isCase && readers.detectReader(directory) === null && directoryHolding(directory, data) === undefined;
 }
 
 /**
  * Appends a line to the transcript of an existing case, and ignores errors. `data` lists the directories that were
  * read.
  */
-export function appendTranscript(caseDir: string, line: TranscriptLine, data: readonly string[] = []): void {
-  if (!mayKeepIn(caseDir, data)) return;
+export function appendTranscript(
+  readers: Readers,
+  caseDir: string,
+  line: TranscriptLine,
+  data: readonly string[] = [],
+): void {
+  if (!mayKeepIn(readers, caseDir, data)) return;
   try {
     fs.appendFileSync(path.join(caseDir, CASE_TRANSCRIPT), `${JSON.stringify(line)}\n`, { mode: 0o600 });
   } catch {

@@ -5,6 +5,7 @@ import type { RehearsalReport, VerifyReport } from '../../../model/verify-report
 import { replaceDurably } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { mayKeepIn } from './case-files.ts';
+import type { Readers } from '../../../products/index.ts';
 
 /** What `recover rehearse` and `recover verify` leave in the case directory. */
 export const REHEARSAL_FILE = 'rehearsal.json';
@@ -17,8 +18,13 @@ interface Results {
 }
 
 /** Saves a result in an existing case, replacing the previous one. Returns false instead of failing. */
-export function keepResult<Name extends keyof Results>(caseDir: string, name: Name, report: Results[Name]): boolean {
-  if (!mayKeepIn(caseDir)) return false;
+export function keepResult<Name extends keyof Results>(
+  readers: Readers,
+  caseDir: string,
+  name: Name,
+  report: Results[Name],
+): boolean {
+  if (!mayKeepIn(readers, caseDir)) return false;
   try {
     replaceDurably(REAL_FILES, path.join(caseDir, name), `${JSON.stringify(report, null, 2)}\n`, 0o600);
     return true;

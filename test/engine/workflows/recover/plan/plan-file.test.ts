@@ -14,6 +14,7 @@ import {
 import { diffPlans } from '../../../../../src/engine/workflows/recover/plan/diff.ts';
 import { dataDirectory, planOf } from './plan-builder.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
+import { readers } from '../../../../helpers/readers.ts';
 
 const LONE = { label: 'A', runs: [[7, 1, 900]] as [number, number, number][], commit: 890 };
 
@@ -202,17 +203,17 @@ describe('case directories', () => {
       durationMs: 12,
       by: 'root@cp-1',
     };
-    appendTranscript(path.join(work, 'case-x'), line);
+    appendTranscript(readers, path.join(work, 'case-x'), line);
     assert.deepEqual(fs.readdirSync(work), []);
     put('case-x/plan.json');
-    appendTranscript(path.join(work, 'case-x'), line);
-    appendTranscript(path.join(work, 'case-x'), { ...line, exit: 4 });
+    appendTranscript(readers, path.join(work, 'case-x'), line);
+    appendTranscript(readers, path.join(work, 'case-x'), { ...line, exit: 4 });
     const lines = fs.readFileSync(path.join(work, 'case-x/transcript.ndjson'), 'utf8').split('\n');
     assert.deepEqual(
       [JSON.parse(lines[0] ?? ''), (JSON.parse(lines[1] ?? '') as { exit: number }).exit, lines.length],
       [line, 4, 3],
     );
     fs.mkdirSync(path.join(work, 'case-y/transcript.ndjson'), { recursive: true });
-    appendTranscript(path.join(work, 'case-y'), line);
+    appendTranscript(readers, path.join(work, 'case-y'), line);
   });
 });
