@@ -5,7 +5,6 @@ import type { MemberReport, SnapshotReport } from '../../model/member-report.ts'
 import { entriesPast } from './against.ts';
 import { snapshotAge } from './age.ts';
 import { storeNamed } from '../../products/index.ts';
-import { counted } from '../../model/measure-words.ts';
 
 /** One snapshot of a member as `snapshot list` shows it. */
 export interface SnapshotRow {
@@ -82,7 +81,7 @@ export function cadenceFindings(member: MemberReport, rows: readonly SnapshotRow
   if (good.length < wanted) {
     const message =
       good.length === 0
-        ? `${member.label} has no good snapshot, ${counted(wanted, 'is', 'are')} ` +
+        ? `${member.label} has no good snapshot, ${wanted} ${wanted === 1 ? 'is' : 'are'} ` +
           `usual: its log alone carries its state`
         : `${member.label} has one good snapshot, ${wanted} are usual: one bad file would leave it without`;
     findings.push(

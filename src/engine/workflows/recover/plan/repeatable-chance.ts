@@ -7,7 +7,6 @@ import { memberOps, memberScope } from './data-directory.ts';
 
 /** It changes at each boot. Two machines cloned from one image have the same files, and must not draw the same ids. */
 /** Only Linux has it. Elsewhere, the other inputs tell machines apart. */
-/** Only Linux has it. Elsewhere, the other inputs tell machines apart. */
 const BOOT_ID = '/proc/sys/kernel/random/boot_id';
 
 /**
