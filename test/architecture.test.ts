@@ -138,7 +138,7 @@ const READS_WORDING = [
 /** The files that may do so, with the number of such lines in each. */
 const WORDING_READERS: Readonly<Record<string, number>> = {
   // These read the text of another program or library that gives no code.
-  'cli/failure.ts': 1, // oclif
+  'cli/frame/failure.ts': 1, // oclif
   'engine/products/etcd/live/detect.ts': 2, // etcd and grpc-js
   'engine/products/etcd/live/etcd-client.ts': 4,
   'engine/products/etcd/live/etcd-cluster.ts': 2,

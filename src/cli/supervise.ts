@@ -2,9 +2,9 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { Worker } from 'node:worker_threads';
-import { parseDuration } from './measure.ts';
-import { terminalWidth } from './output.ts';
-import { type Catalogue, readCommandLine, valueIn, wordsBeforeData } from './command-line.ts';
+import { parseDuration } from './flags/measure.ts';
+import { terminalWidth } from './frame/output.ts';
+import { type Catalogue, readCommandLine, valueIn, wordsBeforeData } from './frame/command-line.ts';
 
 /**
  * Commands that only read members; those that ask questions or change a member keep the main thread and its terminal.
@@ -78,7 +78,7 @@ export function supervise(words: string[], root: URL, entry = new URL('./thread.
     const stop = async (reason: 'interrupt' | 'timeout' | 'crash', error?: Error): Promise<void> => {
       if (isStopping) return;
       isStopping = true;
-      const { endEarly } = await import('./end-early.ts');
+      const { endEarly } = await import('./frame/end-early.ts');
       // The thread has to be gone before its unpacked archives are removed; one that hangs in a system call is not
       // waited for.
       await Promise.race([worker.terminate(), new Promise((late) => setTimeout(late, TERMINATE_MS))]);

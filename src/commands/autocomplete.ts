@@ -1,8 +1,8 @@
 import path from 'node:path';
 import { Args } from '@oclif/core';
-import type { Answer } from '../cli/answer.ts';
+import type { Answer } from '../cli/frame/answer.ts';
 import { UsageError } from '../engine/errors.ts';
-import { BaseCommand } from '../cli/base-command.ts';
+import { BaseCommand } from '../cli/frame/base-command.ts';
 import { completionScript, type Shell, SHELLS } from '../cli/completion/scripts.ts';
 import { type ManifestCommand, buildVocabulary } from '../cli/completion/vocabulary.ts';
 

@@ -1,6 +1,6 @@
-import { BaseCommand } from '../cli/base-command.ts';
-import type { Answer } from '../cli/answer.ts';
-import { buildVersion } from '../cli/build-version.ts';
+import { BaseCommand } from '../cli/frame/base-command.ts';
+import type { Answer } from '../cli/frame/answer.ts';
+import { buildVersion } from '../cli/frame/build-version.ts';
 
 export interface VersionData {
   name: string;

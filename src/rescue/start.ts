@@ -3,7 +3,7 @@
 import { getAsset } from 'node:sea';
 import { isMainThread, workerData } from 'node:worker_threads';
 import { main } from '../cli/main.ts';
-import { shareStage, writeAll } from '../cli/output.ts';
+import { shareStage, writeAll } from '../cli/frame/output.ts';
 import { exitSoon, isReadOnlyCommand, supervise, type ThreadData } from '../cli/supervise.ts';
 import { carriedParts, PACKAGE, packageJson } from './carried-parts.ts';
 

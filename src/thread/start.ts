@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { workerData } from 'node:worker_threads';
 import { type BundledPackage, loadBundledCommands, main } from '../cli/main.ts';
-import { shareStage } from '../cli/output.ts';
+import { shareStage } from '../cli/frame/output.ts';
 import type { ReadingId, ThreadData } from '../cli/supervise.ts';
 
 const COMMANDS: Record<ReadingId, () => ReturnType<BundledPackage['load']>> = {

@@ -1,10 +1,18 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { editDistance, readCommandLine } from '../../src/cli/command-line.ts';
-import { escapeBytes, escapeControl, escapeLine, hashKey, jsonKey, showKey, showValue } from '../../src/cli/escape.ts';
-import { parseDuration, parseSize, showDuration, showSize } from '../../src/cli/measure.ts';
-import { manner } from '../../src/cli/manner.ts';
-import { createProgressDisplay } from '../../src/cli/progress.ts';
+import { editDistance, readCommandLine } from '../../src/cli/frame/command-line.ts';
+import {
+  escapeBytes,
+  escapeControl,
+  escapeLine,
+  hashKey,
+  jsonKey,
+  showKey,
+  showValue,
+} from '../../src/cli/frame/escape.ts';
+import { parseDuration, parseSize, showDuration, showSize } from '../../src/cli/flags/measure.ts';
+import { manner } from '../../src/cli/frame/output-options.ts';
+import { createProgressDisplay } from '../../src/cli/frame/progress.ts';
 import { createStyle, wantsColour } from '../../src/cli/render/style.ts';
 import { columns } from '../../src/cli/render/table.ts';
 import { displayWidth } from '../../src/cli/render/text.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { parseHostPath } from '../../src/cli/host-paths.ts';
+import { parseHostPath } from '../../src/cli/flags/host-paths.ts';
 import { ensureBuilt, ROOT, runCli } from '../helpers/cli.ts';
 import { unpackCase, unpackMember } from '../helpers/corpus.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';

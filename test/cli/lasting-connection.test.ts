@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import path from 'node:path';
-import { lastingEndpoints, lastingFlags } from '../../src/cli/lasting-connection.ts';
+import { lastingEndpoints, lastingFlags } from '../../src/cli/cluster/lasting-connection.ts';
 import type { ClusterKind } from '../../src/engine/live/cluster.ts';
 import type { LiveMember } from '../../src/engine/live/member-list.ts';
 import { down, member } from '../helpers/fake-live-cluster.ts';

@@ -10,7 +10,7 @@ import {
   prometheusLines,
 } from '../../src/cli/render/cluster.ts';
 import { createStyle } from '../../src/cli/render/style.ts';
-import { jsonValue } from '../../src/cli/kv-args.ts';
+import { jsonValue } from '../../src/cli/flags/kv.ts';
 import { clusterFindings } from '../../src/commands/member/list.ts';
 import { finding } from '../../src/engine/model/finding.ts';
 import { planMembership } from '../../src/engine/workflows/membership/plan.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import { movePeersFile } from '../../src/cli/survey-pick.ts';
+import { movePeersFile } from '../../src/cli/recover/survey-pick.ts';
 import { openPlaces } from '../../src/engine/places/open.ts';
 import { surveyDisks } from '../../src/engine/workflows/recover/pick/open-survey.ts';
 import { examine } from '../../src/engine/workflows/recover/pick/pick.ts';

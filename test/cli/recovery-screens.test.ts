@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { startWords, verifyByHand, verifyCommand } from '../../src/cli/after-apply.ts';
-import { toFailure } from '../../src/cli/failure.ts';
-import { closing } from '../../src/cli/present.ts';
-import { createProgressDisplay } from '../../src/cli/progress.ts';
+import { startWords, verifyByHand, verifyCommand } from '../../src/cli/recover/after-apply.ts';
+import { toFailure } from '../../src/cli/frame/failure.ts';
+import { closing } from '../../src/cli/frame/present.ts';
+import { createProgressDisplay } from '../../src/cli/frame/progress.ts';
 import { applyLines } from '../../src/cli/render/apply.ts';
 import { planScreen } from '../../src/cli/render/plan.ts';
 import { createStyle } from '../../src/cli/render/style.ts';

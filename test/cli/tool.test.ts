@@ -108,7 +108,7 @@ describe('the tool as shipped', function () {
       };
       for (const [name, flag] of Object.entries({ ...command.baseFlags, ...command.flags })) {
         if (flag.multiple)
-          assert.equal(flag.multipleNonGreedy, true, `${file} --${name}: spread REPEATABLE of cli/flags.ts`);
+          assert.equal(flag.multipleNonGreedy, true, `${file} --${name}: spread REPEATABLE of cli/flags/common.ts`);
       }
     }
   });

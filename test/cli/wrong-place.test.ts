@@ -11,7 +11,7 @@ import { answerOf } from '../helpers/answer.ts';
 import { unpackCase } from '../helpers/corpus.ts';
 import { ensureBuilt } from '../helpers/cli.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
-import { givenFlags } from '../../src/cli/flags.ts';
+import { givenFlags } from '../../src/cli/flags/common.ts';
 import { formatCommand } from '../../src/engine/model/command.ts';
 
 describe('a place next to the right one', function () {

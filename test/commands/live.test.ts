@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';
-import { MAX_VALUE_BYTES } from '../../src/cli/kv-args.ts';
+import { MAX_VALUE_BYTES } from '../../src/cli/flags/kv.ts';
 import { ensureBuilt, runCli } from '../helpers/cli.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 

@@ -6,7 +6,7 @@ import path from 'node:path';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
 import type { ReportPage } from '../../src/engine/model/report-page.ts';
 import { renderRunbook } from '../../src/engine/workflows/runbook/recovery-runbook.ts';
-import { reportFormat } from '../../src/cli/report-output.ts';
+import { reportFormat } from '../../src/cli/flags/report-format.ts';
 import { CORPUS } from '../helpers/corpus.ts';
 import { HOSTILE } from '../helpers/report-samples.ts';
 import { ensureBuilt, type Ran, runCli } from '../helpers/cli.ts';

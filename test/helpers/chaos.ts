@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { toolProgram, supervisorScript } from '../../src/cli/lab-frame.ts';
+import { toolProgram, supervisorScript } from '../../src/cli/practice/lab-frame.ts';
 import { drillSchema } from '../../src/engine/workflows/drill/drill-file.ts';
 import { finish } from '../../src/engine/workflows/drill/finish.ts';
 import { HistoryFile } from '../../src/engine/workflows/drill/traffic.ts';

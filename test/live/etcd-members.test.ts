@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import type { MembershipChangeReport } from '../../src/cli/membership-command.ts';
+import type { MembershipChangeReport } from '../../src/cli/cluster/membership-command.ts';
 import type { MemberList } from '../../src/engine/live/member-list.ts';
 import { openEtcdCluster } from '../../src/engine/products/etcd/live/etcd-cluster.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';

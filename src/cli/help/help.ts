@@ -1,5 +1,5 @@
 import type { Command } from '@oclif/core';
-import type { Asked } from '../command-line.ts';
+import type { Asked } from '../frame/command-line.ts';
 import { wrapAfter } from '../render/text.ts';
 import { ROOT_HELP, TOPICS } from './topics.ts';
 import { PROGRAM } from '../../engine/model/command.ts';

@@ -5,7 +5,7 @@ import { type RecoveryPlan, shortPlanId } from '../../engine/model/plan.ts';
 import type { RehearsalReport, VerifyReport } from '../../engine/model/verify-report.ts';
 import type { FenceReport } from '../../engine/workflows/recover/apply/fence.ts';
 import type { Undoable } from '../../engine/workflows/recover/apply/status.ts';
-import { showDuration, showSize } from '../measure.ts';
+import { showDuration, showSize } from '../flags/measure.ts';
 import { warningLines, capitals, checks, hang, head, listing, paragraphs, rest, steps, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { counted, lossWords, nameOf, showMinute } from './words.ts';

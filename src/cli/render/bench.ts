@@ -1,5 +1,5 @@
 import { type BenchRecord, type BenchSettings, type Figure, FIGURES } from '../../engine/model/bench-record.ts';
-import { showDuration, showSize } from '../measure.ts';
+import { showDuration, showSize } from '../flags/measure.ts';
 import { capitals, hang, head, mark, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { counted } from './words.ts';

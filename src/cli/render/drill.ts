@@ -3,7 +3,7 @@ import type { DrillComparison } from '../../engine/workflows/drill/history.ts';
 import { type DrillRecord, STARTED_AGAIN } from '../../engine/model/drill-record.ts';
 import { drillName, isSameDrill } from '../../engine/workflows/drill/page.ts';
 import { objectiveTitle, objectiveValue } from '../../engine/report/words.ts';
-import { showDuration } from '../measure.ts';
+import { showDuration } from '../flags/measure.ts';
 import { capitals, checks, grid, head, paragraphs, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { counted, listOf } from './words.ts';

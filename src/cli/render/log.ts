@@ -1,7 +1,7 @@
 import path from 'node:path';
 import type { DecodedEntry } from '../../engine/model/reading.ts';
 import { WAL_FILE } from '../../engine/raft/native/layout.ts';
-import { jsonKey, type Redaction, showKey, showValue } from '../escape.ts';
+import { jsonKey, type Redaction, showKey, showValue } from '../frame/escape.ts';
 import type { Lines, Style } from './style.ts';
 import { columns } from './table.ts';
 

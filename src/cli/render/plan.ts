@@ -6,7 +6,7 @@ import { storeNamed } from '../../engine/products/index.ts';
 import { describeEntries } from '../../engine/workflows/recover/pick/loss.ts';
 import type { PlanDifference } from '../../engine/workflows/recover/plan/diff.ts';
 import { marginWords } from '../../engine/workflows/recover/plan/plan-notes.ts';
-import { showSize } from '../measure.ts';
+import { showSize } from '../flags/measure.ts';
 import { grid, hang, head, paragraphs, rest, shortList, unwrapped } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { counted, listOf, lossWords, nameOf, formatPosition, formatRange, showMinute, uniqueNames } from './words.ts';

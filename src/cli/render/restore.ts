@@ -1,6 +1,6 @@
 import { kubernetesSteps } from '../../engine/model/kubernetes.ts';
 import { type RestoreReport, restoreFindings } from '../../engine/workflows/recover/restore/restore.ts';
-import { showSize } from '../measure.ts';
+import { showSize } from '../flags/measure.ts';
 import { manualLines, warningLines, capitals, checks, head, paragraphs } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { listOf, formatPosition } from './words.ts';

@@ -1,6 +1,6 @@
 import { type Finding, NAMES_PLACE } from '../../engine/model/finding.ts';
 import { secondsWords } from '../../engine/report/words.ts';
-import { escapePart } from '../escape.ts';
+import { escapePart } from '../frame/escape.ts';
 import type { Lines, Paint, Style } from './style.ts';
 import { type Column, columns } from './table.ts';
 import { displayWidth, padTo, wrapAfter } from './text.ts';

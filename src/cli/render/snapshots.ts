@@ -2,7 +2,7 @@ import path from 'node:path';
 import { snapshotAge, minimumAge } from '../../engine/workflows/snapshot/age.ts';
 import type { SnapshotRow } from '../../engine/workflows/snapshot/cadence.ts';
 import type { SnapshotFileReport } from '../../engine/model/snapshot-file.ts';
-import { showDuration, showSize } from '../measure.ts';
+import { showDuration, showSize } from '../flags/measure.ts';
 import { capitals, hang, head, paragraphs, rest, shortList, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import type { Column } from './table.ts';

@@ -1,4 +1,4 @@
-import { colourSequence } from '../escape.ts';
+import { colourSequence } from '../frame/escape.ts';
 
 /** A screen, line by line. */
 export type Lines = Generator<string>;

@@ -1,5 +1,5 @@
 import Table from 'cli-table3';
-import { escapePart } from '../escape.ts';
+import { escapePart } from '../frame/escape.ts';
 import { displayWidth, padTo } from './text.ts';
 
 /** A column of a listing. Columns with `drop` go when the rows are too wide, the lowest number first. */

@@ -1,5 +1,5 @@
 import stringWidth from 'string-width';
-import { escapePart } from '../escape.ts';
+import { escapePart } from '../frame/escape.ts';
 
 /** Columns that a text takes on a terminal: wide characters count two, colours none. */
 export function displayWidth(text: string): number {

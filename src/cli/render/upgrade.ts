@@ -2,7 +2,7 @@ import type { Finding } from '../../engine/model/finding.ts';
 import type { Preflight } from '../../engine/live/upgrade-rules.ts';
 import type { UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import type { UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
-import { showDuration, showSize } from '../measure.ts';
+import { showDuration, showSize } from '../flags/measure.ts';
 import { capitals, checks, findingLines, head, paragraphs, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { counted } from './words.ts';

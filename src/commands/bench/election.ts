@@ -1,6 +1,6 @@
-import type { Answer } from '../../cli/answer.ts';
-import { againstFlag, BenchCommand, benchFlags, membersFlag, runsFlag } from '../../cli/bench-command.ts';
-import { durationFlag } from '../../cli/flags.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { againstFlag, BenchCommand, benchFlags, membersFlag, runsFlag } from '../../cli/practice/bench-command.ts';
+import { durationFlag } from '../../cli/flags/common.ts';
 import type { BenchRecord } from '../../engine/model/bench-record.ts';
 
 export default class BenchElection extends BenchCommand {

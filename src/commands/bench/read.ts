@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { BenchCommand, loadFlags, parseLoadFlags } from '../../cli/bench-command.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BenchCommand, loadFlags, parseLoadFlags } from '../../cli/practice/bench-command.ts';
 import type { BenchRecord } from '../../engine/model/bench-record.ts';
 
 export default class BenchRead extends BenchCommand {

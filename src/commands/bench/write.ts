@@ -1,5 +1,5 @@
-import type { Answer } from '../../cli/answer.ts';
-import { BenchCommand, loadFlags, parseLoadFlags } from '../../cli/bench-command.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BenchCommand, loadFlags, parseLoadFlags } from '../../cli/practice/bench-command.ts';
 import type { BenchRecord } from '../../engine/model/bench-record.ts';
 
 /** The load and latency that the embedded engine is designed for. */

@@ -1,8 +1,8 @@
 import { Args, Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
 import { checkExits, checkFindings, publicReport, hostLines } from '../../cli/render/doctor.ts';
-import { flagsIn, textFlag } from '../../cli/flags.ts';
+import { flagsIn, textFlag } from '../../cli/flags/common.ts';
 import { examineHost, type HostReport } from '../../engine/workflows/doctor/host/examine-host.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { command } from '../../engine/model/command.ts';

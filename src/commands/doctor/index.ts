@@ -1,10 +1,10 @@
-import type { Answer } from '../../cli/answer.ts';
-import { ChangeCommand } from '../../cli/change-command.ts';
-import { changeFlags, consentTo } from '../../cli/consent.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { ChangeCommand } from '../../cli/frame/change-command.ts';
+import { changeFlags, consentTo } from '../../cli/frame/consent.ts';
 import { checkExits, checkFindings, publicReport, doctorLines } from '../../cli/render/doctor.ts';
-import { durationFlag } from '../../cli/flags.ts';
-import { withCluster } from '../../cli/live-command.ts';
-import { liveFlags, type OpenedCluster } from '../../cli/live-flags.ts';
+import { durationFlag } from '../../cli/flags/common.ts';
+import { withCluster } from '../../cli/cluster/live-command.ts';
+import { liveFlags, type OpenedCluster } from '../../cli/cluster/live-flags.ts';
 import type { Lines, Style } from '../../cli/render/style.ts';
 import {
   applyCures,

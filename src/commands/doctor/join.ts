@@ -1,11 +1,11 @@
 import { Args, Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
 import { checkExits, checkFindings, publicReport, joinLines } from '../../cli/render/doctor.ts';
-import { flagsIn } from '../../cli/flags.ts';
-import { withCluster } from '../../cli/live-command.ts';
-import { liveFlags } from '../../cli/live-flags.ts';
-import { checkAddress } from '../../cli/member-args.ts';
+import { flagsIn } from '../../cli/flags/common.ts';
+import { withCluster } from '../../cli/cluster/live-command.ts';
+import { liveFlags } from '../../cli/cluster/live-flags.ts';
+import { checkAddress } from '../../cli/flags/member.ts';
 import type { DoctorCheck } from '../../engine/workflows/doctor/check.ts';
 import { examineJoin, type JoinReport } from '../../engine/workflows/doctor/join/examine-join.ts';
 import { UsageError } from '../../engine/errors.ts';

@@ -1,7 +1,7 @@
 import { Args } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
-import { historyFlag } from '../../cli/drill-session.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { historyFlag } from '../../cli/practice/drill-session.ts';
 import { drillComparisonScreen } from '../../cli/render/drill.ts';
 import { compareDrills, type DrillComparison, locateRecord, readRecord } from '../../engine/workflows/drill/history.ts';
 import { finding } from '../../engine/model/finding.ts';

@@ -1,9 +1,9 @@
 import path from 'node:path';
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
-import { historyFlag } from '../../cli/drill-session.ts';
-import { durationFlag, givenFlags, textFlag } from '../../cli/flags.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { historyFlag } from '../../cli/practice/drill-session.ts';
+import { durationFlag, givenFlags, textFlag } from '../../cli/flags/common.ts';
 import { drillHistoryScreen } from '../../cli/render/drill.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import {

@@ -1,10 +1,10 @@
 import { Args, Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
 import { ENGINES, PRACTICE_ENGINE } from '../../engine/workflows/drill/engines.ts';
 import { columns } from '../../cli/render/table.ts';
 import { command } from '../../engine/model/command.ts';
-import { outputFlag } from '../../cli/flags.ts';
+import { outputFlag } from '../../cli/flags/common.ts';
 
 interface DrillInitReport {
   /** The drill file; null when the catalogue was shown. */

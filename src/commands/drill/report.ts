@@ -1,14 +1,14 @@
 import { Args, Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
-import { historyFlag } from '../../cli/drill-session.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { historyFlag } from '../../cli/practice/drill-session.ts';
 import { drillScreen } from '../../cli/render/drill.ts';
-import { reportFormat } from '../../cli/report-output.ts';
+import { reportFormat } from '../../cli/flags/report-format.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { locateRecord, readHistory, readRecord, runsBefore } from '../../engine/workflows/drill/history.ts';
 import type { DrillRecord } from '../../engine/model/drill-record.ts';
 import { shellCommand } from '../../engine/model/command.ts';
-import { outputFlag } from '../../cli/flags.ts';
+import { outputFlag } from '../../cli/flags/common.ts';
 
 const FORMATS = ['table', 'md', 'html', 'json', 'junit', 'yaml'] as const;
 

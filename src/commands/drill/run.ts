@@ -1,10 +1,10 @@
 import { Args, Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
-import { changeFlags } from '../../cli/consent.ts';
-import { DrillSession, historyFlag } from '../../cli/drill-session.ts';
-import { givenFlags, textFlag } from '../../cli/flags.ts';
-import { liveFlags } from '../../cli/live-flags.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { changeFlags } from '../../cli/frame/consent.ts';
+import { DrillSession, historyFlag } from '../../cli/practice/drill-session.ts';
+import { givenFlags, textFlag } from '../../cli/flags/common.ts';
+import { liveFlags } from '../../cli/cluster/live-flags.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { command, helpCommand } from '../../engine/model/command.ts';
 import type { DrillRecord } from '../../engine/model/drill-record.ts';

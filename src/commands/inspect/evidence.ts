@@ -1,12 +1,12 @@
 import { Args } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { memberLines } from '../../cli/render/members.ts';
 import { UsageError } from '../../engine/errors.ts';
 import type { Evidence } from '../../engine/model/evidence.ts';
 import { openPlaces } from '../../engine/places/open.ts';
-import { placeFindings } from '../../cli/places.ts';
+import { placeFindings } from '../../cli/flags/places.ts';
 import { command, commandText } from '../../engine/model/command.ts';
 
 export default class InspectEvidence extends BaseCommand<{ evidence: Evidence[] }> {

@@ -1,9 +1,9 @@
 import { Flags } from '@oclif/core';
-import { compareOpened } from '../../cli/agreement.ts';
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
-import { givenFlags, placeArg, textFlag } from '../../cli/flags.ts';
-import { lockedExits, openNamed, placeFindings, placeFlags } from '../../cli/places.ts';
+import { compareOpened } from '../../cli/recover/agreement.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { givenFlags, placeArg, textFlag } from '../../cli/flags/common.ts';
+import { lockedExits, openNamed, placeFindings, placeFlags } from '../../cli/flags/places.ts';
 import { fsckLines } from '../../cli/render/agreement.ts';
 import { describeCluster } from '../../cli/render/words.ts';
 import { EXIT } from '../../engine/errors.ts';

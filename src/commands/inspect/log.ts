@@ -1,8 +1,8 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
-import { givenFlags, placeArg, textFlag } from '../../cli/flags.ts';
-import { oneReading, openNamed, placeFlags } from '../../cli/places.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { givenFlags, placeArg, textFlag } from '../../cli/flags/common.ts';
+import { oneReading, openNamed, placeFlags } from '../../cli/flags/places.ts';
 import { decodedFields, logLines, type LogRow } from '../../cli/render/log.ts';
 import { head } from '../../cli/render/screen.ts';
 import type { Style } from '../../cli/render/style.ts';

@@ -1,7 +1,7 @@
-import { compareOpened, findingsToShow } from '../../cli/agreement.ts';
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
-import { givenFlags, placeArg } from '../../cli/flags.ts';
+import { compareOpened, findingsToShow } from '../../cli/recover/agreement.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { givenFlags, placeArg } from '../../cli/flags/common.ts';
 import {
   lockedExits,
   nothingRead,
@@ -9,7 +9,7 @@ import {
   placeFindings,
   placeFlags,
   type PlaceFlagValues,
-} from '../../cli/places.ts';
+} from '../../cli/flags/places.ts';
 import { isFaulty, memberLines, type ShownMember } from '../../cli/render/members.ts';
 import { fitFindings } from '../../engine/workflows/inspect/fsck-member.ts';
 import { describeOpeningProcess } from '../../engine/workflows/inspect/open-in.ts';

@@ -1,8 +1,8 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
-import { givenFlags, placeArg } from '../../cli/flags.ts';
-import { oneReading, openNamed, placeFlags } from '../../cli/places.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { givenFlags, placeArg } from '../../cli/flags/common.ts';
+import { oneReading, openNamed, placeFlags } from '../../cli/flags/places.ts';
 import { describeCluster } from '../../cli/render/words.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { membershipLines } from '../../cli/render/agreement.ts';

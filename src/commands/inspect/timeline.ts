@@ -1,8 +1,8 @@
-import { compareOpened, findingsToShow } from '../../cli/agreement.ts';
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
-import { givenFlags, placeArg } from '../../cli/flags.ts';
-import { openNamed, placeFindings, placeFlags } from '../../cli/places.ts';
+import { compareOpened, findingsToShow } from '../../cli/recover/agreement.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { givenFlags, placeArg } from '../../cli/flags/common.ts';
+import { openNamed, placeFindings, placeFlags } from '../../cli/flags/places.ts';
 import { describeCluster } from '../../cli/render/words.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { timelineLines } from '../../cli/render/timeline.ts';

@@ -1,7 +1,7 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
-import { escapeBytes } from '../../cli/escape.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { escapeBytes } from '../../cli/frame/escape.ts';
 import {
   KV_TIMEOUT_MS,
   keyArg,
@@ -11,14 +11,14 @@ import {
   jsonValue,
   type ShownValue,
   valueFrom,
-} from '../../cli/kv-args.ts';
-import { withCluster } from '../../cli/live-command.ts';
-import { liveFlags } from '../../cli/live-flags.ts';
+} from '../../cli/flags/kv.ts';
+import { withCluster } from '../../cli/cluster/live-command.ts';
+import { liveFlags } from '../../cli/cluster/live-flags.ts';
 import { kvWrittenLine } from '../../cli/render/cluster.ts';
 import { EXIT, UsageError } from '../../engine/errors.ts';
 import type { KvExpectation } from '../../engine/raft/native/kv-command.ts';
 import { command } from '../../engine/model/command.ts';
-import { textFlag } from '../../cli/flags.ts';
+import { textFlag } from '../../cli/flags/common.ts';
 
 interface KvCasReport {
   key: string;

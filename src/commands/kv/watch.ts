@@ -1,12 +1,12 @@
 import { Args, Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { withStream } from '../../cli/live-command.ts';
-import { liveFlags } from '../../cli/live-flags.ts';
-import { writeError } from '../../cli/output.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { withStream } from '../../cli/cluster/live-command.ts';
+import { liveFlags } from '../../cli/cluster/live-flags.ts';
+import { writeError } from '../../cli/frame/output.ts';
 import { kvEventLine } from '../../cli/render/cluster.ts';
-import { escapeControl } from '../../cli/escape.ts';
-import { StreamCommand } from '../../cli/base-command.ts';
-import { jsonValue } from '../../cli/kv-args.ts';
+import { escapeControl } from '../../cli/frame/escape.ts';
+import { StreamCommand } from '../../cli/frame/base-command.ts';
+import { jsonValue } from '../../cli/flags/kv.ts';
 import type { KvEvent } from '../../engine/raft/native/kv-query.ts';
 
 type Change = Exclude<KvEvent, { kind: 'lost' }>;

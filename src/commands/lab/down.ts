@@ -1,8 +1,8 @@
 import path from 'node:path';
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
-import { labDirFlag, labFlags } from '../../cli/lab-frame.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { labDirFlag, labFlags } from '../../cli/practice/lab-frame.ts';
 import { command } from '../../engine/model/command.ts';
 
 export interface LabDownReport {

@@ -1,7 +1,7 @@
 import path from 'node:path';
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
-import { hasFaults, labAnswer, labDirFlag, labFlags, orderLab } from '../../cli/lab-frame.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { hasFaults, labAnswer, labDirFlag, labFlags, orderLab } from '../../cli/practice/lab-frame.ts';
 import { EXIT } from '../../engine/errors.ts';
 import { finding } from '../../engine/model/finding.ts';
 import type { LabStatus } from '../../engine/workflows/lab/orders.ts';

@@ -1,8 +1,8 @@
 import path from 'node:path';
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
-import { durationFlag } from '../../cli/flags.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { durationFlag } from '../../cli/flags/common.ts';
 import {
   LAB_LIFETIME_MS,
   labAnswer,
@@ -11,8 +11,8 @@ import {
   phaseLines,
   toolProgram,
   supervisorScript,
-} from '../../cli/lab-frame.ts';
-import { showDuration } from '../../cli/measure.ts';
+} from '../../cli/practice/lab-frame.ts';
+import { showDuration } from '../../cli/flags/measure.ts';
 import { MACHINE_NAMES } from '../../engine/raft/native/machine-names.ts';
 import type { LabStatus } from '../../engine/workflows/lab/orders.ts';
 import { command, shellCommand } from '../../engine/model/command.ts';

@@ -1,9 +1,9 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { ChangeCommand } from '../../cli/change-command.ts';
-import { changeFlags, consentTo, executeFlags } from '../../cli/consent.ts';
-import { checkOverrides, withCluster } from '../../cli/live-command.ts';
-import { liveFlags } from '../../cli/live-flags.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { ChangeCommand } from '../../cli/frame/change-command.ts';
+import { changeFlags, consentTo, executeFlags } from '../../cli/frame/consent.ts';
+import { checkOverrides, withCluster } from '../../cli/cluster/live-command.ts';
+import { liveFlags } from '../../cli/cluster/live-flags.ts';
 import { stepdownLines } from '../../cli/render/cluster.ts';
 import type { Style } from '../../cli/render/style.ts';
 import { RefusedError } from '../../engine/errors.ts';
@@ -11,7 +11,7 @@ import { memberNamed, nameOf } from '../../engine/live/member-list.ts';
 import { chooseTarget, stepDown, type StepdownReport } from '../../engine/live/leader-gap.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { command, commandText, withFlags } from '../../engine/model/command.ts';
-import { textFlag } from '../../cli/flags.ts';
+import { textFlag } from '../../cli/flags/common.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
 
 interface StepdownData {

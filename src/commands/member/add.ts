@@ -1,10 +1,14 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { addressArg, resolveAddress, checkNewMember, memberIdArg } from '../../cli/member-args.ts';
-import { type MembershipChangeReport, MembershipCommand, membershipFlags } from '../../cli/membership-command.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { addressArg, resolveAddress, checkNewMember, memberIdArg } from '../../cli/flags/member.ts';
+import {
+  type MembershipChangeReport,
+  MembershipCommand,
+  membershipFlags,
+} from '../../cli/cluster/membership-command.ts';
 import { checkPeerAddress, refuseUsedDirectory } from '../../engine/workflows/membership/join-settings.ts';
 import { command } from '../../engine/model/command.ts';
-import { textFlag } from '../../cli/flags.ts';
+import { textFlag } from '../../cli/flags/common.ts';
 
 const TIMEOUT_MS = 60_000;
 

@@ -1,6 +1,10 @@
-import type { Answer } from '../../cli/answer.ts';
-import { checkMemberId, memberIdArg } from '../../cli/member-args.ts';
-import { type MembershipChangeReport, MembershipCommand, membershipFlags } from '../../cli/membership-command.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { checkMemberId, memberIdArg } from '../../cli/flags/member.ts';
+import {
+  type MembershipChangeReport,
+  MembershipCommand,
+  membershipFlags,
+} from '../../cli/cluster/membership-command.ts';
 import { command } from '../../engine/model/command.ts';
 
 const TIMEOUT_MS = 10_000;

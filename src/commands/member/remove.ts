@@ -1,10 +1,14 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { memberIdArg } from '../../cli/member-args.ts';
-import { type MembershipChangeReport, MembershipCommand, membershipFlags } from '../../cli/membership-command.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { memberIdArg } from '../../cli/flags/member.ts';
+import {
+  type MembershipChangeReport,
+  MembershipCommand,
+  membershipFlags,
+} from '../../cli/cluster/membership-command.ts';
 import { RefusedError } from '../../engine/errors.ts';
 import { memberNamed, type MemberList, nameOf } from '../../engine/live/member-list.ts';
-import { givenFlags, type Values } from '../../cli/flags.ts';
+import { givenFlags, type Values } from '../../cli/flags/common.ts';
 import { command } from '../../engine/model/command.ts';
 
 const TIMEOUT_MS = 15_000;

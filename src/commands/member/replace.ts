@@ -1,15 +1,15 @@
 import { Args } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { addressArg, resolveAddress, checkNewMember } from '../../cli/member-args.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { addressArg, resolveAddress, checkNewMember } from '../../cli/flags/member.ts';
 import {
   caseFlag,
   type MembershipChangeReport,
   MembershipCommand,
   membershipFlags,
-} from '../../cli/membership-command.ts';
+} from '../../cli/cluster/membership-command.ts';
 import { checkPeerAddress, refuseUsedDirectory } from '../../engine/workflows/membership/join-settings.ts';
 import { command } from '../../engine/model/command.ts';
-import { textFlag } from '../../cli/flags.ts';
+import { textFlag } from '../../cli/flags/common.ts';
 
 const TIMEOUT_MS = 5 * 60_000;
 

@@ -1,6 +1,10 @@
-import type { Answer } from '../../cli/answer.ts';
-import { addressArg, resolveAddress, memberIdArg } from '../../cli/member-args.ts';
-import { type MembershipChangeReport, MembershipCommand, membershipFlags } from '../../cli/membership-command.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { addressArg, resolveAddress, memberIdArg } from '../../cli/flags/member.ts';
+import {
+  type MembershipChangeReport,
+  MembershipCommand,
+  membershipFlags,
+} from '../../cli/cluster/membership-command.ts';
 import { checkPeerAddress } from '../../engine/workflows/membership/join-settings.ts';
 import { command } from '../../engine/model/command.ts';
 

@@ -1,10 +1,10 @@
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
-import { readCluster } from '../../cli/live-command.ts';
-import { liveFlags } from '../../cli/live-flags.ts';
-import { showDuration } from '../../cli/measure.ts';
-import { memberIdArg } from '../../cli/member-args.ts';
-import { escapeControl } from '../../cli/escape.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { readCluster } from '../../cli/cluster/live-command.ts';
+import { liveFlags } from '../../cli/cluster/live-flags.ts';
+import { showDuration } from '../../cli/flags/measure.ts';
+import { memberIdArg } from '../../cli/flags/member.ts';
+import { escapeControl } from '../../cli/frame/escape.ts';
 import { waitForMember } from '../../engine/workflows/membership/run.ts';
 import { productNamed } from '../../engine/products/index.ts';
 import { type LiveMember, memberNamed, nameOf } from '../../engine/live/member-list.ts';

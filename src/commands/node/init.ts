@@ -1,7 +1,7 @@
 import { Flags } from '@oclif/core';
 import { MACHINE_NAMES } from '../../engine/raft/native/machine-names.ts';
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
 import { UsageError } from '../../engine/errors.ts';
 import type { Finding } from '../../engine/model/finding.ts';
 import { finding } from '../../engine/model/finding.ts';

@@ -1,10 +1,10 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { ChangeCommand } from '../../cli/change-command.ts';
-import { escapeControl } from '../../cli/escape.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { ChangeCommand } from '../../cli/frame/change-command.ts';
+import { escapeControl } from '../../cli/frame/escape.ts';
 import { NO_KEY } from '../../engine/raft/native/keyring.ts';
 import type { Rekeyed } from '../../engine/raft/node/rekey.ts';
-import { givenFlags } from '../../cli/flags.ts';
+import { givenFlags } from '../../cli/flags/common.ts';
 import { command } from '../../engine/model/command.ts';
 
 export default class NodeRekey extends ChangeCommand<Rekeyed> {

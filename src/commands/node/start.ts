@@ -1,9 +1,9 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
-import { buildVersion } from '../../cli/build-version.ts';
-import { isTerminal } from '../../cli/output.ts';
-import { textFlag } from '../../cli/flags.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { buildVersion } from '../../cli/frame/build-version.ts';
+import { isTerminal } from '../../cli/frame/output.ts';
+import { textFlag } from '../../cli/flags/common.ts';
 
 export interface NodeStartReport {
   memberId: string;

@@ -6,13 +6,13 @@ import {
   verifyByHand,
   verifyCommand,
   severeReason,
-} from '../../cli/after-apply.ts';
-import type { Answer } from '../../cli/answer.ts';
-import { askingWorld, othersFlags } from '../../cli/asking-others.ts';
-import { CaseCommand, backupFlags, caseFlags, planArg } from '../../cli/case-command.ts';
-import { changeFlags } from '../../cli/consent.ts';
-import { type Disk, DiskChanges, locateDisks } from '../../cli/disk-changes.ts';
-import { checkOverrides } from '../../cli/live-command.ts';
+} from '../../cli/recover/after-apply.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { askingWorld, othersFlags } from '../../cli/recover/asking-others.ts';
+import { CaseCommand, backupFlags, caseFlags, planArg } from '../../cli/recover/case-command.ts';
+import { changeFlags } from '../../cli/frame/consent.ts';
+import { type Disk, DiskChanges, locateDisks } from '../../cli/recover/disk-changes.ts';
+import { checkOverrides } from '../../cli/cluster/live-command.ts';
 import { applyLines } from '../../cli/render/apply.ts';
 import { warningLines } from '../../cli/render/screen.ts';
 import { listOf } from '../../cli/render/words.ts';
@@ -22,7 +22,7 @@ import { type RecoveryPlan } from '../../engine/model/plan.ts';
 import { prepareApply } from '../../engine/workflows/recover/apply/apply.ts';
 import { recoveryStatus } from '../../engine/workflows/recover/apply/status.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
-import { givenFlags, textFlag } from '../../cli/flags.ts';
+import { givenFlags, textFlag } from '../../cli/flags/common.ts';
 import { undoCommand } from '../../engine/workflows/recover/commands.ts';
 import { command, type Command, formatCommand, withFlags } from '../../engine/model/command.ts';
 

@@ -5,16 +5,16 @@ import {
   isLabMember,
   refusalFindings,
   severeReason,
-} from '../../cli/after-apply.ts';
-import type { Answer } from '../../cli/answer.ts';
-import { CaseCommand, shortestPlanName, planInCase, backupFlags, caseFlags } from '../../cli/case-command.ts';
-import { askingWorld, othersFlags } from '../../cli/asking-others.ts';
-import { changeFlags, consentTo, executeFlags } from '../../cli/consent.ts';
-import { factFlags, refuseWithoutSource, surveyAndPick } from '../../cli/survey-pick.ts';
-import { givenFlags, placeArg } from '../../cli/flags.ts';
-import { checkOverrides } from '../../cli/live-command.ts';
-import { originals, placeFlags } from '../../cli/places.ts';
-import { connectionFlags, readPlanChoices, planFlags } from '../../cli/plan-flags.ts';
+} from '../../cli/recover/after-apply.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { CaseCommand, shortestPlanName, planInCase, backupFlags, caseFlags } from '../../cli/recover/case-command.ts';
+import { askingWorld, othersFlags } from '../../cli/recover/asking-others.ts';
+import { changeFlags, consentTo, executeFlags } from '../../cli/frame/consent.ts';
+import { factFlags, refuseWithoutSource, surveyAndPick } from '../../cli/recover/survey-pick.ts';
+import { givenFlags, placeArg } from '../../cli/flags/common.ts';
+import { checkOverrides } from '../../cli/cluster/live-command.ts';
+import { originals, placeFlags } from '../../cli/flags/places.ts';
+import { connectionFlags, readPlanChoices, planFlags } from '../../cli/recover/plan-flags.ts';
 import { applyLines } from '../../cli/render/apply.ts';
 import { warningLines, paragraphs } from '../../cli/render/screen.ts';
 import { planScreen } from '../../cli/render/plan.ts';

@@ -1,12 +1,12 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { CaseCommand, caseFlags } from '../../cli/case-command.ts';
-import { escapeJson, hashKey } from '../../cli/escape.ts';
-import { outputFlag, placeArg } from '../../cli/flags.ts';
-import { showSize } from '../../cli/measure.ts';
-import { openNamed, originals, placeFlags } from '../../cli/places.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { CaseCommand, caseFlags } from '../../cli/recover/case-command.ts';
+import { escapeJson, hashKey } from '../../cli/frame/escape.ts';
+import { outputFlag, placeArg } from '../../cli/flags/common.ts';
+import { showSize } from '../../cli/flags/measure.ts';
+import { openNamed, originals, placeFlags } from '../../cli/flags/places.ts';
 import { hang } from '../../cli/render/screen.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { type Evidence, evidenceText } from '../../engine/model/evidence.ts';

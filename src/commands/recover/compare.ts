@@ -1,8 +1,8 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
-import { givenFlags, placeArg, walDirFlag } from '../../cli/flags.ts';
-import { placeFlags, refuseUnpermitted } from '../../cli/places.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { givenFlags, placeArg, walDirFlag } from '../../cli/flags/common.ts';
+import { placeFlags, refuseUnpermitted } from '../../cli/flags/places.ts';
 import { compareScreen } from '../../cli/render/agreement.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { EXIT, UsageError } from '../../engine/errors.ts';
@@ -12,7 +12,7 @@ import { checkAgreement, withAgreement } from '../../engine/workflows/recover/pi
 import { compareMembers } from '../../engine/workflows/recover/pick/invariants.ts';
 import type { CompareReport } from '../../engine/workflows/recover/pick/invariants.ts';
 import { compareDisks, surveyDisks } from '../../engine/workflows/recover/pick/open-survey.ts';
-import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
+import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
 import { command } from '../../engine/model/command.ts';
 
 export default class RecoverCompare extends BaseCommand<CompareReport> {

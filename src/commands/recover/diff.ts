@@ -1,6 +1,6 @@
 import { Args } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { type OpenedPlan, caseFlags, PlanCommand } from '../../cli/case-command.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { type OpenedPlan, caseFlags, PlanCommand } from '../../cli/recover/case-command.ts';
 import { planDiffScreen } from '../../cli/render/plan.ts';
 import { diffPlans, type PlanDifference } from '../../engine/workflows/recover/plan/diff.ts';
 

@@ -1,14 +1,14 @@
 import { Args, Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { CaseCommand, caseFlags } from '../../cli/case-command.ts';
-import { checkOverrides } from '../../cli/live-command.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { CaseCommand, caseFlags } from '../../cli/recover/case-command.ts';
+import { checkOverrides } from '../../cli/cluster/live-command.ts';
 import { fenceLines } from '../../cli/render/apply.ts';
 import type { RecoveryPlan } from '../../engine/model/plan.ts';
 import { fence, type FenceReport } from '../../engine/workflows/recover/apply/fence.ts';
 import { caseDirectories, planFiles } from '../../engine/workflows/recover/case/case-files.ts';
-import { givenFlags, textFlag } from '../../cli/flags.ts';
+import { givenFlags, textFlag } from '../../cli/flags/common.ts';
 import { command } from '../../engine/model/command.ts';
-import { changeFlags } from '../../cli/consent.ts';
+import { changeFlags } from '../../cli/frame/consent.ts';
 
 export default class RecoverFence extends CaseCommand<FenceReport> {
   static override summary = 'Keep an old member from starting again';

@@ -1,5 +1,5 @@
-import type { Answer } from '../../cli/answer.ts';
-import { type OpenedPlan, caseFlags, planArg, PlanCommand } from '../../cli/case-command.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { type OpenedPlan, caseFlags, planArg, PlanCommand } from '../../cli/recover/case-command.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { counted } from '../../cli/render/words.ts';
 import { shortPlanId } from '../../engine/model/plan.ts';

@@ -1,16 +1,16 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { CaseCommand } from '../../cli/case-command.ts';
-import { escapeControl, showKey } from '../../cli/escape.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { CaseCommand } from '../../cli/recover/case-command.ts';
+import { escapeControl, showKey } from '../../cli/frame/escape.ts';
 import {
   type FactFlagValues,
   factFlags,
   movePeersFile,
   restoreCommands,
   surveyAndPick,
-} from '../../cli/survey-pick.ts';
-import { givenFlags, placeArg } from '../../cli/flags.ts';
-import { originals, placeFlags, type PlaceFlagValues, wrongPlaces } from '../../cli/places.ts';
+} from '../../cli/recover/survey-pick.ts';
+import { givenFlags, placeArg } from '../../cli/flags/common.ts';
+import { originals, placeFlags, type PlaceFlagValues, wrongPlaces } from '../../cli/flags/places.ts';
 import { pickScreen } from '../../cli/render/pick.ts';
 import type { Style } from '../../cli/render/style.ts';
 import { hang } from '../../cli/render/screen.ts';

@@ -1,11 +1,11 @@
 import path from 'node:path';
-import type { Answer } from '../../cli/answer.ts';
-import { CaseCommand, caseFlags, planArg } from '../../cli/case-command.ts';
-import { escapeControl } from '../../cli/escape.ts';
-import { clientEnvironment } from '../../cli/client-environment.ts';
-import { toolProgram } from '../../cli/lab-frame.ts';
-import { checkOverrides } from '../../cli/live-command.ts';
-import { writeError } from '../../cli/output.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { CaseCommand, caseFlags, planArg } from '../../cli/recover/case-command.ts';
+import { escapeControl } from '../../cli/frame/escape.ts';
+import { clientEnvironment } from '../../cli/cluster/client-environment.ts';
+import { toolProgram } from '../../cli/practice/lab-frame.ts';
+import { checkOverrides } from '../../cli/cluster/live-command.ts';
+import { writeError } from '../../cli/frame/output.ts';
 import { rehearseLines } from '../../cli/render/apply.ts';
 import { EXIT } from '../../engine/errors.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
@@ -13,11 +13,11 @@ import type { RehearsalReport } from '../../engine/model/verify-report.ts';
 import { REHEARSAL_FILE } from '../../engine/workflows/recover/case/case-results.ts';
 import { keepResult } from '../../engine/workflows/recover/case/case-results.ts';
 import { rehearse } from '../../engine/workflows/rehearsal/rehearse.ts';
-import { encryptionFlags, parseKeySource } from '../../cli/encryption-flags.ts';
+import { encryptionFlags, parseKeySource } from '../../cli/flags/encryption.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { commandText, withFlags } from '../../engine/model/command.ts';
 import { planCommand } from '../../engine/workflows/recover/commands.ts';
-import { textFlag } from '../../cli/flags.ts';
+import { textFlag } from '../../cli/flags/common.ts';
 
 export default class RecoverRehearse extends CaseCommand<RehearsalReport> {
   static override summary = 'Try the plan on a copy, with a real server';

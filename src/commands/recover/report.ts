@@ -1,11 +1,11 @@
 import crypto from 'node:crypto';
 import { Flags } from '@oclif/core';
-import { pickAgain, verifyCommand } from '../../cli/after-apply.ts';
-import type { Answer } from '../../cli/answer.ts';
-import { CaseCommand, caseFlags, planArg } from '../../cli/case-command.ts';
-import { escapeControl, escapeJson } from '../../cli/escape.ts';
-import { showSize } from '../../cli/measure.ts';
-import { reportFormat, type ReportFormat } from '../../cli/report-output.ts';
+import { pickAgain, verifyCommand } from '../../cli/recover/after-apply.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { CaseCommand, caseFlags, planArg } from '../../cli/recover/case-command.ts';
+import { escapeControl, escapeJson } from '../../cli/frame/escape.ts';
+import { showSize } from '../../cli/flags/measure.ts';
+import { reportFormat, type ReportFormat } from '../../cli/flags/report-format.ts';
 import { UsageError } from '../../engine/errors.ts';
 import type { ReportPage } from '../../engine/model/report-page.ts';
 import { lastDirectory } from '../../engine/workflows/recover/apply/status.ts';
@@ -23,7 +23,7 @@ import { renderHtml } from '../../engine/report/html.ts';
 import { renderMarkdown } from '../../engine/report/markdown.ts';
 import { planCommand, type PlanName, undoCommand } from '../../engine/workflows/recover/commands.ts';
 import { type Command, formatCommand, withFlags } from '../../engine/model/command.ts';
-import { outputFlag } from '../../cli/flags.ts';
+import { outputFlag } from '../../cli/flags/common.ts';
 
 export interface RecoverReport {
   page: ReportPage;

@@ -1,5 +1,5 @@
-import type { Answer } from '../../cli/answer.ts';
-import { type OpenedPlan, caseFlags, planArg, PlanCommand } from '../../cli/case-command.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { type OpenedPlan, caseFlags, planArg, PlanCommand } from '../../cli/recover/case-command.ts';
 import { planScreen } from '../../cli/render/plan.ts';
 import type { RecoveryPlan } from '../../engine/model/plan.ts';
 import { lintPlan } from '../../engine/workflows/recover/plan/lint.ts';

@@ -1,10 +1,10 @@
 import fs from 'node:fs';
-import { pickAgain, verifyCommand, isLabMember } from '../../cli/after-apply.ts';
-import type { Answer } from '../../cli/answer.ts';
-import { type OpenedPlan, caseFlags, planArg, PlanCommand } from '../../cli/case-command.ts';
-import { answerFor, locateDisks, elsewhereLines } from '../../cli/disk-changes.ts';
+import { pickAgain, verifyCommand, isLabMember } from '../../cli/recover/after-apply.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { type OpenedPlan, caseFlags, planArg, PlanCommand } from '../../cli/recover/case-command.ts';
+import { answerFor, locateDisks, elsewhereLines } from '../../cli/recover/disk-changes.ts';
 import { statusLines } from '../../cli/render/apply.ts';
-import { executeFlags } from '../../cli/consent.ts';
+import { executeFlags } from '../../cli/frame/consent.ts';
 import { EXIT, UsageError } from '../../engine/errors.ts';
 import type { RecoveryStatus } from '../../engine/model/apply-report.ts';
 import {
@@ -17,7 +17,7 @@ import { findWorkArea } from '../../engine/workflows/recover/apply/work-area.ts'
 import { readResult, VERIFICATION_FILE } from '../../engine/workflows/recover/case/case-results.ts';
 import { planCommand, undoCommand } from '../../engine/workflows/recover/commands.ts';
 import { withFlags } from '../../engine/model/command.ts';
-import { textFlag } from '../../cli/flags.ts';
+import { textFlag } from '../../cli/flags/common.ts';
 
 /** The most urgent first. */
 const ORDER: readonly RecoveryStatus['state'][] = ['undoing', 'applying', 'planned', 'applied', 'undone'];

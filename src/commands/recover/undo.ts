@@ -1,9 +1,9 @@
 import path from 'node:path';
-import type { Answer } from '../../cli/answer.ts';
-import { CaseCommand, type OpenedPlan, caseFlags, planArg } from '../../cli/case-command.ts';
-import { changeFlags } from '../../cli/consent.ts';
-import { DiskChanges, type DisksOfPlan, locateDisks } from '../../cli/disk-changes.ts';
-import { checkOverrides } from '../../cli/live-command.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { CaseCommand, type OpenedPlan, caseFlags, planArg } from '../../cli/recover/case-command.ts';
+import { changeFlags } from '../../cli/frame/consent.ts';
+import { DiskChanges, type DisksOfPlan, locateDisks } from '../../cli/recover/disk-changes.ts';
+import { checkOverrides } from '../../cli/cluster/live-command.ts';
 import { undoableLines, undoLines } from '../../cli/render/apply.ts';
 import { EXIT } from '../../engine/errors.ts';
 import type { UndoReport } from '../../engine/model/apply-report.ts';
@@ -23,7 +23,7 @@ import { findCase } from '../../engine/workflows/recover/case/case-files.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { planCommand, undoCommand } from '../../engine/workflows/recover/commands.ts';
 import { command, type ToolCommand, withFlags } from '../../engine/model/command.ts';
-import { textFlag } from '../../cli/flags.ts';
+import { textFlag } from '../../cli/flags/common.ts';
 
 /** Without a plan: what can be undone. */
 interface UndoList {

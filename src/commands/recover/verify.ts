@@ -1,8 +1,8 @@
-import type { Answer } from '../../cli/answer.ts';
-import { CaseCommand, caseFlags, planArg } from '../../cli/case-command.ts';
-import { durationFlag, textsFlag } from '../../cli/flags.ts';
-import { liveFlags } from '../../cli/live-flags.ts';
-import { verifyAnswer } from '../../cli/verify-answer.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { CaseCommand, caseFlags, planArg } from '../../cli/recover/case-command.ts';
+import { durationFlag, textsFlag } from '../../cli/flags/common.ts';
+import { liveFlags } from '../../cli/cluster/live-flags.ts';
+import { verifyAnswer } from '../../cli/recover/verify-answer.ts';
 import type { VerifyReport } from '../../engine/model/verify-report.ts';
 
 export default class RecoverVerify extends CaseCommand<VerifyReport> {

@@ -1,8 +1,8 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { CaseCommand, stablePlanName, caseFlags, planArg } from '../../cli/case-command.ts';
-import { escapeControl } from '../../cli/escape.ts';
-import { liveFlags } from '../../cli/live-flags.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { CaseCommand, stablePlanName, caseFlags, planArg } from '../../cli/recover/case-command.ts';
+import { escapeControl } from '../../cli/frame/escape.ts';
+import { liveFlags } from '../../cli/cluster/live-flags.ts';
 import {
   type RunbookFormat,
   runbookFormat,
@@ -11,13 +11,13 @@ import {
   runbookOfRecovery,
   runbookOfReplacement,
   runbookOfUpgrade,
-} from '../../cli/runbook-plans.ts';
+} from '../../cli/runbook/plans.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { writeNewFile } from '../../engine/workflows/recover/case/case-directory.ts';
 import type { Runbook } from '../../engine/workflows/runbook/runbook.ts';
 import { command, type Command, commandText, placeholder, shellCommand } from '../../engine/model/command.ts';
 import { planCommand } from '../../engine/workflows/recover/commands.ts';
-import { outputFlag, textFlag } from '../../cli/flags.ts';
+import { outputFlag, textFlag } from '../../cli/flags/common.ts';
 
 export interface RunbookReport {
   /** Null for the replacement of a member, which has no plan file. */

@@ -1,12 +1,18 @@
 import { Args, Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { ChangeCommand } from '../../cli/change-command.ts';
-import { changeFlags } from '../../cli/consent.ts';
-import { textsFlag } from '../../cli/flags.ts';
-import { toolProgram } from '../../cli/lab-frame.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { ChangeCommand } from '../../cli/frame/change-command.ts';
+import { changeFlags } from '../../cli/frame/consent.ts';
+import { textsFlag } from '../../cli/flags/common.ts';
+import { toolProgram } from '../../cli/practice/lab-frame.ts';
 import { runbookLines } from '../../cli/render/runbook.ts';
-import { openRunbook, type OpenedRunbook } from '../../cli/runbook-file.ts';
-import { parseAnswers, askOperator, checkSteps, pathWith, createRunbookReporter } from '../../cli/runbook-talk.ts';
+import { openRunbook, type OpenedRunbook } from '../../cli/runbook/file.ts';
+import {
+  parseAnswers,
+  askOperator,
+  checkSteps,
+  pathWith,
+  createRunbookReporter,
+} from '../../cli/runbook/interaction.ts';
 import { DeclinedError, EXIT, InspectorError, RefusedError, UsageError } from '../../engine/errors.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 import { operatorName } from '../../engine/workflows/recover/plan/operator.ts';

@@ -1,10 +1,10 @@
 import { Args, Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
 import { diffScreen } from '../../cli/render/snapshots.ts';
 import { scratchRoom } from '../../engine/places/unpack-room.ts';
 import { diffSnapshots, type SnapshotDiff } from '../../engine/workflows/snapshot/diff.ts';
-import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
+import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
 
 export type SnapshotDiffData = Omit<SnapshotDiff, 'findings'>;
 

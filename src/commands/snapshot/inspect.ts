@@ -1,13 +1,13 @@
 import { Args } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
 import { inspectScreen } from '../../cli/render/snapshots.ts';
 import { EXIT } from '../../engine/errors.ts';
 import { scratchRoom } from '../../engine/places/unpack-room.ts';
 import { verifyAll } from '../../engine/workflows/snapshot/verify-all.ts';
 import type { SnapshotsData } from './verify.ts';
-import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
-import { givenFlags } from '../../cli/flags.ts';
+import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
+import { givenFlags } from '../../cli/flags/common.ts';
 import { command } from '../../engine/model/command.ts';
 
 export default class SnapshotInspect extends BaseCommand<SnapshotsData> {

@@ -1,9 +1,9 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
-import { givenFlags, placeArg, walDirFlag } from '../../cli/flags.ts';
-import { notLocal, parseHostPath } from '../../cli/host-paths.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { givenFlags, placeArg, walDirFlag } from '../../cli/flags/common.ts';
+import { notLocal, parseHostPath } from '../../cli/flags/host-paths.ts';
 import { listScreen } from '../../cli/render/snapshots.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 import { UnknownStoreError } from '../../engine/errors.ts';
@@ -13,7 +13,7 @@ import { parsePlace } from '../../engine/places/place.ts';
 import { scratchRoom } from '../../engine/places/unpack-room.ts';
 import { isBackupFile, judgeRows, listBackups } from '../../engine/workflows/snapshot/backups.ts';
 import { cadenceFindings, snapshotRows, type SnapshotRow } from '../../engine/workflows/snapshot/cadence.ts';
-import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
+import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
 import type { VerifyOptions } from '../../engine/disk/snapshots/reader.ts';
 import { command } from '../../engine/model/command.ts';
 

@@ -1,11 +1,11 @@
 import path from 'node:path';
 import { Args, Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { ChangeCommand } from '../../cli/change-command.ts';
-import { refuseCredentials } from '../../cli/client-environment.ts';
-import { withPartialResult } from '../../cli/failure.ts';
-import { checkOverrides } from '../../cli/live-command.ts';
-import { BUMP_SUMMARY } from '../../cli/plan-flags.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { ChangeCommand } from '../../cli/frame/change-command.ts';
+import { refuseCredentials } from '../../cli/cluster/client-environment.ts';
+import { withPartialResult } from '../../cli/frame/failure.ts';
+import { checkOverrides } from '../../cli/cluster/live-command.ts';
+import { BUMP_SUMMARY } from '../../cli/recover/plan-flags.ts';
 import { restoreLines } from '../../cli/render/restore.ts';
 import { RefusedError } from '../../engine/errors.ts';
 import {
@@ -14,11 +14,11 @@ import {
   restoreSnapshot,
   UNVERIFIED,
 } from '../../engine/workflows/recover/restore/restore.ts';
-import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
+import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
-import { givenFlags, textFlag, textsFlag } from '../../cli/flags.ts';
+import { givenFlags, textFlag, textsFlag } from '../../cli/flags/common.ts';
 import { command, type Command, withFlags } from '../../engine/model/command.ts';
-import { changeFlags } from '../../cli/consent.ts';
+import { changeFlags } from '../../cli/frame/consent.ts';
 
 export default class SnapshotRestore extends ChangeCommand<RestoreReport> {
   static override summary = 'Restore a snapshot into a new data directory';

@@ -1,16 +1,16 @@
 import path from 'node:path';
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
-import { escapeControl } from '../../cli/escape.ts';
-import { readCluster } from '../../cli/live-command.ts';
-import { liveFlags } from '../../cli/live-flags.ts';
-import { showSize } from '../../cli/measure.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { escapeControl } from '../../cli/frame/escape.ts';
+import { readCluster } from '../../cli/cluster/live-command.ts';
+import { liveFlags } from '../../cli/cluster/live-flags.ts';
+import { showSize } from '../../cli/flags/measure.ts';
 import { CorruptDataError, UsageError } from '../../engine/errors.ts';
 import { saveStream, withTime } from '../../engine/workflows/snapshot/save.ts';
 import { verifySnapshotPath } from '../../engine/workflows/snapshot/index.ts';
 import { isWholeCopy } from '../../engine/disk/snapshots/check-list.ts';
 import { command, commandText } from '../../engine/model/command.ts';
-import { outputFlag } from '../../cli/flags.ts';
+import { outputFlag } from '../../cli/flags/common.ts';
 
 interface SnapshotSaveReport {
   path: string;

@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
-import { durationFlag, givenFlags, textFlag } from '../../cli/flags.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { durationFlag, givenFlags, textFlag } from '../../cli/flags/common.ts';
 import { verifyScreen } from '../../cli/render/snapshots.ts';
 import { EXIT, type ExitCode, UsageError } from '../../engine/errors.ts';
 import type { SnapshotFileReport } from '../../engine/model/snapshot-file.ts';
@@ -9,7 +9,7 @@ import { openPlaces, type OpenedMember } from '../../engine/places/open.ts';
 import { scratchRoom } from '../../engine/places/unpack-room.ts';
 import type { ComparedMember } from '../../engine/workflows/snapshot/against.ts';
 import { MEMBER_NOT_WHOLE, verifyAll } from '../../engine/workflows/snapshot/verify-all.ts';
-import { encryptionFlags, keysFrom } from '../../cli/encryption-flags.ts';
+import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
 import { command } from '../../engine/model/command.ts';
 
 export interface SnapshotsData {

@@ -1,11 +1,11 @@
 import { Args } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { ChangeCommand } from '../../cli/change-command.ts';
-import { changeFlags } from '../../cli/consent.ts';
-import { withCluster } from '../../cli/live-command.ts';
-import { liveFlags } from '../../cli/live-flags.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { ChangeCommand } from '../../cli/frame/change-command.ts';
+import { changeFlags } from '../../cli/frame/consent.ts';
+import { withCluster } from '../../cli/cluster/live-command.ts';
+import { liveFlags } from '../../cli/cluster/live-flags.ts';
 import { upgradeReportLines } from '../../cli/render/upgrade.ts';
-import { planConnection, readUpgradePlan, refuseOtherCluster } from '../../cli/upgrade-file.ts';
+import { planConnection, readUpgradePlan, refuseOtherCluster } from '../../cli/cluster/upgrade-file.ts';
 import { RefusedError } from '../../engine/errors.ts';
 import { releaseCluster } from '../../engine/workflows/upgrade/claim.ts';
 import { UpgradeJournal } from '../../engine/workflows/upgrade/upgrade-journal.ts';

@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto';
-import type { Answer } from '../../cli/answer.ts';
-import { ChangeCommand } from '../../cli/change-command.ts';
-import { changeFlags, consentTo, executeFlags } from '../../cli/consent.ts';
-import { withCluster } from '../../cli/live-command.ts';
-import { liveFlags } from '../../cli/live-flags.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { ChangeCommand } from '../../cli/frame/change-command.ts';
+import { changeFlags, consentTo, executeFlags } from '../../cli/frame/consent.ts';
+import { withCluster } from '../../cli/cluster/live-command.ts';
+import { liveFlags } from '../../cli/cluster/live-flags.ts';
 import { head } from '../../cli/render/screen.ts';
 import type { Style } from '../../cli/render/style.ts';
 import { versionInUse } from '../../engine/workflows/upgrade/waits.ts';

@@ -1,13 +1,13 @@
 import crypto from 'node:crypto';
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/answer.ts';
-import { BaseCommand } from '../../cli/base-command.ts';
-import { checkOverrides, readCluster } from '../../cli/live-command.ts';
-import { lastingEndpoints, lastingFlags } from '../../cli/lasting-connection.ts';
-import { liveFlags } from '../../cli/live-flags.ts';
+import type { Answer } from '../../cli/frame/answer.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { checkOverrides, readCluster } from '../../cli/cluster/live-command.ts';
+import { lastingEndpoints, lastingFlags } from '../../cli/cluster/lasting-connection.ts';
+import { liveFlags } from '../../cli/cluster/live-flags.ts';
 import { upgradePlanLines } from '../../cli/render/upgrade.ts';
-import { writeUpgradePlan } from '../../cli/upgrade-file.ts';
-import { snapshotOfPlan } from '../../cli/upgrade-snapshot.ts';
+import { writeUpgradePlan } from '../../cli/cluster/upgrade-file.ts';
+import { snapshotOfPlan } from '../../cli/cluster/upgrade-snapshot.ts';
 import { EXIT, RefusedError, UsageError } from '../../engine/errors.ts';
 import { unreadChecks, unreadFindings } from '../../engine/live/unread-endpoints.ts';
 import type { CheckLine } from '../../engine/model/check-line.ts';
@@ -21,7 +21,7 @@ import {
 } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import { FULL_VERSION } from '../../engine/model/version.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
-import { givenFlags, outputFlag, textFlag } from '../../cli/flags.ts';
+import { givenFlags, outputFlag, textFlag } from '../../cli/flags/common.ts';
 import { command } from '../../engine/model/command.ts';
 
 interface UpgradePlanReport extends Plan {

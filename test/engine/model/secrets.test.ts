@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { withoutSecrets } from '../../../src/cli/recorded-words.ts';
+import { withoutSecrets } from '../../../src/cli/frame/hide-secrets.ts';
 import { hideSecrets, withoutCredentials } from '../../../src/engine/model/secrets.ts';
 
 describe('secrets in text that is kept', () => {

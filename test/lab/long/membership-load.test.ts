@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import type { MembershipChangeReport } from '../../../src/cli/membership-command.ts';
+import type { MembershipChangeReport } from '../../../src/cli/cluster/membership-command.ts';
 import type { MemberList } from '../../../src/engine/live/member-list.ts';
 import { cli, type TestLab, until } from '../../helpers/lab.ts';
 import { connect, leaderOf, list, live, ruleOf, settled, started, WatchedLab } from '../../helpers/live-lab.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import type { MembershipChangeReport } from '../../../src/cli/membership-command.ts';
+import type { MembershipChangeReport } from '../../../src/cli/cluster/membership-command.ts';
 import type { LiveCluster } from '../../../src/engine/live/cluster.ts';
 import type { MemberList } from '../../../src/engine/live/member-list.ts';
 import { LAB_CA, LAB_CLIENT, labPaths } from '../../../src/engine/workflows/lab/lab-file.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import { runbookText, runbookOfRecovery } from '../../../../src/cli/runbook-plans.ts';
+import { runbookText, runbookOfRecovery } from '../../../../src/cli/runbook/plans.ts';
 import { planMembership } from '../../../../src/engine/workflows/membership/plan.ts';
 import { recoveryRunbook } from '../../../../src/engine/workflows/runbook/recovery-runbook.ts';
 import { replaceRunbook } from '../../../../src/engine/workflows/runbook/replace-runbook.ts';

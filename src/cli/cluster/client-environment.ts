@@ -1,0 +1,144 @@
+import type { ClusterKind } from '../../engine/live/cluster.ts';
+import type { Scope } from '../../engine/live/connection.ts';
+import { productNamed, PRODUCTS } from '../../engine/products/index.ts';
+import { UsageError, UnreadableError, InspectorError } from '../../engine/errors.ts';
+import { withoutCredentials } from '../../engine/model/secrets.ts';
+import { readTextFile } from '../../engine/system/text-file.ts';
+import { shellQuote } from '../../engine/model/shell-quote.ts';
+import { escapeControl } from '../frame/escape.ts';
+import { writeError } from '../frame/output.ts';
+
+const MAX_BYTES = 1024 * 1024;
+
+/** Reads a certificate or a key. @throws {UnreadableError} When it is not a usable PEM file. */
+export function readPem(file: string): string {
+  const text = readTextFile(file, MAX_BYTES);
+  if (!text.includes('-----BEGIN '))
+    throw new UnreadableError(file, 'is not a PEM file', 'A PEM file begins with -----BEGIN');
+  if (/^\s*(?:-----BEGIN ENCRYPTED PRIVATE KEY-----|Proc-Type: 4,ENCRYPTED)/m.test(text))
+    throw new UnreadableError(
+      file,
+      'holds an encrypted private key, which cannot be used',
+      `Save a copy without the passphrase: openssl pkey -in ${shellQuote(file)} -out <new file>`,
+    );
+  // A certificate that was copied from a YAML file or an email is indented, and TLS silently skips such lines.
+  return text.replaceAll(/^[\t ]+/gm, '');
+}
+
+/** Reads the token from `--token-file`, or else takes it from the variables of the product's own client. */
+export function readToken(file: string | undefined, client: ClientEnvironment | null): string | null {
+  const from = file ?? (client?.token == null ? client?.tokenFile : null);
+  return from == null ? (client?.token ?? null) : readTextFile(from, MAX_BYTES).trim();
+}
+
+const MAX_TOKEN_BYTES = 8192;
+
+/**
+ * Returns a function that reads the token file for every call, so that a watch or an upgrade can outlive a token. A
+ * file without a token only causes a warning, because `--token-file` has always been accepted for clusters that need
+ * none.
+ */
+export function renewableToken(file: string | undefined, env: NodeJS.ProcessEnv): () => string | undefined {
+  if (file === undefined) return () => env['RAFT_INSPECTOR_TOKEN'] || undefined;
+  let token: string | undefined;
+  let isFirst = true;
+  return () => {
+    try {
+      token = readBearerToken(file);
+    } catch (error) {
+      if (!(error instanceof InspectorError)) throw error;
+      // After the first call, the last token is reused. A pipe can be read only once, and a file is empty while it is
+      // rewritten.
+      if (isFirst) writeError(`WARNING  no token is sent: ${escapeControl(error.message)}\n`);
+    }
+    isFirst = false;
+    return token;
+  };
+}
+
+function readBearerToken(file: string): string {
+  const token = /^(?:Bearer +)?([!-~]+)$/.exec(readTextFile(file, MAX_TOKEN_BYTES).trim())?.[1];
+  if (token === undefined) throw new UnreadableError(file, 'has to hold the token and nothing else');
+  return token;
+}
+
+/** The values of the variables that a product's own command line client reads. Those that are not set are null. */
+export interface ClientEnvironment {
+  readonly endpoints: string | null;
+  readonly cacert: string | null;
+  readonly cert: string | null;
+  readonly key: string | null;
+  readonly token: string | null;
+  readonly tokenFile: string | null;
+  readonly serverName: string | null;
+  /** True if every endpoint is reached with TLS, whatever its scheme. */
+  readonly wantsTls: boolean;
+  readonly scope: Scope;
+  /** A domain whose SRV records list the members. */
+  readonly discovery: string | null;
+  readonly user: { readonly name: string; readonly password: string } | null;
+}
+
+export function clientEnvironment(kind: ClusterKind, env: NodeJS.ProcessEnv): ClientEnvironment {
+  const names = productNamed(kind).client.variables;
+  const read = (name: string | undefined): string | null => (name === undefined ? null : env[name] || null);
+  return {
+    endpoints: read(names.endpoints?.find((name) => env[name])),
+    scope: { region: read(names.region), namespace: read(names.namespace), partition: read(names.partition) },
+    discovery: read(names.discovery),
+    cacert: read(names.cacert),
+    cert: read(names.cert),
+    key: read(names.key),
+    token: read(names.token),
+    tokenFile: read(names.tokenFile),
+    serverName: read(names.serverName),
+    wantsTls: /^(?:1|t|true)$/i.test(read(names.wantsTls) ?? ''),
+    user: parseUser(read(names.user), read(names.password)),
+  };
+}
+
+/** Whether the environment holds the endpoints of a cluster of this kind. */
+export function isNamedIn(env: NodeJS.ProcessEnv, kind: ClusterKind | null): boolean {
+  if ((env['RAFT_INSPECTOR_ENDPOINTS'] ?? '') !== '') return true;
+  return kind !== null && clientEnvironment(kind, env).endpoints !== null;
+}
+
+/** Takes `name:password`, or a name and a separate password. A name alone is ignored, because there is no prompt. */
+function parseUser(user: string | null, password: string | null): ClientEnvironment['user'] {
+  if (user === null) return null;
+  if (password !== null) return { name: user, password };
+  const at = user.indexOf(':');
+  return at < 0 ? null : { name: user.slice(0, at), password: user.slice(at + 1) };
+}
+
+/**
+ * If the kind is not known, the forms of all products are accepted.
+ * @throws {UsageError} When it is not an endpoint of that kind of cluster.
+ */
+export function checkEndpoint(endpoint: string, kind: ClusterKind | undefined): void {
+  refuseCredentials(endpoint);
+  const forms = PRODUCTS.flatMap(({ name, client }) => ((kind ?? name) === name ? client.endpointForms : []));
+  if (forms.includes('url-without-port') && /^https?:\/\/[^\s:/@]+\/?$/i.test(endpoint)) return;
+  if (forms.includes('unix-socket') && /^unix:\/\/\/\S/.test(endpoint)) return;
+  const port = /^(?:https?:\/\/)?(?:\[[0-9A-Fa-f:.%]+\]|[^\s:/@[\]]+):(\d{1,5})\/?$/i.exec(endpoint)?.[1];
+  if (port === undefined || Number(port) < 1 || Number(port) > 65_535)
+    throw new UsageError(
+      `"${endpoint}" is not an endpoint`,
+      'Write host:port, such as 10.0.0.11:7001 or [::1]:7001; or a URL: https://10.0.0.11:2379',
+    );
+}
+
+/** Addresses are written to plans, runbooks and reports. @throws {UsageError} When one contains a password. */
+export function refuseCredentials(address: string): void {
+  const bare = withoutCredentials(address);
+  if (bare === address) return;
+  throw new UsageError(
+    `the address ${bare} was given with a user name or password`,
+    'Leave them out of the address. Set ETCDCTL_USER for etcd, and use --token-file for the other products',
+  );
+}
+
+/** Makes an endpoint use TLS, as a variable such as `CONSUL_HTTP_SSL` demands. */
+export function withTls(endpoint: string): string {
+  return endpoint.startsWith('unix:') ? endpoint : `https://${endpoint.replace(/^https?:\/\//i, '')}`;
+}

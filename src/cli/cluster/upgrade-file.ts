@@ -1,0 +1,111 @@
+import { RefusedError, UsageError, EXIT } from '../../engine/errors.ts';
+import type { LiveCluster } from '../../engine/live/cluster.ts';
+import type { MemberList } from '../../engine/live/member-list.ts';
+import { writeNewFile } from '../../engine/workflows/recover/case/case-directory.ts';
+import { readTextFile } from '../../engine/system/text-file.ts';
+import { withBoundedAliases } from '../../engine/system/yaml-aliases.ts';
+import { UPGRADE_PLAN, type UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
+import type { LiveFlagValues } from './live-flags.ts';
+import { toYaml } from '../frame/serialize.ts';
+import { type Command, commandText, placeholder } from '../../engine/model/command.ts';
+import { unreadFindings } from '../../engine/live/unread-endpoints.ts';
+import { finding, type Finding } from '../../engine/model/finding.ts';
+import type { UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
+import type { Answer } from '../frame/answer.ts';
+import { upgradeReportLines } from '../render/upgrade.ts';
+
+const MAX_PLAN_BYTES = 1024 * 1024;
+
+/** Writes a plan for people to read: YAML, or JSON where the name ends so. @throws {UsageError} When the file exists. */
+export async function writeUpgradePlan(file: string, plan: UpgradePlan): Promise<void> {
+  const text = file.endsWith('.json')
+    ? `${JSON.stringify(plan, null, 2)}\n`
+    : `# A rolling upgrade. Look at it, then: ${commandText('upgrade run', [placeholder('this file')], { execute: true })}\n${await toYaml(plan)}`;
+  writeNewFile(file, text);
+}
+
+/** @throws {UsageError} When the file is not a valid plan; names the wrong field. */
+export async function readUpgradePlan(file: string): Promise<UpgradePlan> {
+  const text = readTextFile(file, MAX_PLAN_BYTES);
+  if (text.trim() === '') throw new UsageError(`${file} is empty`, `Make it again: ${commandText('upgrade plan')}`);
+  const { load } = await import('js-yaml');
+  let value: unknown;
+  try {
+    value = withBoundedAliases(load(text));
+  } catch (cause) {
+    const [reason = ''] = (cause as Error).message.split('\n');
+    throw new UsageError(`${file} is not YAML: ${reason}`, `Make it again: ${commandText('upgrade plan')}`, { cause });
+  }
+  const parsed = UPGRADE_PLAN.safeParse(value);
+  if (parsed.success) return parsed.data;
+  const [issue] = parsed.error.issues;
+  const where = issue?.path.join('.') ?? '';
+  throw new UsageError(
+    `${file} is not an upgrade plan: ${where === '' ? '' : `${where}: `}${issue?.message ?? 'unknown format'}`,
+    `Make one: ${commandText('upgrade plan', [], { to: placeholder('version'), endpoint: placeholder('host:port') })}`,
+  );
+}
+
+/** How to connect: flags typed now override those in the plan. */
+export function planConnection(plan: UpgradePlan, given: LiveFlagValues): LiveFlagValues {
+  const typed = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
+  return { ...plan.connection, ...typed } as LiveFlagValues;
+}
+
+/** @throws {RefusedError} `wrong-cluster`. */
+export function refuseOtherCluster(
+  { kind, clusterId }: UpgradePlan,
+  list: Pick<MemberList, 'clusterId'>,
+  cluster: Pick<LiveCluster, 'kind'>,
+): void {
+  if (cluster.kind !== kind)
+    throw new RefusedError(
+      'wrong-cluster',
+      `a cluster of ${cluster.kind} answers; the plan is for ${kind}`,
+      'Check the endpoints, or plan again',
+    );
+  if (list.clusterId !== clusterId)
+    throw new RefusedError(
+      'wrong-cluster',
+      `cluster ${list.clusterId} answers; the plan is for ${clusterId}`,
+      'Check the endpoints, or plan again',
+    );
+}
+
+/**
+ * Where an upgrade stands, with exit 11 if it is over and could not be verified.
+ * @param list Null if the cluster did not answer at the end.
+ */
+export function upgradeAnswer(
+  report: UpgradeReport,
+  plan: UpgradePlan,
+  list: MemberList | null,
+  next: Command[],
+): Answer<UpgradeReport> {
+  const shown: UpgradeReport = list === null && report.state === 'done' ? { ...report, state: 'unverified' } : report;
+  const findings = [...unobserved(shown), ...(list === null ? [unanswered()] : unreadFindings(list))];
+  return {
+    data: shown,
+    findings,
+    next,
+    exits: shown.state === 'unverified' ? [EXIT.unverifiable] : [],
+    screen: (style) => upgradeReportLines(shown, plan, style, { findings }),
+  };
+}
+
+function unobserved({ members }: UpgradeReport): Finding[] {
+  return members
+    .filter(({ isUnverified }) => isUnverified === true)
+    .map(({ name }) =>
+      finding('restart-unobserved', 'warn', `${name} is healthy, but its restart could not be observed from here`, {
+        member: name,
+        fix: 'Check on its host when its process started',
+      }),
+    );
+}
+
+function unanswered(): Finding {
+  return finding('cluster-unread', 'warn', 'the cluster did not answer after the last restart', {
+    fix: `Check it with ${commandText('member list')}`,
+  });
+}

@@ -1,0 +1,107 @@
+import { Args, Flags, type Interfaces } from '@oclif/core';
+import { parseDuration, parseSize } from './measure.ts';
+import type { Redaction } from '../frame/escape.ts';
+
+export const FORMATS = ['table', 'json', 'ndjson', 'yaml', 'md'] as const;
+export type Format = (typeof FORMATS)[number];
+
+/** A flag whose value is `250ms`, `5s`, `2m`; parsed to milliseconds. */
+export const durationFlag = Flags.custom<number>({
+  helpValue: '<duration>',
+  parse: async (text) => parseDuration(text),
+});
+
+/** A flag whose value is `64KiB`, `1GB`; parsed to bytes. */
+export const sizeFlag = Flags.custom<number>({ helpValue: '<size>', parse: async (text) => parseSize(text) });
+
+/** Spread into a flag that may be given several times: takes one value each time, so it never consumes arguments. */
+export const REPEATABLE = { multiple: true, multipleNonGreedy: true } as const;
+
+/** A flag with a text value. `helpValue` names the value in the help, as in `<file>`. */
+export const textFlag = (helpValue: string, summary: string) => Flags.string({ helpValue, summary });
+
+/** A flag with a text value that may be repeated. */
+export const textsFlag = (helpValue: string, summary: string) => Flags.string({ ...REPEATABLE, helpValue, summary });
+
+/** `--output`, also spelled `-o`. */
+export const outputFlag = (helpValue: string, summary: string) => Flags.string({ char: 'o', helpValue, summary });
+
+/** Shorthands for declaring the flags of one section of a command's help. */
+export function flagsIn(helpGroup: string) {
+  const text = (helpValue: string, summary: string) => Flags.string({ helpGroup, helpValue, summary });
+  return {
+    text,
+    texts: (helpValue: string, summary: string, options?: readonly string[]) =>
+      Flags.string({ ...REPEATABLE, helpGroup, helpValue, summary, ...(options && { options }) }),
+    /** The first one is the default. */
+    choice: <const T extends string>(options: readonly [T, ...T[]], summary: string) =>
+      Flags.option({ options, default: options[0] })({ helpGroup, summary }),
+    count: (min: number, summary: string) => Flags.integer({ helpGroup, helpValue: '<n>', min, summary }),
+    toggle: (summary: string, more: { hidden?: true; exclusive?: string[] } = {}) =>
+      Flags.boolean({ helpGroup, summary, ...more }),
+    certificates: {
+      cacert: text('<file>', 'CA certificate (PEM)'),
+      cert: text('<file>', 'Client certificate (PEM)'),
+      key: text('<file>', 'Private key for --cert (PEM)'),
+    },
+  };
+}
+
+/** The parsed values of a set of flags. Each may be left out. */
+export type Values<F extends Interfaces.FlagInput> = Partial<Interfaces.InferredFlags<F>>;
+
+/**
+ * The flags that the operator gave, for repeating them in a suggested command. Hidden flags and flags that have their
+ * default value are left out.
+ */
+export function givenFlags<F extends Interfaces.FlagInput>(definitions: F, values: Values<F>): Values<F> {
+  const given = Object.entries(definitions).flatMap(([name, flag]) => {
+    const value: unknown = (values as Record<string, unknown>)[name];
+    const isLeftOut = flag.hidden === true || value === undefined || value === false || value === flag.default;
+    return isLeftOut ? [] : [[name, value]];
+  });
+  return Object.fromEntries(given) as Values<F>;
+}
+
+/** The values of a flag that may be repeated or hold a comma-separated list. */
+export function splitCommas(words: readonly string[]): string[] {
+  return words.flatMap((word) => word.split(',').map((part) => part.trim())).filter((part) => part !== '');
+}
+
+const helpGroup = 'GLOBAL';
+const { text, texts, toggle } = flagsIn(helpGroup);
+
+/** The flags that every command takes. A subclass lists only its own flags. */
+export const globalFlags = {
+  json: toggle('Print one JSON document, and nothing else on stdout'),
+  format: Flags.string({
+    helpGroup,
+    options: [...FORMATS],
+    helpValue: FORMATS.join('|'),
+    summary: 'Output format (default table)',
+  }),
+  'no-color': toggle('No colours (NO_COLOR and TERM=dumb do the same)'),
+  quiet: toggle('No progress and no next steps on stderr', { exclusive: ['verbose'] }),
+  verbose: toggle('Show long lists in full, and a stack trace when the tool itself fails'),
+  yes: toggle('Skip the question before the last restart of an upgrade', { hidden: true }),
+  override: texts('<rule-id>', 'Override the refusal with this rule id, if the command allows it; may be repeated'),
+  'no-wait': toggle('Return before the effect was observed', { hidden: true }),
+  timeout: durationFlag({ helpGroup, summary: 'Give up after this long (exit 6): 250ms, 5s, 2m' }),
+  redact: Flags.option({ options: ['none', 'values', 'all'] as const, default: 'values' as Redaction })({
+    helpGroup,
+    helpValue: 'none|values|all',
+    summary: 'What to hide: none, values, or all (values are hidden and keys are hashed)',
+  }),
+  'log-file': text('<path>', 'Append a log of this run to the file, as JSON lines'),
+};
+
+/** One place: `[label=]path`. Commands that take several also set `static strict = false` and read `argv`. */
+export const placeArg = Args.custom<string>({
+  description: 'Data directory, store or WAL file, archive, or evidence file: [label=]path or [label=][user@]host:path',
+});
+
+/** The WAL directory of a server that keeps it apart from its data. */
+export const walDirFlag = Flags.string({
+  helpValue: '<dir>',
+  summary: 'WAL directory, if it is outside the data directory',
+});

@@ -1,0 +1,64 @@
+import { Args } from '@oclif/core';
+import { UsageError } from '../../engine/errors.ts';
+import type { ClusterKind } from '../../engine/live/cluster.ts';
+import { DEFAULT_KIND, PREFERRED_KIND, productNamed } from '../../engine/products/index.ts';
+import { refuseCredentials } from '../cluster/client-environment.ts';
+import { commandText } from '../../engine/model/command.ts';
+
+export const memberIdArg = Args.string({ required: true, description: 'Member id; for etcd its name or id' });
+export const addressArg = Args.string({
+  description: 'Its address for other members: host:port, or the peer URL for etcd; not needed with --lab',
+});
+
+/**
+ * The word for a new member. Members of the embedded engine have ids of their own; elsewhere it is a name, and the
+ * cluster gives the id: etcd takes every name that its own list of members can hold.
+ * @throws {UsageError} For anything else.
+ */
+export function checkMemberId(id: string, kind: ClusterKind): string {
+  if (productNamed(kind).membership.assignsIds) {
+    if (/^[^\p{Cc},=]{1,255}$/u.test(id) && id.trim() !== '') return id;
+    throw new UsageError(`"${id}" is not a name for a member`, 'A name has no commas, equals signs or line ends');
+  }
+  if (/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/.test(id)) return id;
+  throw new UsageError(
+    `"${id}" is not a valid member id`,
+    'An id has 1 to 63 letters, digits, dots, dashes or underscores, and begins with a letter or digit',
+  );
+}
+
+/**
+ * The same before the cluster is asked what it is: only etcd names members by URL.
+ * @throws {UsageError} When the id is not valid there.
+ */
+export function checkNewMember(id: string, address: string): void {
+  checkMemberId(id, address.includes('://') ? PREFERRED_KIND : DEFAULT_KIND);
+}
+
+/**
+ * The address given, or the one a practice cluster knows. @throws {UsageError} When there is none, or it is not
+ * host:port.
+ */
+export async function resolveAddress(id: string, given: string | undefined, lab: string | undefined): Promise<string> {
+  if (given !== undefined) return checkAddress(given);
+  if (lab === undefined)
+    throw new UsageError(`no address given for ${id}`, 'Add it after the id, as host:port: 10.0.0.14:7001');
+  const { readLab } = await import('../../engine/workflows/lab/lab-file.ts');
+  const address = readLab(lab).members.find((member) => member.id === id)?.address;
+  if (address !== undefined) return address;
+  throw new UsageError(
+    `the practice cluster in ${lab} has no ${id}`,
+    `Start it first: ${commandText('lab start', [id], { dir: lab })}`,
+  );
+}
+
+/** @throws {UsageError} When it is neither host:port nor a URL of one. */
+export function checkAddress(address: string): string {
+  refuseCredentials(address);
+  const port = /^(?:https?:\/\/)?(?:\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]+):(\d{1,5})$/.exec(address)?.[1];
+  if (port !== undefined && Number(port) >= 1 && Number(port) <= 65_535) return address;
+  throw new UsageError(
+    `"${address}" is not an address`,
+    'Write host:port, such as 10.0.0.14:7001; for etcd the peer URL, such as https://10.0.0.14:2380',
+  );
+}

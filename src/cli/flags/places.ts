@@ -1,0 +1,170 @@
+import fs from 'node:fs';
+import path from 'node:path';
+import {
+  EXIT,
+  type ExitCode,
+  type InspectorError,
+  PermissionError,
+  UnknownStoreError,
+  UnreadableError,
+  UsageError,
+} from '../../engine/errors.ts';
+import type { Finding } from '../../engine/model/finding.ts';
+import type { MemberReading, Progress } from '../../engine/model/reading.ts';
+import { type OpenedMember, type OpenOptions, openPlaces } from '../../engine/places/open.ts';
+import { unreadableFinding } from '../../engine/places/unreadable.ts';
+import { encryptionFlags, type EncryptionFlagValues, keysFrom } from './encryption.ts';
+import { textFlag, walDirFlag } from './common.ts';
+import { isNotData } from '../../engine/system/not-data.ts';
+import { isBackupFile } from '../../engine/workflows/snapshot/backups.ts';
+import { command, type Command } from '../../engine/model/command.ts';
+import { loadReaders, type Readers } from '../../engine/products/index.ts';
+
+const MAX_ENTRIES = 1000;
+
+/**
+ * Improves the error for a place that is a snapshot or the parent of data directories, by suggesting the right command.
+ * @param id The command to suggest with the right directories.
+ */
+async function suggestRightPlaces(
+  opened: readonly OpenedMember[],
+  id: 'inspect member' | 'recover pick',
+): Promise<OpenedMember[]> {
+  const below = new Map<OpenedMember, string[]>();
+  for (const member of opened) {
+    const isUnknown = member.kind === 'unreadable' && member.error instanceof UnknownStoreError;
+    if (isUnknown && !(await isBackupFile(member.path))) below.set(member, membersIn(member.path, await loadReaders()));
+  }
+  const all = opened.flatMap((member) => below.get(member) ?? [member.path]);
+  const next = [command(id, all)];
+  return opened.map((member) => {
+    if (member.kind !== 'unreadable' || !(member.error instanceof UnknownStoreError)) return member;
+    const members = below.get(member);
+    if (members === undefined) return { ...member, error: isSnapshot(member.path) };
+    return members.length === 0 ? member : { ...member, error: areBelow(member.path, members, next) };
+  });
+}
+
+function isSnapshot(place: string): InspectorError {
+  return new UnknownStoreError(`${place} is a snapshot, not the data of a member`, 'Inspect it as a snapshot', {
+    next: [command('snapshot inspect', [place])],
+  });
+}
+
+function areBelow(place: string, members: readonly string[], next: Command[]): InspectorError {
+  const names = members.map((member) => path.basename(member));
+  const [list, hint] =
+    names.length === 1
+      ? [`${names[0]} in it does`, 'Name that directory']
+      : [`${names.slice(0, -1).join(', ')} and ${names.at(-1)} in it do`, 'Name those directories'];
+  return new UnknownStoreError(`${place} holds no Raft data, but ${list}`, hint, { next });
+}
+
+/** The members' directories directly below a directory. */
+function membersIn(directory: string, { detectReader }: Readers): string[] {
+  try {
+    return fs
+      .readdirSync(directory, { withFileTypes: true })
+      .slice(0, MAX_ENTRIES)
+      .filter((entry) => entry.isDirectory() && !isNotData(entry.name))
+      .filter((entry) => detectReader(path.join(directory, entry.name)) !== null)
+      .map((entry) => path.join(directory, entry.name))
+      .sort();
+  } catch {
+    return []; // It is a file or is not readable, which the original error already says.
+  }
+}
+
+/** The flags of every command that takes places. */
+export const placeFlags = {
+  'wal-dir': walDirFlag,
+  from: textFlag('<file>', 'Read the data directory from a static pod manifest, systemd unit or server configuration'),
+  ...encryptionFlags,
+};
+
+export type PlaceFlagValues = EncryptionFlagValues & { 'wal-dir'?: string | undefined; from?: string | undefined };
+
+/**
+ * Opens the places on the command line. If one is the parent of data directories, its error suggests `command`.
+ * @throws {UsageError} If no place is given.
+ */
+export async function openNamed(
+  words: string[],
+  flags: PlaceFlagValues,
+  {
+    command = 'inspect member',
+    ...options
+  }: OpenOptions & { progress: Progress; command?: 'inspect member' | 'recover pick' },
+): Promise<OpenedMember[]> {
+  if (words.length === 0 && flags.from === undefined)
+    throw new UsageError('no data directory given', 'Add one, or --from <manifest, unit or configuration>');
+  const walDir = flags['wal-dir'];
+  const opened = await openPlaces(words, {
+    ...options,
+    ...keysFrom(flags),
+    ...(walDir === undefined ? {} : { walDir }),
+    ...(flags.from === undefined ? {} : { from: flags.from }),
+  });
+  return suggestRightPlaces(opened, command);
+}
+
+/**
+ * For commands that rank members. The data that this user may not read could be the best, so no result is given
+ * without it.
+ * @throws {PermissionError} With the command to type.
+ */
+export function refuseUnpermitted(opened: readonly OpenedMember[]): void {
+  for (const member of opened)
+    if (member.kind === 'unreadable' && member.error instanceof PermissionError) throw member.error;
+}
+
+/** The errors, if no place could be read. Otherwise null. */
+export function nothingRead(opened: readonly OpenedMember[]): InspectorError[] | null {
+  const errors = opened.flatMap((member) => (member.kind === 'unreadable' ? [member.error] : []));
+  return errors.length === opened.length ? errors : null;
+}
+
+/** The errors, if no place contains a member's data, not even damaged data. The operator then gave the wrong paths. */
+export function wrongPlaces(opened: readonly OpenedMember[]): InspectorError[] | null {
+  const errors = nothingRead(opened);
+  const isWrong = (error: InspectorError): boolean =>
+    error instanceof UnknownStoreError || error instanceof UnreadableError;
+  return errors?.every(isWrong) === true ? errors : null;
+}
+
+/** The single member whose log a command reads. An evidence file is refused, because it has no entries. */
+export function oneReading(opened: readonly OpenedMember[]): MemberReading {
+  const [only] = opened;
+  if (only === undefined || opened.length > 1)
+    throw new UsageError('this command takes one data directory', 'Run it once for each');
+  if (only.kind === 'unreadable') throw only.error;
+  if (only.kind === 'evidence')
+    throw new UsageError(
+      `${only.path} is evidence, which holds no entries`,
+      'Name the data directory it was collected from',
+    );
+  return only.reading;
+}
+
+/** The directories that were read in place. Nothing may be written into them. */
+export function originals(opened: readonly OpenedMember[]): string[] {
+  return opened.flatMap((member) => (member.kind === 'reading' && member.isOriginal ? [member.directory] : []));
+}
+
+/** The readers' findings, and one finding for each place that could not be read. */
+export function placeFindings(opened: readonly OpenedMember[]): Finding[] {
+  return opened.flatMap((member) =>
+    member.kind === 'reading'
+      ? member.reading.findings
+      : member.kind === 'evidence'
+        ? member.evidence.findings
+        : [unreadableFinding(member.label, member.error)],
+  );
+}
+
+/** Exit 11 for each member whose key was not given. */
+export function lockedExits(opened: readonly OpenedMember[]): ExitCode[] {
+  return opened.flatMap((member) =>
+    member.kind === 'reading' && member.reading.report.health === 'encrypted' ? [EXIT.unverifiable] : [],
+  );
+}

@@ -1,0 +1,50 @@
+import { valueIn, wordsBeforeData } from './command-line.ts';
+import { FORMATS, type Format } from '../flags/common.ts';
+import { isTerminal, terminalWidth } from './output.ts';
+import { createStyle, type Style, wantsColour } from '../render/style.ts';
+
+/** The output format and styles of this run. */
+export interface OutputOptions {
+  format: Format;
+  quiet: boolean;
+  verbose: boolean;
+  /** For stdout. */
+  style: Style;
+  colour: 'plain' | 'coloured';
+  /** For stderr. */
+  errorStyle: Style;
+  errorColour: 'plain' | 'coloured';
+}
+
+/**
+ * Reads the output options from the raw arguments and the terminal. It cannot use the parsed flags, because parse
+ * errors
+ * must be printed in the right format too.
+ */
+export function manner(
+  argv: readonly string[] = process.argv.slice(2),
+  env: NodeJS.ProcessEnv = process.env,
+): OutputOptions {
+  const words = wordsBeforeData(argv);
+  const asked = FORMATS.find((format) => format === valueIn(words, '--format')) ?? 'table';
+  const format = words.includes('--json') ? 'json' : asked;
+  const [verbose, noColour] = [words.includes('--verbose'), words.includes('--no-color')];
+  const look = (fd: 1 | 2): { style: Style; isColoured: boolean } => {
+    const terminal = isTerminal(fd);
+    const isColoured = (fd === 2 || format === 'table') && wantsColour(env, { noColour, terminal });
+    return {
+      isColoured,
+      style: createStyle({ width: terminalWidth(env), terminal, verbose, colour: isColoured }),
+    };
+  };
+  const [out, err] = [look(1), look(2)];
+  return {
+    format,
+    quiet: words.includes('--quiet'),
+    verbose,
+    style: out.style,
+    colour: out.isColoured ? 'coloured' : 'plain',
+    errorStyle: err.style,
+    errorColour: err.isColoured ? 'coloured' : 'plain',
+  };
+}

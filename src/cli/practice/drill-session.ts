@@ -1,0 +1,174 @@
+import path from 'node:path';
+import { Flags } from '@oclif/core';
+import { DeclinedError, EXIT, UnreachableError } from '../../engine/errors.ts';
+import { command, type Command, commandText, formatCommand, shellCommand } from '../../engine/model/command.ts';
+import type { DrillRecord } from '../../engine/model/drill-record.ts';
+import { type Finding, finding } from '../../engine/model/finding.ts';
+import * as history from '../../engine/workflows/drill/history.ts';
+import type { DrillOptions } from '../../engine/workflows/drill/run.ts';
+import type { DrillSource } from '../../engine/workflows/drill/source.ts';
+import type { StagingJournal } from '../../engine/workflows/drill/staging/staging-journal.ts';
+import type { Answer } from '../frame/answer.ts';
+import { PartlyDoneError } from '../frame/change-command.ts';
+import { givenFlags } from '../flags/common.ts';
+import { phaseLines, toolProgram, supervisorScript } from './lab-frame.ts';
+import { showDuration } from '../flags/measure.ts';
+import { writeError } from '../frame/output.ts';
+import { drillScreen, regressionWords } from '../render/drill.ts';
+import { findingLines } from '../render/screen.ts';
+import type { StagingFlags } from './staging-drill.ts';
+
+const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+
+export const historyFlag = (summary = 'Directory of past runs') =>
+  Flags.string({ helpValue: '<dir>', default: './drills/history', summary });
+
+interface DrillRequest {
+  /** The name of a scenario, or a drill file. */
+  readonly scenario: string;
+  readonly flags: StagingFlags & { readonly output: string | undefined; readonly seed: string | undefined };
+  /** Whether the drill runs on the operator's own cluster. */
+  readonly isStaging: boolean;
+  /** The command that repeats this run. */
+  readonly again: Command;
+  readonly tool: { readonly root: string; readonly version: string };
+  readonly isQuiet: boolean;
+  readonly timeoutMs: number | undefined;
+}
+
+/** One `drill run`. It handles `--timeout` and signals itself, because it has to undo its changes before it exits. */
+export class DrillSession {
+  private readonly stop = new AbortController();
+  /** Records the members that a drill on the operator's own cluster has stopped. */
+  private journal: StagingJournal | null = null;
+  private hasBegun = false;
+
+  /** If true, the process must not simply exit at `--timeout`: there may be members to stop or to restart first. */
+  get handlesTimeout(): boolean {
+    return this.hasBegun || this.stillDown().length > 0;
+  }
+
+  async run(request: DrillRequest): Promise<Answer<DrillRecord>> {
+    const { flags, isQuiet } = request;
+    const { openDrill } = await import('../../engine/workflows/drill/source.ts');
+    const { prepareResults } = await import('../../engine/workflows/drill/record.ts');
+    const { onStagingCluster } = await import('./staging-drill.ts');
+    const source = openDrill(request.scenario, flags.seed);
+    const past = history.readHistory(flags.history);
+    history.makeDirectory(flags.history, '--history');
+    if (flags.output !== undefined) prepareResults(flags.output);
+    const run = (drill: DrillSource, staging?: DrillOptions['staging']): Promise<DrillRecord> =>
+      this.runWithinTimeout(drill, staging, request, past.records);
+    const onJournal = (journal: StagingJournal): void => void (this.journal = journal);
+    const record = request.isStaging
+      ? await onStagingCluster(source, run, { flags, command: formatCommand(request.again), isQuiet, onJournal })
+      : await run(source);
+    return this.answer(record, history.keepRecord(flags.history, record), past, request);
+  }
+
+  /**
+   * The first signal ends the run and undoes its changes. A second one exits without waiting for the operator's members
+   * to start. Returns the function that removes the handlers.
+   */
+  handleInterrupts(): () => void {
+    const onInterrupt = (): void => {
+      const down = this.stop.signal.aborted ? this.stillDown() : [];
+      if (down.length > 0) {
+        const names = down.map(({ name }) => name).join(', ');
+        const lines = down.map(({ line }) => `  ${line}\n`).join('');
+        writeError(`Exiting without waiting. If ${names} stays down, run the same command again, or:\n${lines}`);
+        process.exit(EXIT.partial);
+      }
+      this.stop.abort();
+    };
+    for (const signal of SIGNALS) process.on(signal, onInterrupt);
+    return () => {
+      for (const signal of SIGNALS) process.off(signal, onInterrupt);
+      // The abandoned steps may still be waiting for members that no longer exist.
+      if (this.stop.signal.aborted) process.exit();
+    };
+  }
+
+  private stillDown(): ReturnType<StagingJournal['restartCommands']> {
+    return this.journal?.restartCommands() ?? [];
+  }
+
+  private async runWithinTimeout(
+    source: DrillSource,
+    staging: DrillOptions['staging'],
+    { flags: { output }, tool: { root, version }, isQuiet, timeoutMs }: DrillRequest,
+    past: readonly DrillRecord[],
+  ): Promise<DrillRecord> {
+    const { runDrill } = await import('../../engine/workflows/drill/run.ts');
+    const { writeResults } = await import('../../engine/workflows/drill/record.ts');
+    const { InterruptedError } = await import('../../engine/workflows/drill/stage/stage.ts');
+    this.hasBegun = true;
+    let isLate = false;
+    const giveUp = (): void => {
+      isLate = true;
+      this.stop.abort();
+    };
+    const timer = timeoutMs === undefined ? undefined : setTimeout(giveUp, timeoutMs);
+    try {
+      return await runDrill(source, {
+        tool: { program: toolProgram(root), supervisor: supervisorScript(root), version },
+        signal: this.stop.signal,
+        lastFollowUps: past.findLast(({ scenario }) => scenario === source.file.scenario)?.followUps,
+        onPhase: phaseLines(isQuiet),
+        staging,
+        keep: (record, historyFile) =>
+          output === undefined ? undefined : writeResults(output, record, past, historyFile),
+      });
+    } catch (error) {
+      if (!(error instanceof InterruptedError)) throw error;
+      const down = this.stillDown();
+      if (down.length > 0)
+        throw new PartlyDoneError(
+          `the drill was ended, and ${down.map(({ name }) => name).join(', ')} could not be started again`,
+          `By hand: ${down.map(({ line }) => line).join('; ')}`,
+          { next: staging === undefined ? [] : [{ line: staging.command }] },
+        );
+      const undone = staging === undefined ? 'everything it started was stopped' : 'all your members are running again';
+      if (isLate)
+        throw new UnreachableError(
+          `the drill did not finish within ${showDuration(timeoutMs ?? 0)}; ${undone}`,
+          'Allow more with --timeout',
+        );
+      const all = staging === undefined ? 'everything the drill started was stopped' : undone;
+      throw new DeclinedError(`interrupted; ${all}, and no record was kept`, '');
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  private answer(
+    record: DrillRecord,
+    recordFile: string,
+    past: { readonly records: readonly DrillRecord[]; readonly findings: readonly Finding[] },
+    { flags, again }: DrillRequest,
+  ): Answer<DrillRecord> {
+    const down = this.stillDown();
+    const stillDown = (name: string, fix: string): Finding =>
+      finding('still-down', 'error', `${name} is still down: its start command failed`, { fix });
+    const fix = commandText('drill history', [], givenFlags({ history: historyFlag() }, flags));
+    const regressions = history
+      .findRegressions(record, past.records)
+      .map((regression) => finding('drill-regression', 'warn', regressionWords(regression), { fix }));
+    const openReport =
+      flags.output === undefined
+        ? command('drill report', [recordFile], { o: 'report.html' })
+        : shellCommand('open', path.join(flags.output, 'report.html'));
+    return {
+      data: record,
+      findings: [...past.findings, ...down.map(({ name, line }) => stillDown(name, line)), ...regressions],
+      findingsDecide: false,
+      exits: [history.drillExitCode(record), ...(down.length > 0 ? [EXIT.partial] : [])],
+      next: down.length > 0 ? down : [record.verdict === 'could-not-run' ? again : openReport],
+      *screen(style) {
+        yield* drillScreen(record, history.runsBefore(record, past.records), style);
+        // The start command is printed among the next steps, where it is not wrapped and can be pasted.
+        yield* findingLines([...past.findings, ...down.map(({ name }) => stillDown(name, 'Start it by hand'))], style);
+      },
+    };
+  }
+}

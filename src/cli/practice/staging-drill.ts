@@ -1,0 +1,153 @@
+import { randomBytes } from 'node:crypto';
+import { UsageError } from '../../engine/errors.ts';
+import type { MemberList } from '../../engine/live/member-list.ts';
+import { productNamed } from '../../engine/products/index.ts';
+import type { DrillOptions } from '../../engine/workflows/drill/run.ts';
+import type { Scenario } from '../../engine/workflows/drill/scenario.ts';
+import type { DrillSource } from '../../engine/workflows/drill/source.ts';
+import { newSeed } from '../../engine/workflows/drill/traffic.ts';
+import { scenarioNamed } from '../../engine/workflows/drill/scenarios/index.ts';
+import { StagingJournal } from '../../engine/workflows/drill/staging/staging-journal.ts';
+import { planStaging, refuseScenario, tryKey } from '../../engine/workflows/drill/staging/staging-plan.ts';
+import { startEarlier, removeDrillKeys, undoEarlier } from '../../engine/workflows/drill/staging/staging-keys.ts';
+import { claimCluster } from '../../engine/workflows/upgrade/claim.ts';
+import { consentTo } from '../frame/consent.ts';
+import { escapeLine } from '../frame/escape.ts';
+import { withCluster } from '../cluster/live-command.ts';
+import type { LiveFlagValues, OpenedCluster } from '../cluster/live-flags.ts';
+import { manner } from '../frame/output-options.ts';
+import { writeError } from '../frame/output.ts';
+import { stagingPlanScreen } from '../render/drill.ts';
+import type { Lines, Style } from '../render/style.ts';
+
+const ASK_MS = 10_000;
+const REACH_MS = 2000;
+
+export interface StagingFlags extends LiveFlagValues {
+  readonly 'hook-stop': string | undefined;
+  readonly 'hook-start': string | undefined;
+  readonly confirm: string | undefined;
+  readonly history: string;
+}
+
+interface StagingRequest {
+  readonly flags: StagingFlags;
+  /** The command that repeats this run. */
+  readonly command: string;
+  readonly isQuiet: boolean;
+  /** Receives the journal before any member is stopped. */
+  readonly onJournal: (journal: StagingJournal) => void;
+}
+
+type Staging = NonNullable<DrillOptions['staging']>;
+
+/** Runs the drill on the prepared cluster. */
+type Work<T> = (source: DrillSource, staging: Staging) => Promise<T>;
+
+/**
+ * Shows what a drill will do to a running cluster, asks for the cluster's id, and then calls `work`. If an earlier
+ * drill was killed, its changes are undone first.
+ * @throws {UsageError} When a hook is missing, or the drill does more than stop and start members.
+ */
+export async function onStagingCluster<T>(source: DrillSource, work: Work<T>, request: StagingRequest): Promise<T> {
+  const hooks = requireHooks(request.flags);
+  const scenario = scenarioNamed(source.file.scenario);
+  refuseScenario(scenario);
+  const journal = new StagingJournal(request.flags.history);
+  request.onJournal(journal);
+  const tell = (line: string): void => show(() => [line]);
+  try {
+    const earlier = await startEarlier(journal, hooks.start, tell);
+    const { 'cluster-kind': kind = earlier?.kind, ...flags } = request.flags;
+    return await withCluster({ ...flags, 'cluster-kind': kind }, async (opened) => {
+      if (earlier !== null) await undoEarlier(opened.cluster, journal, tell);
+      return planAndRun(opened, { source, scenario, hooks, journal, request }, work);
+    });
+  } finally {
+    journal.close();
+  }
+}
+
+interface Prepared {
+  readonly source: DrillSource;
+  readonly scenario: Scenario;
+  readonly hooks: Staging['hooks'];
+  readonly journal: StagingJournal;
+  readonly request: StagingRequest;
+}
+
+/** Plans the drill on a healthy cluster, asks for confirmation, and runs it. */
+async function planAndRun<T>(
+  { cluster, endpoints, isLab, through }: OpenedCluster,
+  { source, scenario, hooks, journal, request }: Prepared,
+  work: Work<T>,
+): Promise<T> {
+  const list = await cluster.memberList({ timeoutMs: ASK_MS });
+  const { clusterId } = list;
+  const runId = `drill-${randomBytes(4).toString('hex')}`;
+  const seed = source.file.seed ?? newSeed();
+  const plan = planStaging(cluster, list, scenario, { load: source.file.load, runId, seed });
+  if (!request.isQuiet) show((style) => stagingPlanScreen(plan, hooks, endpoints, style));
+  const severe = 'the drill stops members of this cluster';
+  await consentTo({ execute: true, confirm: request.flags.confirm, clusterId, isLab, severe, preview: () => [] });
+  await tryKey(cluster, plan.prefix);
+  const routes: Staging['cluster'][] = [];
+  try {
+    journal.noteKeys({ kind: cluster.kind, clusterId, runId, prefix: plan.prefix, upTo: 0 });
+    await claimCluster(cluster, runId);
+    for (const route of await findRoutes(endpoints, cluster.kind, { list, through })) routes.push(await through(route));
+    const onStop = (name: string, line: string): void => {
+      if (!request.isQuiet) show(() => [`${' '.repeat(11)}if ${name} stays down: ${line}`]);
+    };
+    const { command } = request;
+    const staging = { cluster, routes, endpoints, list, hooks, journal, runId, plan, onStop, command };
+    return await work({ ...source, file: { ...source.file, seed } }, staging);
+  } finally {
+    await Promise.all(routes.map((route) => route.close()));
+    // The drill normally removes its keys itself. This covers a drill that never began.
+    if (journal.stopped().length === 0) await removeDrillKeys(cluster, journal);
+  }
+}
+
+function requireHooks({ 'hook-stop': hookStop = '', 'hook-start': hookStart = '' }: StagingFlags): Staging['hooks'] {
+  const missing = [hookStop.trim() === '' ? '--hook-stop' : [], hookStart.trim() === '' ? '--hook-start' : []].flat();
+  if (missing.length === 0) return { stop: hookStop, start: hookStart };
+  throw new UsageError(
+    `a drill on your own cluster stops and starts its members with your commands. Missing: ${missing.join(', ')}`,
+    'For example: --hook-stop \'ssh "$RAFT_INSPECTOR_MEMBER" sudo systemctl stop etcd\'. For a drill on a practice cluster ' +
+      'leave out --endpoint and the hooks',
+  );
+}
+
+/**
+ * Lists all client addresses several times, each time with another one first. Members may announce addresses that are
+ * unreachable from here. These are left out, because waiting for them would look like an outage.
+ */
+async function findRoutes(
+  endpoints: readonly string[],
+  kind: Staging['cluster']['kind'],
+  { list, through }: { readonly list: MemberList; readonly through: OpenedCluster['through'] },
+): Promise<string[][]> {
+  const { usesPeerAddress } = productNamed(kind).client;
+  const announced = list.members.flatMap(({ addresses, clientUrls = [] }) =>
+    usesPeerAddress ? addresses : clientUrls,
+  );
+  const answers = async (endpoint: string): Promise<string[]> => {
+    const cluster = await through([endpoint]);
+    return cluster
+      .probe({ timeoutMs: REACH_MS })
+      .then(
+        () => [endpoint],
+        () => [],
+      )
+      .finally(() => cluster.close());
+  };
+  const others = announced.filter((address) => !endpoints.includes(address));
+  const all = [...endpoints, ...(await Promise.all([...new Set(others)].map(answers))).flat()];
+  return all.map((_, at) => [...all.slice(at), ...all.slice(0, at)]);
+}
+
+function show(lines: (style: Style) => Lines | string[]): void {
+  const { errorStyle, errorColour } = manner();
+  for (const line of lines(errorStyle)) writeError(`${escapeLine(line, errorColour)}\n`);
+}

@@ -1,0 +1,87 @@
+import path from 'node:path';
+import { InspectorError } from '../../engine/errors.ts';
+import { askOthersWith } from '../../engine/workflows/connect/ask-others.ts';
+import type { RecoveryPlan } from '../../engine/model/plan.ts';
+import { withoutCredentials } from '../../engine/model/secrets.ts';
+import { type ApplyWorld, REAL_WORLD } from '../../engine/workflows/recover/apply/world.ts';
+import { findProduct } from '../../engine/products/index.ts';
+import { clientEnvironment, readPem, readToken, checkEndpoint, withTls } from '../cluster/client-environment.ts';
+import { flagsIn, splitCommas, type Values } from '../flags/common.ts';
+
+const { certificates, text, texts } = flagsIn('CONNECTION TO THE OTHER MEMBERS');
+
+/** What identifies the other members when they are asked whether they are running. */
+export const othersFlags = {
+  endpoint: texts('<host:port>', 'Consul, Nomad, Vault: HTTP API of a server that may still be running'),
+  ...certificates,
+  'token-file': text('<file>', 'Consul, Nomad, Vault: file with the token for that API'),
+};
+
+interface Asking {
+  /** Where the data is, if not where the plan says. */
+  dataDir?: string | undefined;
+  given?: Values<typeof othersFlags>;
+  env?: NodeJS.ProcessEnv;
+}
+
+/**
+ * The real world for an apply, in which the other members of the cluster are asked before anything is changed. Flags
+ * count first, then the plan, then the variables of the product's own client.
+ */
+export async function askingWorld(
+  plan: RecoveryPlan,
+  { dataDir, given = {}, env = process.env }: Asking,
+): Promise<ApplyWorld> {
+  const kind = findProduct(plan)?.name;
+  const client = kind === undefined ? null : clientEnvironment(kind, env);
+  const known = (await labFiles(dataDir ?? plan.dataDir)) ?? plan.connection;
+  const pem = (name: 'cacert' | 'cert' | 'key'): string | null =>
+    given[name] === undefined
+      ? (optional(readPem, known?.[name]) ?? optional(readPem, client?.[name]))
+      : readPem(given[name]);
+  const tls = { ca: pem('cacert'), certificate: pem('cert'), key: pem('key') };
+  const typed = splitCommas(given.endpoint ?? []);
+  for (const endpoint of typed) checkEndpoint(endpoint, kind);
+  const others = [...(plan.connection?.endpoints ?? []), ...splitCommas([client?.endpoints ?? ''])].map(
+    withoutCredentials,
+  );
+  const endpoints = [...new Set([...typed, ...others])];
+  const tokenFile = given['token-file'];
+  return {
+    ...REAL_WORLD,
+    askOthers: askOthersWith({
+      tls: Object.values(tls).every((found) => found === null) ? null : tls,
+      endpoints: client?.wantsTls === true ? endpoints.map(withTls) : endpoints,
+      user: client?.user ?? null,
+      token:
+        tokenFile === undefined ? optional(() => readToken(undefined, client), client) : readToken(tokenFile, null),
+      serverName: client?.serverName ?? null,
+    }),
+  };
+}
+
+/** A practice cluster keeps the certificates of its clients beside its members. */
+async function labFiles(dataDir: string | null): Promise<Record<'cacert' | 'cert' | 'key', string> | null> {
+  if (dataDir === null) return null;
+  const { isLab, LAB_CA, LAB_CLIENT, labPaths } = await import('../../engine/workflows/lab/lab-file.ts');
+  const lab = path.dirname(path.resolve(dataDir));
+  if (!isLab(lab)) return null;
+  return {
+    cacert: labPaths.certificate(lab, LAB_CA),
+    cert: labPaths.certificate(lab, LAB_CLIENT),
+    key: labPaths.key(lab, LAB_CLIENT),
+  };
+}
+
+/**
+ * Reads a credential that was not typed. It may be missing, because a plan can be made on another machine. A member
+ * that asks for it then stays unidentified, which refuses the change if a majority does.
+ */
+function optional<Source>(read: (source: Source) => string | null, source: Source | null | undefined): string | null {
+  try {
+    return source == null ? null : read(source);
+  } catch (error) {
+    if (error instanceof InspectorError) return null;
+    throw error;
+  }
+}

@@ -1,0 +1,216 @@
+import fs from 'node:fs';
+import path from 'node:path';
+import type { Progress } from '../../engine/model/reading.ts';
+import type { OpenedMember } from '../../engine/places/open.ts';
+import type { OperatorFacts } from '../../engine/workflows/recover/pick/facts.ts';
+import { compareDisks, surveyDisks, type SurveyedDisk } from '../../engine/workflows/recover/pick/open-survey.ts';
+import { examine } from '../../engine/workflows/recover/pick/pick.ts';
+import type { PickOutcome } from '../../engine/workflows/recover/pick/pick-outcome.ts';
+import { NoSourceError } from '../../engine/workflows/recover/plan/refusals.ts';
+import { openNamed, type PlaceFlagValues, refuseUnpermitted, wrongPlaces } from '../flags/places.ts';
+import { hashKey, type Redaction } from '../frame/escape.ts';
+import type { LogPosition } from '../../engine/raft/core/types.ts';
+import { UsageError } from '../../engine/errors.ts';
+import { flagsIn, splitCommas, type Values } from '../flags/common.ts';
+import type { MemberReport } from '../../engine/model/member-report.ts';
+import {
+  hasRestorableDb,
+  findRestorableSnapshot,
+  adviceFromFindings,
+} from '../../engine/workflows/recover/pick/advice.ts';
+import { whichCluster } from '../../engine/workflows/recover/pick/lineage.ts';
+import { UNVERIFIED } from '../../engine/workflows/recover/restore/restore.ts';
+import { command, type Command, shellCommand, type ToolCommand, withFlags } from '../../engine/model/command.ts';
+
+const { count, text, texts, toggle } = flagsIn('WHAT YOU KNOW');
+
+/** Facts that the operator knows and the data does not show. Every command that chooses a source takes them. */
+export const factFlags = {
+  'allow-learner': toggle('Allow a learner as the source'),
+  'allow-removed': toggle('Allow a member that was removed from its cluster as the source'),
+  'cluster-id': text('<id>', 'The cluster to recover, when the data is from several'),
+  'seen-revision': count(0, 'Highest revision that a client or your monitoring has seen'),
+  'seen-commit': count(0, 'Highest commit index that your monitoring has seen'),
+  acked: texts('<term:index>', 'Term and index of a write that a client saw acknowledged; may be repeated'),
+  restored: texts(
+    '<label>',
+    'Mark this data as an old or restored copy: it can be the source, but proves nothing about loss',
+  ),
+  attest: texts(
+    'no-membership-change',
+    'Confirm that no membership change was started after the newest one in the data',
+    ['no-membership-change'],
+  ),
+  voters: count(1, 'Number of voters, if no configuration can be read'),
+  dead: text('<a,b>', 'Members that will not come back'),
+  id: texts('<label>=<server id>', 'The server that this data belongs to, if the data does not say'),
+};
+
+export type FactFlagValues = Values<typeof factFlags>;
+
+/**
+ * The flags as facts.
+ * @throws {UsageError} On a malformed position or id, or a label that no place has.
+ */
+function factsFrom(flags: FactFlagValues, labels: readonly string[]): OperatorFacts {
+  const ids: Record<string, string> = {};
+  for (const word of flags.id ?? []) {
+    const at = word.indexOf('=');
+    if (at < 1 || at === word.length - 1)
+      throw new UsageError(
+        `--id ${word} is not <label>=<server id>`,
+        'Write the label, then the id: --id n1=<server id>. recover pick --explain lists the ids',
+      );
+    ids[known(word.slice(0, at), '--id', labels)] = word.slice(at + 1);
+  }
+  return {
+    clusterId: flags['cluster-id'],
+    allowLearner: flags['allow-learner'] === true,
+    allowRemoved: flags['allow-removed'] === true,
+    seenRevision: flags['seen-revision'],
+    seenCommit: flags['seen-commit'],
+    acked: (flags.acked ?? []).map(positionFrom),
+    restored: (flags.restored ?? []).map((label) => known(label, '--restored', labels)),
+    noMembershipChange: (flags.attest ?? []).includes('no-membership-change'),
+    ids,
+    voters: flags.voters,
+    dead: splitCommas([flags.dead ?? '']),
+  };
+}
+
+function positionFrom(word: string): LogPosition {
+  const [term, index] = /^\d+:\d+$/.test(word) ? word.split(':').map(Number) : [];
+  if (Number.isSafeInteger(term) && Number.isSafeInteger(index))
+    return { term: term as number, index: index as number };
+  throw new UsageError(`--acked ${word} is not <term>:<index>`, 'Write it like this: --acked 7:48211');
+}
+
+function known(label: string, flag: string, labels: readonly string[]): string {
+  if (labels.includes(label)) return label;
+  throw new UsageError(`${flag} ${label}: no member here has that name`, `Names here: ${labels.join(', ')}`);
+}
+
+/** The members that were read, and the result of ranking them. */
+export interface SurveyedPick {
+  opened: OpenedMember[];
+  disks: SurveyedDisk[];
+  facts: OperatorFacts;
+  outcome: PickOutcome;
+}
+
+/**
+ * Reads the places and picks a source: the first half of every command that ends in a plan.
+ * @param options.need `records` if the files themselves are needed later, so that evidence is not enough.
+ */
+export async function surveyAndPick(
+  words: string[],
+  flags: FactFlagValues & PlaceFlagValues,
+  options: { need: 'report' | 'records'; progress: Progress; redact: Redaction; tool: string },
+): Promise<SurveyedPick> {
+  const { need, progress, redact, tool } = options;
+  const opened = await openNamed(words, flags, { progress, need, command: 'recover pick' });
+  refuseUnpermitted(opened);
+  const [error] = wrongPlaces(opened) ?? [];
+  if (error !== undefined && need === 'records')
+    throw new NoSourceError(error.message, error.hint, { next: error.next });
+  const facts = factsFrom(
+    flags,
+    opened.map((member) => member.label),
+  );
+  const disks = await surveyDisks(opened, { tool, ...(redact === 'all' ? { showKey: hashKey } : {}) });
+  const evidences = disks.map((disk) => disk.evidence);
+  const pairs = compareDisks(disks);
+  return {
+    opened,
+    disks,
+    facts,
+    outcome: examine(evidences, facts, {
+      pairs,
+      showKey: (key) => (redact === 'all' && !key.startsWith('sha256:') ? hashKey(key) : key),
+    }),
+  };
+}
+
+/**
+ * The command that makes a new cluster from an etcd database or a snapshot of the embedded engine, for when no disk can
+ * be the source. It names the most recent one, if that is on this machine.
+ */
+export function restoreCommands({ report, surveys }: Pick<PickOutcome, 'report' | 'surveys'>): Command[] {
+  if (report.source !== null) return [];
+  const reports = surveys.map(({ evidence }) => evidence.report);
+  return [...ofDatabase(reports), ...ofSnapshot(reports)];
+}
+
+function ofSnapshot(reports: readonly MemberReport[]): Command[] {
+  const found = reports.flatMap((report) => {
+    const snapshot = findRestorableSnapshot(report);
+    return snapshot === undefined ? [] : { ...snapshot, root: report.path.replace(/\/+$/, '') };
+  });
+  const [newest] = found.sort((a, b) => b.index - a.index);
+  if (newest === undefined || !fs.existsSync(path.join(newest.root, newest.file))) return [];
+  return [command('snapshot restore', [path.join(newest.root, newest.file)], { into: `${newest.root}-restored` })];
+}
+
+function ofDatabase(reports: readonly MemberReport[]): Command[] {
+  const whole = reports.filter(hasRestorableDb);
+  whole.sort((a, b) => (b.appliedIndex ?? 0) - (a.appliedIndex ?? 0));
+  return whole.slice(0, 1).flatMap((member) => {
+    const place = path.posix.dirname(member.snapshots[0]?.file ?? 'member/snap/db');
+    const db = path.join(member.path, place, 'db');
+    if (!fs.existsSync(db)) return [];
+    const root = path.basename(member.path) === 'member' ? path.dirname(member.path) : member.path;
+    const own = member.confState?.members.find((info) => info.id === member.memberId);
+    return command('snapshot restore', [db], {
+      into: `${root.replace(/\/+$/, '')}-restored`,
+      name: own?.name,
+      address: own?.addresses,
+      override: UNVERIFIED,
+    });
+  });
+}
+
+/** @throws {NoSourceError} With the command that says why. */
+export function refuseWithoutSource(outcome: PickOutcome, pick: ToolCommand<'recover pick'>): void {
+  const { report, refused, isMixed, clusters } = outcome;
+  if (report.source !== null) return;
+  // With a single disk, its own reason is short enough.
+  const only = report.ranking.length === 1 ? report.ranking[0] : undefined;
+  const why = only?.disqualified == null ? refused : `${only.label} ${only.disqualified}`;
+  const message = `there is no source to recover from: ${why ?? 'no data qualifies'}`;
+  if (isMixed) throw new NoSourceError(message, whichCluster(clusters));
+  const restore = restoreCommands(outcome);
+  const ways = outcome.surveys.flatMap(adviceFromFindings);
+  throw new NoSourceError(
+    message,
+    restore.length === 0
+      ? ways.join('. ') || 'See the reason for each'
+      : 'See the reason for each, or restore from what is left',
+    { next: [withFlags(pick, { explain: true }), ...restore] },
+  );
+}
+
+/**
+ * The command that renames a `peers.json` in the source. No plan is made while that file exists, and many servers do
+ * not
+ * start with a wrong one. Empty if there is no such file on this machine.
+ */
+export function movePeersFile({ report, surveys, findings }: PickOutcome): Command[] {
+  const place = surveys.find(({ member }) => member.label === report.source)?.evidence.report.path;
+  const found = findings.find(
+    ({ member, file }) => member === report.source && file !== null && path.posix.basename(file) === 'peers.json',
+  );
+  if (place === undefined || found?.file == null) return [];
+  // File names are relative to the data directory, but the operator may have given its Raft subdirectory.
+  const file = [place, path.dirname(place)]
+    .map((at) => path.join(at, found.file ?? ''))
+    .find((text) => fs.existsSync(text));
+  return file === undefined ? [] : [shellCommand('mv', '-n', file, freeName(`${file}.moved`))];
+}
+
+/** `mv -n` would do nothing where the name is taken. */
+function freeName(name: string): string {
+  for (let number = 1; ; number += 1) {
+    const free = number === 1 ? name : `${name}-${number}`;
+    if (!fs.existsSync(free)) return free;
+  }
+}
