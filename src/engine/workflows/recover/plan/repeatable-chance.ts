@@ -5,8 +5,10 @@ import { listFiles } from '../../../system/tree.ts';
 import { readProcFile } from '../../../system/proc.ts';
 import { memberOps, memberScope } from './data-directory.ts';
 
-/** It changes at each boot. Two machines cloned from one image have the same files, and must not draw the same ids. */
-/** Only Linux has it. Elsewhere, the other inputs tell machines apart. */
+/**
+ * It changes at each boot. Two machines cloned from one image have the same files, and must not draw the same ids. Only
+ * Linux has it; elsewhere, the other inputs tell machines apart.
+ */
 const BOOT_ID = '/proc/sys/kernel/random/boot_id';
 
 /**
