@@ -154,6 +154,29 @@ function countWordingReads(text: string): number {
   return text.split('\n').filter((line) => READS_WORDING.some((pattern) => pattern.test(line))).length;
 }
 
+const PRODUCT_FOLDER = /^engine\/products\/[^/]+\//;
+
+/** The files outside the products and the embedded engine, which must work for any product. */
+function isShared(file: string): boolean {
+  return !PRODUCT_FOLDER.test(file) && !file.startsWith('engine/raft/');
+}
+
+const NAMES = String.raw`'(?:(?:etcd|consul|nomad|vault|rqlite|native|hashicorp)[\w/-]*|peers-json|raft-(?:boltdb|wal|snapshot|append|addresses))'`;
+
+/** Ways to decide by the name of a product, a store or a recovery target. */
+const COMPARES_NAME = [
+  String.raw`[!=]== ${NAMES}|${NAMES} [!=]==|case ${NAMES}`,
+  String.raw`${NAMES}[^[\]]*\]\)?\.(?:includes|has)\(`,
+  String.raw`\.(?:includes|has|startsWith)\(${NAMES}`,
+].map((pattern) => new RegExp(pattern));
+
+/** The shared files that may do so, with the number of such lines in each. */
+const NAME_COMPARISONS: Readonly<Record<string, number>> = {};
+
+function countNameComparisons(text: string): number {
+  return text.split('\n').filter((line) => COMPARES_NAME.some((pattern) => pattern.test(line))).length;
+}
+
 describe('architecture', () => {
   const all = sources();
 
@@ -265,8 +288,36 @@ describe('architecture', () => {
     assert.equal(countWordingReads('const shown = error.message.slice(0, 120);'), 0);
   });
 
+  it('asks the registry for facts, and does not compare the names of products', () => {
+    const found = all
+      .filter(({ file }) => isShared(file))
+      .map(({ file, text }) => [file, countNameComparisons(text)] as const)
+      .filter(([, count]) => count > 0);
+    assert.deepEqual(Object.fromEntries(found), NAME_COMPARISONS, 'add a field to Store or Product');
+  });
+
+  it('recognises the usual ways to compare the name of a product', () => {
+    const lines = [
+      "if (kind !== 'etcd') return null;",
+      "case 'raft-wal':",
+      "return ['consul', 'nomad'].includes(kind);",
+      "if (target.startsWith('etcd-')) return;",
+    ];
+    assert.deepEqual(lines.map(countNameComparisons), [1, 1, 1, 1]);
+  });
+
+  it('keeps the files of a product in its folder', () => {
+    const named = /etcd|consul|nomad|vault|rqlite|hashicorp/;
+    const outside = all.filter(({ file }) => named.test(file) && !PRODUCT_FOLDER.test(file));
+    const etcdElsewhere = all.filter(({ file }) => file.includes('etcd') && !file.startsWith('engine/products/etcd/'));
+    assert.deepEqual(
+      [...outside, ...etcdElsewhere].map(({ file }) => file),
+      [],
+    );
+  });
+
   it(`has no file past ${MAX_LINES} lines`, () => {
-    const written = all.filter(({ file }) => !file.startsWith('engine/raft/adapters/generated/')); // made by npm run proto
+    const written = all.filter(({ file }) => !file.includes('/generated/'));
     const long = written
       .map(({ file, text }) => ({ file, lines: text.split('\n').length - 1 }))
       .filter(({ lines }) => lines > MAX_LINES);

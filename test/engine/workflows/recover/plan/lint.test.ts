@@ -54,7 +54,7 @@ const NONSENSE: [string, string, Change][] = [
     'change-twice',
     (plan) => plan.changes.push({ ...(plan.changes[0] as RecoveryPlan['changes'][number]) }),
   ],
-  ['a swap outside', 'swap', (plan) => (plan.swap = { kind: 'directory', path: '../../../products/etcd/recover' })],
+  ['a swap outside', 'swap', (plan) => (plan.swap = { kind: 'directory', path: '../etcd' })],
   ['a change beside what is swapped', 'swap', (plan) => (plan.swap = { kind: 'directory', path: 'member/snap' })],
   [
     'a strange override',
