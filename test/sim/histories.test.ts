@@ -4,7 +4,7 @@ import path from 'node:path';
 import { parseHistory, type History } from '../../src/engine/workflows/histories/history.ts';
 import { renderHistory } from './history-recorder.ts';
 import { checkLogOrder } from './log-order-check.ts';
-import { checkBySearch } from '../../src/engine/workflows/histories/search-check.ts';
+import { checkBySearch, MAX_OPERATIONS_PER_KEY } from '../../src/engine/workflows/histories/search-check.ts';
 import { runSeed } from './simulation.ts';
 import { ROOT } from '../helpers/cli.ts';
 
@@ -34,6 +34,19 @@ describe('histories (D)', () => {
   const files = fs.readdirSync(DOCTORED).filter((file) => file.endsWith('.jsonl'));
 
   it('has at least 20 doctored ones', () => assert.ok(files.length >= 20, String(files.length)));
+
+  it('reports a key with too many operations as not searched, and not as linearizable', () => {
+    const header = { v: 1, t: 'header', model: 'kv', seed: 'long', nodes: ['n1'], unit: 'ns', version: '0.1.0' };
+    const lines = Array.from({ length: MAX_OPERATIONS_PER_KEY + 1 }, (_, n) => [
+      { i: 2 * n + 1, t: 'invoke', ts: 2 * n, p: 1, op: 'put', k: 'a', x: '1', id: `c1:${n}`, node: 'n1' },
+      { i: 2 * n + 2, t: 'ok', ts: 2 * n + 1, p: 1, op: 'put', k: 'a', r: null, id: `c1:${n}`, term: 2, index: n + 2 },
+    ]).flat();
+    const history = parseHistory([header, ...lines].map((line) => `${JSON.stringify(line)}\n`).join(''));
+    assert.deepEqual(
+      checkBySearch(history).map(({ verdict }) => verdict),
+      ['gave-up'],
+    );
+  });
 
   for (const file of files) {
     const reason = SEEN_BY_THE_LOG_ALONE[file];

@@ -35,7 +35,13 @@ export function checkBySearch(history: History): readonly SearchComplaint[] {
   }
   const complaints: SearchComplaint[] = [];
   for (const [key, operations] of byKey) {
-    if (operations.length > MAX_OPERATIONS_PER_KEY) continue;
+    if (operations.length > MAX_OPERATIONS_PER_KEY) {
+      complaints.push({
+        verdict: 'gave-up',
+        message: `the ${operations.length} operations on ${key} are too many to search`,
+      });
+      continue;
+    }
     // The order of the log is tried first, if it is known. That is fast, and the order is checked like any other.
     const chosen = operations.filter((operation) => operation.outcome === 'ok' || applied?.has(operation.id) === true);
     const byLog = (operation: Operation): number =>
