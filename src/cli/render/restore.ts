@@ -15,8 +15,7 @@ export function* restoreLines(report: RestoreReport, style: Style): Lines {
   const object = `${into}${isPreview ? ', nothing created' : ''}`;
   yield* head(style, capitals(report.state), object, context);
   const held = `${state?.keys ?? '?'} keys at revision ${state?.revision}, hash ${state?.hash ?? '?'}`;
-  // etcd's ids are random, so those of a preview differ from those of the result.
-  const isDrawn = isPreview && format === 'etcd-db';
+  const isDrawn = isPreview && report.hasRandomIds === true;
   const id = isDrawn ? 'a new id' : (member.id ?? 'a new id, in a new generation');
   const name = member.name === null || member.name === member.id ? id : `${member.name} (${id})`;
   const cluster = isDrawn ? ', in a new cluster' : member.clusterId === null ? '' : `, cluster ${member.clusterId}`;

@@ -44,6 +44,8 @@ export interface Regrowth {
 
 /** Further facts about a restore, for stores that have revisions or alarms. */
 export interface RestoreFacts {
+  /** The ids are random, so those of a preview differ from those of the result. */
+  hasRandomIds?: true;
   /** The revision that the store is raised to. */
   bumpedRevision?: number;
   /** Present if the snapshot holds Kubernetes data. */

@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
-import { CheckFailedError, RefusedError } from '../errors.ts';
+import { RefusedError } from '../errors.ts';
 import type { CheckLine } from '../model/check-line.ts';
 import { commandText } from '../model/command.ts';
 import type { FileChange } from '../model/plan.ts';
@@ -91,16 +91,6 @@ export function checkLine(name: string, ok: boolean, detail: string, whenFailed 
 /** Passes if `found` equals `planned`. */
 export function compareLine(name: string, found: string, planned: string): CheckLine {
   return checkLine(name, found === planned, found, `${found}, planned ${planned}`);
-}
-
-/** Returns the checks of a restored directory. @throws {CheckFailedError} If one of them failed. */
-export function requirePassed(lines: CheckLine[]): CheckLine[] {
-  const failed = lines.find((line) => line.ok === false);
-  if (failed === undefined) return lines;
-  throw new CheckFailedError(
-    `the restored data failed a check: ${failed.name}: ${failed.detail}`,
-    'Nothing was left behind. This is a bug: report it with the snapshot',
-  );
 }
 
 export function badSnapshotError({ path: file }: SnapshotFileReport, problem: string): RefusedError {

@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import { isIP } from 'node:net';
 import path from 'node:path';
 import type { Recipe, Regrowth, RestoreRequest } from '../../../disk/restore-recipe.ts';
-import { badSnapshotError, checkLine, requirePassed } from '../../../disk/target-kit.ts';
+import { badSnapshotError, checkLine } from '../../../disk/target-kit.ts';
 import { UsageError } from '../../../errors.ts';
 import { editBolt } from '../../../formats/bbolt/write/edit.ts';
 import { varintField } from '../../../formats/protobuf-writer.ts';
@@ -85,6 +85,7 @@ export function etcdRecipe(
     ],
     regrowth: guessRegrowth(members, name, peerUrls),
     facts: {
+      hasRandomIds: true,
       ...(revision === null ? {} : { bumpedRevision: revision }),
       ...(isKubernetes ? { kubernetes: { revision: revision === null ? 'may-go-back' : 'bumped' } } : {}),
       ...(keptAlarms.length === 0 ? {} : { alarms: [...new Set(keptAlarms.map(({ alarm }) => alarm))] }),
@@ -226,7 +227,7 @@ function checkRestored(
   const hasSameState = state?.hash === report.state?.hash && state?.revision === report.state?.revision;
   const revision = `revision ${state?.revision ?? 'unknown'}`;
   const health = (wrong[0] ?? alarm)?.message ?? `reads back: ${member.health}`;
-  return requirePassed([
+  return [
     checkLine('health', isSound && member.serverStarts === true, health),
     checkLine('member', hasNewIds, `member ${memberId} of cluster ${clusterId}`),
     checkLine('voters', isAlone, `voters: ${voters?.join(', ') ?? 'none'}`),
@@ -234,7 +235,7 @@ function checkRestored(
     bumpedTo === null
       ? checkLine('state', hasSameState, `state hash ${state?.hash ?? 'unknown'} at ${revision}, as in the snapshot`)
       : checkLine('revision', state?.revision === bumpedTo, `${revision}, raised from ${report.state?.revision}`),
-  ]);
+  ];
 }
 
 const ALARM_TYPES: Readonly<Record<string, number>> = { NONE: 0, NOSPACE: 1, CORRUPT: 2 };

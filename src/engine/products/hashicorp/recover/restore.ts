@@ -2,7 +2,7 @@ import fs from 'node:fs';
 import { isIP } from 'node:net';
 import path from 'node:path';
 import type { Recipe, RestoreRequest } from '../../../disk/restore-recipe.ts';
-import { badSnapshotError, checkLine, requirePassed, writeText } from '../../../disk/target-kit.ts';
+import { badSnapshotError, checkLine, writeText } from '../../../disk/target-kit.ts';
 import { UnreadableError, UsageError } from '../../../errors.ts';
 import { Crc64 } from '../../../formats/crc64.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
@@ -129,11 +129,11 @@ function checkConsul(directory: string, restored: RestoredConsul): CheckLine[] {
   const isAlone = voters?.length === 1 && voters[0] === restored.server.id;
   const hasSnapshot = snapshot?.status === 'verified' && snapshot.index === restored.position.index;
   const health = wrong[0]?.message ?? `reads back: ${report.health}`;
-  return requirePassed([
+  return [
     checkLine('health', report.health === 'ok' && wrong.length === 0, health),
     checkLine('voters', isAlone, `voters: ${voters?.join(', ') ?? 'none'}`),
     checkLine('snapshot', hasSnapshot, `snapshot ${snapshot?.term}/${snapshot?.index}, ${snapshot?.status}`),
-  ]);
+  ];
 }
 
 /** The archive has been verified completely, so it holds a regular file of that name. */

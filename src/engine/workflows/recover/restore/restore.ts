@@ -1,6 +1,6 @@
 import type { Recipe, Regrowth, RestoredMember, RestoreFacts, RestoreRequest } from '../../../disk/restore-recipe.ts';
 import { isWholeCopy } from '../../../disk/snapshots/check-list.ts';
-import { RefusedError, UsageError } from '../../../errors.ts';
+import { CheckFailedError, RefusedError, UsageError } from '../../../errors.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import { commandText } from '../../../model/command.ts';
 import type { Finding } from '../../../model/finding.ts';
@@ -69,6 +69,12 @@ export async function restoreSnapshot(request: RestoreRequest, ops: FileOps = RE
     (directory) => recipe.build(directory),
     async (directory, built) => {
       checks = recipe.check(directory, built);
+      const failed = checks.find((check) => check.ok === false);
+      if (failed !== undefined)
+        throw new CheckFailedError(
+          `the restored data failed a check: ${failed.name}: ${failed.detail}`,
+          'Nothing was left behind. This is a bug: report it with the snapshot',
+        );
     },
     ops,
   );

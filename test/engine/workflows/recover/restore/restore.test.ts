@@ -4,6 +4,7 @@ import path from 'node:path';
 import { freePorts } from '../../../../../src/engine/raft/adapters/free-ports.ts';
 import { etcdReader } from '../../../../../src/engine/products/etcd/disk/reader.ts';
 import { verifySnapshotPath } from '../../../../../src/engine/workflows/snapshot/index.ts';
+import { storeNamed } from '../../../../../src/engine/products/index.ts';
 import { buildAtomically } from '../../../../../src/engine/workflows/recover/restore/atomic-build.ts';
 import { etcdIds } from '../../../../../src/engine/products/etcd/recover/restore.ts';
 import { restoreSnapshot } from '../../../../../src/engine/workflows/recover/restore/restore.ts';
@@ -43,6 +44,21 @@ describe('snapshot restore', function () {
   });
   const etcdFile = (version: '34' | '3614', name = 'good.snap.db'): string =>
     path.join(unpackCase(`etcd/snapshot-files-${version}`), name);
+
+  it('leaves nothing behind when the result fails a check, whichever store made it', async () => {
+    const { recovery } = storeNamed('etcd');
+    const original = recovery.restoreRecipe.bind(recovery);
+    recovery.restoreRecipe = async (...args) => {
+      const recipe = await original(...args);
+      return recipe && { ...recipe, check: () => [{ name: 'health', ok: false, detail: 'damaged' }] };
+    };
+    try {
+      await assert.rejects(restoreSnapshot(request(etcdFile('34'))), { code: 'CHECK_FAILED' });
+    } finally {
+      recovery.restoreRecipe = original;
+    }
+    assert.deepEqual(fs.readdirSync(root), []);
+  });
 
   it('makes the ids as etcd does', () => {
     // What every etcd that was begun with its defaults is called.
