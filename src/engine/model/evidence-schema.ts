@@ -3,17 +3,17 @@ import { z } from 'zod';
 // The only declaration of the evidence format and of the member report in it. Other files import its types with
 // `import type`, so that zod is loaded only when an evidence file is read. The field names are stable.
 
-const counter = z.int().nonnegative();
-const maybeCounter = counter.nullable();
-const text = z.string().max(65_536);
-const maybeText = text.nullable();
+export const counter = z.int().nonnegative();
+export const maybeCounter = counter.nullable();
+export const text = z.string().max(65_536);
+export const maybeText = text.nullable();
 const ids = z.array(text).max(10_000);
 const hex = (length: number) =>
   z
     .string()
     .regex(/^[0-9a-f]*$/)
     .length(length);
-const position = z.strictObject({ term: counter, index: counter });
+export const position = z.strictObject({ term: counter, index: counter });
 const termRun = z.strictObject({ term: counter, first: counter, last: counter });
 const confSets = { voters: ids, learners: ids };
 
@@ -215,7 +215,7 @@ const fingerprintSchema = z.strictObject({
   tail: z.strictObject({ first: counter, width: z.int().min(8).max(64), digests: z.string().max(1 << 20) }).nullable(),
 });
 
-const doubtSchema = z.strictObject({
+export const doubtSchema = z.strictObject({
   from: counter,
   to: counter,
   entries: counter,

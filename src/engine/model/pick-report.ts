@@ -1,45 +1,17 @@
-import type { LogIndex, LogPosition, Term } from '../raft/core/types.ts';
-import type { Health } from './member-report.ts';
+import type { LogIndex, Term } from '../raft/core/types.ts';
+import type { RecoveryPlan } from './plan-schema.ts';
 
-export type LossVerdict = 'none' | 'possible' | 'unknown' | 'certain';
-export type LossProof = 'proven' | 'proven-if-torn' | 'conditional' | 'bounded' | 'best-effort' | 'certain-loss';
+/** A plan stores the ranking and the loss, so their fields are described in `plan-schema.ts`. */
+export type RankedMember = RecoveryPlan['why']['ranking'][number];
+export type LossReport = RecoveryPlan['why']['loss'];
+export type LossVerdict = LossReport['verdict'];
+export type LossProof = LossReport['proof'];
 export type DecidedBy = 'floor-gate' | 'last-term' | 'last-index' | 'tie' | 'only-candidate';
 
 /** Both ends included. */
 export interface IndexRange {
   from: LogIndex;
   to: LogIndex;
-}
-
-export interface RankedMember {
-  rank: number;
-  label: string;
-  path: string;
-  role: 'voter' | 'learner' | 'none' | 'unknown';
-  lastEntry: LogPosition;
-  currentTerm: Term;
-  commitFloor: LogIndex;
-  health: Health;
-  /** Why it cannot be the source; null for candidates. */
-  disqualified: string | null;
-  /** Why it stands where it stands, in words. */
-  reason: string;
-}
-
-export interface LossReport {
-  verdict: LossVerdict;
-  proof: LossProof;
-  /** One sentence in the operator's words. */
-  statement: string;
-  why: string;
-  /** Highest index proven committed by any member or by the operator. */
-  floor: LogIndex;
-  /** Up to here the source certainly holds what was committed. */
-  safeTo: LogIndex;
-  /** Kept entries that may or may not have been committed. */
-  inDoubt: (IndexRange & { entries: number }) | null;
-  /** What the source may lack; `to` null when there is no upper bound. */
-  missing: { from: LogIndex; to: LogIndex | null } | null;
 }
 
 /** Two logs that part: the first index where they differ, and what only one of them holds from there on. */

@@ -1,19 +1,14 @@
 import { z } from 'zod';
+import { counter, doubtSchema, maybeCounter, maybeText, position, text } from './evidence-schema.ts';
 import { MAX_PLAN_FILES, PLAN_FORMAT, PLAN_VERSION } from './plan-format.ts';
 
 // The plan format, version 1. Import its types from plan.ts, which does not load zod.
 
-// These bounds are far above what a plan needs. They keep a forged file from using up memory.
-const MAX_TEXT = 65_536;
+// The bounds are far above what a plan needs. They keep a forged file from using up memory.
 const MAX_LIST = 10_000;
 
-const counter = z.int().nonnegative();
-const text = z.string().max(MAX_TEXT);
 const name = text.min(1);
-const maybeText = text.nullable();
-const maybeCounter = counter.nullable();
 const texts = z.array(text).max(MAX_LIST);
-const position = z.strictObject({ term: counter, index: counter });
 const sha256 = z.string().regex(/^[0-9a-f]{64}$/, 'is not a SHA-256');
 const details = z.record(text, z.unknown());
 
@@ -97,11 +92,16 @@ export type PlannedOutcome = z.output<typeof outcome>;
 const loss = z.strictObject({
   verdict: z.enum(['none', 'possible', 'unknown', 'certain']),
   proof: z.enum(['proven', 'proven-if-torn', 'conditional', 'bounded', 'best-effort', 'certain-loss']),
+  /** One sentence in the operator's words. */
   statement: text,
   why: text,
+  /** Highest index proven committed by any member or by the operator. */
   floor: counter,
+  /** Up to here the source certainly holds what was committed. */
   safeTo: counter,
+  /** Kept entries that may or may not have been committed. */
   inDoubt: z.strictObject({ from: counter, to: counter, entries: counter }).nullable(),
+  /** What the source may lack; `to` null when there is no upper bound. */
   missing: z.strictObject({ from: counter, to: maybeCounter }).nullable(),
 });
 
@@ -114,21 +114,15 @@ const ranked = z.strictObject({
   currentTerm: counter,
   commitFloor: counter,
   health: z.enum(['ok', 'torn-tail', 'damaged', 'unreadable', 'encrypted']),
+  /** Why it cannot be the source; null for candidates. */
   disqualified: maybeText,
+  /** Why it has this rank, in words. */
   reason: text,
 });
 
-const doubt = z.strictObject({
-  from: counter,
-  to: counter,
-  entries: counter,
-  bytes: counter,
-  ops: z.array(z.strictObject({ op: text, entries: counter })).max(MAX_LIST),
-  prefixes: z.array(z.strictObject({ prefix: text, entries: counter })).max(MAX_LIST),
-  single: z
-    .strictObject({ index: counter, op: text, key: maybeText, valueBytes: maybeCounter, detail: text })
-    .nullable(),
-  revisions: z.strictObject({ before: counter, after: counter, exact: z.boolean() }).nullable(),
+const doubt = doubtSchema.extend({
+  ops: doubtSchema.shape.ops.max(MAX_LIST),
+  prefixes: doubtSchema.shape.prefixes.max(MAX_LIST),
 });
 
 const onePlan = z.strictObject({

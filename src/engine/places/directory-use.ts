@@ -3,6 +3,7 @@ import path from 'node:path';
 import { isNotData } from '../system/not-data.ts';
 import { toInode } from '../system/file-source.ts';
 import { heldLock, listProcesses, readProcessName, readProcFile, tryListing } from '../system/proc.ts';
+import { orElse } from '../system/or-else.ts';
 
 /** A process that has something open below a data directory. */
 export interface DirectoryUser {
@@ -35,12 +36,8 @@ export function findDirectoryUsers(dataDir: string, proc = '/proc', manifests = 
   const files = filesBelow(root);
   const describeUser = (pid: number | null, file: string): DirectoryUser => {
     if (pid === null) return { pid, command: null, file, stop: [] };
-    return {
-      pid,
-      command: readProcessName(pid, proc),
-      file,
-      stop: howToStop(path.join(proc, String(pid)), root, manifests),
-    };
+    const stop = howToStop(path.join(proc, String(pid)), root, manifests);
+    return { pid, command: readProcessName(pid, proc), file, stop };
   };
   const seen = listProcesses(proc)
     .filter((name) => Number(name) !== process.pid)
@@ -133,15 +130,6 @@ export function mountsIn(directory: string, list = '/proc/self/mountinfo'): stri
     .split('\n')
     .map((line) => unescaped(line.split(' ')[4] ?? ''))
     .filter((place) => root !== null && (place === root || place.startsWith(`${root}${path.sep}`)));
-}
-
-/** Processes end and files disappear while they are examined. */
-function orElse<T, Other>(read: () => T, otherwise: Other): T | Other {
-  try {
-    return read();
-  } catch {
-    return otherwise;
-  }
 }
 
 /** Reads only the start of the file, which is enough to recognise it. */

@@ -1,11 +1,11 @@
-import { headText, readTextFile } from '../system/text-file.ts';
+import { readTextFile } from '../system/text-file.ts';
 import {
   type Evidence,
   EVIDENCE_VERSION,
   evidenceDigest,
   looksLikeEvidence as textLooksLikeEvidence,
 } from '../model/evidence.ts';
-import { FileSource } from '../system/file-source.ts';
+import { readHead } from '../system/file-source.ts';
 import { CorruptDataError } from '../errors.ts';
 import { commandText, placeholder } from '../model/command.ts';
 import { STORES } from '../products/index.ts';
@@ -18,12 +18,7 @@ const BEGINS_VALUE = new Set(Buffer.from(',[{'));
 
 /** Whether a regular file begins like evidence. Never throws. */
 export function looksLikeEvidence(file: string): boolean {
-  try {
-    using source = FileSource.open(file);
-    return textLooksLikeEvidence(headText(source.read(0, HEAD_BYTES)));
-  } catch {
-    return false;
-  }
+  return textLooksLikeEvidence(readHead(file, HEAD_BYTES));
 }
 
 /**

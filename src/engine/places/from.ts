@@ -28,6 +28,7 @@ import {
   readUnitLaunch,
   underRoot,
 } from './from/systemd.ts';
+import { orElse } from '../system/or-else.ts';
 
 /** What a manifest, unit or configuration says about the server on this machine. */
 export interface ServerFacts {
@@ -76,13 +77,9 @@ export async function serverFrom(file: string): Promise<ServerFacts> {
   const dataDir = firstSetting(settings, 'data-dir');
   if (dataDir === null) throw new UsageError(`${file} names no data directory`, NAME_IT);
   const walDir = findSetting(settings, 'walDir');
-  const tryLocate = (named: string | null): string | null => {
-    try {
-      return named === null ? null : locate(named);
-    } catch {
-      return null; // A certificate inside a container is not needed to read the data.
-    }
-  };
+  // A certificate inside a container is not needed to read the data.
+  const tryLocate = (named: string | null): string | null =>
+    named === null ? null : orElse(() => locate(named), null);
   return {
     dataDir: locate(dataDir),
     walDir: walDir === null ? null : locate(walDir),

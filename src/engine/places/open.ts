@@ -15,6 +15,7 @@ import { loadReaders } from '../products/index.ts';
 import { REAL_FILES } from '../system/file-ops.ts';
 import { isStartBlocker } from '../system/start-blocker.ts';
 import { commandText } from '../model/command.ts';
+import { orElse } from '../system/or-else.ts';
 
 /** Where the files of a member were read from. */
 export interface PlaceFiles {
@@ -24,10 +25,12 @@ export interface PlaceFiles {
   isOriginal: boolean;
 }
 
-export type OpenedMember =
-  | ({ label: string; path: string; kind: 'reading'; reading: MemberReading } & PlaceFiles)
-  | { label: string; path: string; kind: 'evidence'; evidence: Evidence }
-  | { label: string; path: string; kind: 'unreadable'; error: InspectorError };
+type MemberData =
+  | ({ kind: 'reading'; reading: MemberReading } & PlaceFiles)
+  | { kind: 'evidence'; evidence: Evidence }
+  | { kind: 'unreadable'; error: InspectorError };
+
+export type OpenedMember = { label: string; path: string } & MemberData;
 
 export interface OpenOptions extends ReadOptions {
   /** A manifest, unit or server configuration that names one more directory. */
@@ -39,11 +42,7 @@ export interface OpenOptions extends ReadOptions {
 }
 
 /** `own` is the name that the member has in its own data. */
-type Content = { own: string | null } & (
-  | ({ kind: 'reading'; reading: MemberReading } & PlaceFiles)
-  | { kind: 'evidence'; evidence: Evidence }
-  | { kind: 'unreadable'; error: InspectorError }
-);
+type Content = { own: string | null } & MemberData;
 
 /**
  * Opens the members that the arguments name. One that cannot be read is returned as `unreadable`, so that it does not
@@ -77,14 +76,13 @@ function preferLocal(place: Place): Place {
   return isLocal ? localPlace(place.label, place.path) : place;
 }
 
-function toMember(content: Content, label: string, shown: string): OpenedMember {
-  if (content.kind === 'unreadable') return { label, path: shown, kind: 'unreadable', error: content.error };
-  if (content.kind === 'evidence') return { label, path: shown, kind: 'evidence', evidence: content.evidence };
-  const { reading, directory, isOriginal } = content;
-  reading.report.label = label;
-  reading.report.path = shown;
-  for (const finding of reading.findings) finding.member ??= label;
-  return { label, path: shown, kind: 'reading', reading, directory, isOriginal };
+function toMember({ own: _, ...data }: Content, label: string, shown: string): OpenedMember {
+  if (data.kind === 'reading') {
+    data.reading.report.label = label;
+    data.reading.report.path = shown;
+    for (const finding of data.reading.findings) finding.member ??= label;
+  }
+  return { label, path: shown, ...data };
 }
 
 async function tryOpen(place: Place, walDir: string | undefined, options: OpenOptions): Promise<Content> {
@@ -99,14 +97,10 @@ async function tryOpen(place: Place, walDir: string | undefined, options: OpenOp
 }
 
 async function open(place: Place, walDir: string | undefined, options: OpenOptions): Promise<Content> {
-  const { from: _from, need, idleMs, walDir: _walDir, ...rest } = options;
+  const { from: _from, need = 'records', idleMs, walDir: _walDir, ...rest } = options;
   const read: ReadOptions = walDir === undefined ? rest : { ...rest, walDir };
   if (place.kind === 'remote') {
-    const scratch = scratchDirectory();
-    const fetched = await fetchRemote(place, scratch, {
-      need: need ?? 'records',
-      ...(idleMs === undefined ? {} : { idleMs }),
-    });
+    const fetched = await fetchRemote(place, scratchDirectory(), need, idleMs);
     if (fetched.kind === 'evidence') return openEvidence(fetched.file, place.path);
     return openArchive(fetched.file, place.path, read);
   }
@@ -182,29 +176,15 @@ function refuseHalfSwapped(directory: string, shown: string): void {
   const names = [''];
   for (const below of names) {
     const file = path.join(directory, below);
+    // Errors are ignored: a database has few files, and the reader reports those that cannot be read.
     if (isDirectory(file)) {
-      if (names.length < MAX_NAMES) for (const name of listOrSkip(file)) names.push(path.join(below, name));
-    } else if (isBlocker(file))
+      const inside = names.length < MAX_NAMES ? orElse(() => listDirectory(file, MAX_NAMES), []) : [];
+      names.push(...inside.map((name) => path.join(below, name)));
+    } else if (orElse(() => isStartBlocker(file, REAL_FILES), false))
       throw new UnreadableError(
         shown,
         `recover apply, undo or fence was interrupted here, and ${below || 'this file'} keeps the server from starting`,
         `No data is lost. Run that command again to finish it; ${commandText('recover status')} shows where it stopped`,
       );
-  }
-}
-
-function listOrSkip(directory: string): string[] {
-  try {
-    return listDirectory(directory, MAX_NAMES);
-  } catch {
-    return []; // It has too many files to be the directory of a database.
-  }
-}
-
-function isBlocker(file: string): boolean {
-  try {
-    return isStartBlocker(file, REAL_FILES);
-  } catch {
-    return false; // The reader reports files that cannot be read.
   }
 }

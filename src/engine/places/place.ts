@@ -49,11 +49,6 @@ export function localPlace(label: string | null, path: string): Place {
   return { kind: ARCHIVE.test(path) ? 'archive' : 'local', label, path };
 }
 
-/** Removes the file extension of an archive. */
-function withoutArchiveEnding(name: string): string {
-  return name.replace(ARCHIVE, '');
-}
-
 /** The sources from which a label is chosen. */
 export interface Nameable {
   /** Given as `label=path`. */
@@ -86,7 +81,8 @@ export function chooseLabels(members: readonly Nameable[]): string[] {
 /** Returns the shortest suffix of each path that distinguishes it from the others, ignoring a suffix that all share. */
 export function distinctParts(paths: readonly string[]): string[] {
   const split = paths.map((path) =>
-    withoutArchiveEnding(componentsText(path))
+    componentsText(path)
+      .replace(ARCHIVE, '')
       .split('/')
       .filter((part) => part !== ''),
   );

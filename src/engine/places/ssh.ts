@@ -18,7 +18,7 @@ export interface Fetched {
 }
 
 const IDLE_MS = 60_000;
-const CONNECT_SECONDS = 10;
+const SSH_OPTIONS = ['-T', '-o', 'BatchMode=yes', '-o', 'ConnectTimeout=10', '-o', 'ServerAliveInterval=15'];
 const NO_TOOL = 127;
 const MAX_EVIDENCE_BYTES = 64 * 1024 ** 2;
 
@@ -32,10 +32,10 @@ const MAX_EVIDENCE_BYTES = 64 * 1024 ** 2;
 export async function fetchRemote(
   place: Remote,
   scratch: string,
-  options: { need: 'report' | 'records'; idleMs?: number },
+  need: 'report' | 'records',
+  idleMs = IDLE_MS,
 ): Promise<Fetched> {
-  const idleMs = options.idleMs ?? IDLE_MS;
-  if (options.need === 'report') {
+  if (need === 'report') {
     const file = path.join(scratch, 'remote.evidence.json');
     const tool =
       `command -v raft-inspector >/dev/null 2>&1 || exit ${NO_TOOL}; exec ` +
@@ -58,12 +58,8 @@ export async function fetchRemote(
   // GNU tar exits with 1 if a file changed while it was read. That means a running server, which the reader detects.
   if (end.code === 0 || (end.code === 1 && fs.statSync(file).size > 0)) return { kind: 'archive', file };
   // GNU tar's last line only says that there were errors before it.
-  const words =
-    end.stderr
-      .trim()
-      .split('\n')
-      .filter((line) => !line.includes('Exiting with failure status'))
-      .at(-1) ?? '';
+  const lines = end.stderr.trim().split('\n');
+  const words = lines.findLast((line) => !line.includes('Exiting with failure status')) ?? '';
   throw new UnreadableError(
     place.path,
     `${place.host} cannot read the directory: ${words || `exit ${end.code}`}`,
@@ -87,18 +83,6 @@ function tarCommand(directory: string): string {
 async function ssh(place: Remote, command: string, file: string, idleMs: number, maxBytes: number): Promise<RunResult> {
   const program = process.env['RAFT_INSPECTOR_SSH'] || 'ssh';
   const target = place.user === null ? place.host : `${place.user}@${place.host}`;
-  const args = [
-    '-T',
-    '-o',
-    'BatchMode=yes',
-    '-o',
-    `ConnectTimeout=${CONNECT_SECONDS}`,
-    '-o',
-    'ServerAliveInterval=15',
-    '--',
-    target,
-    command,
-  ];
   let bytes = 0;
   const bound = new Transform({
     transform(chunk: Buffer, _encoding, done): void {
@@ -117,7 +101,9 @@ async function ssh(place: Remote, command: string, file: string, idleMs: number,
   const out = fs.createWriteStream(file, { mode: 0o600, flags: 'wx' });
   bound.pipe(out);
   const written = new Promise<void>((resolve, reject) => out.once('close', resolve).once('error', reject));
-  const end = await run(program, args, { output: bound, idleMs }).finally(() => bound.end());
+  const end = await run(program, [...SSH_OPTIONS, '--', target, command], { output: bound, idleMs }).finally(() =>
+    bound.end(),
+  );
   await written;
   if (end.startError !== null)
     throw new UnreachableError(

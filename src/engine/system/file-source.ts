@@ -2,8 +2,9 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { UnreadableError } from '../errors.ts';
 import { isNotData } from './not-data.ts';
-import { openProblem } from './text-file.ts';
+import { headText, openProblem } from './text-file.ts';
 import { noteDenied } from './permission.ts';
+import { orElse } from './or-else.ts';
 
 /**
  * A regular file that is open for reading at any offset. Opening it takes no lock, creates nothing, and never blocks: a
@@ -127,20 +128,27 @@ export function listDirectory(directory: string, maxNames = MAX_NAMES): string[]
 
 /** Whether `file` is a regular file (links followed). Never throws. */
 export function isFile(file: string): boolean {
-  try {
-    return fs.statSync(file).isFile();
-  } catch (cause) {
-    noteDenied(file, cause);
-    return false;
-  }
+  return tryStat(file)?.isFile() === true;
 }
 
 /** Whether `directory` is a directory (links followed). Never throws. */
 export function isDirectory(directory: string): boolean {
+  return tryStat(directory)?.isDirectory() === true;
+}
+
+function tryStat(file: string): fs.Stats | null {
   try {
-    return fs.statSync(directory).isDirectory();
+    return fs.statSync(file);
   } catch (cause) {
-    noteDenied(directory, cause);
-    return false;
+    noteDenied(file, cause);
+    return null;
   }
+}
+
+/** Returns the first bytes of a regular file as text, to detect its type. It is empty if the file cannot be read. */
+export function readHead(file: string, bytes: number): string {
+  return orElse(() => {
+    using source = FileSource.open(file);
+    return headText(source.read(0, bytes));
+  }, '');
 }

@@ -3,6 +3,7 @@ import path from 'node:path';
 import { PermissionError } from '../errors.ts';
 import { commandText, formatCommand, placeholder, PROGRAM, shellCommand } from '../model/command.ts';
 import { LOST_AND_FOUND } from './not-data.ts';
+import { orElse } from './or-else.ts';
 
 /** The files to which access was denied, in order, while `readPermitted` runs. */
 let denied: Set<string> | null = null;
@@ -38,7 +39,7 @@ export function noteDenied(file: string, cause: unknown): void {
 /** Builds the error for the first directory above `file` that this user may not enter, or else for the file itself. */
 export function permissionError(file: string, cause?: unknown): PermissionError {
   const blocker = findBlocker(file);
-  const { uid, mode } = readOwnership(blocker);
+  const { uid, mode } = orElse(() => fs.statSync(blocker), { uid: null, mode: null });
   const owner = uid === null ? 'another user' : ownerName(uid);
   const rights = mode === null ? '' : ` (mode ${(mode & 0o7777).toString(8).padStart(4, '0')})`;
   const [hint, ...next] = adviseAccess(uid);
@@ -54,38 +55,18 @@ function findBlocker(file: string): string {
     above.unshift(at);
     if (at === path.dirname(at)) break;
   }
-  return above.find((directory) => !mayEnter(directory)) ?? path.normalize(file);
+  return above.find((directory) => !mayAccess(directory, fs.constants.X_OK)) ?? path.normalize(file);
 }
 
-function mayEnter(directory: string): boolean {
-  try {
-    fs.accessSync(directory, fs.constants.X_OK);
-    return true;
-  } catch {
-    return false;
-  }
-}
-
-function readOwnership(file: string): { uid: number | null; mode: number | null } {
-  try {
-    const { uid, mode } = fs.statSync(file);
-    return { uid, mode };
-  } catch {
-    return { uid: null, mode: null };
-  }
+/** @param mode The rights that are needed, such as `fs.constants.X_OK`. */
+export function mayAccess(file: string, mode: number): boolean {
+  return orElse(() => fs.accessSync(file, mode), false) !== false;
 }
 
 /** Looks the user up in /etc/passwd. A user of another machine or of a directory service is shown by number. */
 export function ownerName(uid: number): string {
-  try {
-    const line = fs
-      .readFileSync('/etc/passwd', 'utf8')
-      .split('\n')
-      .find((line) => line.split(':')[2] === String(uid));
-    return line?.split(':')[0] ?? `user ${uid}`;
-  } catch {
-    return `user ${uid}`;
-  }
+  const lines = orElse(() => fs.readFileSync('/etc/passwd', 'utf8'), '').split('\n');
+  return lines.find((line) => line.split(':')[2] === String(uid))?.split(':')[0] ?? `user ${uid}`;
 }
 
 /**

@@ -1,14 +1,11 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import type { FileSource } from './file-source.ts';
+import { orElse } from './or-else.ts';
 
 /** Reads a file that the kernel provides. Returns null if it is missing or belongs to another user. */
 export function readProcFile(...parts: string[]): string | null {
-  try {
-    return fs.readFileSync(path.join(...parts), 'utf8');
-  } catch {
-    return null;
-  }
+  return orElse(() => fs.readFileSync(path.join(...parts), 'utf8'), null);
 }
 
 /** Returns the number after `name` in lines such as `MemTotal:  16384 kB`. */
@@ -24,20 +21,12 @@ export function readProcessName(pid: number, proc = '/proc'): string | null {
 
 /** Returns null if the directory is missing or not readable. */
 export function tryListing(directory: string): string[] | null {
-  try {
-    return fs.readdirSync(directory);
-  } catch {
-    return null;
-  }
+  return orElse(() => fs.readdirSync(directory), null);
 }
 
 /** Returns null if the link is missing or belongs to another user. */
 export function tryReadLink(...parts: string[]): string | null {
-  try {
-    return fs.readlinkSync(path.join(...parts));
-  } catch {
-    return null;
-  }
+  return orElse(() => fs.readlinkSync(path.join(...parts)), null);
 }
 
 export function listProcesses(proc: string): string[] {

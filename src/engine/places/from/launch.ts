@@ -74,10 +74,7 @@ export interface ParsedCommand extends Pick<Launch, 'program' | 'flags' | 'words
 export function parseCommand(words: readonly string[]): ParsedCommand {
   const at = words.findIndex((word) => findProgram(word) !== null);
   // `env ETCD_NAME=n1 etcd`, or the same in a shell.
-  const assigned = words.slice(0, Math.max(0, at)).flatMap((word): [string, string][] => {
-    const match = /^([A-Za-z_]\w*)=(.*)$/s.exec(word);
-    return match === null ? [] : [[match[1] ?? '', match[2] ?? '']];
-  });
+  const assigned = parseAssignments(words.slice(0, Math.max(0, at))).filter(([name]) => /^[A-Za-z_]\w*$/.test(name));
   const own = words.slice(at + 1);
   const flags: { name: string; value: string }[] = [];
   const rest: string[] = [];
@@ -100,6 +97,14 @@ export function parseCommand(words: readonly string[]): ParsedCommand {
 function findProgram(word: string): ServerProgram | null {
   const name = /^(?:[^\s=]*\/)?([a-z][a-z0-9-]*?)(?:-v?\d[\w.]*)?(?:[:@][\w.:-]+)?$/.exec(word)?.[1];
   return PROGRAMS.find((program) => program.name === name) ?? null;
+}
+
+/** Splits each `NAME=value` at its first equals sign. Other words are left out. */
+export function parseAssignments(words: readonly string[]): [string, string][] {
+  return words.flatMap((word): [string, string][] => {
+    const at = word.indexOf('=');
+    return at > 0 ? [[word.slice(0, at), word.slice(at + 1)]] : [];
+  });
 }
 
 /** Converts `data_dir`, `DATA_DIR` and `dataDir` to `data-dir`. */
@@ -154,13 +159,11 @@ export function splitWords(line: string): string[] {
 /** Decodes the escape sequence after a backslash, and returns its value and its length. */
 function decodeEscape(line: string, at: number): [string, number] {
   const code = /^(?:x([0-9a-fA-F]{2})|([0-7]{3})|u([0-9a-fA-F]{4}))/.exec(line.slice(at, at + 5));
-  if (code !== null)
-    return [
-      String.fromCharCode(
-        code[2] === undefined ? Number.parseInt(code[1] ?? code[3] ?? '0', 16) : Number.parseInt(code[2], 8),
-      ),
-      code[0].length,
-    ];
+  if (code !== null) {
+    const [all, hex, octal, unicode] = code;
+    const value = octal === undefined ? Number.parseInt(hex ?? unicode ?? '0', 16) : Number.parseInt(octal, 8);
+    return [String.fromCharCode(value), all.length];
+  }
   const character = line[at] ?? '';
   return [ESCAPES[character] ?? character, 1];
 }
@@ -188,13 +191,7 @@ export function readProcessLaunch(pid: number, proc = '/proc'): Launch | null {
   const known = path.join(proc, String(pid));
   const words = readStrings(path.join(known, 'cmdline'));
   if (words === null || words.length === 0) return null;
-  const variables = readStrings(path.join(known, 'environ')) ?? [];
-  const environment = new Map(
-    variables.flatMap((text): [string, string][] => {
-      const at = text.indexOf('=');
-      return at > 0 ? [[text.slice(0, at), text.slice(at + 1)]] : [];
-    }),
-  );
+  const environment = new Map(parseAssignments(readStrings(path.join(known, 'environ')) ?? []));
   const root = tryReadLink(known, 'root') ?? '/';
   const workingDirectory = tryReadLink(known, 'cwd');
   return {

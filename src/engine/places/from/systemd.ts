@@ -10,6 +10,7 @@ import { readConfiguration } from './documents.ts';
 import {
   type Launch,
   NAME_IT,
+  parseAssignments,
   parseCommand,
   refuseUnresolved,
   substitute,
@@ -17,6 +18,7 @@ import {
   expandShell,
   unresolved,
 } from './launch.ts';
+import { orElse } from '../../system/or-else.ts';
 
 const MAX_WORDS = 10_000;
 
@@ -27,11 +29,7 @@ const MAX_WORDS = 10_000;
  */
 export function readUnitLaunch(unit: UnitFile): Launch {
   const expand = (text: string): string => expandSpecifiers(text, unit);
-  const environment = new Map<string, string>();
-  for (const pair of unit.values('Environment').flatMap(splitWords).map(expand)) {
-    const at = pair.indexOf('=');
-    if (at > 0) environment.set(pair.slice(0, at), pair.slice(at + 1));
-  }
+  const environment = new Map(parseAssignments(unit.values('Environment').flatMap(splitWords).map(expand)));
   const missing: string[] = [];
   for (const named of unit.values('EnvironmentFile')) readEnvironmentFile(environment, missing, unit, named);
   const commands = unit.values('ExecStart').flatMap((line) => splitCommands(line, expand, environment));
@@ -244,7 +242,7 @@ export function isUnit(text: string): boolean {
 
 /** An instance (`etcd@n1.service`) has no file of its own, only its template `etcd@.service`. */
 export function findTemplate(file: string): string | null {
-  if (!/@[^/@]+\.service$/.test(file) || fs.lstatSync(file, { throwIfNoEntry: false }) !== undefined) return null;
+  if (!/@[^/@]+\.service$/.test(file) || exists(file)) return null;
   return file.replace(/@[^/@]+\.service$/, '@.service');
 }
 
@@ -297,11 +295,7 @@ function unitName(file: string, text: string): string {
   if (cat !== undefined && !file.endsWith('.service')) return cat;
   const name = path.basename(file);
   if (/@[^@]+\.service$/.test(name)) return name;
-  try {
-    return path.basename(fs.realpathSync(file));
-  } catch {
-    return name;
-  }
+  return orElse(() => path.basename(fs.realpathSync(file)), name);
 }
 
 /** Returns the drop-ins sorted by name. If two have the same name, the directory with the higher priority wins. */
@@ -332,12 +326,8 @@ function dropInDirectories(file: string, name: string): string[] {
 
 /** A link to /dev/null, or an empty file, disables a drop-in of the same name. */
 function isMasked(file: string): boolean {
-  try {
-    const stat = fs.statSync(file);
-    return !stat.isFile() || stat.size === 0;
-  } catch {
-    return false;
-  }
+  const stat = orElse(() => fs.statSync(file), null);
+  return stat !== null && (!stat.isFile() || stat.size === 0);
 }
 
 /**
@@ -372,44 +362,29 @@ function specifier(letter: string, unit: UnitFile): string | null {
   const prefix = at === -1 ? whole : whole.slice(0, at);
   // A template by itself is not an instance yet.
   const instance = at === -1 ? '' : whole.slice(at + 1) || null;
-  switch (letter) {
-    case '%':
-      return '%';
-    case 'n':
-      return instance === null ? null : unit.name;
-    case 'N':
-      return instance === null ? null : whole;
-    case 'p':
-      return prefix;
-    case 'P':
-      return unescapeUnit(prefix);
-    case 'i':
-      return instance;
-    case 'I':
-      return instance === null ? null : unescapeUnit(instance);
-    case 'f':
-      return instance === null ? null : `/${unescapeUnit(instance === '' ? prefix : instance).replace(/^\/+/, '')}`;
-    case 'j':
-      return prefix.slice(prefix.lastIndexOf('-') + 1);
-    case 'J':
-      return unescapeUnit(prefix.slice(prefix.lastIndexOf('-') + 1));
-    case 'H':
-      return hostName(unit);
-    case 'l':
-      return hostName(unit)?.split('.')[0] ?? null;
-    case 'm':
-      return readFirstLine(unit, '/etc/machine-id');
-    case 'v':
-      return unit.root === null ? os.release() : null;
-    case 'y':
-      return path.resolve(unit.file);
-    case 'Y':
-      return path.dirname(path.resolve(unit.file));
-    default:
-      return /\/systemd\/user(?:\/|$)/.test(path.dirname(path.resolve(unit.file)))
-        ? userSpecifier(letter, unit)
-        : (SYSTEM_SPECIFIERS[letter] ?? null);
-  }
+  const lastPart = prefix.slice(prefix.lastIndexOf('-') + 1);
+  const file = path.resolve(unit.file);
+  const values: Readonly<Record<string, () => string | null>> = {
+    '%': () => '%',
+    n: () => (instance === null ? null : unit.name),
+    N: () => (instance === null ? null : whole),
+    p: () => prefix,
+    P: () => unescapeUnit(prefix),
+    i: () => instance,
+    I: () => (instance === null ? null : unescapeUnit(instance)),
+    f: () => (instance === null ? null : `/${unescapeUnit(instance === '' ? prefix : instance).replace(/^\/+/, '')}`),
+    j: () => lastPart,
+    J: () => unescapeUnit(lastPart),
+    H: () => hostName(unit),
+    l: () => hostName(unit)?.split('.')[0] ?? null,
+    m: () => readFirstLine(unit, '/etc/machine-id'),
+    v: () => (unit.root === null ? os.release() : null),
+    y: () => file,
+    Y: () => path.dirname(file),
+  };
+  if (values[letter] !== undefined) return values[letter]();
+  const isOfUser = /\/systemd\/user(?:\/|$)/.test(path.dirname(file));
+  return isOfUser ? userSpecifier(letter, unit) : (SYSTEM_SPECIFIERS[letter] ?? null);
 }
 
 /** A user's unit is stored below the home directory, so these specifiers are known without knowing the user. */

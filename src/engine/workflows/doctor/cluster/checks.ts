@@ -111,13 +111,8 @@ function agreementCheck({ first, last, replies }: ClusterFacts): DoctorCheck[] {
   const apart = answered.filter(({ list }) => list.leader !== last.leader);
   if (apart.length === 0) return [good(name, `${answered.length} endpoints see the same leader`)];
   const shown = apart.map(({ endpoint, list }) => `${endpoint} sees ${called(list.leader)}, term ${list.term}`);
-  return [
-    wrong(
-      name,
-      `${shown.join('; ')}; the others see ${called(last.leader)}, term ${last.term}`,
-      'It is cut off from the others: check the network between their peer addresses',
-    ),
-  ];
+  const detail = `${shown.join('; ')}; the others see ${called(last.leader)}, term ${last.term}`;
+  return [wrong(name, detail, 'It is cut off from the others: check the network between their peer addresses')];
 }
 
 function commitCheck({ first, last, betweenMs, majorityAnswers }: ClusterFacts): DoctorCheck {
@@ -220,22 +215,11 @@ function clockCheck(vitals: readonly MemberVitals[], list: MemberList): DoctorCh
   const apartMs = fastest.aheadMs - slowest.aheadMs;
   const seconds = (ms: number): string => `${Math.round(Math.abs(ms) / 1000)} s`;
   const fix = 'Leases and certificates depend on the clock. Synchronise it: timedatectl set-ntp true, or start chronyd';
-  if (apartMs > CLOCKS_APART_MS)
-    return [
-      warning(
-        name,
-        `${nameOf(list, fastest.member)} is ${seconds(apartMs)} ahead of ${nameOf(list, slowest.member)}`,
-        fix,
-      ),
-    ];
+  const apart = `${nameOf(list, fastest.member)} is ${seconds(apartMs)} ahead of ${nameOf(list, slowest.member)}`;
+  if (apartMs > CLOCKS_APART_MS) return [warning(name, apart, fix)];
+  const offset = `the members are ${seconds(slowest.aheadMs)} ${slowest.aheadMs > 0 ? 'ahead of' : 'behind'} this host`;
   if (Math.abs(slowest.aheadMs) > CLOCKS_APART_MS && Math.abs(fastest.aheadMs) > CLOCKS_APART_MS)
-    return [
-      warning(
-        name,
-        `the members are ${seconds(slowest.aheadMs)} ${slowest.aheadMs > 0 ? 'ahead of' : 'behind'} this host`,
-        fix,
-      ),
-    ];
+    return [warning(name, offset, fix)];
   return [good(name, 'apart by less than 2 s')];
 }
 

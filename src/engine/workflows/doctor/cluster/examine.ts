@@ -4,7 +4,7 @@ import type { PemTexts } from '../../../live/connection.ts';
 import { type MemberList, nameOf, memberOf } from '../../../live/member-list.ts';
 import { MixedClustersError } from '../../../live/mixed-clusters.ts';
 import { productNamed } from '../../../products/index.ts';
-import { REAL_CLOCK, waitUntil } from '../../../system/wait.ts';
+import { type Clock, REAL_CLOCK, waitUntil } from '../../../system/wait.ts';
 import { type DoctorCheck, overallState } from '../check.ts';
 import {
   conditionChecks,
@@ -47,10 +47,8 @@ export interface ClusterAccess {
   readonly tls: PemTexts | null;
 }
 
-export interface ExamineOptions {
+export interface ExamineOptions extends Clock {
   readonly timeoutMs: number;
-  readonly nowMs: () => number;
-  readonly pause: (ms: number) => Promise<void>;
 }
 
 const MIB = 1024 * 1024;

@@ -95,24 +95,16 @@ function judgeFiles({ files, freeFiles }: FileSystemFacts, directory: string): D
 function judgeKind({ kind }: FileSystemFacts): DoctorCheck {
   const name = 'file-system';
   if (kind === null) return notKnown(name, 'this tool does not know the type of the file system');
+  const risk = (what: string, fix: string): DoctorCheck => warning(name, `${kind}: ${what}`, fix);
   if (IN_MEMORY.has(kind))
-    return warning(
-      name,
-      `${kind}: the data is in memory and is lost when the host restarts`,
-      'Move the data to a disk',
-    );
+    return risk('the data is in memory and is lost when the host restarts', 'Move the data to a disk');
   if (NETWORK.has(kind))
-    return warning(
-      name,
-      `${kind}: a network or user-space file system, on which locks and fsync may be unreliable`,
+    return risk(
+      'a network or user-space file system, on which locks and fsync may be unreliable',
       'Move the data to a local disk',
     );
   if (kind === 'overlay')
-    return warning(
-      name,
-      'overlay: the data is lost when the container is removed',
-      'Mount a directory of the host there',
-    );
+    return risk('the data is lost when the container is removed', 'Mount a directory of the host there');
   return good(name, kind);
 }
 

@@ -23,6 +23,7 @@ import { judgePorts, listenersOn, memberPorts } from './ports.ts';
 import { numberAfter, readProcFile } from '../../../system/proc.ts';
 import { readFileLimit, judgeFileLimit, judgeResources, readHostResources } from './resources.ts';
 import { loadReaders } from '../../../products/index.ts';
+import { orElse } from '../../../system/or-else.ts';
 
 /** The result of `doctor host`. */
 export interface HostReport {
@@ -40,7 +41,7 @@ export interface HostOptions extends ServerSelector {
   /** Whether the disk may be measured with a file in the data directory. */
   readonly measures: boolean;
   /** A certificate to check instead of those in the configuration. */
-  readonly certificate?: { readonly certificate: string; readonly key: string | null; readonly ca: string | null };
+  readonly certificate?: Omit<CertificateFiles, 'name'>;
   readonly proc?: string;
   /** The usual locations of a server's data. */
   readonly places?: readonly string[];
@@ -82,13 +83,10 @@ async function checkData(
   const expected: ExpectedOwner | null =
     uid !== null ? { uid, why: 'runs' } : config.user === undefined ? null : ownerNamed(config.user);
   const account = profile?.account ?? '';
-  const ownership = judgeOwnership(readOwnership(dataDir, expected), {
-    expected,
-    profile,
-    account: pid === null && lookUpUid(account) !== null ? account : null,
-  });
+  const usualOwner = pid === null && lookUpUid(account) !== null ? account : null;
+  const ownership = judgeOwnership(readOwnership(dataDir, expected), expected, profile, usualOwner);
   const logDir = logDirectory(server, dataDir);
-  const disk = tryFileSystem(logDir);
+  const disk = orElse(() => readFileSystem(logDir), null);
   return [
     await judgeContent(server, dataDir),
     judgeSyncs(await syncTimes(logDir, disk, measures), raftTiming(profile, config.settings)),
@@ -119,23 +117,9 @@ async function judgeContent({ kind, config }: HostServer, dataDir: string): Prom
 function logDirectory({ walDir, profile }: HostServer, dataDir: string): string {
   if (walDir !== null && fs.existsSync(walDir)) return walDir;
   const candidates = (profile === null ? SERVER_PROFILES : [profile]).flatMap((known) => known.logDirectory ?? []);
-  return candidates.map((name) => path.join(dataDir, name)).find((own) => isOnOtherDevice(own, dataDir)) ?? dataDir;
-}
-
-function isOnOtherDevice(a: string, b: string): boolean {
-  try {
-    return fs.statSync(a).dev !== fs.statSync(b).dev;
-  } catch {
-    return false;
-  }
-}
-
-function tryFileSystem(directory: string): FileSystemFacts | null {
-  try {
-    return readFileSystem(directory);
-  } catch {
-    return null;
-  }
+  const isOnOtherDevice = (own: string): boolean =>
+    orElse(() => fs.statSync(own).dev !== fs.statSync(dataDir).dev, false);
+  return candidates.map((name) => path.join(dataDir, name)).find(isOnOtherDevice) ?? dataDir;
 }
 
 const WRITE_ERRORS: Readonly<Record<string, string>> = {

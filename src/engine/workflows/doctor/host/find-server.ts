@@ -8,6 +8,7 @@ import { readProcessSettings, readSettings, type ServerSettings } from '../../..
 import { findSetting, HOST_RULES, processProgram, SERVER_PROFILES } from '../../../places/from/launch.ts';
 import { FAMILIES, loadReaders } from '../../../products/index.ts';
 import { listProcesses } from '../../../system/proc.ts';
+import { mayAccess } from '../../../system/permission.ts';
 
 /** A member on this host, as far as its data, its process and its configuration describe it. */
 export interface HostServer {
@@ -92,21 +93,12 @@ async function runningServers(proc: string): Promise<{ directories: string[]; un
     const program = processProgram(pid, proc);
     if (program === null) continue;
     const directory = configuredDataDir(await tryProcessSettings(pid, proc));
-    const isKnown = directory !== null && isAccessible(directory);
+    const isKnown = directory !== null && mayAccess(directory, fs.constants.R_OK | fs.constants.X_OK);
     if (!isKnown) unseen ??= `${program.name} (pid ${pid})`;
     // An agent that takes no part in Raft has a data directory too.
     else if (detectReader(directory) !== null) directories.add(directory);
   }
   return { directories: [...directories], unseen };
-}
-
-function isAccessible(directory: string): boolean {
-  try {
-    fs.accessSync(directory, fs.constants.R_OK | fs.constants.X_OK);
-    return true;
-  } catch {
-    return false;
-  }
 }
 
 async function tryProcessSettings(pid: number, proc: string): Promise<ServerSettings | null> {

@@ -7,6 +7,7 @@ import { shellQuote } from '../../../model/shell-quote.ts';
 import { type DoctorCheck, good, notKnown, unread, warning, wrong, type FixCommand, shellFix } from '../check.ts';
 import { tryListing } from '../../../system/proc.ts';
 import { formatCommand } from '../../../model/command.ts';
+import { orElse } from '../../../system/or-else.ts';
 
 /** The owners and permissions of the files in a data directory. */
 export interface OwnershipFacts {
@@ -34,7 +35,7 @@ const MAX_ENTRIES = 20_000;
 
 /** Checks every entry below `directory` without opening a file. Returns null if the directory is not accessible. */
 export function readOwnership(directory: string, expected: ExpectedOwner | null): OwnershipFacts | null {
-  const top = tryLstat(directory);
+  const top = orElse(() => fs.lstatSync(directory), null);
   if (top === null) return null;
   const uid = expected?.uid ?? top.uid;
   const foreign: { file: string; owner: number }[] = top.uid === uid ? [] : [{ file: directory, owner: top.uid }];
@@ -47,7 +48,7 @@ export function readOwnership(directory: string, expected: ExpectedOwner | null)
     if (names === null) hidden += 1;
     for (const name of names ?? []) {
       const file = path.join(at, name);
-      const stat = isNotData(name) ? null : tryLstat(file);
+      const stat = isNotData(name) ? null : orElse(() => fs.lstatSync(file), null);
       if (stat === null || stat.isSymbolicLink()) continue;
       seen += 1;
       if (stat.uid !== uid) foreign.push({ file, owner: stat.uid });
@@ -74,11 +75,9 @@ export function readOwnership(directory: string, expected: ExpectedOwner | null)
  */
 export function judgeOwnership(
   facts: OwnershipFacts | null,
-  {
-    expected,
-    profile,
-    account,
-  }: { expected: ExpectedOwner | null; profile: ServerProfile | null; account: string | null },
+  expected: ExpectedOwner | null,
+  profile: ServerProfile | null,
+  account: string | null,
 ): DoctorCheck[] {
   if (facts === null) return [unread('owner', 'the directory is not accessible'), notKnown('mode', 'see owner')];
   return [judgeOwner(facts, expected, account), judgeMode(facts, profile?.wrongModeEffect ?? null)];
@@ -125,12 +124,4 @@ function judgeMode({ mode, locked, directory, hidden }: OwnershipFacts, wrongMod
   if (wrongModeEffect !== null && mode !== 0o700)
     return warning(name, `${shown}, not 0700: ${wrongModeEffect}`, shellFix(`chmod 700 ${place}`));
   return hidden > 0 ? unread(name, NEEDS_ROOT) : good(name, shown);
-}
-
-function tryLstat(file: string): fs.Stats | null {
-  try {
-    return fs.lstatSync(file);
-  } catch {
-    return null;
-  }
 }

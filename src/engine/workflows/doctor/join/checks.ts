@@ -278,8 +278,7 @@ function judgeCluster(
 }
 
 function judgeRoom(kind: ClusterKind, list: MemberList, { name, address }: Newcomer): DoctorCheck[] {
-  const { title, membership, health } = productNamed(kind);
-  const { singleLearner } = health;
+  const { membership } = productNamed(kind);
   const present = list.members.find(({ addresses }) => addresses.includes(address));
   const free = good('name', `${name} is free`);
   if (present?.hasStarted === false)
@@ -295,27 +294,22 @@ function judgeRoom(kind: ClusterKind, list: MemberList, { name, address }: Newco
   }
   if (present !== undefined)
     return [wrong('membership', `${nameOf(list, present.id)} is a member at ${address} already`, 'Nothing to join')];
+  return [judgeLearners(kind, list, { name, address }) ?? judgeMargin(list), free];
+}
+
+/** Returns null if the new member can join as a learner. */
+function judgeLearners(kind: ClusterKind, list: MemberList, { name, address }: Newcomer): DoctorCheck | null {
+  const { title, health } = productNamed(kind);
+  if (health.singleLearner === null) return null;
   const oldest = list.members.flatMap(({ version }) => version ?? []).toSorted(compareVersions)[0];
-  if (singleLearner !== null && oldest !== undefined && compareVersions(oldest, singleLearner.since) < 0)
-    return [
-      warning(
-        'membership',
-        `${title} ${oldest} has no learners: the new member counts for the majority at once`,
-        shellFix(singleLearner.addVoterCommand(name, address)),
-      ),
-      free,
-    ];
+  if (oldest !== undefined && compareVersions(oldest, health.singleLearner.since) < 0) {
+    const detail = `${title} ${oldest} has no learners: the new member counts for the majority at once`;
+    return warning('membership', detail, shellFix(health.singleLearner.addVoterCommand(name, address)));
+  }
   const learner = list.members.find(({ role }) => role === 'learner');
-  if (singleLearner !== null && learner !== undefined)
-    return [
-      wrong(
-        'membership',
-        `${nameOf(list, learner.id)} is still a learner, and ${title} allows only one at a time`,
-        command('member promote', [nameOf(list, learner.id)]),
-      ),
-      free,
-    ];
-  return [judgeMargin(list), free];
+  if (learner === undefined) return null;
+  const detail = `${nameOf(list, learner.id)} is still a learner, and ${title} allows only one at a time`;
+  return wrong('membership', detail, command('member promote', [nameOf(list, learner.id)]));
 }
 
 /** An even number of voters needs a larger majority, but does not survive more failures. */

@@ -12,9 +12,9 @@ import { possibleBuildDirectories, listContent, moveIntoPlace, findUnmoved } fro
 import { differences, fingerprintTree } from '../../../system/tree.ts';
 import { buildResult, resultFiles } from './build.ts';
 import { type CheckOutcome, type OnStep, Run, systemFailure, withRunLock } from './run-steps.ts';
-import { unlessDenied } from './volumes.ts';
 import { isArchive, isInside } from './work-area.ts';
 import type { RecoveryJob } from './world.ts';
+import { unlessDenied } from '../../../system/or-else.ts';
 
 /**
  * Builds the result of a plan in another place and leaves the source untouched, so there is no backup and no undo. The

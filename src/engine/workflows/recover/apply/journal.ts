@@ -7,7 +7,7 @@ import { shortPlanId } from '../../../model/plan.ts';
 import { AppendLog } from '../../../system/append-log.ts';
 import type { FileOps } from '../../../system/file-ops.ts';
 import type { TreeFile } from '../../../system/tree.ts';
-import { unlessDenied } from './volumes.ts';
+import { unlessDenied } from '../../../system/or-else.ts';
 
 const text = z.string();
 const maybeText = text.optional();

@@ -15,6 +15,7 @@ import { THIS_MACHINE } from './volumes.ts';
 import { type ApplyOptions, findWorkArea } from './work-area.ts';
 import { type LocatedPlan, locatePlan } from './world.ts';
 import { commandText, placeholder } from '../../../model/command.ts';
+import { orElse } from '../../../system/or-else.ts';
 
 /** Reads the state of a plan from the journal of its data directory. */
 export function recoveryStatus(
@@ -135,12 +136,9 @@ export function journalLost(plan: RecoveryPlan, dataDir: string): UsageError {
 }
 
 function recordedDirectory(plan: RecoveryPlan, caseDir: string): string | null {
-  let text = '';
-  try {
-    text = readSmallFile(REAL_FILES, path.join(caseDir, CASE_JOURNAL), MAX_CASE_BYTES)?.toString('utf8') ?? '';
-  } catch {
-    // This copy is only a convenience. The journal beside the data is authoritative.
-  }
+  // This copy is only a convenience. The journal beside the data is authoritative.
+  const bytes = orElse(() => readSmallFile(REAL_FILES, path.join(caseDir, CASE_JOURNAL), MAX_CASE_BYTES), null);
+  const text = bytes?.toString('utf8') ?? '';
   for (const line of text.split('\n').toReversed()) {
     const value = tryParseJson(line);
     if (isRecord(value) && value['plan'] === plan.planId && typeof value['dataDir'] === 'string')

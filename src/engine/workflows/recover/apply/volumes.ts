@@ -3,6 +3,7 @@ import path from 'node:path';
 import { mountsIn } from '../../../places/directory-use.ts';
 import { type FileOps, REAL_FILES } from '../../../system/file-ops.ts';
 import { isNotData, WORK_DIRECTORY } from '../../../system/not-data.ts';
+import { unlessDenied } from '../../../system/or-else.ts';
 
 /** The calls that show how a data directory is mounted. Tests replace them. */
 export const THIS_MACHINE = {
@@ -76,14 +77,4 @@ export function realPlace(file: string): string {
   return fs.existsSync(whole)
     ? fs.realpathSync(whole)
     : path.join(realPlace(path.dirname(whole)), path.basename(whole));
-}
-
-/** Returns `otherwise` on a system error. The checks that follow report such errors. */
-export function unlessDenied<T>(look: () => T, otherwise: T): T {
-  try {
-    return look();
-  } catch (error) {
-    if (typeof (error as NodeJS.ErrnoException).code !== 'string') throw error;
-    return otherwise;
-  }
 }

@@ -15,9 +15,9 @@ import {
   type Machine,
   realPlace,
   THIS_MACHINE,
-  unlessDenied,
   workDirectoryIn,
 } from './volumes.ts';
+import { unlessDenied } from '../../../system/or-else.ts';
 
 /** The rule that an undo can override if the data has changed since the apply. The current data is then set aside. */
 export const MOVED_ON = 'data-moved-on';

@@ -3,9 +3,9 @@ import path from 'node:path';
 import { InspectorError, UsageError } from '../../../errors.ts';
 import { commandText, placeholder } from '../../../model/command.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
-import { FileSource, isDirectory, isFile, listDirectory } from '../../../system/file-source.ts';
+import { isDirectory, isFile, listDirectory, readHead } from '../../../system/file-source.ts';
 import { readPermitted } from '../../../system/permission.ts';
-import { headText, readTextFile } from '../../../system/text-file.ts';
+import { readTextFile } from '../../../system/text-file.ts';
 import { directoryHolding } from '../apply/work-area.ts';
 import { looksLikePlan, MAX_PLAN_BYTES, parsePlan } from '../plan/plan-file.ts';
 import type { Readers } from '../../../products/index.ts';
@@ -33,8 +33,9 @@ export interface TranscriptLine {
 
 /** All plan files of a case, in the order of their names; an empty list when there is no such directory. */
 export function planFiles(caseDir: string): string[] {
+  const beginsLikePlan = (name: string): boolean => looksLikePlan(readHead(path.join(caseDir, name), HEAD_BYTES));
   return listDirectory(caseDir)
-    .filter((name) => name.endsWith('.json') && (PLAN_NAME.test(name) || beginsLikePlan(path.join(caseDir, name))))
+    .filter((name) => name.endsWith('.json') && (PLAN_NAME.test(name) || beginsLikePlan(name)))
     .sort((a, b) => a.length - b.length || (a < b ? -1 : 1))
     .map((name) => path.join(caseDir, name));
 }
@@ -61,8 +62,12 @@ export function casePlan(caseDir: string): string {
 
 /** Name for one more plan: `plan.json`, then `plan-2.json` and so on, so that no plan is ever overwritten. */
 export function newPlanFile(caseDir: string): string {
+  return freeJsonFile(caseDir, 'plan');
+}
+
+export function freeJsonFile(directory: string, name: string): string {
   for (let number = 1; ; number += 1) {
-    const file = path.join(caseDir, number === 1 ? 'plan.json' : `plan-${number}.json`);
+    const file = path.join(directory, number === 1 ? `${name}.json` : `${name}-${number}.json`);
     if (!fs.existsSync(file)) return file;
   }
 }
@@ -147,14 +152,5 @@ export async function planIn(file: string): Promise<RecoveryPlan | null> {
   } catch (error) {
     if (error instanceof InspectorError) return null;
     throw error;
-  }
-}
-
-function beginsLikePlan(file: string): boolean {
-  try {
-    using source = FileSource.open(file);
-    return looksLikePlan(headText(source.read(0, HEAD_BYTES)));
-  } catch {
-    return false;
   }
 }

@@ -188,10 +188,6 @@ function adviceWithoutSource(outcome: Omit<PickOutcome, 'report'>): string[] {
   return advice;
 }
 
-function isSalvageable({ evidence }: Survey): boolean {
-  return evidence.report.salvage !== undefined;
-}
-
 /**
  * Whether the member cannot be started but its database was read completely, so that it can be restored without the
  * log.
@@ -204,12 +200,8 @@ export function hasRestorableDb({ startable, store, state }: MemberReport): bool
  * Returns a snapshot file that can still be restored from a member that cannot be rebuilt. A file that is neither bad
  * nor verified is encrypted.
  */
-export function findRestorableSnapshot({
-  store,
-  startable,
-  salvage,
-  snapshots,
-}: MemberReport): SnapshotReport | undefined {
+export function findRestorableSnapshot(report: MemberReport): SnapshotReport | undefined {
+  const { store, startable, salvage, snapshots } = report;
   if (storeNamed(store).traits.lastResort !== 'snapshot-file' || startable.ok || salvage !== undefined)
     return undefined;
   return snapshots.find(({ status, bytes }) => status !== 'bad' && bytes > 0);
@@ -251,7 +243,8 @@ function remainingOptions({ surveys, resort }: Omit<PickOutcome, 'report'>): str
       );
   }
   ways.push(...surveys.flatMap(adviceFromFindings));
-  if (ways.length === 0 && surveys.length > 0 && resort === null && !surveys.some(isSalvageable))
+  const isSalvageable = surveys.some(({ evidence }) => evidence.report.salvage !== undefined);
+  if (ways.length === 0 && surveys.length > 0 && resort === null && !isSalvageable)
     ways.push('Without another disk or a backup, no member can be rebuilt from these files');
   return [...others, ...ways];
 }

@@ -41,9 +41,7 @@ export interface PairComparison {
 
 type Difference = Omit<ContentConflict, 'goesOn'>;
 
-interface Stretch {
-  from: LogIndex;
-  to: LogIndex;
+interface Stretch extends IndexRange {
   aTerm: Term;
   bTerm: Term;
 }

@@ -10,10 +10,7 @@ import { newestVoters, type SurveyedMember, termAt } from './surveyed-member.ts'
  * (§5.4.3). They arise when a member is forced into a cluster of its own while the others continue or come back later.
  * Writes in either history may have been acknowledged to clients.
  */
-export function committedHistories(
-  inCluster: readonly Survey[],
-  pairs: readonly Pick<PairComparison, 'a' | 'b' | 'conflict'>[],
-): CommittedHistory[] {
+export function committedHistories(inCluster: readonly Survey[], pairs: readonly PairComparison[]): CommittedHistory[] {
   const committed = new Map(inCluster.map((survey) => [survey, committedBy(survey.member, inCluster)]));
   for (const [at, a] of inCluster.entries()) {
     for (const b of inCluster.slice(at + 1)) {
@@ -102,7 +99,7 @@ function rewrittenAt(
   a: Survey,
   b: Survey,
   known: readonly [LogIndex, LogIndex],
-  pairs: readonly Pick<PairComparison, 'a' | 'b' | 'conflict'>[],
+  pairs: readonly PairComparison[],
 ): LogIndex | null {
   const conflict = findPair(pairs, a.member.label, b.member.label)?.conflict ?? null;
   return conflict !== null && conflict.goesOn && conflict.upTo <= Math.min(...known) ? conflict.index : null;

@@ -1,9 +1,8 @@
-import fs from 'node:fs';
 import path from 'node:path';
 import { type Evidence, evidenceText } from '../../../model/evidence.ts';
 import { FileSource, listDirectory } from '../../../system/file-source.ts';
 import { writeNewFile } from '../case/case-directory.ts';
-import { CASE_EVIDENCE } from '../case/case-files.ts';
+import { CASE_EVIDENCE, freeJsonFile } from '../case/case-files.ts';
 
 const MAX_BYTES = 64 * 1024 ** 2;
 
@@ -19,18 +18,11 @@ export function keepEvidence(caseDir: string, evidences: readonly Evidence[]): s
   const written: string[] = [];
   for (const evidence of evidences) {
     if (existing.some((text) => text.includes(`"digest": "${evidence.digest}"`))) continue;
-    const file = freeName(home, evidence.report.label.replaceAll(/[^A-Za-z0-9._-]/g, '-'));
+    const file = freeJsonFile(home, evidence.report.label.replaceAll(/[^A-Za-z0-9._-]/g, '-'));
     writeNewFile(file, evidenceText(evidence));
     written.push(file);
   }
   return written;
-}
-
-function freeName(home: string, label: string): string {
-  for (let number = 1; ; number += 1) {
-    const file = path.join(home, number === 1 ? `${label}.json` : `${label}-${number}.json`);
-    if (!fs.existsSync(file)) return file;
-  }
 }
 
 function tryReadText(file: string): string {

@@ -52,22 +52,18 @@ export function groupByLineage(evidences: readonly Evidence[], facts: OperatorFa
     return { clusters, foreign, conflict, clusterId: null, findings };
   }
   const clusterId = groupId(wanted);
-  for (const group of groups) {
-    if (group === wanted) continue;
-    for (const { report } of group) {
-      const other = groupId(group);
-      const reason =
-        other === null
-          ? 'belongs to another cluster: its configurations share no server with the others'
-          : `belongs to another cluster, ${other}`;
-      foreign.set(report.label, reason);
-      findings.push(
-        finding('foreign-cluster', 'error', `${report.label} ${reason}`, {
-          member: report.label,
-          fix: 'Leave this disk out, or find the right one for this member',
-        }),
-      );
-    }
+  const exclude = ({ label }: MemberReport, rule: string, reason: string, fix: string): void => {
+    foreign.set(label, reason);
+    findings.push(finding(rule, 'error', `${label} ${reason}`, { member: label, fix }));
+  };
+  for (const group of groups.filter((group) => group !== wanted)) {
+    const other = groupId(group);
+    const reason =
+      other === null
+        ? 'belongs to another cluster: its configurations share no server with the others'
+        : `belongs to another cluster, ${other}`;
+    for (const { report } of group)
+      exclude(report, 'foreign-cluster', reason, 'Leave this disk out, or find the right one for this member');
   }
   const rivals = rivalLineages(wanted.map(({ report }) => report));
   if (rivals.length > 0) {
@@ -76,7 +72,15 @@ export function groupByLineage(evidences: readonly Evidence[], facts: OperatorFa
     findings.push(finding('lineage-conflict', 'error', conflict, { fix: whichCluster(sides) }));
     return { clusters: sides, foreign, conflict, clusterId: null, findings };
   }
-  excludeOlderGenerations(wanted, foreign, findings);
+  // A forced recovery begins a new generation, which replaces the data of older ones, whatever their terms are.
+  const newest = Math.max(...wanted.map(({ report }) => report.generation ?? 0));
+  for (const { report } of wanted.filter(({ report }) => (report.generation ?? newest) !== newest))
+    exclude(
+      report,
+      'older-generation',
+      `belongs to generation ${report.generation} of its cluster, which a recovery replaced by generation ${newest}`,
+      'Leave this disk out; to use its member again, set its data aside and let it join the recovered cluster under a new id',
+    );
   return { clusters, foreign, conflict: null, clusterId, findings };
 }
 
@@ -97,30 +101,6 @@ export function whichCluster(clusters: readonly ClusterGroup[]): string {
           `${clusters.map(({ labels }) => labels.join(', ')).join('; or ')}`
       : 'The store has no cluster id: leave --cluster-id out';
   return `Choose a cluster: ${named.join(' or ')}; or ${others}`;
-}
-
-/**
- * A forced recovery begins a new generation of the cluster. It replaces the data of older generations, whatever their
- * terms are.
- */
-function excludeOlderGenerations(
-  members: readonly Evidence[],
-  foreign: Map<string, string>,
-  findings: Finding[],
-): void {
-  const newest = Math.max(...members.map((member) => member.report.generation ?? 0));
-  for (const { report } of members) {
-    const own = report.generation ?? null;
-    if (own === null || own === newest) continue;
-    const reason = `belongs to generation ${own} of its cluster, which a recovery replaced by generation ${newest}`;
-    foreign.set(report.label, reason);
-    findings.push(
-      finding('older-generation', 'error', `${report.label} ${reason}`, {
-        member: report.label,
-        fix: 'Leave this disk out; to use its member again, set its data aside and let it join the recovered cluster under a new id',
-      }),
-    );
-  }
 }
 
 function matches(id: string | null, wanted: string): boolean {

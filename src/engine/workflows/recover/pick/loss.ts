@@ -1,12 +1,12 @@
 import type { LogIndex } from '../../../raft/core/types.ts';
 import type { DoubtSummary, Evidence } from '../../../model/evidence.ts';
-import type { LossReport, LossVerdict } from '../../../model/pick-report.ts';
+import type { IndexRange, LossReport, LossVerdict } from '../../../model/pick-report.ts';
 import type { OperatorFacts } from './facts.ts';
 import { counted, showList } from '../../../model/measure-words.ts';
 import { storeNamed } from '../../../products/index.ts';
 import type { ProofReport } from './proof.ts';
 import type { Ranking } from './rank.ts';
-import type { Survey } from './survey.ts';
+import { isNameless, type Survey } from './survey.ts';
 import { lastHeld, type SurveyedMember, termAt } from './surveyed-member.ts';
 
 const VERDICTS: Record<ProofReport['proof'], LossVerdict> = {
@@ -32,10 +32,8 @@ export interface LossQuestion {
   proof: ProofReport;
   facts: OperatorFacts;
   running: readonly string[];
-  /** The names of the voters that were not read. */
-  unread: readonly string[];
-  /** The number of members whose server id is unknown. */
-  nameless: number;
+  /** The voters that were not read. */
+  unread: readonly { name: string }[];
   /** Formats a key from the data for display. */
   showKey: (key: string) => string;
   /** The index up to which the source's entries are the committed ones, if the floor does not show that. */
@@ -56,14 +54,8 @@ export function assessLoss(question: LossQuestion): LossReport {
   const inDoubt = last > safeTo ? { from: safeTo + 1, to: last, entries: last - safeTo } : null;
   const base = { floor, safeTo, inDoubt };
   if (certain) {
-    return {
-      verdict: 'certain',
-      proof: 'certain-loss',
-      statement: certain.statement,
-      why: certainWhy(question),
-      ...base,
-      missing: { from: certain.from, to: certain.to },
-    };
+    const { statement, ...missing } = certain;
+    return { verdict: 'certain', proof: 'certain-loss', statement, why: certainWhy(question), ...base, missing };
   }
   const missing =
     proof === 'bounded'
@@ -102,14 +94,9 @@ function certainLoss(source: Survey, ranking: Ranking, facts: OperatorFacts): Ce
   for (const position of facts.acked ?? []) {
     const own = termAt(member, position.index);
     if (position.index > reach || (own !== null && own !== position.term)) {
-      const from = Math.min(reach + 1, position.index);
-      return {
-        from,
-        to: position.index,
-        statement:
-          `Entry ${position.index} of term ${position.term} is lost: ` +
-          `a client saw it acknowledged, and ${label} does not hold it.`,
-      };
+      const lost = `Entry ${position.index} of term ${position.term} is lost`;
+      const statement = `${lost}: a client saw it acknowledged, and ${label} does not hold it.`;
+      return { from: Math.min(reach + 1, position.index), to: position.index, statement };
     }
   }
   const { floor } = ranking;
@@ -140,13 +127,10 @@ function prove(members: readonly string[]): string {
   return members.length === 1 ? 'proves' : 'prove';
 }
 
-function votersRead(question: LossQuestion): string {
-  const weakest = question.proof.weakest;
-  if (weakest?.counted === 0 && question.nameless > 0)
-    return (
-      `${counted(question.nameless, 'disk')} read, but not which of the ` +
-      `${weakest.voters} voters wrote ${question.nameless === 1 ? 'it' : 'them'}`
-    );
+function votersRead({ proof: { weakest }, inCluster }: LossQuestion): string {
+  const nameless = inCluster.filter(isNameless).length;
+  if (weakest?.counted === 0 && nameless > 0)
+    return `${counted(nameless, 'disk')} read, but not which of the ${weakest.voters} voters wrote ${nameless === 1 ? 'it' : 'them'}`;
   return weakest ? `${weakest.counted} of ${weakest.voters} voters read` : 'no configuration could be read';
 }
 
@@ -276,7 +260,7 @@ function lossStatement(
       const kept = doubt === null ? '' : `; ${doubt} is kept, and ${hasOnlyNoops ? 'holds no client data' : likely}`;
       if (isOnlyVoter(question))
         return `${safe}${kept}; anything ${label} wrote after that is lost, unless a copy turns up.`;
-      const others = question.unread.length > 0 ? showList(question.unread) : 'other disks';
+      const others = question.unread.length > 0 ? showList(question.unread.map(({ name }) => name)) : 'other disks';
       return `${safe}${kept}; it is unknown what ${others} committed after that.`;
     }
   }
@@ -299,7 +283,7 @@ export function describeSafeRange(doubt: DoubtSummary | null, safeTo: LogIndex):
 /** `555 (put /seq/00334, 256 B)` or `466-665 (200 puts under /lostwrite/)`; null when nothing is in doubt. */
 export function describeDoubt(
   doubt: DoubtSummary | null,
-  range: { from: LogIndex; to: LogIndex } | null,
+  range: IndexRange | null,
   showKey: (key: string) => string,
 ): string | null {
   if (!range) return null;
@@ -310,7 +294,7 @@ export function describeDoubt(
 }
 
 /** Whether the range holds only the empty entries with which leaders begin their terms. No client waits for those. */
-export function isOnlyNoops(doubt: DoubtSummary | null, range: { from: LogIndex; to: LogIndex } | null): boolean {
+export function isOnlyNoops(doubt: DoubtSummary | null, range: IndexRange | null): boolean {
   const within = doubt && range && narrowSummary(doubt, range);
   return within?.single === null && within.ops.length > 0 && within.ops.every(({ op }) => op === 'noop');
 }
@@ -318,7 +302,7 @@ export function isOnlyNoops(doubt: DoubtSummary | null, range: { from: LogIndex;
 /**
  * Narrows a summary to a part of its range. Returns null if the summary does not show which entries are in that part.
  */
-function narrowSummary(doubt: DoubtSummary, { from, to }: { from: LogIndex; to: LogIndex }): DoubtSummary | null {
+function narrowSummary(doubt: DoubtSummary, { from, to }: IndexRange): DoubtSummary | null {
   if (doubt.from === from && doubt.to === to) return doubt;
   if (from < doubt.from || to > doubt.to) return null;
   const { single, ops, prefixes, entries } = doubt;

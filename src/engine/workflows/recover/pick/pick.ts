@@ -90,17 +90,7 @@ export function examine(
 
   const shown = refused === null ? source : undefined;
   const showKey = options.showKey ?? ((key: string) => key);
-  const question = shown && {
-    source: shown,
-    inCluster,
-    ranking,
-    proof,
-    facts,
-    running,
-    unread: unread.map((member) => member.name),
-    nameless: inCluster.filter(isNameless).length,
-    showKey,
-  };
+  const question = shown && { source: shown, inCluster, ranking, proof, facts, running, unread, showKey };
   const loss = !question
     ? lossWithoutSource(refused, ranking)
     : resort

@@ -96,8 +96,8 @@ export function prove(
   attested: Attestation,
 ): ProofReport {
   const views = configurationsFrom(source, floor.index);
-  const sets = views.flatMap((view) =>
-    view.outgoing ? [voterSet(view, view.voters), voterSet(view, view.outgoing)] : [voterSet(view, view.voters)],
+  const sets = views.flatMap(({ index, voters, outgoing }) =>
+    (outgoing ? [voters, outgoing] : [voters]).map((ids): VoterSet => ({ index, voters: ids, size: ids.length })),
   );
   if (sets.length === 0 && attested.voters !== null) sets.push({ index: 0, voters: null, size: attested.voters });
   if (sets.length === 0) return { proof: 'best-effort', weakest: null, attestable: false, counted: [], missing: null };
@@ -108,13 +108,9 @@ export function prove(
   const weakest = counts.reduce((worst, count) =>
     margin(count) < margin(worst) || (margin(count) === margin(worst) && count.index > worst.index) ? count : worst,
   );
+  const { index, size, quorum, intact, torn } = weakest;
   const base = {
-    weakest: {
-      index: weakest.index,
-      voters: weakest.size,
-      quorum: weakest.quorum,
-      counted: weakest.intact + weakest.torn,
-    },
+    weakest: { index, voters: size, quorum, counted: intact + torn },
     counted: [...weights.keys()].map((member) => member.label),
     attestable: false,
     missing: null,
@@ -154,13 +150,8 @@ interface VoterSet {
   size: number;
 }
 
-interface Count {
-  index: LogIndex;
-  size: number;
+interface Count extends Pick<VoterSet, 'index' | 'size'>, Record<Weight, number> {
   quorum: number;
-  intact: number;
-  torn: number;
-  longer: number;
 }
 
 /**
@@ -170,10 +161,6 @@ interface Count {
  * - `longer`: its log is damaged, and is known to have ended later than the source's.
  */
 type Weight = 'intact' | 'torn' | 'longer';
-
-function voterSet(view: ConfigurationView, voters: readonly MemberId[]): VoterSet {
-  return { index: view.index, voters, size: voters.length };
-}
 
 /** Returns the weight of each member against this source. Members that do not count are left out. */
 function weighMembers(

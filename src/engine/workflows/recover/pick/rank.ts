@@ -2,18 +2,16 @@ import { comparePositions, type LogIndex, type Term } from '../../../raft/core/t
 import type { DecidedBy } from '../../../model/pick-report.ts';
 import { termAt, type SurveyedMember } from './surveyed-member.ts';
 
-/** The floor is the highest index that is known to be committed. `term` is the term of that entry, if it is known. */
-export interface Floor {
-  index: LogIndex;
-  term: Term | null;
-  /** The labels of the members whose data proves it; empty if only the operator saw it. */
-  provenBy: string[];
-}
-
-/** An entry that the operator saw committed. */
+/** An entry that was seen committed. `term` is the term of that entry, if it is known. */
 export interface SeenPosition {
   index: LogIndex;
   term: Term | null;
+}
+
+/** The floor is the highest index that is known to be committed. */
+export interface Floor extends SeenPosition {
+  /** The labels of the members whose data proves it; empty if only the operator saw it. */
+  provenBy: string[];
 }
 
 export interface Candidate {

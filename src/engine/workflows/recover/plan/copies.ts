@@ -3,8 +3,8 @@ import path from 'node:path';
 import { type PlannedCopy, type RecoveryPlan, sealPlan } from '../../../model/plan.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { Journal } from '../apply/journal.ts';
-import { unlessDenied } from '../apply/volumes.ts';
 import { findWorkArea } from '../apply/work-area.ts';
+import { orElse, unlessDenied } from '../../../system/or-else.ts';
 
 /**
  * Derives the plan of one further member, which apply, status and undo treat like any other plan. The result is
@@ -24,7 +24,7 @@ export function plansPerMember(plan: RecoveryPlan): RecoveryPlan[] {
 /** The plan for `dataDir`: that of a further member with this path or label, or else the plan itself. */
 export function planAt(plan: RecoveryPlan, dataDir: string | undefined): RecoveryPlan {
   if (dataDir === undefined || plan.copies === undefined) return plan;
-  const place = realPath(dataDir);
+  const place = orElse(() => fs.realpathSync(dataDir), path.resolve(dataDir));
   // After a disk was moved, only its journal says which of the plans was applied to it.
   const lines = unlessDenied(() => Journal.read(findWorkArea(place).journal, REAL_FILES).lines, []);
   const begun = lines.filter((line) => line.plan === plan.planId).findLast((line) => line.event === 'begin');
@@ -34,12 +34,4 @@ export function planAt(plan: RecoveryPlan, dataDir: string | undefined): Recover
     plan.copies.find((copy) => copy.dataDir === place) ??
     plan.copies.find((copy) => copy.dataDir === null && copy.label === path.basename(place));
   return copy === undefined ? plan : planForCopy(plan, copy);
-}
-
-function realPath(place: string): string {
-  try {
-    return fs.realpathSync(place);
-  } catch {
-    return path.resolve(place);
-  }
 }

@@ -162,10 +162,5 @@ function checkDecisions({ targetMembers, overrides, why, steps, rollback }: Reco
 
 /** Whether a path is relative and has no empty parts, `.`, `..`, backslashes or NUL characters. */
 function isBelow(file: string): boolean {
-  return (
-    file !== '' &&
-    !file.startsWith('/') &&
-    !/[\\\0]/.test(file) &&
-    file.split('/').every((part) => part !== '' && part !== '.' && part !== '..')
-  );
+  return !/[\\\0]/.test(file) && file.split('/').every((part) => part !== '' && part !== '.' && part !== '..');
 }

@@ -26,7 +26,7 @@ import type { SurveyedDisk } from '../pick/open-survey.ts';
 import type { PickOutcome } from '../pick/pick-outcome.ts';
 import { examine } from '../pick/pick.ts';
 import { isWhole } from '../pick/present-quorum.ts';
-import type { Survey } from '../pick/survey.ts';
+import { isNameless, type Survey } from '../pick/survey.ts';
 import { targetNamed } from '../targets.ts';
 import { findMainFile } from './data-directory.ts';
 import { draftDisk, type DraftedDisk, type PlanRequest } from './draft-disk.ts';
@@ -55,12 +55,13 @@ export async function makePlan(request: PlanRequest): Promise<RecoveryPlan> {
   const facts = normalizeFacts({ ...request.facts, dead: request.dead }, evidences);
   const outcome = examine(evidences, facts);
   const inCluster = clusterSurveys(outcome);
+  const findDisk = (label: string) => disks.find((disk) => disk.evidence.report.label === label);
   const used = new Set<string>();
   const useOverride: UseOverride = (rule) => request.overrides.includes(rule) && used.add(rule).has(rule);
 
-  refuseRunning(inCluster, (label) => findDirectoryUser(disks.find((disk) => disk.evidence.report.label === label)));
+  refuseRunning(inCluster, (label) => findDirectoryUser(findDisk(label)));
   const ranked = chooseSource(report, outcome, request.source, useOverride);
-  const disk = disks.find((disk) => disk.evidence.report.label === ranked.label);
+  const disk = findDisk(ranked.label);
   const survey = inCluster.find((survey) => survey.member.label === ranked.label);
   if (disk === undefined || survey === undefined)
     throw new Error(`the pick names ${ranked.label}, which is not among the disks`);
@@ -89,22 +90,16 @@ export async function makePlan(request: PlanRequest): Promise<RecoveryPlan> {
     planId: randomUuid(request.randomHex ?? randomHex),
     now: request.now ?? new Date(),
   };
-  const first = await draftDisk(
-    request,
-    disk,
-    decide(request, { ...known, survey, serverId }),
-    resort?.salvage === null,
-  );
+  const decision = decide(request, { ...known, survey, serverId });
+  const first = await draftDisk(request, disk, decision, resort?.salvage === null);
   refuseLostVoters(first, known.newAddresses);
   const copies: DraftedDisk[] = [];
   // If all voters stay, each intact one gets the same change. The others join again later.
-  for (const other of known.newAddresses === null
-    ? []
-    : inCluster.filter((value) => value !== survey && isWhole(value))) {
-    const further = disks.find((disk) => disk.evidence.report.label === other.member.label);
-    if (further === undefined || other.member.role !== 'voter') continue;
-    const decision = decide(request, { ...known, survey: other, serverId: requireServerId(other, members) });
-    copies.push(await draftDisk(request, further, decision));
+  for (const other of known.newAddresses === null ? [] : inCluster.filter(isWhole)) {
+    const further = findDisk(other.member.label);
+    if (other === survey || further === undefined || other.member.role !== 'voter') continue;
+    const own = decide(request, { ...known, survey: other, serverId: requireServerId(other, members) });
+    copies.push(await draftDisk(request, further, own));
   }
   return assemblePlan(request, { ...first, copies, loss, outcome, ranked, used });
 }
@@ -275,7 +270,7 @@ function refuseMinority(inCluster: readonly Survey[], voters: readonly PlannedMe
   const whole = inCluster.filter((survey) => isWhole(survey) && voters.some(({ id }) => id === survey.member.serverId));
   if (new Set(whole.map((survey) => survey.member.serverId)).size >= quorumOf(voters.length)) return;
   const faulty = inCluster.find((survey) => !isWhole(survey) && survey.assessment.whatHelps !== '');
-  const nameless = inCluster.filter(({ member }) => member.serverId === null && member.barred === null);
+  const nameless = inCluster.filter(isNameless);
   throw new RefusedError(
     'majority-missing',
     `new addresses help a majority of the ${voters.length} voters, and ` +

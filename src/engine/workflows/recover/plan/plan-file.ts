@@ -59,18 +59,9 @@ export async function parsePlan(text: string, file: string): Promise<RecoveryPla
     const problem = [issue?.path.map(String).join('.'), issue?.message].filter(Boolean).join(': ');
     throw new CorruptDataError(file, 0, `is not a valid plan of version ${PLAN_VERSION}: ${problem}`, AGAIN);
   }
-  refuseUnknown(
-    file,
-    'store',
-    [plan.store],
-    STORES.map(({ name }) => name),
-  );
-  refuseUnknown(
-    file,
-    'target',
-    [plan, ...(plan.copies ?? [])].map(({ target }) => target),
-    allTargets().map(({ kind }) => kind),
-  );
+  const [stores, targets] = [STORES.map(({ name }) => name), allTargets().map(({ kind }) => kind)];
+  refuseUnknown(file, 'store', plan.store, stores);
+  for (const { target } of [plan, ...(plan.copies ?? [])]) refuseUnknown(file, 'target', target, targets);
   if (canonicalDigest(raw as object) !== plan.digest) {
     throw new RefusedError(
       'plan-edited',
@@ -82,13 +73,12 @@ export async function parsePlan(text: string, file: string): Promise<RecoveryPla
 }
 
 /** @throws {CorruptDataError} If the plan uses a name that is not in the registry. */
-function refuseUnknown(file: string, field: string, used: readonly string[], known: readonly string[]): void {
-  const unknown = used.find((name) => !known.includes(name));
-  if (unknown === undefined) return;
+function refuseUnknown(file: string, field: string, name: string, known: readonly string[]): void {
+  if (known.includes(name)) return;
   throw new CorruptDataError(
     file,
     0,
-    `names the ${field} ${JSON.stringify(unknown.slice(0, 64))}, which this version does not know`,
+    `names the ${field} ${JSON.stringify(name.slice(0, 64))}, which this version does not know`,
     `Use the version that made the plan. Known ${field}s: ${[...new Set(known)].join(', ')}`,
   );
 }

@@ -135,17 +135,8 @@ export function lossFrom(label: string, outcome: PickOutcome, facts: OperatorFac
   const source = inCluster.find((survey) => survey.member.label === label);
   if (source === undefined) throw new Error(`${label} was not surveyed`);
   const proof = proveFrom(source, inCluster, outcome, facts);
-  return assessLoss({
-    source,
-    inCluster,
-    ranking: outcome.ranking,
-    proof,
-    facts,
-    running: [],
-    unread: outcome.unread.map((member) => member.name),
-    nameless: inCluster.filter((survey) => survey.member.serverId === null && survey.member.barred === null).length,
-    showKey: (key) => key,
-  });
+  const { ranking, unread } = outcome;
+  return assessLoss({ source, inCluster, ranking, proof, facts, running: [], unread, showKey: (key) => key });
 }
 
 /** A sentence about the entries that the pick's source holds and this member lacks; null if there are none. */

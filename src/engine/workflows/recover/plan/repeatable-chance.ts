@@ -32,23 +32,9 @@ function computeSeed(dataDir: string, scope: string[] | null, decided: unknown):
   const files = listFiles(dataDir, memberOps(scope === null ? {} : { scope }, dataDir)).map(
     ({ path, facts }) => `${path} ${facts.bytes} ${facts.inode} ${facts.mtimeNs}`,
   );
-  return crypto
-    .createHash('sha256')
-    .update(
-      JSON.stringify([
-        readProcFile(BOOT_ID) ?? '',
-        os.hostname(),
-        fs.realpathSync(dataDir),
-        directoryIdentity(dataDir),
-        files,
-        decided,
-      ]),
-    )
-    .digest();
-}
-
-/** Values that no copy of the directory shares, and that change when a file is created in it. */
-function directoryIdentity(dataDir: string): string {
+  // No copy of the directory shares these values, and they change when a file is created in it.
   const { dev, ino, birthtimeNs, ctimeNs } = fs.statSync(dataDir, { bigint: true });
-  return [dev, ino, birthtimeNs, ctimeNs].join(' ');
+  const identity = [dev, ino, birthtimeNs, ctimeNs].join(' ');
+  const inputs = [readProcFile(BOOT_ID) ?? '', os.hostname(), fs.realpathSync(dataDir), identity, files, decided];
+  return crypto.createHash('sha256').update(JSON.stringify(inputs)).digest();
 }

@@ -223,11 +223,8 @@ export function wasUndone({ appliedMs, undoneMs }: Pick<Milestones, 'appliedMs' 
   return undoneMs !== null && (appliedMs === null || undoneMs >= appliedMs);
 }
 
-export function findMilestones({
-  plan,
-  transcript,
-  events,
-}: Pick<CaseRecord, 'plan' | 'transcript' | 'events'>): Milestones {
+export function findMilestones(record: Pick<CaseRecord, 'plan' | 'transcript' | 'events'>): Milestones {
+  const { plan, transcript, events } = record;
   const run = lastRun(events);
   const at = (event: string): number | null => {
     const found = run.findLast((line) => line.event === event);
@@ -240,24 +237,17 @@ export function findMilestones({
   const undoneMs = at('undone');
   const commands = transcript.map((line) => Date.parse(line.at));
   const deeds = [...events.map((line) => Date.parse(line.at)), ...(verifiedMs === null ? [] : [verifiedMs])];
+  const ends = deeds.length > 0 ? deeds : transcript.map(commandEndMs);
+  // A verify from before the apply, or from before an undo, says nothing about the result.
+  const isCurrent = appliedMs !== null && (verifiedMs ?? -1) >= appliedMs && !wasUndone({ appliedMs, undoneMs });
   return {
     beganMs: [...commands, ...deeds].reduce((least, atMs) => Math.min(least, atMs), plannedMs),
     plannedMs,
     applyMs: at('begin'),
     appliedMs,
     undoneMs,
-    // A verify from before the apply, or from before an undo, says nothing about the result.
-    verifiedMs:
-      verifiedMs !== null &&
-      appliedMs !== null &&
-      verifiedMs >= appliedMs &&
-      (undoneMs === null || undoneMs < appliedMs)
-        ? verifiedMs
-        : null,
-    endMs: (deeds.length > 0 ? deeds : transcript.map(commandEndMs)).reduce(
-      (most, atMs) => Math.max(most, atMs),
-      plannedMs,
-    ),
+    verifiedMs: isCurrent ? verifiedMs : null,
+    endMs: ends.reduce((most, atMs) => Math.max(most, atMs), plannedMs),
   };
 }
 

@@ -24,6 +24,11 @@ export function buildRecoveryPage(
   const { plan } = record;
   const moments = findMilestones(record);
   const failure = describeFailure(record, moments);
+  const { clusterId } = plan.cluster;
+  const cluster =
+    plan.newClusterId === null
+      ? (clusterId ?? 'no id in this store')
+      : `${clusterId ?? 'no id'} → ${plan.newClusterId}`;
   return {
     kind: 'recovery',
     verdict: failure === null ? 'RECOVERED' : isOnlyApplied(record, moments) ? APPLIED : 'NOT RECOVERED',
@@ -32,13 +37,7 @@ export function buildRecoveryPage(
     date: `${new Date(moments.beganMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`,
     facts: [
       { name: 'store', value: plan.product ?? plan.store },
-      {
-        name: 'cluster',
-        value:
-          plan.newClusterId === null
-            ? (plan.cluster.clusterId ?? 'no id in this store')
-            : `${plan.cluster.clusterId ?? 'no id'} → ${plan.newClusterId}`,
-      },
+      { name: 'cluster', value: cluster },
       { name: 'method', value: plan.target },
       { name: 'data', value: dataDirectory(record) ?? 'an archive' },
     ],
@@ -114,11 +113,7 @@ function buildTiles({ plan, verification }: CaseRecord, moments: Milestones): Re
     isBack
       ? tile('Loss', '–', null)
       : tile('Loss', loss.verdict, loss.verdict === 'none' ? true : loss.verdict === 'certain' ? false : null),
-    tile(
-      'Failures tolerated',
-      mayFail === null ? '–' : String(mayFail),
-      mayFail === null ? null : mayFail > 0 ? true : null,
-    ),
+    tile('Failures tolerated', String(mayFail ?? '–'), (mayFail ?? 0) > 0 ? true : null),
   ];
 }
 
