@@ -5,7 +5,8 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
 import type { ReportPage } from '../../src/engine/model/report-page.ts';
-import { renderRunbook } from '../../src/engine/workflows/runbook/recovery-runbook.ts';
+import { renderMarkdown as renderPage } from '../../src/engine/workflows/runbook/markdown.ts';
+import { recoveryRunbook } from '../../src/engine/workflows/runbook/recovery-runbook.ts';
 import { reportFormat } from '../../src/cli/flags/report-format.ts';
 import { CORPUS } from '../helpers/corpus.ts';
 import { HOSTILE } from '../helpers/report-samples.ts';
@@ -18,6 +19,8 @@ import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 function run(command: string, cwd: string, ...words: string[]): Ran {
   return runCli([...command.split('/'), ...words], { cwd, env: { COLUMNS: '100', TZ: 'UTC' } });
 }
+
+const renderRunbook = (...args: Parameters<typeof recoveryRunbook>): string => renderPage(recoveryRunbook(...args));
 
 describe('recover report', function () {
   this.timeout(120_000);

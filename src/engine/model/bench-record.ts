@@ -1,15 +1,15 @@
-interface LoadSettings {
-  readonly sizeBytes: number;
+export interface Load {
+  /** The maximum number of concurrent calls. */
   readonly clients: number;
-  /** Calls a second; null: as many as the clients can make. */
+  /** Calls per second, or null for as many as the clients can make. */
   readonly rate: number | null;
   readonly durationMs: number;
 }
 
 /** What is measured. `runs` are rounds; for `election` they are kills. */
 export type BenchSettings = { readonly nodes: number; readonly runs: number } & (
-  | ({ readonly kind: 'write' } & LoadSettings)
-  | ({ readonly kind: 'read'; readonly consistency: 'linearizable' | 'stale' } & LoadSettings)
+  | ({ readonly kind: 'write'; readonly sizeBytes: number } & Load)
+  | ({ readonly kind: 'read'; readonly consistency: 'linearizable' | 'stale'; readonly sizeBytes: number } & Load)
   | { readonly kind: 'election' }
   | { readonly kind: 'snapshot'; readonly sizeBytes: number }
 );

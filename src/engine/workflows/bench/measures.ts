@@ -1,21 +1,13 @@
 import { randomBytes } from 'node:crypto';
 import { createHistogram } from 'node:perf_hooks';
 import { UnreachableError } from '../../errors.ts';
-import type { Figures } from '../../model/bench-record.ts';
+import type { Figures, Load } from '../../model/bench-record.ts';
 import { type BenchCluster, CALL_MS, type ReadConsistency, START_MS } from '../../live/servers/driver.ts';
 import { sleep, waitUntil } from '../../system/wait.ts';
 import { numberAfter, readProcFile } from '../../system/proc.ts';
 
 /** A timer fires about a millisecond late, which must not count against the cluster. */
 const TIMER_MS = 2;
-
-export interface Load {
-  /** The maximum number of concurrent calls. */
-  readonly clients: number;
-  /** Calls per second, or null for as many as the clients can make. */
-  readonly rate: number | null;
-  readonly durationMs: number;
-}
 
 export interface LoadResult {
   readonly done: number;

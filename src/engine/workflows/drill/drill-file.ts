@@ -4,6 +4,7 @@ import { UsageError } from '../../errors.ts';
 import { findLine } from '../../formats/yaml-lines.ts';
 import { withBoundedAliases } from '../../system/yaml-aliases.ts';
 import { isRecord } from '../../model/is-record.ts';
+import { showList } from '../../model/measure-words.ts';
 import { MACHINE_NAMES } from '../../raft/native/machine-names.ts';
 import { ENGINES, PRACTICE_ENGINE } from './engines.ts';
 import { faultSchema, MAX_DRILL_MS } from './fault.ts';
@@ -194,10 +195,7 @@ function fieldError(document: unknown, issues: readonly z.core.$ZodIssue[], hint
 function describeExpected(issue: z.core.$ZodIssue | undefined): string {
   switch (issue?.code) {
     case 'invalid_value':
-      return `expected ${issue.values
-        .map(String)
-        .join(', ')
-        .replace(/, ([^,]*)$/, ' or $1')}`;
+      return `expected ${showList(issue.values.map(String), 'or')}`;
     case 'invalid_type':
       return `expected ${issue.expected}`;
     case 'too_small':

@@ -242,10 +242,7 @@ export function calculateMedian(values: readonly number[]): number {
 }
 
 /** The history of one combination of scenario, engine, size and cluster. */
-export interface DrillSummary {
-  readonly scenario: string;
-  readonly engine: string;
-  readonly nodes: number;
+export interface DrillSummary extends Pick<DrillRecord, 'scenario' | 'engine' | 'nodes'> {
   /** The operator's own cluster and the command of the last run. Null if the drill created its cluster. */
   readonly cluster: DrillRecord['cluster'];
   readonly runs: number;
@@ -281,24 +278,22 @@ export function summarizeHistory(
     const good = runs.findLast((run) => run.verdict === 'pass' && !isAhead(run, now));
     const dueAt = good === undefined ? null : Date.parse(good.startedAt) + maxAgeMs;
     const rtos = runs.slice(-TREND_RUNS).flatMap((run) => (run.rtoMs === null ? [] : [run.rtoMs]));
-    return [
-      {
-        scenario: last.scenario,
-        engine: last.engine,
-        nodes: last.nodes,
-        cluster: last.cluster,
-        runs: runs.length,
-        passed: runs.filter((run) => run.verdict === 'pass').length,
-        lastId: last.drillId,
-        lastVerdict: last.verdict,
-        lastGoodAt: good?.startedAt ?? null,
-        dueOn: dueAt === null ? null : formatDate(dueAt),
-        isDue: dueAt === null || now.getTime() > dueAt,
-        lastRtoMs: last.rtoMs,
-        medianRtoMs: rtos.length === 0 ? null : calculateMedian(rtos),
-        regressions: findRegressions(last, records),
-      },
-    ];
+    return {
+      scenario: last.scenario,
+      engine: last.engine,
+      nodes: last.nodes,
+      cluster: last.cluster,
+      runs: runs.length,
+      passed: runs.filter((run) => run.verdict === 'pass').length,
+      lastId: last.drillId,
+      lastVerdict: last.verdict,
+      lastGoodAt: good?.startedAt ?? null,
+      dueOn: dueAt === null ? null : formatDate(dueAt),
+      isDue: dueAt === null || now.getTime() > dueAt,
+      lastRtoMs: last.rtoMs,
+      medianRtoMs: rtos.length === 0 ? null : calculateMedian(rtos),
+      regressions: findRegressions(last, records),
+    };
   });
 }
 

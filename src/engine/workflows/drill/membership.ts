@@ -29,12 +29,8 @@ function waitForMemberList(stage: DrillStage, cluster: LiveCluster): Promise<Mem
 export function changeMembers(stage: DrillStage, request: DrilledChange, timeoutMs: number): Promise<void> {
   const change = async (cluster: LiveCluster): Promise<void> => {
     const plan = planMembership(request, await waitForMemberList(stage, cluster), stage.kind);
-    const { failure } = await runMembership(cluster, plan, {
-      timeoutMs,
-      journal: NO_JOURNAL,
-      nowMs: stage.nowMs,
-      pause: stage.pause,
-    });
+    const { nowMs, pause } = stage;
+    const { failure } = await runMembership(cluster, plan, { timeoutMs, journal: NO_JOURNAL, nowMs, pause });
     if (failure !== null) throw failure;
   };
   const flags = { ...stage.flags, execute: true };
@@ -61,7 +57,9 @@ export async function growBy(
   if (productNamed(stage.kind).membership.joinsByItself) {
     await stage.join(name, settings);
     await waitFor(stage, name, address, timeoutMs);
-    await stage.until(`the vote of ${name}`, () => isVoter(stage, name), Math.max(1, endsAt - stage.nowMs()));
+    // These clusters promote a server by themselves once it has been healthy for some time.
+    const isVoter = async (): Promise<boolean> => memberNamed(await memberList(stage), name)?.role === 'voter';
+    await stage.until(`the vote of ${name}`, isVoter, Math.max(1, endsAt - stage.nowMs()));
     stage.voting.add(name);
     return;
   }
@@ -78,12 +76,6 @@ export async function growBy(
     }
   }
   stage.voting.add(name);
-}
-
-/** These clusters promote a server by themselves once it has been healthy for some time. */
-async function isVoter(stage: DrillStage, name: string): Promise<boolean> {
-  const member = memberNamed(await memberList(stage), name);
-  return member?.role === 'voter';
 }
 
 async function waitFor(stage: DrillStage, name: string, address: string, timeoutMs: number): Promise<void> {

@@ -170,8 +170,8 @@ export function expandFaults(file: Pick<DrillFile, 'faults'>): Fault[] {
       faultSchema.parse({
         ...fault,
         atMs: fault.atMs + (listed.atMs ?? 0),
-        ...(listed.forMs === undefined ? {} : { forMs: listed.forMs }),
-        ...(listed.target === undefined ? {} : { target: listed.target }),
+        forMs: listed.forMs ?? fault.forMs,
+        target: listed.target ?? fault.target,
       }),
     );
   });

@@ -6,14 +6,15 @@ import type { DrillRecord, FollowUp, DrillObjective } from '../../model/drill-re
 import { FINISHED_CHECK } from '../../model/drill-names.ts';
 import { hideSecretsIn } from '../../model/secrets.ts';
 import type { DrillLimits, DrillFile } from './drill-file.ts';
-import type { Finish, Audit } from './finish.ts';
+import type { Finish } from './finish.ts';
 import { HISTORY_FILE } from './traffic.ts';
 import { limitsOn } from './engines.ts';
 import type { Scenario, ScenarioResult } from './scenario.ts';
 import type { ClusterStage, ToolPlace } from './stage/stage.ts';
 import { buildTimeline, type Measure, type Completion } from './timeline.ts';
 import type { CheckLine } from '../../model/check-line.ts';
-import { counted, missedWords } from '../../report/words.ts';
+import { counted } from '../../model/measure-words.ts';
+import { missedWords } from '../../report/words.ts';
 import { runSync } from '../../system/process.ts';
 import { UsageError } from '../../errors.ts';
 import { writeNewFile } from '../recover/case/case-directory.ts';
@@ -88,25 +89,21 @@ export function carryFollowUps(file: Pick<DrillFile, 'followUps'>, last: readonl
 const PIPELINES = ['GITHUB_RUN_ID', 'CI_PIPELINE_URL', 'CI_PIPELINE_ID', 'BUILD_URL', 'BUILDKITE_BUILD_URL'] as const;
 
 /** Collects the facts about who started a run and what it ran on. */
-function collectProvenance(
-  tool: ToolPlace,
-  seed: string,
-  software: string,
-  cluster: DrillRecord['cluster'],
-): { name: string; value: string }[] {
+function collectProvenance(stage: ClusterStage, cluster: DrillRecord['cluster']): DrillRecord['provenance'] {
+  const { tool } = stage.options;
   const pipeline = PIPELINES.find((name) => process.env[name] !== undefined);
   const processor = os.cpus()[0]?.model ?? 'unknown processor';
   const loadAverages = os.loadavg().map((average) => average.toFixed(2));
   const rows: [name: string, value: string | null][] = [
     ['tool', `raft-inspector ${tool.version}`],
     ['build', buildDigest(tool)],
-    ['engine', `${software}, node ${process.version}`],
+    ['engine', `${stage.software}, node ${process.version}`],
     ['cluster', cluster?.id ?? null],
     ['command', cluster?.command ?? null],
     ['host', `${os.hostname()}, ${os.type()} ${os.release()} ${os.arch()}`],
     ['machine', `${os.availableParallelism()} cores, ${processor}, ${Math.round(os.totalmem() / 2 ** 30)} GiB`],
     ['load average', loadAverages.join(' ')],
-    ['seed', seed],
+    ['seed', stage.file.seed],
     ['commit', commit()],
     ['pipeline', pipeline === undefined ? null : `${pipeline}=${process.env[pipeline]}`],
     ['initiator', userName()],
@@ -121,7 +118,7 @@ function collectProvenance(
 function buildDigest(tool: ToolPlace): string | null {
   try {
     const main = path.join(path.dirname(tool.supervisor), 'main.js');
-    return createHash('sha256').update(fs.readFileSync(main)).digest('hex').slice(0, 16);
+    return sha256(fs.readFileSync(main)).slice(0, 16);
   } catch {
     return null;
   }
@@ -226,15 +223,7 @@ export function buildRecord({ text, scenario, stage, outcome, endMs, lastFollowU
     electionMs: measured.electionMs,
     failureRatePercent: measured.failureRatePercent,
     replicaLag: measured.replicaLag,
-    statement: writeStatement({
-      result,
-      judged,
-      checks: recorder.checks,
-      objectives,
-      audit: found,
-      stage,
-      acknowledged,
-    }),
+    statement: writeStatement(stage, outcome, { ...judged, objectives }, acknowledged),
     timeline: buildTimeline(recorder, traffic.endings, endMs, stage.hasKeys ? 'writes' : 'requests'),
     steps: recorder.steps.map((step) => ({
       ...step,
@@ -243,7 +232,7 @@ export function buildRecord({ text, scenario, stage, outcome, endMs, lastFollowU
     })),
     decision: [...(result?.decision ?? [])],
     drillFile: text,
-    provenance: collectProvenance(stage.options.tool, file.seed, stage.software, cluster),
+    provenance: collectProvenance(stage, cluster),
     artefacts: [
       { name: HISTORY_FILE, sha256: sha256(fs.readFileSync(stage.options.history.file)) },
       { name: 'drill.yaml', sha256: sha256(text) },
@@ -262,21 +251,16 @@ function sha256(content: string | Uint8Array): string {
   return createHash('sha256').update(content).digest('hex');
 }
 
-interface Facts {
-  readonly result: ScenarioResult | null;
-  readonly judged: Pick<DrillRecord, 'verdict' | 'problem'>;
-  readonly checks: readonly CheckLine[];
-  readonly objectives: readonly DrillObjective[];
-  readonly audit: Audit | null;
-  readonly stage: Pick<ClusterStage, 'file' | 'isShared' | 'hasKeys' | 'software'>;
-  readonly acknowledged: number;
-}
-
 /**
  * The summary of a report in five sentences: what was broken, done, proven and not tested, and whether objectives held.
  */
-function writeStatement({ result, judged, checks, objectives, audit, stage, acknowledged }: Facts): string[] {
-  const { file } = stage;
+function writeStatement(
+  stage: ClusterStage,
+  { acted }: Outcome,
+  { objectives, ...judged }: Pick<DrillRecord, 'verdict' | 'problem' | 'objectives'>,
+  acknowledged: number,
+): string[] {
+  const { file, recorder } = stage;
   const writes = `with ${acknowledged} writes of ${file.load.valueBytes} bytes`;
   const elsewhere = `Your other clusters were not tested: these were ${file.nodes} members of ${stage.software},`;
   const onPractice =
@@ -297,14 +281,15 @@ function writeStatement({ result, judged, checks, objectives, audit, stage, ackn
     ...missed.map((objective) => `${missedWords(objective)}.`),
     ...(missed.length === 0 ? [`All ${others} objectives held.`] : others === 0 ? [] : [`The other ${others} held.`]),
   ].join(' ');
-  if (result === null) return ['The drill ended early.', ...unproven, held];
+  if (acted === null) return ['The drill ended early.', ...unproven, held];
+  const [result, audit] = [acted.result, acted.finish.audit];
   const doubtful = audit === null ? 0 : audit.doubtful.there + audit.doubtful.absent;
   const doubt =
     doubtful === 0
       ? ''
       : ` ${counted(doubtful, 'write')} got no answer; reading back showed whether ${doubtful === 1 ? 'it' : 'each'} had been applied.`;
   // A missed limit does not affect what the checks have proven.
-  const proven = checks.some((check) => check.ok === false)
+  const proven = recorder.checks.some((check) => check.ok === false)
     ? `Not every check passed: ${judged.problem ?? 'a check failed'}.`
     : `${result.proven}${doubt}`;
   return [result.broken, result.done, proven, notTested, held];

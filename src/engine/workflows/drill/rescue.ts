@@ -1,4 +1,5 @@
 import path from 'node:path';
+import type { CheckLine } from '../../model/check-line.ts';
 import type { PickReport } from '../../model/pick-report.ts';
 import type { RecoveryPlan } from '../../model/plan.ts';
 import { productNamed, storeNamed } from '../../products/index.ts';
@@ -251,10 +252,7 @@ export function findReading(disks: readonly SurveyedDisk[], label: string | null
 }
 
 /** Finds the writes that the source really lacks, and checks that the pick reported the loss correctly. */
-async function checkTruth(
-  stage: DrillStage,
-  { disks, report }: { readonly disks: readonly SurveyedDisk[]; readonly report: PickReport },
-): Promise<MissingWrites> {
+async function checkTruth(stage: DrillStage, { disks, report }: Identified): Promise<MissingWrites> {
   const held = await findMissingWrites(stage, findReading(disks, report.source));
   stage.traffic.disregard(held.lacks);
   const { ok, detail } = judgeVerdict(report, held);
@@ -263,10 +261,7 @@ async function checkTruth(
 }
 
 /** Compares the loss that the pick reported with the writes that are really missing. */
-export function judgeVerdict(
-  report: PickReport,
-  held: MissingWrites,
-): { readonly ok: boolean; readonly detail: string } {
+export function judgeVerdict(report: PickReport, held: MissingWrites): Omit<CheckLine, 'name'> {
   const { verdict, proof, safeTo, missing } = report.loss;
   const [lowest] = held.lackedAt ?? [];
   const from = lowest === undefined ? '' : `, from entry ${lowest}`;

@@ -150,12 +150,9 @@ async function act(stage: ClusterStage, scenario: Scenario): Promise<Acted> {
   return { result, finish: await recorder.phase('verify', () => finish(stage, result.beyondReach ?? new Set())) };
 }
 
-async function runOn(
-  stage: ClusterStage,
-  { run, runAnywhere, runOnCluster }: Scenario,
-): Promise<ScenarioResult | undefined> {
-  if (stage instanceof LabStage) return run(stage);
-  return stage instanceof DrillStage ? runAnywhere?.(stage) : runOnCluster?.(stage);
+async function runOn(stage: ClusterStage, scenario: Scenario): Promise<ScenarioResult | undefined> {
+  if (stage instanceof LabStage) return scenario.run(stage);
+  return stage instanceof DrillStage ? scenario.runAnywhere?.(stage) : scenario.runOnCluster?.(stage);
 }
 
 /** Rejects as soon as the operator ends the run, without waiting for the current step. @throws {InterruptedError} */

@@ -5,6 +5,7 @@ import { MAX_RECORD_BYTES } from './history.ts';
 import { scenarioNamed, refuseEngine } from './scenarios/index.ts';
 import { readTextFile } from '../../system/text-file.ts';
 import { commandText, placeholder } from '../../model/command.ts';
+import { isRecord, tryParseJson } from '../../model/is-record.ts';
 import type { ClusterKind } from '../../live/cluster.ts';
 import { MACHINE_NAMES } from '../../raft/native/machine-names.ts';
 import { limitsOn, PRACTICE_ENGINE, SERVER_PRODUCTS, startsRealServers } from './engines.ts';
@@ -55,13 +56,8 @@ function readDrill(file: string): string {
 
 /** Extracts the drill file from the record of a run. Returns null if the text is not a record. */
 function recordedDrill(text: string): string | null {
-  try {
-    const { drillFile } = JSON.parse(text) as { drillFile?: unknown };
-    return typeof drillFile === 'string' ? drillFile : null;
-  } catch (error) {
-    if (error instanceof SyntaxError || error instanceof TypeError) return null;
-    throw error;
-  }
+  const record = tryParseJson(text);
+  return isRecord(record) && typeof record['drillFile'] === 'string' ? record['drillFile'] : null;
 }
 
 /**

@@ -10,20 +10,7 @@ export interface Stretch {
   ok: boolean;
 }
 
-export interface Bracket {
-  readonly name: string;
-  readonly fromMs: number;
-  readonly toMs: number;
-  readonly fromEvent: string;
-  readonly toEvent: string;
-}
-
-export interface Tick {
-  readonly atMs: number;
-  readonly kind: 'command' | 'fault';
-  readonly label: string;
-  readonly step: number | null;
-}
+export type Bracket = DrillTimeline['brackets'][number];
 
 /** The state of the members at one moment. */
 export interface Sample {
@@ -40,7 +27,7 @@ export class Recorder {
   readonly startedAt = new Date();
   readonly phases: Stretch[] = [];
   readonly steps: DrillStep[] = [];
-  readonly ticks: Tick[] = [];
+  readonly ticks: Omit<DrillTimeline['ticks'][number], 'n'>[] = [];
   readonly samples: Sample[] = [];
   /** Periods in which no service was expected. Failures in them count towards the RTO, but not the failure rate. */
   readonly brackets: Bracket[] = [];
@@ -141,7 +128,6 @@ export interface Measure {
   readonly to: string;
 }
 
-type Span = { state: LaneState; fromMs: number; toMs: number };
 type Recorded = Pick<Recorder, 'phases' | 'ticks' | 'samples' | 'brackets' | 'zero'> & { readonly startedAt: Date };
 
 /** Builds the timeline of the report. All times are milliseconds relative to the fault. */
@@ -179,10 +165,10 @@ export function buildTimeline(
 }
 
 /** Merges the samples into spans during which a member's state stayed the same. */
-export function buildLanes(samples: readonly Sample[], endMs: number): { member: string; spans: Span[] }[] {
+export function buildLanes(samples: readonly Sample[], endMs: number): DrillTimeline['lanes'] {
   const members = [...new Set(samples.flatMap((sample) => [...sample.lanes.keys()]))];
   return members.map((member) => {
-    const spans: Span[] = [];
+    const spans: { state: LaneState; fromMs: number; toMs: number }[] = [];
     for (const { atMs, lanes } of samples) {
       const state = lanes.get(member);
       const last = spans.at(-1);

@@ -221,28 +221,27 @@ export class Traffic {
       if (!this.isRunning) return;
       // A delayed client does not catch up, because a burst after an outage would distort the measurement.
       next = Math.max(next + everyMs, this.nowMs());
-      const isKnown = 'probe' in port ? await this.probe(process, port) : await this.readOrWrite(process, port);
-      if (!isKnown) process = this.lastProcess += 1; // an unknown outcome ends the process, as the checker expects
+      const outcome = 'probe' in port ? await this.probe(process, port) : await this.readOrWrite(process, port);
+      if (outcome === 'info') process = this.lastProcess += 1; // an unknown outcome ends the process, as the checker expects
       if (this.writes.length + this.reads + this.probes >= MAX_OPERATIONS)
         [this.isRunning, this.overflow] = [false, true];
     }
   }
 
-  private async probe(process: number, port: ProbePort): Promise<boolean> {
+  private probe(process: number, port: ProbePort): Promise<Ending['t']> {
     const line: InvokeLine = { p: process, op: 'probe', id: `${process}:p${(this.probes += 1)}` };
-    const outcome = await this.carryOut(line, async () => {
+    return this.carryOut(line, async () => {
       await port.probe(this.load.timeoutMs);
       return { t: 'ok', r: null, index: 0 };
     });
-    return outcome !== 'info';
   }
 
-  private readOrWrite(process: number, kv: KvPort): Promise<boolean> {
+  private readOrWrite(process: number, kv: KvPort): Promise<Ending['t']> {
     const isRead = this.random() * 100 < this.load.readPercent && this.acknowledged.size > 0;
     return isRead ? this.read(process, kv) : this.write(process, kv);
   }
 
-  private async write(process: number, kv: KvPort): Promise<boolean> {
+  private async write(process: number, kv: KvPort): Promise<Ending['t']> {
     const number = (this.sequence += 1);
     const key = `${DRILL_PREFIX}${Math.floor(number / (this.load.keys * MARKS_PER_KEY))}/${number % this.load.keys}`;
     const mark = `${number}`;
@@ -256,14 +255,14 @@ export class Traffic {
     });
     write.endedAt = this.nowMs();
     if (write.outcome === 'ok') this.acknowledged.set(key, [...(this.acknowledged.get(key) ?? []), write]);
-    return write.outcome !== 'info';
+    return write.outcome;
   }
 
-  private async read(process: number, kv: KvPort): Promise<boolean> {
+  private read(process: number, kv: KvPort): Promise<Ending['t']> {
     const key = pickOne([...this.recentKeys()], this.random);
     const invokedAt = this.nowMs();
     const line: InvokeLine = { p: process, op: 'get', k: key, id: `${process}:r${(this.reads += 1)}` };
-    const outcome = await this.carryOut(line, async () => {
+    return this.carryOut(line, async () => {
       const { marks, index } = await kv.read(key, this.load.timeoutMs);
       const there = new Set(marks);
       const lacks = (this.acknowledged.get(key) ?? []).filter(
@@ -273,27 +272,15 @@ export class Traffic {
         this.staleReads.push(`${key} at ${index} lacks ${lacks.map((lack) => lack.mark).join(', ')}`);
       return { t: 'ok', r: marks === null ? null : marks.map((mark) => `${mark};`).join(''), index };
     });
-    return outcome !== 'info';
   }
 
   /** Runs one operation, records its start and end in the history, and returns its outcome. */
   private async carryOut(line: InvokeLine, call: () => Promise<Ending>): Promise<Ending['t']> {
     this.history.invoke(line);
-    const ending = await this.ask(call);
+    const ending = await call().catch(failedEnding);
     this.history.end(line, ending);
     this.endings.push({ atMs: this.nowMs(), ok: ending.t === 'ok', isWrite: line.op !== 'get' });
     return ending.t;
-  }
-
-  private async ask(call: () => Promise<Ending>): Promise<Ending> {
-    try {
-      return await call();
-    } catch (error) {
-      if (error instanceof CallError) return { t: error.outcome === 'unknown' ? 'info' : 'fail', err: error.rule };
-      if (error instanceof InspectorError)
-        return { t: error.code === 'OUTCOME_UNKNOWN' ? 'info' : 'fail', err: error.code.toLowerCase() };
-      throw error;
-    }
   }
 
   /** The recently written keys, which are the ones whose reads could be stale. */
@@ -304,6 +291,13 @@ export class Traffic {
       .map((write) => write.key);
     return recent.length > 0 ? recent : [...this.acknowledged.keys()].slice(0, 1);
   }
+}
+
+/** Converts the error of a call into its outcome. Any other error is thrown again, and stops the clients. */
+function failedEnding(error: unknown): Ending {
+  if (error instanceof CallError) return { t: error.outcome === 'unknown' ? 'info' : 'fail', err: error.rule };
+  if (!(error instanceof InspectorError)) throw error;
+  return { t: error.code === 'OUTCOME_UNKNOWN' ? 'info' : 'fail', err: error.code.toLowerCase() };
 }
 
 /** Pads a mark to a fixed length, as in `12......;`. */

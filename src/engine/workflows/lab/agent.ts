@@ -5,8 +5,8 @@ import type { FromMember, MemberError, MemberSelfReport, ToMember } from './orde
 import { commandText, placeholder } from '../../model/command.ts';
 import type { Decorators } from '../../raft/node/decorators.ts';
 import type { Clock, Timer } from '../../raft/ports/clock.ts';
-import type { Disk, DiskFile, OpenMode } from '../../raft/ports/disk.ts';
-import type { KvStore, KvOperation, KvRange, KvView } from '../../raft/ports/kv-store.ts';
+import type { Disk, DiskFile } from '../../raft/ports/disk.ts';
+import type { KvStore } from '../../raft/ports/kv-store.ts';
 import type { StateMachine } from '../../raft/ports/state-machine.ts';
 import type { Transport, Envelope } from '../../raft/ports/transport.ts';
 import { type DiskFault, type MemberFaults, NO_MEMBER_FAULTS, type MessageFault } from './faults.ts';
@@ -61,10 +61,7 @@ class FaultyTransport implements Transport {
   /** Messages that wait for later ones to overtake them, by recipient. */
   private readonly aside = new Map<string, { envelope: Envelope; countdown: number }[]>();
 
-  constructor(
-    private readonly inner: Transport,
-    private readonly chance: () => number = Math.random,
-  ) {}
+  constructor(private readonly inner: Transport) {}
 
   /** Sends the held messages whose fault has ended. */
   setFaults(faults: readonly MessageFault[]): void {
@@ -84,7 +81,7 @@ class FaultyTransport implements Transport {
 
   send(envelope: Envelope): void {
     const fault = this.faults.find(
-      (fault) => hits(fault, envelope) && (fault.chance === 1 || this.chance() < fault.chance),
+      (fault) => hits(fault, envelope) && (fault.chance === 1 || Math.random() < fault.chance),
     );
     switch (fault?.action) {
       case undefined:
@@ -100,7 +97,7 @@ class FaultyTransport implements Transport {
         return undefined;
       case 'reorder': {
         const list = this.aside.get(envelope.to) ?? [];
-        this.aside.set(envelope.to, [...list, { envelope, countdown: 1 + Math.floor(this.chance() * OVERTAKERS) }]);
+        this.aside.set(envelope.to, [...list, { envelope, countdown: 1 + Math.floor(Math.random() * OVERTAKERS) }]);
         return undefined;
       }
     }
@@ -152,118 +149,54 @@ function diskError(code: 'ENOSPC' | 'EIO', doing: string): NodeJS.ErrnoException
 }
 
 /** A store whose commits are slow or fail. Reads are not affected. */
-class FaultyKvStore implements KvStore {
-  constructor(
-    private readonly inner: KvStore,
-    private readonly fault: CurrentFault,
-  ) {}
-
-  async transact(operations: readonly KvOperation[]): Promise<void> {
-    const fault = this.fault();
-    if (fault === undefined) return this.inner.transact(operations);
-    if (fault.fails !== null && !fault.lands) throw commitError(fault.fails);
-    await this.inner.transact(operations);
-    if (fault.delayMs > 0) await sleep(fault.delayMs);
-    if (fault.fails !== null) throw commitError(fault.fails);
-  }
-
-  get(database: string, key: Uint8Array): Uint8Array | undefined {
-    return this.inner.get(database, key);
-  }
-
-  range(database: string, range?: KvRange): Iterable<readonly [key: Uint8Array, value: Uint8Array]> {
-    return this.inner.range(database, range);
-  }
-
-  databases(): string[] {
-    return this.inner.databases();
-  }
-
-  view(): KvView {
-    return this.inner.view();
-  }
-
-  close(): Promise<void> {
-    return this.inner.close();
-  }
+function faultyKvStore(inner: KvStore, currentFault: CurrentFault): KvStore {
+  return {
+    async transact(operations) {
+      const fault = currentFault();
+      if (fault === undefined) return inner.transact(operations);
+      if (fault.fails !== null && !fault.lands) throw commitError(fault.fails);
+      await inner.transact(operations);
+      if (fault.delayMs > 0) await sleep(fault.delayMs);
+      if (fault.fails !== null) throw commitError(fault.fails);
+    },
+    get: (database, key) => inner.get(database, key),
+    range: (database, range) => inner.range(database, range),
+    databases: () => inner.databases(),
+    view: () => inner.view(),
+    close: () => inner.close(),
+  };
 }
 
 /** Files whose writes and fsyncs are slow or fail. */
-class FaultyDisk implements Disk {
-  constructor(
-    private readonly inner: Disk,
-    private readonly fault: CurrentFault,
-  ) {}
-
-  async open(path: string, mode: OpenMode): Promise<DiskFile> {
-    if (mode !== 'read') this.check('open');
-    return new FaultyFile(await this.inner.open(path, mode), (doing) => this.check(doing), this.fault);
-  }
-
-  async rename(from: string, to: string): Promise<void> {
-    this.check('rename');
-    return this.inner.rename(from, to);
-  }
-
-  remove(path: string): Promise<void> {
-    return this.inner.remove(path);
-  }
-
-  list(directory: string): Promise<string[]> {
-    return this.inner.list(directory);
-  }
-
-  async makeDirectory(path: string): Promise<void> {
-    this.check('mkdir');
-    return this.inner.makeDirectory(path);
-  }
-
-  async syncDirectory(path: string): Promise<void> {
-    this.check('fsync');
-    return this.inner.syncDirectory(path);
-  }
-
-  private check(doing: string): void {
-    const fails = this.fault()?.fails ?? null;
-    if (fails !== null) throw diskError(fails, doing);
-  }
-}
-
-class FaultyFile implements DiskFile {
-  constructor(
-    private readonly inner: DiskFile,
-    private readonly check: (doing: string) => void,
-    private readonly fault: CurrentFault,
-  ) {}
-
-  read(position: number, length: number): Promise<Uint8Array> {
-    return this.inner.read(position, length);
-  }
-
-  async write(position: number, bytes: Uint8Array): Promise<void> {
-    this.check('write');
-    return this.inner.write(position, bytes);
-  }
-
-  async truncate(bytes: number): Promise<void> {
-    this.check('ftruncate');
-    return this.inner.truncate(bytes);
-  }
-
-  async sync(): Promise<void> {
-    this.check('fsync');
-    await this.inner.sync();
-    const delayMs = this.fault()?.delayMs ?? 0;
-    if (delayMs > 0) await sleep(delayMs);
-  }
-
-  size(): Promise<number> {
-    return this.inner.size();
-  }
-
-  close(): Promise<void> {
-    return this.inner.close();
-  }
+function faultyDisk(inner: Disk, currentFault: CurrentFault): Disk {
+  const unlessFailing = async <T>(syscall: string, call: () => Promise<T>): Promise<T> => {
+    const fails = currentFault()?.fails ?? null;
+    if (fails !== null) throw diskError(fails, syscall);
+    return call();
+  };
+  const faultyFile = (file: DiskFile): DiskFile => ({
+    read: (position, length) => file.read(position, length),
+    write: (position, bytes) => unlessFailing('write', () => file.write(position, bytes)),
+    truncate: (bytes) => unlessFailing('ftruncate', () => file.truncate(bytes)),
+    async sync() {
+      await unlessFailing('fsync', () => file.sync());
+      const delayMs = currentFault()?.delayMs ?? 0;
+      if (delayMs > 0) await sleep(delayMs);
+    },
+    size: () => file.size(),
+    close: () => file.close(),
+  });
+  return {
+    async open(path, mode) {
+      const open = (): Promise<DiskFile> => inner.open(path, mode);
+      return faultyFile(await (mode === 'read' ? open() : unlessFailing('open', open)));
+    },
+    rename: (from, to) => unlessFailing('rename', () => inner.rename(from, to)),
+    remove: (path) => inner.remove(path),
+    list: (directory) => inner.list(directory),
+    makeDirectory: (path) => unlessFailing('mkdir', () => inner.makeDirectory(path)),
+    syncDirectory: (path) => unlessFailing('fsync', () => inner.syncDirectory(path)),
+  };
 }
 
 /** Injects faults into the transport, disk, clock and state machine of one member. `set` changes them while it runs. */
@@ -288,11 +221,11 @@ export class LabDecorators implements Decorators {
   }
 
   kvStore(inner: KvStore, role: 'raft' | 'state'): KvStore {
-    return new FaultyKvStore(inner, () => this.diskFault(role));
+    return faultyKvStore(inner, () => this.diskFault(role));
   }
 
   disk(inner: Disk): Disk {
-    return new FaultyDisk(inner, () => this.diskFault('snapshots'));
+    return faultyDisk(inner, () => this.diskFault('snapshots'));
   }
 
   clock(inner: Clock): Clock {
@@ -379,15 +312,10 @@ export class LabAgent {
   }
 
   private receive(message: ToMember): void {
-    switch (message.kind) {
-      case 'world':
-        this.links = message.links;
-        this.decorators.set(message.faults);
-        break;
-      case 'status':
-        if (this.status !== null) send({ kind: 'status', id: message.id, status: toSelfReport(this.status()) });
-        break;
-    }
+    if (message.kind === 'world') {
+      this.links = message.links;
+      this.decorators.set(message.faults);
+    } else if (this.status !== null) send({ kind: 'status', id: message.id, status: toSelfReport(this.status()) });
   }
 }
 

@@ -11,7 +11,7 @@ import {
   stoppedStatus,
   writeLabFile,
 } from './lab-file.ts';
-import { type CheckedOrder, type LabStatus, type Order, orderSchema, type Reply } from './orders.ts';
+import { type CheckedOrder, type LabStatus, type Order, orderSchema, type Reply, type ReplyError } from './orders.ts';
 import { readProcFile } from '../../system/proc.ts';
 import { waitUntil } from '../../system/wait.ts';
 
@@ -154,7 +154,7 @@ export class ControlServer {
   }
 }
 
-function toReplyError(error: unknown): Extract<Reply, { ok: false }>['error'] {
+function toReplyError(error: unknown): ReplyError {
   if (!(error instanceof InspectorError)) {
     const message = error instanceof Error ? error.message : String(error);
     return { kind: 'failed', rule: 'BUG', message, hint: '', exit: EXIT.bug };

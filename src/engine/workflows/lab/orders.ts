@@ -1,7 +1,6 @@
 import { z } from 'zod';
-import type { ExitCode } from '../../errors.ts';
-import { linkFaultSchema, memberFaultsSchema } from './faults.ts';
-import type { RuleId } from '../../errors.ts';
+import type { ExitCode, RuleId } from '../../errors.ts';
+import { linkFaultSchema, type MemberFaults, memberFaultsSchema } from './faults.ts';
 
 /** A directed link from the member that opens the connections to the member that accepts them. */
 export const linkSchema = z.strictObject({ from: z.string(), to: z.string() });
@@ -86,27 +85,15 @@ export interface LabStatus {
   readonly links: readonly LabLinkStatus[];
 }
 
-export type Reply =
-  | { readonly ok: true; readonly status: LabStatus }
-  | {
-      readonly ok: false;
-      readonly error: (
-        | { readonly kind: 'refused'; readonly rule: RuleId }
-        | { readonly kind: 'usage' | 'failed'; readonly rule: string }
-      ) & {
-        readonly message: string;
-        readonly hint: string;
-        readonly exit: ExitCode;
-      };
-    };
+/** The error of an order that could not be carried out. */
+export type ReplyError = Pick<MemberError, 'message' | 'hint' | 'exit'> &
+  ({ readonly kind: 'refused'; readonly rule: RuleId } | { readonly kind: 'usage' | 'failed'; readonly rule: string });
+
+export type Reply = { ok: true; status: LabStatus } | { ok: false; error: ReplyError };
 
 /** A message from the supervisor to a member, sent over the IPC channel of the child process. */
 export type ToMember =
-  | {
-      readonly kind: 'world';
-      readonly links: Readonly<Record<string, string>>;
-      readonly faults: z.output<typeof memberFaultsSchema>;
-    }
+  | { readonly kind: 'world'; readonly links: Readonly<Record<string, string>>; readonly faults: MemberFaults }
   | { readonly kind: 'status'; readonly id: number };
 
 /** A message from a member to its supervisor. */

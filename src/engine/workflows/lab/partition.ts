@@ -46,15 +46,13 @@ export function parseOneWay(text: string): [string, string] {
  * @throws {UsageError} When a member is unknown, named twice, or left out.
  */
 export function affectedLinks(choice: PartitionChoice, members: readonly string[]): Link[] {
-  const given = [choice.isolate, choice.groups ?? choice.bridge, choice.oneWay].filter(
-    (choice) => choice !== undefined,
-  ).length;
-  if (given > 1)
+  const ways = [choice.isolate, choice.groups ?? choice.bridge, choice.oneWay];
+  if (ways.filter((way) => way !== undefined).length > 1)
     throw new UsageError(
       '--isolate, --groups or --bridge, and --one-way cannot be combined',
       'Give one of them; a second lab partition adds to the first',
     );
-  const all = pairs(members);
+  const all = allLinks(members);
   if (choice.isolate !== undefined) {
     checkKnown(choice.isolate, members);
     const apart = new Set(choice.isolate);
@@ -73,7 +71,7 @@ export function affectedLinks(choice: PartitionChoice, members: readonly string[
   );
 }
 
-function pairs(members: readonly string[]): Link[] {
+export function allLinks(members: readonly string[]): Link[] {
   return members.flatMap((from) => members.filter((to) => to !== from).map((to) => ({ from, to })));
 }
 

@@ -5,14 +5,6 @@ import { type LinkFault, NO_FAULT } from './faults.ts';
 const MAX_HELD_BYTES = 4 * 1024 * 1024;
 const TICK_BYTES = 16 * 1024;
 
-/** The current behaviour of one direction of a link. */
-export interface FlowShape {
-  readonly isStalled: boolean;
-  readonly delayMs: number;
-  readonly jitterMs: number;
-  readonly bytesPerSecond: number | null;
-}
-
 interface Held {
   /** The time at which the bytes may be sent, by `performance.now()`. */
   due: number;
@@ -34,8 +26,8 @@ class ByteFlow {
   constructor(
     private readonly from: net.Socket,
     private readonly to: net.Socket,
-    private shape: FlowShape,
-    private readonly chance: () => number,
+    private readonly way: 'forward' | 'backward',
+    private fault: LinkFault,
   ) {
     from.on('data', (bytes: Buffer) => this.take(bytes));
     from.on('end', () => this.take(null));
@@ -43,12 +35,12 @@ class ByteFlow {
       this.isBlocked = false;
       this.pump();
     });
-    if (shape.isStalled) from.pause();
+    if (this.isStalled) from.pause();
   }
 
-  reshape(shape: FlowShape): void {
-    this.shape = shape;
-    const isPlain = !shape.isStalled && shape.delayMs === 0 && shape.jitterMs === 0 && shape.bytesPerSecond === null;
+  setFault(fault: LinkFault): void {
+    this.fault = fault;
+    const isPlain = !this.isStalled && fault.delayMs === 0 && fault.jitterMs === 0 && fault.bytesPerSecond === null;
     if (isPlain) {
       for (const piece of this.held) piece.due = 0;
       this.lastDue = 0;
@@ -62,8 +54,12 @@ class ByteFlow {
     this.heldBytes = 0;
   }
 
+  private get isStalled(): boolean {
+    return this.fault.mode === 'stall' && (this.fault.stalls === 'both' || this.fault.stalls === this.way);
+  }
+
   private take(bytes: Buffer | null): void {
-    const { delayMs, jitterMs, bytesPerSecond } = this.shape;
+    const { delayMs, jitterMs, bytesPerSecond } = this.fault;
     // Throttled bytes are sent in small pieces, so that the rate is even instead of one burst per second.
     const pieces =
       bytes === null || bytesPerSecond === null
@@ -71,7 +67,7 @@ class ByteFlow {
         : slices(bytes, Math.min(TICK_BYTES, Math.max(1, Math.floor(bytesPerSecond / 20))));
     const now = performance.now();
     for (const piece of pieces) {
-      const travel = delayMs + (jitterMs > 0 ? this.chance() * jitterMs : 0);
+      const travel = delayMs + (jitterMs > 0 ? Math.random() * jitterMs : 0);
       const sending = bytesPerSecond === null || piece === null ? 0 : (piece.length * 1000) / bytesPerSecond;
       this.lastDue = Math.max(now + travel, this.lastDue) + sending;
       this.held.push({ due: travel === 0 && sending === 0 && this.held.length === 0 ? 0 : this.lastDue, bytes: piece });
@@ -82,7 +78,7 @@ class ByteFlow {
 
   private pump(): void {
     clearTimeout(this.timer);
-    if (this.shape.isStalled) {
+    if (this.isStalled) {
       this.from.pause();
       return;
     }
@@ -126,11 +122,8 @@ export class LinkProxy {
   private fault: LinkFault = NO_FAULT;
   private readonly server = net.createServer({ allowHalfOpen: true, noDelay: true }, (near) => this.accept(near));
 
-  constructor(
-    /** The port of the member that accepts the connections. */
-    private readonly targetPort: number,
-    private readonly chance: () => number = Math.random,
-  ) {}
+  /** @param targetPort The port of the member that accepts the connections. */
+  constructor(private readonly targetPort: number) {}
 
   /** Listens on this port of 127.0.0.1, or on a free one for 0, and returns the port. */
   listen(port: number): Promise<number> {
@@ -160,8 +153,8 @@ export class LinkProxy {
       return;
     }
     for (const connection of this.connections) {
-      connection.forward.reshape(toFlowShape(fault, 'forward'));
-      connection.backward.reshape(toFlowShape(fault, 'backward'));
+      connection.forward.setFault(fault);
+      connection.backward.setFault(fault);
     }
   }
 
@@ -181,8 +174,8 @@ export class LinkProxy {
     const connection: Connection = {
       near,
       far,
-      forward: new ByteFlow(near, far, toFlowShape(this.fault, 'forward'), this.chance),
-      backward: new ByteFlow(far, near, toFlowShape(this.fault, 'backward'), this.chance),
+      forward: new ByteFlow(near, far, 'forward', this.fault),
+      backward: new ByteFlow(far, near, 'backward', this.fault),
     };
     this.connections.add(connection);
     const end = (): void => {
@@ -210,13 +203,4 @@ export class LinkProxy {
 function reset({ near, far }: Connection): void {
   near.resetAndDestroy();
   far.resetAndDestroy();
-}
-
-function toFlowShape(fault: LinkFault, way: 'forward' | 'backward'): FlowShape {
-  return {
-    isStalled: fault.mode === 'stall' && (fault.stalls === 'both' || fault.stalls === way),
-    delayMs: fault.delayMs,
-    jitterMs: fault.jitterMs,
-    bytesPerSecond: fault.bytesPerSecond,
-  };
 }

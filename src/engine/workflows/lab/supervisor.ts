@@ -103,24 +103,21 @@ class MemberProcess {
       this.isPaused = signal === 'SIGSTOP';
       return;
     }
-    await this.waitUntilExited();
+    await new Promise<void>((resolve) => this.exitWaiters.push(resolve));
   }
 
   /** Resolves to null if the member does not answer in time. */
   requestStatus(): Promise<MemberSelfReport | null> {
     if (this.child === null || !this.isReady || this.isPaused) return Promise.resolve(null);
-    const id = this.nextId;
-    this.nextId += 1;
+    const id = this.nextId++;
     return new Promise((resolve) => {
-      const timer = setTimeout(() => {
-        this.waiting.delete(id);
-        resolve(null);
-      }, STATUS_TIMEOUT_MS);
-      this.waiting.set(id, (status) => {
+      const answer = (status: MemberSelfReport | null): void => {
         clearTimeout(timer);
         this.waiting.delete(id);
         resolve(status);
-      });
+      };
+      const timer = setTimeout(answer, STATUS_TIMEOUT_MS, null);
+      this.waiting.set(id, answer);
       this.send({ kind: 'status', id });
     });
   }
@@ -158,11 +155,6 @@ class MemberProcess {
         resolve();
       });
     });
-  }
-
-  private waitUntilExited(): Promise<void> {
-    if (this.child === null) return Promise.resolve();
-    return new Promise((resolve) => this.exitWaiters.push(resolve));
   }
 }
 
@@ -318,10 +310,14 @@ export class LabSupervisor {
     );
   }
 
+  private isRunning(id: string): boolean {
+    return this.members.get(id)?.isRunning === true;
+  }
+
   private recovered(id: string): Recovered | null {
     if (!MEMBER_ID.test(id) || RESERVED.has(id))
       throw new UsageError(`"${id}" is not a valid member id`, 'Use letters, digits, dots, dashes and underscores: n4');
-    return this.members.get(id)?.isRunning === true ? null : findRecovered(this.options.dir, this.lab, id);
+    return this.isRunning(id) ? null : findRecovered(this.options.dir, this.lab, id);
   }
 
   /** Adopts the recovered member that `id` refers to. Returns its new id, or null if there is no such member. */
@@ -329,12 +325,7 @@ export class LabSupervisor {
     const recovered = this.recovered(id);
     if (recovered === null) return null;
     const { replaces, identity } = recovered;
-    this.lab = await adoptMember(
-      this.options.dir,
-      this.lab,
-      recovered,
-      (memberId) => this.members.get(memberId)?.isRunning === true,
-    );
+    this.lab = await adoptMember(this.options.dir, this.lab, recovered, (other) => this.isRunning(other));
     // Close the links of a replaced member, and those to an address that another member has taken over.
     for (const [name, link] of this.links) {
       const [from = '', to = ''] = name.split('>');
@@ -439,13 +430,8 @@ export class LabSupervisor {
         Object.entries(to.links).map(([from, port]) => {
           const proxy = this.links.get(`${from}>${to.id}`);
           const fault = proxy?.currentFault ?? NO_FAULT;
-          return {
-            from,
-            to: to.id,
-            port,
-            connections: proxy?.openConnections ?? 0,
-            fault: isFaulty(fault) ? showFault(fault) : null,
-          };
+          const connections = proxy?.openConnections ?? 0;
+          return { from, to: to.id, port, connections, fault: isFaulty(fault) ? showFault(fault) : null };
         }),
       ),
     };

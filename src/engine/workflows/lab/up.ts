@@ -6,7 +6,15 @@ import { startDetached } from '../../system/process.ts';
 import { waitUntil } from '../../system/wait.ts';
 import { giveOrder, labDown, leftovers } from './control.ts';
 import { createLab, type LabPlan } from './create.ts';
-import { isLab, isLabRunning, labConnection, labPaths, readLabFile, type LabConnection } from './lab-file.ts';
+import {
+  isLab,
+  isLabRunning,
+  labConnection,
+  labPaths,
+  readLabFile,
+  type LabConnection,
+  type LabFile,
+} from './lab-file.ts';
 import type { LabStatus } from './orders.ts';
 import { commandText } from '../../model/command.ts';
 import { encodeJson } from '../../raft/client/json-client.ts';
@@ -20,13 +28,8 @@ const PROBE_KEY = 'raft-inspector/lab/probe';
  * Sends one write to the practice cluster, as its clients will.
  * @throws {UnreachableError} When the write is not accepted within `timeoutMs`.
  */
-async function probeWrite(connection: LabConnection, timeoutMs: number): Promise<void> {
-  const client = new RaftClient({
-    endpoints: connection.endpoints,
-    tls: connection.tls,
-    clusterId: connection.clusterId,
-    name: 'lab',
-  });
+async function probeWrite({ endpoints, tls, clusterId }: LabConnection, timeoutMs: number): Promise<void> {
+  const client = new RaftClient({ endpoints, tls, clusterId, name: 'lab' });
   try {
     const { machine = 'kv' } = await client.status({ timeoutMs });
     await client.propose(encodeProbe(machine), { timeoutMs });
@@ -81,11 +84,9 @@ export interface UpResult {
 export async function labUp(options: UpOptions): Promise<UpResult> {
   const { dir } = options;
   const began = performance.now();
-  const readyMs = (): number => Math.round(performance.now() - began);
   let outcome: UpResult['outcome'] = 'created';
   if (isLab(dir)) {
-    const lab = readLabFile(dir);
-    checkSame(options, lab.members.filter((member) => member.origin === 'initial').length, lab.machine, lab.timing);
+    checkSame(options, readLabFile(dir));
     outcome = isLabRunning(dir) ? 'already-up' : 'started';
     if (outcome === 'started') refuseLeftovers(dir);
   } else {
@@ -99,7 +100,7 @@ export async function labUp(options: UpOptions): Promise<UpResult> {
     }
     try {
       const status = await waitUntilReady(options, began + options.timeoutMs, outcome);
-      return { outcome, readyMs: readyMs(), status };
+      return { outcome, readyMs: Math.round(performance.now() - began), status };
     } catch (error) {
       if (!(error instanceof PortTakenError) || attempt === ATTEMPTS) throw error;
       options.onProgress?.(`${error.message}: trying again with other ports`);
@@ -136,9 +137,9 @@ function refuseLeftovers(dir: string): void {
     );
 }
 
-function checkSame(options: UpOptions, nodes: number, machine: string, timing: string): void {
+function checkSame(options: UpOptions, { members, machine, timing }: LabFile): void {
   const differs = [
-    { flag: '--members', asked: options.nodes, is: nodes },
+    { flag: '--members', asked: options.nodes, is: members.filter(({ origin }) => origin === 'initial').length },
     { flag: '--machine', asked: options.machine, is: machine },
     { flag: '--timing', asked: options.timing, is: timing },
   ].find(({ asked, is }) => asked !== undefined && asked !== is);

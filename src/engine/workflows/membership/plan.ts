@@ -15,6 +15,7 @@ import {
   toleranceOf,
 } from '../../live/member-list.ts';
 import { commandText, placeholder } from '../../model/command.ts';
+import type { NewMember } from '../../live/membership-rules.ts';
 import { refusalHint } from '../../live/failures.ts';
 
 /** The steps of a membership command, computed from the current member list without side effects. */
@@ -32,17 +33,11 @@ export interface MembershipPlan {
 
 /** The change that the operator asked for. */
 export type MembershipRequest =
-  | { readonly kind: 'add'; readonly id: MemberId; readonly name: string; readonly address: string }
+  | ({ readonly kind: 'add' } & NewMember)
   | { readonly kind: 'promote'; readonly id: MemberId }
   | { readonly kind: 'remove'; readonly id: MemberId }
   | { readonly kind: 'update'; readonly id: MemberId; readonly address: string }
-  | {
-      readonly kind: 'replace';
-      readonly old: MemberId;
-      readonly id: MemberId;
-      readonly name: string;
-      readonly address: string;
-    };
+  | ({ readonly kind: 'replace'; readonly old: MemberId } & NewMember);
 
 /**
  * Computes the steps, which of them are already done, and the resulting configuration.
@@ -86,7 +81,7 @@ export function makeChangeId(clusterId: string, change: MembershipChange): strin
 /** Replaces names by the ids that the cluster assigned. A new member keeps its name until it has an id. */
 function withKnownIds(request: MembershipRequest, list: MemberList): MembershipRequest {
   const resolve = (word: string): MemberId => memberNamed(list, word)?.id ?? word;
-  const newcomer = (joining: { id: MemberId; address: string }): MemberId =>
+  const newcomer = (joining: NewMember): MemberId =>
     list.members.find((member) => member.addresses.includes(joining.address))?.id ?? joining.id;
   switch (request.kind) {
     case 'add':
@@ -108,7 +103,7 @@ function planSteps(request: MembershipRequest, list: MemberList, assignsIds: boo
     changeId: makeChangeId(list.clusterId, change),
     isDone,
   });
-  const add = (joining: { id: MemberId; name: string; address: string }): PlannedStep => {
+  const add = (joining: NewMember): PlannedStep => {
     const known = memberOf(list, joining.id);
     // A replaced member that is down is removed first, which frees its name.
     const leaving = request.kind === 'replace' && memberOf(list, request.old)?.healthy === false ? request.old : null;
@@ -293,14 +288,10 @@ export interface ConfigurationView {
 }
 
 /** One line of a preview: how a member changes. */
-export interface MemberDiff {
-  readonly id: MemberId;
-  readonly name: string;
+export interface MemberDiff extends Pick<LiveMember, 'id' | 'name' | 'addresses' | 'healthy'> {
   readonly sign: '+' | '-' | '~' | ' ';
   readonly before: LiveMember['role'] | null;
   readonly after: LiveMember['role'] | null;
-  readonly addresses: readonly string[];
-  readonly healthy: boolean;
 }
 
 /** One step of a change. The cluster remembers it by its `changeId`. */

@@ -33,12 +33,13 @@ export interface StepJournal {
   ended(step: PlannedStep, report: StepReport): void;
 }
 
-interface RunOptions extends Clock {
-  /** For the whole run, in milliseconds. */
+interface WaitOptions extends Clock {
+  /** For the whole wait or run, in milliseconds. */
   readonly timeoutMs: number;
-  readonly journal: StepJournal;
   readonly progress?: (text: string) => void;
 }
+
+type RunOptions = WaitOptions & { readonly journal: StepJournal };
 
 export interface RunReport {
   readonly steps: readonly StepReport[];
@@ -73,12 +74,7 @@ export async function runMembership(
   for (const planned of plan.steps) {
     const step = withAssignedId(planned, given);
     if (failure !== null || step.isDone) {
-      reports.push({
-        ...stepLabel(step),
-        status: failure === null ? 'already' : 'not-started',
-        index: null,
-        durationMs: 0,
-      });
+      reports.push(stepReport(step, failure === null ? 'already' : 'not-started', null, 0));
       continue;
     }
     const startedAt = options.nowMs();
@@ -91,15 +87,10 @@ export async function runMembership(
       if (warning !== undefined) warnings.push(warning);
       if (step.kind === 'wait') caughtUpAt = options.nowMs();
       if (id !== undefined) given.set(planned.target, id);
-      report = { ...stepLabel(step), status: 'done', index, durationMs: Math.round(options.nowMs() - startedAt) };
+      report = stepReport(step, 'done', index, options.nowMs() - startedAt);
     } catch (error) {
       failure = error instanceof Error ? error : new Error(String(error));
-      report = {
-        ...stepLabel(step),
-        status: 'failed',
-        index: null,
-        durationMs: Math.round(options.nowMs() - startedAt),
-      };
+      report = stepReport(step, 'failed', null, options.nowMs() - startedAt);
     }
     options.journal.ended(step, report);
     reports.push(report);
@@ -107,8 +98,8 @@ export async function runMembership(
   return { steps: reports, failure, given, warnings };
 }
 
-function stepLabel({ id, title }: PlannedStep): Pick<StepReport, 'id' | 'title'> {
-  return title === id ? { id } : { id, title };
+function stepReport({ id, title }: PlannedStep, status: StepReport['status'], index: number | null, ms: number) {
+  return { id, ...(title !== id && { title }), status, index, durationMs: Math.round(ms) };
 }
 
 function withAssignedId(step: PlannedStep, given: ReadonlyMap<MemberId, MemberId>): PlannedStep {
@@ -163,11 +154,6 @@ async function isNearlyCaughtUp(cluster: LiveCluster, id: MemberId, { timeoutMs 
   return member?.healthy === true && member.lag !== null && member.lag < CLOSE_ENTRIES;
 }
 
-interface MemberWait extends Clock {
-  readonly timeoutMs: number;
-  readonly progress?: (text: string) => void;
-}
-
 const ASK_MS = 2000;
 
 /**
@@ -180,7 +166,7 @@ const ASK_MS = 2000;
 export async function waitForMember(
   cluster: LiveCluster,
   id: MemberId,
-  options: MemberWait,
+  options: WaitOptions,
 ): Promise<{ list: MemberList; member: LiveMember; waitedMs: number }> {
   const { joinsByItself } = productNamed(cluster.kind).membership;
   const startedAt = options.nowMs();
@@ -207,12 +193,8 @@ export async function waitForMember(
     options.progress?.(seen);
     return null;
   };
-  const found = await waitUntil(check, {
-    timeoutMs: options.timeoutMs,
-    intervalMs: 100,
-    clock: options,
-    endsEarly: true,
-  });
+  const { timeoutMs } = options;
+  const found = await waitUntil(check, { timeoutMs, intervalMs: 100, clock: options, endsEarly: true });
   const waitedMs = Math.round(options.nowMs() - startedAt);
   if (found !== null) return { ...found, waitedMs };
   throw new UnreachableError(

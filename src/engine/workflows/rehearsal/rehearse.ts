@@ -19,7 +19,7 @@ import { findPlanWorkArea } from '../recover/apply/work-area.ts';
 import { OFFLINE_WORLD } from '../recover/apply/world.ts';
 import { memberOps } from '../recover/plan/data-directory.ts';
 import { whyRehearsedOffline } from '../recover/plan-product.ts';
-import { type Verification, verifyRecovery } from './verify.ts';
+import { NO_STATE, type Verification, verifyRecovery } from './verify.ts';
 
 export interface RehearseOptions extends RehearsalServerOptions {
   /** The source's data directory on this machine, which is only read. Defaults to the one in the plan. */
@@ -35,7 +35,7 @@ export interface RehearseOptions extends RehearsalServerOptions {
 
 type CopyChecks = Pick<Verification, 'checks' | 'stateHash' | 'revision' | 'compactRevision'>;
 
-const NOT_CHECKED: CopyChecks = { checks: [], stateHash: null, revision: null, compactRevision: null };
+const NOT_CHECKED: CopyChecks = { checks: [], ...NO_STATE };
 const VERIFY_MS = 60_000;
 /** Room for the files that the started server writes, in addition to the data. */
 const SPARE_BYTES = 128 * 1024 * 1024;

@@ -22,13 +22,13 @@ export interface RehearsedState {
   readonly compactRevision?: number | null;
 }
 
+/** The state that the members reported. */
+type FoundState = Required<RehearsedState>;
+
+export const NO_STATE: FoundState = { stateHash: null, revision: null, compactRevision: null };
+
 /** The result of the check, and the state that was found. */
-export interface CheckedState {
-  readonly check: CheckLine;
-  readonly hash: number | string | null;
-  readonly revision: number | null;
-  readonly compactRevision: number | null;
-}
+type CheckedState = FoundState & { readonly check: CheckLine };
 
 const NAME = 'state hash';
 
@@ -45,9 +45,7 @@ async function checkState(
   const revision = isRehearsed ? rehearsed.revision : plan.outcome.revision;
   const without = (ok: boolean | null, detail: string, more?: { isUnread: true }): CheckedState => ({
     check: { name: NAME, ok, detail, ...more },
-    hash: null,
-    revision: null,
-    compactRevision: null,
+    ...NO_STATE,
   });
   const unread = (detail: string): CheckedState => without(null, detail, { isUnread: true });
   if (list.leader === null) return without(null, 'state hash: not compared without a leader');
@@ -75,7 +73,7 @@ async function checkState(
   const compacted = (isRehearsed ? rehearsed : plan.outcome).compactRevision ?? null;
   return {
     check: { name: NAME, ...compareHashes(plan, hashes, first, { expected, compacted, isRehearsed }) },
-    hash: first.hash,
+    stateHash: first.hash,
     revision: first.revision,
     compactRevision: first.compactRevision ?? null,
   };
@@ -230,11 +228,7 @@ export interface VerifyOptions extends CheckOptions {
 }
 
 /** The report, and the state that was compared. */
-export interface Verification extends VerifyReport {
-  readonly stateHash: number | string | null;
-  readonly revision: number | null;
-  readonly compactRevision: number | null;
-}
+export type Verification = VerifyReport & FoundState;
 
 const CALL_MS = 5000;
 const CHECK_MS = 60_000;
@@ -257,12 +251,12 @@ export async function verifyRecovery(
   });
   const list = await waitForLeader(plan, cluster, timeoutMs, clock);
   const leader = leaderCheck(plan, list);
-  const state = await checkState(plan, cluster, list, options.rehearsed ?? null, left);
+  const { check: stateCheck, ...state } = await checkState(plan, cluster, list, options.rehearsed ?? null, left);
   const checks: CheckLine[] = [
     leader,
     votersCheck(plan, list, options.isIsolated === true),
     entriesCheck(plan, list),
-    state.check,
+    stateCheck,
     ...revisionChecks(plan, state.revision),
     await guarded('write', () =>
       leader.ok === false && list.leader !== null
@@ -285,9 +279,7 @@ export async function verifyRecovery(
     voters,
     failuresTolerated,
     durationMs: Math.round(clock.nowMs() - startedAt),
-    stateHash: state.hash,
-    revision: state.revision,
-    compactRevision: state.compactRevision,
+    ...state,
   };
 }
 
@@ -353,14 +345,9 @@ function leaderCheck({ outcome }: RecoveryPlan, list: MemberList): CheckLine {
 
 function entriesCheck({ outcome }: RecoveryPlan, { commitIndex }: MemberList): CheckLine {
   const planned = outcome.lastEntry.index;
-  const ok = commitIndex >= planned;
-  return {
-    name: 'entries',
-    ok,
-    detail: ok
-      ? `no entry missing, 1-${commitIndex}`
-      : `only entries up to ${commitIndex} are committed; the plan goes up to ${planned}`,
-  };
+  const name = 'entries';
+  if (commitIndex >= planned) return { name, ok: true, detail: `no entry missing, 1-${commitIndex}` };
+  return { name, ok: false, detail: `only entries up to ${commitIndex} are committed; the plan goes up to ${planned}` };
 }
 
 /** A server that was started on other data, such as the backup, has the old revision. */
@@ -437,13 +424,8 @@ async function fencesCheck(
       ok: false,
       detail: `${none}, but ${accepted.map(({ fence }) => fence.member).join(', ')} would be accepted under the old id`,
     };
-  return {
-    name,
-    ok: true,
-    detail: tried.every((each) => each.isRefused === true)
-      ? `${none}, ${fences.length === 1 ? 'its id is' : 'their ids are'} refused`
-      : none,
-  };
+  if (!tried.every((each) => each.isRefused === true)) return { name, ok: true, detail: none };
+  return { name, ok: true, detail: `${none}, ${fences.length === 1 ? 'its id is' : 'their ids are'} refused` };
 }
 
 /** Writes a new key, reads it back and deletes it. */
@@ -463,12 +445,11 @@ async function writeCheck(plan: RecoveryPlan, cluster: LiveCluster, left: () => 
   const { found } = await kv.get(key, { level: { kind: 'linearizable' }, ...left() });
   const isRead = found !== null && Buffer.from(found.value).equals(value);
   await kv.delete(key, left());
+  if (isRead) return { name, ok: true, detail: 'write accepted and read back' };
   return {
     name,
-    ok: isRead,
-    detail: isRead
-      ? 'write accepted and read back'
-      : `a write was accepted, but ${found === null ? 'nothing' : 'something else'} was read back`,
+    ok: false,
+    detail: `a write was accepted, but ${found === null ? 'nothing' : 'something else'} was read back`,
   };
 }
 

@@ -1,17 +1,11 @@
 import { mdBlock, mdCode, mdTable, mdText } from '../../model/markdown-text.ts';
 import { calledIn, type RecoveryPlan, shortPlanId } from '../../model/plan.ts';
-import { renderMarkdown } from './markdown.ts';
 import { recoveryBlanks, recoverySteps } from './recovery-steps.ts';
 import type { Runbook } from './runbook.ts';
 import type { RunbookWords } from './words.ts';
 import { undoCommand } from '../recover/commands.ts';
 import { formatCommand } from '../../model/command.ts';
 import { quorumOf } from '../../raft/core/types.ts';
-
-/** Renders the runbook of a recovery plan as Markdown. */
-export function renderRunbook(plan: RecoveryPlan, words: RunbookWords): string {
-  return renderMarkdown(recoveryRunbook(plan, words));
-}
 
 /** The steps of a recovery in order, gates in between, when not to act, and the way back. */
 export function recoveryRunbook(plan: RecoveryPlan, words: RunbookWords): Runbook {

@@ -5,8 +5,8 @@ import type { MembershipPlan } from '../membership/plan.ts';
 import { fileNameFor } from '../../model/file-names.ts';
 import { mdBlock, mdCode, mdTable, mdText } from '../../model/markdown-text.ts';
 import { joinCaution, retireWords } from '../../model/old-members.ts';
-import type { Blank, Runbook, RunbookStep } from './runbook.ts';
-import { CATCH_UP, type LiveWords, saveStep, startedBy, WITH_CATCH_UP } from './words.ts';
+import type { Runbook, RunbookStep } from './runbook.ts';
+import { CATCH_UP, type LiveWords, type RunbookWords, saveStep, startedBy, WITH_CATCH_UP } from './words.ts';
 import { command, commandText, formatCommand, withFlags } from '../../model/command.ts';
 
 /** The replacement of a member, planned from the current state of the cluster. */
@@ -22,11 +22,7 @@ export interface Replacement {
   readonly start: readonly string[];
 }
 
-interface Words extends LiveWords {
-  /** What `connection` leaves to the operator. */
-  readonly blanks?: readonly Blank[];
-  readonly start?: string | undefined;
-}
+type Words = LiveWords & Pick<RunbookWords, 'blanks' | 'start'>;
 
 /** Builds the runbook for a replacement, with the real names, ids and addresses in its commands. */
 export function replaceRunbook(replacement: Replacement, words: Words): Runbook {

@@ -1,7 +1,7 @@
 import { CheckFailedError, DeclinedError, RefusedError, UnreachableError } from '../../errors.ts';
 import { showDuration } from '../../model/measure-words.ts';
 import { outputTail, readOutputTail, runOnce, readCommandState } from '../steps/command-once.ts';
-import { runShell, type ShellResult } from '../../system/process.ts';
+import { runShell } from '../../system/process.ts';
 import { waitUntil } from '../../system/wait.ts';
 import type { FileStep, RunbookFile } from './runbook-file.ts';
 import { stepDigest, isOver, commandKey, type RunbookEvent, type RunbookJournal } from './runbook-journal.ts';
@@ -119,14 +119,7 @@ async function takeCommand(step: FileStep, command: string, key: string, run: Ru
   const timeoutMs = step.timeout ?? COMMAND_MS;
   run.command(command);
   journal.add({ event: 'started', step: id, command, key });
-  const end = await runOnce({
-    command,
-    env: { ...run.env, ...run.values },
-    cwd: run.directory,
-    file,
-    timeoutMs,
-    onOutput: run.output,
-  });
+  const end = await runOnce({ command, ...shellOptions(run), file, timeoutMs, onOutput: run.output });
   if (end.state === 'running')
     throw new UnreachableError(
       `${id}: the command is still running after ${showDuration(timeoutMs)}`,
@@ -158,10 +151,11 @@ function failed({ id, otherwise = 'see what it printed' }: FileStep, how: string
   );
 }
 
+/** Checks change nothing, and can therefore be interrupted. */
 async function check(step: FileStep, commands: readonly string[], run: RunbookRun): Promise<void> {
   for (const command of commands) {
     run.command(command);
-    const { code, output } = await runCheck(command, step.timeout ?? CHECK_MS, run);
+    const { code, output } = await runShell(command, { ...shellOptions(run), timeoutMs: step.timeout ?? CHECK_MS });
     run.output(output);
     if (code !== 0)
       throw failed(
@@ -179,7 +173,7 @@ async function waitFor(step: FileStep, wait: string, run: RunbookRun): Promise<v
   run.command(command);
   let firstLine = '';
   const succeeds = async (leftMs: number): Promise<boolean> => {
-    const { code, output } = await runCheck(waitCommand(command), leftMs, run);
+    const { code, output } = await runShell(waitCommand(command), { ...shellOptions(run), timeoutMs: leftMs });
     firstLine = output.trim().split('\n')[0] || firstLine;
     if (code === 0) run.output(output);
     else run.progress(`waiting: ${firstLine}`);
@@ -192,7 +186,7 @@ async function waitFor(step: FileStep, wait: string, run: RunbookRun): Promise<v
   );
 }
 
-/** Runs a command that changes nothing, and can therefore be interrupted. */
-function runCheck(command: string, timeoutMs: number, run: RunbookRun): Promise<ShellResult> {
-  return runShell(command, { env: { ...run.env, ...run.values }, cwd: run.directory, timeoutMs });
+/** The environment and the working directory of every command. */
+function shellOptions({ env, values, directory }: RunbookRun): { env: Record<string, string>; cwd: string } {
+  return { env: { ...env, ...values }, cwd: directory };
 }

@@ -50,12 +50,8 @@ export function saveStep(name: string, words: LiveWords): RunbookStep {
 }
 
 /** How the commands of a recovery runbook name the plan and the cluster. */
-export interface RunbookWords {
+export interface RunbookWords extends Omit<LiveWords, 'connection'> {
   plan: PlanName;
-  /** What `--confirm` takes. */
-  confirm: string;
-  /** Part of the names of its files, as in {@link LiveWords}. */
-  made: string;
   /** The flags that reach the recovered cluster. Null if this tool cannot query that kind of cluster. */
   connection: ConnectionFlags | null;
   /** The operator's command that starts a member. If absent, members are started by hand. */

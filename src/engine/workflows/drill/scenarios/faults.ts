@@ -5,7 +5,8 @@ import { longestPause, type Recorder } from '../timeline.ts';
 import type { LabStage } from '../stage/lab-stage.ts';
 import { sleep } from '../../../system/wait.ts';
 import { type LinkFault, NO_FAULT } from '../../lab/faults.ts';
-import type { Link, Order } from '../../lab/orders.ts';
+import type { LabMemberStatus, Link, Order } from '../../lab/orders.ts';
+import { allLinks } from '../../lab/partition.ts';
 import { pickOne } from '../traffic.ts';
 
 /** An injected fault and the members that it affected. */
@@ -21,10 +22,7 @@ const LEAST_CUT_MS = 5000;
 const LOOKED_AT_MS = 600;
 
 /** The leader and its term at one moment. */
-export interface Leading {
-  readonly id: string;
-  readonly term: number | null;
-}
+export type Leading = Pick<LabMemberStatus, 'id' | 'term'>;
 
 /** Checks from the samples that an isolated leader stepped down, and that a follower's clock caused no election. */
 export function checkLeadership(
@@ -101,7 +99,8 @@ class FaultBoard {
     const atMs = this.stage.recorder.fault(what);
     this.stage.options.history.fault(fault.kind, what, 'start');
     try {
-      await this.begin(entry);
+      const signal = SIGNALS[fault.kind];
+      await (signal === undefined ? this.set() : this.signal(members, signal));
       await this.hold(entry);
     } finally {
       this.active.delete(entry);
@@ -120,11 +119,6 @@ class FaultBoard {
     if (fault.target === 'leader') return [leader];
     const others = members.filter((id) => id !== leader);
     return fault.target === 'followers' ? others : [pickOne(others, options.random)];
-  }
-
-  private async begin({ fault, members }: Active): Promise<void> {
-    const signal = SIGNALS[fault.kind];
-    await (signal === undefined ? this.set() : this.signal(members, signal));
   }
 
   private async signal(members: readonly string[], signal: Signal): Promise<void> {
@@ -167,15 +161,10 @@ class FaultBoard {
   /** Sends the current faults of every link and member to the lab. */
   private async set(): Promise<void> {
     const byFault = new Map<string, { fault: LinkFault; links: Link[] }>();
-    for (const from of this.stage.members) {
-      for (const to of this.stage.members) {
-        if (from === to) continue;
-        const fault = this.linkFault(from, to);
-        const key = JSON.stringify(fault);
-        const entry = byFault.get(key) ?? { fault, links: [] };
-        entry.links.push({ from, to });
-        byFault.set(key, entry);
-      }
+    for (const link of allLinks(this.stage.members)) {
+      const fault = this.linkFault(link.from, link.to);
+      const key = JSON.stringify(fault);
+      byFault.set(key, { fault, links: [...(byFault.get(key)?.links ?? []), link] });
     }
     for (const { fault, links } of byFault.values()) await this.stage.order({ kind: 'links', links, fault });
     for (const id of this.stage.members) await this.stage.order({ kind: 'faults', id, faults: this.memberFaults(id) });

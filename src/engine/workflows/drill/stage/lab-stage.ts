@@ -6,6 +6,7 @@ import { OFFLINE_WORLD } from '../../recover/apply/world.ts';
 import { giveOrder, labDown } from '../../lab/control.ts';
 import { isLabRunning, labConnection, type LabConnection, labPaths, readLabFile } from '../../lab/lab-file.ts';
 import type { LabMemberStatus, LabStatus, Order } from '../../lab/orders.ts';
+import { allLinks } from '../../lab/partition.ts';
 import { labUp } from '../../lab/up.ts';
 import { type KvPort, DRILL_PREFIX, parseMarks } from '../traffic.ts';
 import { DrillStage } from './drill-stage.ts';
@@ -197,9 +198,7 @@ export class LabStage extends DrillStage {
 
   /** Cuts all links between these members and the others. Returns the time, which becomes the timeline's origin. */
   async cut(apart: readonly string[], label: string, what = label): Promise<number> {
-    const links = this.members.flatMap((from) =>
-      this.members.flatMap((to) => (apart.includes(from) === apart.includes(to) ? [] : [{ from, to }])),
-    );
+    const links = allLinks(this.members).filter(({ from, to }) => apart.includes(from) !== apart.includes(to));
     const atMs = this.recorder.setZero(this.recorder.fault(label), what);
     this.options.history.fault('partition', label, 'start');
     await this.order({ kind: 'links', links, fault: { mode: 'cut' } });

@@ -180,8 +180,7 @@ export abstract class ClusterStage {
 
   /** Picks a random voter that is not in `others`. */
   pickVoterExcept(others: readonly string[]): string {
-    const left = this.members.filter((id) => this.voting.has(id) && !others.includes(id));
-    return pickOne(left, this.options.random);
+    return this.pickMemberExcept([...others, ...this.members.filter((id) => !this.voting.has(id))]);
   }
 
   /** Picks a random member that is not in `others`. */
@@ -221,7 +220,7 @@ export abstract class ClusterStage {
    * @throws {TooLateError}
    * @throws {InterruptedError} When the operator ends the run.
    */
-  async until<T>(what: string, check: () => Polled<T> | Promise<Polled<T>>, timeoutMs = 20_000): Promise<T> {
+  async until<T>(what: string, check: Poll<T>, timeoutMs = 20_000): Promise<T> {
     let problem = '';
     const attempt = async (): Promise<Polled<T>> => {
       this.checkSignal();
@@ -239,18 +238,14 @@ export abstract class ClusterStage {
   }
 
   /** Waits for a condition that the scenario's fault depends on. @throws {CouldNotRunError} When it is not met. */
-  async waitForPrecondition<T>(what: string, check: () => Polled<T> | Promise<Polled<T>>): Promise<T> {
+  async waitForPrecondition<T>(what: string, check: Poll<T>): Promise<T> {
     return this.until(what, check, PRECONDITION_MS).catch((error: unknown) => {
       throw error instanceof TooLateError ? new CouldNotRunError(error.message, { cause: error }) : error;
     });
   }
 
   /** Returns whether the condition is met within the timeout. */
-  async becomesTrue(
-    what: string,
-    check: () => Polled<true> | Promise<Polled<true>>,
-    timeoutMs?: number,
-  ): Promise<boolean> {
+  async becomesTrue(what: string, check: Poll<true>, timeoutMs?: number): Promise<boolean> {
     return this.until(what, check, timeoutMs).catch((error: unknown) => {
       if (error instanceof TooLateError) return false;
       throw error;
@@ -265,8 +260,7 @@ export abstract class ClusterStage {
 
   /** The progress message that is shown when the operator ends the run. */
   describeShutdown(): string {
-    const { length } = this.members;
-    return `stopping ${counted(length, 'member')} ...`;
+    return `stopping ${counted(this.members.length, 'member')} ...`;
   }
 
   /** Stops the clients and the members. The directory is kept. */
@@ -282,10 +276,7 @@ export abstract class ClusterStage {
   }
 
   /** Finds the leader with the highest term, and counts the voters that follow it. */
-  private leadership(statuses: readonly MemberStatus[]): {
-    readonly leader: string | null;
-    readonly followers: number;
-  } {
+  private leadership(statuses: readonly MemberStatus[]): { leader: string | null; followers: number } {
     const leading = statuses.filter(({ id, role }) => role === 'leader' && this.members.includes(id));
     const leader = leading.sort((a, b) => (b.term ?? 0) - (a.term ?? 0))[0]?.id ?? null;
     const followers = statuses.filter((member) => member.leader === leader && this.voting.has(member.id));
@@ -323,6 +314,7 @@ export abstract class ClusterStage {
 
 /** The result of a poll. Null or false means that the condition is not met yet. */
 type Polled<T> = T | null | false;
+type Poll<T> = () => Polled<T> | Promise<Polled<T>>;
 
 /** Explains why a run with so little traffic is void, and what to do about it. */
 function tooFew(rate: number, needed: number): string {

@@ -59,14 +59,10 @@ export class StagingStage extends ClusterStage {
   ) {
     super(options);
     const { cluster, list, routes, journal, runId, plan } = staging;
-    this.kind = cluster.kind;
-    this.hasKeys = writesKeys(cluster.kind);
-    this.keys = new StagingKeys(routes, journal, {
-      kind: cluster.kind,
-      clusterId: list.clusterId,
-      runId,
-      prefix: plan.prefix,
-    });
+    const { kind } = cluster;
+    this.kind = kind;
+    this.hasKeys = writesKeys(kind);
+    this.keys = new StagingKeys(routes, journal, { kind, clusterId: list.clusterId, runId, prefix: plan.prefix });
     this.members = list.members.map(({ id }) => nameOf(list, id));
     this.voting = new Set(list.members.flatMap(({ id, role }) => (role === 'voter' ? [nameOf(list, id)] : [])));
   }
@@ -86,8 +82,7 @@ export class StagingStage extends ClusterStage {
 
   /** @throws {CouldNotRunError} When the operator's command did not stop them, or no endpoint answers any more. */
   override async waitUntilDown(ids: readonly string[]): Promise<void> {
-    const seen = super.waitUntilDown(ids, GONE_MS).then(() => ids.forEach((id) => this.wereGone.add(id)));
-    await seen.catch(async (error: unknown) => {
+    await super.waitUntilDown(ids, GONE_MS).catch(async (error: unknown) => {
       if (!(error instanceof TooLateError)) throw error;
       const names = ids.join(', ');
       const isSilent = await this.statuses().then(
@@ -101,6 +96,7 @@ export class StagingStage extends ClusterStage {
       const still = `${names} still ${ids.length === 1 ? 'runs' : 'run'} ${GONE_MS / 1000} s later`;
       throw new CouldNotRunError(`the stop command for ${names} ended with 0, but ${still}`, { cause: error });
     });
+    for (const id of ids) this.wereGone.add(id);
   }
 
   /**
