@@ -10,7 +10,6 @@ import { LmdbKvStore } from '../../src/engine/raft/adapters/lmdb-kv-store.ts';
 import { NodeDisk } from '../../src/engine/raft/adapters/node-disk.ts';
 import { systemClock, systemRng } from '../../src/engine/raft/adapters/system-clock.ts';
 import { FAST } from '../../src/engine/raft/core/settings.ts';
-import { KvMachine } from '../../src/engine/raft/machines/kv/kv-program.ts';
 import { encodeKvCommand } from '../../src/engine/raft/native/kv-command.ts';
 import type { Envelope, Transport } from '../../src/engine/raft/ports/transport.ts';
 import { RaftNode } from '../../src/engine/raft/runtime/node.ts';
@@ -18,6 +17,7 @@ import { initialise } from '../../src/engine/raft/storage/initialise.ts';
 import { LogStorage } from '../../src/engine/raft/storage/log-storage.ts';
 import { SnapshotFileStore } from '../../src/engine/raft/storage/snapshot-files.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
+import { KvMachine } from '../helpers/kv-machine.ts';
 
 const { values } = parseArgs({
   options: {

@@ -3,7 +3,8 @@ import net from 'node:net';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import * as wire from '../../src/engine/products/etcd/generated/raft_inspector/etcd/v3/etcd.ts';
 import { type EtcdMethod, METHODS } from '../../src/engine/products/etcd/live/methods.ts';
-import { toBuffer, toPlain } from '../../src/engine/raft/adapters/grpc/bytes.ts';
+import { toPlain } from '../../src/engine/raft/adapters/grpc/bytes.ts';
+import { asBuffer } from '../../src/engine/raft/native/counter.ts';
 
 /** What a member of the stand-in says of itself at `GET /version`. */
 interface Versions {
@@ -93,7 +94,7 @@ export class EtcdStandIn {
         responseStream: false,
         requestSerialize: (bytes: Buffer) => bytes,
         requestDeserialize: (bytes: Buffer) => method.request.decode(toPlain(bytes)),
-        responseSerialize: (message: Response) => toBuffer(method.response.encode(message).finish()),
+        responseSerialize: (message: Response) => asBuffer(method.response.encode(message).finish()),
         responseDeserialize: (bytes: Buffer) => bytes,
       };
       server.addService(

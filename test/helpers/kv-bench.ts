@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import { KvMachine } from '../../src/engine/raft/machines/kv/kv-program.ts';
 import {
   decodeKvResult,
   encodeKvCommand,
@@ -8,6 +7,7 @@ import {
 } from '../../src/engine/raft/native/kv-command.ts';
 import { decodeKvAnswer, encodeKvQuery, type KvPair } from '../../src/engine/raft/native/kv-query.ts';
 import { MemoryKvStore } from './memory-kv-store.ts';
+import { KvMachine } from './kv-machine.ts';
 
 export const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 export const text = (value: Uint8Array): string => new TextDecoder().decode(value);

@@ -1,4 +1,3 @@
-import { KvMachine, type KvMachineOptions } from '../../src/engine/raft/machines/kv/kv-program.ts';
 import { FAST, type Settings } from '../../src/engine/raft/core/settings.ts';
 import { NEWEST_FEATURE_LEVEL, type Configuration } from '../../src/engine/raft/core/configuration.ts';
 import { VirtualTime, HostClock } from './virtual-time.ts';
@@ -15,6 +14,7 @@ import { LogStorage } from '../../src/engine/raft/storage/log-storage.ts';
 import { SnapshotFileStore } from '../../src/engine/raft/storage/snapshot-files.ts';
 import { MemoryDisk } from './memory-disk.ts';
 import { MemoryKvStore } from './memory-kv-store.ts';
+import { KvMachine, type KvMachineOptions } from './kv-machine.ts';
 
 /** A store whose commits take time, and can be made to fail. What is under way when the process dies is lost. */
 export class SlowKvStore implements KvStore {

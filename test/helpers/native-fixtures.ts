@@ -2,12 +2,12 @@
 // the engine's own storage and state machine; then one of them damaged by hand.
 import fs from 'node:fs';
 import path from 'node:path';
-import { memorySource } from '../../src/engine/raft/native/pages/byte-source.ts';
 import { openLmdb } from '../../src/engine/raft/native/pages/lmdb-file.ts';
 import { ownerOf } from '../../src/engine/raft/native/session-call.ts';
 import { identityOf, NativeWriter, threeMembers } from './native-writer.ts';
 import type { Keyring } from '../../src/engine/raft/native/keyring.ts';
 import { sampleKeys } from './sample-keys.ts';
+import { memorySource } from './memory-source.ts';
 
 /** What each member of `v1-healthy` acknowledged: entries of term 2, and the commit index it knew. */
 const PROGRESS = [

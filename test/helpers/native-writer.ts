@@ -5,7 +5,6 @@ import { NodeDisk } from '../../src/engine/raft/adapters/node-disk.ts';
 import type { Configuration } from '../../src/engine/raft/core/configuration.ts';
 import { encodeConfiguration } from '../../src/engine/raft/core/configuration.ts';
 import type { Entry, HardState } from '../../src/engine/raft/core/entry.ts';
-import { KvMachine } from '../../src/engine/raft/machines/kv/kv-program.ts';
 import { encodeKvCommand } from '../../src/engine/raft/native/kv-command.ts';
 import { encodeSessionCall } from '../../src/engine/raft/native/session-call.ts';
 import type { SessionCall } from '../../src/engine/raft/ports/session.ts';
@@ -19,6 +18,7 @@ import { WriteAheadStore } from '../../src/engine/raft/storage/write-ahead-store
 import { beginWriteAhead } from './write-ahead.ts';
 import { NO_KEYS } from '../../src/engine/raft/native/keyring.ts';
 import { encryptedState } from '../../src/engine/raft/storage/encrypted-state.ts';
+import { KvMachine } from './kv-machine.ts';
 
 export function threeMembers(ids: readonly string[] = ['n1', 'n2', 'n3']): Configuration {
   return {

@@ -1,7 +1,6 @@
 import type { Configuration } from '../../src/engine/raft/core/configuration.ts';
 import type { Settings } from '../../src/engine/raft/core/settings.ts';
 import type { Role, RaftState } from '../../src/engine/raft/core/state.ts';
-import { KvMachine } from '../../src/engine/raft/machines/kv/kv-program.ts';
 import { decodeKvAnswer, encodeKvQuery } from '../../src/engine/raft/native/kv-query.ts';
 import { SNAPSHOT_DIRECTORY } from '../../src/engine/raft/native/layout.ts';
 import { SNAPSHOT_SUFFIX } from '../../src/engine/raft/native/snapshot-layout.ts';
@@ -24,6 +23,7 @@ import { SimProcess, type CrashPoint } from './sim-process.ts';
 import { isSimulated } from './simulated-fault.ts';
 import { StepCounts } from './step-counts.ts';
 import type { World } from './world.ts';
+import { KvMachine } from '../helpers/kv-machine.ts';
 
 /** What is the same for every member of a run. */
 export interface HostSettings {

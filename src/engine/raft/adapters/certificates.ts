@@ -1,6 +1,6 @@
 import { webcrypto } from 'node:crypto';
 import type * as X509 from '@peculiar/x509';
-import { formatIdentityUri } from './grpc/credentials.ts';
+import { formatIdentityUri, type Identity } from './grpc/credentials.ts';
 import { provideMetadataReflection } from './metadata-reflection.ts';
 
 /** A certificate and its private key, as PEM. The caller must write the key atomically and with mode 0600. */
@@ -57,14 +57,8 @@ export async function issueMember(
   member: { clusterId: string; memberId: string; hosts?: readonly string[] },
   validity: Validity = {},
 ): Promise<IssuedCertificate> {
-  return await issue(
-    authority,
-    formatIdentityUri({ clusterId: member.clusterId, kind: 'member', name: member.memberId }),
-    member.memberId,
-    member.hosts ?? [],
-    'member',
-    validity,
-  );
+  const { clusterId, memberId, hosts = [] } = member;
+  return await issue(authority, { clusterId, kind: 'member', name: memberId }, hosts, validity);
 }
 
 /** Issues a client's certificate, which cannot be used by a server. */
@@ -73,24 +67,16 @@ export async function issueClient(
   client: { clusterId: string; name: string },
   validity: Validity = {},
 ): Promise<IssuedCertificate> {
-  return await issue(
-    authority,
-    formatIdentityUri({ clusterId: client.clusterId, kind: 'client', name: client.name }),
-    client.name,
-    [],
-    'client',
-    validity,
-  );
+  return await issue(authority, { ...client, kind: 'client' }, [], validity);
 }
 
 async function issue(
   authority: IssuedCertificate,
-  uri: string,
-  name: string,
+  identity: Identity,
   hosts: readonly string[],
-  kind: 'member' | 'client',
   validity: Validity,
 ): Promise<IssuedCertificate> {
+  const uri = formatIdentityUri(identity);
   const x509 = await library();
   const parent = new x509.X509Certificate(authority.certificatePem);
   const signingKey = await webcrypto.subtle.importKey(
@@ -101,13 +87,11 @@ async function issue(
     ['sign'],
   );
   const keys = await newKeys();
-  const usages =
-    kind === 'member'
-      ? [x509.ExtendedKeyUsage.serverAuth, x509.ExtendedKeyUsage.clientAuth]
-      : [x509.ExtendedKeyUsage.clientAuth];
+  const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;
+  const usages = identity.kind === 'member' ? [serverAuth, clientAuth] : [clientAuth];
   const certificate = await x509.X509CertificateGenerator.create({
     serialNumber: serialNumber(),
-    subject: [{ CN: [name] }],
+    subject: [{ CN: [identity.name] }],
     issuer: parent.subject,
     ...lifetime(validity, 825),
     signingAlgorithm: CURVE,

@@ -35,7 +35,7 @@ export class DataLock {
       since: new Date().toISOString(),
     };
     const text = encodeLockRecord(record);
-    writeDurably(own, text);
+    fs.writeFileSync(own, text, { mode: 0o644, flush: true });
     try {
       for (let attempt = 0; attempt < 3; attempt += 1) {
         if (link(own, file)) return new DataLock(file, text);
@@ -91,7 +91,7 @@ function link(from: string, to: string): boolean {
 /** `record` is null if the file is not a lock record, which only a crash of the host can cause. */
 function readLock(file: string): { text: string; record: LockRecord | null } | null {
   try {
-    const bytes = readStart(file);
+    const bytes = readStart(file, MAX_LOCK_BYTES + 1);
     return { text: bytes.toString('latin1'), record: parseOrNull(bytes) };
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
@@ -99,10 +99,11 @@ function readLock(file: string): { text: string; record: LockRecord | null } | n
   }
 }
 
-function readStart(file: string): Buffer {
+/** Reads the beginning of a file, without waiting if it is a FIFO. */
+export function readStart(file: string, maxBytes: number): Buffer {
   const fd = fs.openSync(file, fs.constants.O_RDONLY | fs.constants.O_NONBLOCK);
   try {
-    const bytes = Buffer.alloc(MAX_LOCK_BYTES + 1);
+    const bytes = Buffer.alloc(maxBytes);
     return bytes.subarray(0, fs.readSync(fd, bytes, 0, bytes.length, 0));
   } finally {
     fs.closeSync(fd);
@@ -115,16 +116,6 @@ function parseOrNull(bytes: Uint8Array): LockRecord | null {
   } catch (error) {
     if (error instanceof RangeError) return null;
     throw error;
-  }
-}
-
-function writeDurably(file: string, text: string): void {
-  const fd = fs.openSync(file, 'w', 0o644);
-  try {
-    fs.writeSync(fd, text);
-    fs.fsyncSync(fd);
-  } finally {
-    fs.closeSync(fd);
   }
 }
 

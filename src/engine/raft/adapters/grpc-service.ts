@@ -9,8 +9,7 @@ import type {
 } from '@grpc/grpc-js';
 import { CallError, type NodeApi } from '../ports/node-api.ts';
 import type * as wire from './generated/raft_inspector/v1/client.ts';
-import type { ReadSnapshotResponse } from './generated/raft_inspector/v1/client.ts';
-import { toBuffer, toPlain } from './grpc/bytes.ts';
+import { toPlain } from './grpc/bytes.ts';
 import { CallGuard, type CallGuardOptions, type Permit } from './grpc/call-guard.ts';
 import { CallStream, type StreamedCalls } from './grpc/call-stream.ts';
 import { decodeChange, encodeStatus, decodeLevel } from './grpc/client-codec.ts';
@@ -18,6 +17,7 @@ import { METHODS, type ClientMethod } from './grpc/client-methods.ts';
 import { toStatus } from './grpc/failure.ts';
 import { LIMITS } from './grpc/limits.ts';
 import { crc32c } from '../native/crc32c.ts';
+import { asBuffer } from '../native/counter.ts';
 
 /** The number of events that may wait for a slow watcher. Beyond it the watch ends, and the client resumes it. */
 const MAX_WATCH_BACKLOG = 1_024;
@@ -116,33 +116,24 @@ export class GrpcService {
     effect: 'none' | 'possible',
     answer: (api: NodeApi, request: Request, permit: Permit) => Promise<Response>,
   ): (call: ServerUnaryCall<Buffer, Response>, callback: sendUnaryData<Response>) => void {
+    const lineage = method === (METHODS.getStatus as unknown) ? 'may-be-first' : 'must-name';
+    const serve = async (call: ServerUnaryCall<Buffer, Response>): Promise<Response> => {
+      const api = this.running();
+      const request = decodeRequest(method, call.request);
+      const permit = this.guard.admit(call, request.header, lineage);
+      try {
+        return await this.guard.byDeadline(answer(api, request, permit), permit.timeoutMs, effect);
+      } finally {
+        permit.release();
+      }
+    };
     return (call, callback) =>
       this.guard.afterToken(call, () => {
-        this.answered(call, method, effect, answer).then(
+        serve(call).then(
           (response) => callback(null, response),
           (error: unknown) => callback(toStatus(error)),
         );
       });
-  }
-
-  private async answered<Request extends { header: Header }, Response>(
-    call: ServerUnaryCall<Buffer, Response>,
-    method: ClientMethod<Request, Response>,
-    effect: 'none' | 'possible',
-    answer: (api: NodeApi, request: Request, permit: Permit) => Promise<Response>,
-  ): Promise<Response> {
-    const api = this.running();
-    const request = decodeRequest(method, call.request);
-    const permit = this.guard.admit(
-      call,
-      request.header,
-      method === (METHODS.getStatus as unknown) ? 'may-be-first' : 'must-name',
-    );
-    try {
-      return await this.guard.byDeadline(answer(api, request, permit), permit.timeoutMs, effect);
-    } finally {
-      permit.release();
-    }
   }
 
   private watch(call: ServerWritableStream<Buffer, wire.WatchResponse>): void {
@@ -234,14 +225,14 @@ function methodDefinition(method: ClientMethod<unknown, unknown>): ServiceDefini
     responseStream: method.streams !== 'none',
     requestSerialize: (bytes: Buffer) => bytes,
     requestDeserialize: (bytes: Buffer) => bytes, // decoded where a failure can be told as what it is
-    responseSerialize: (message: unknown) => toBuffer(method.response.encode(message).finish()),
+    responseSerialize: (message: unknown) => asBuffer(method.response.encode(message).finish()),
     responseDeserialize: (bytes: Buffer) => method.response.decode(toPlain(bytes)),
   };
 }
 
 /** Sends a file in pieces of `pieceBytes`, no faster than the client reads them, until the call ends. */
 async function sendSnapshot(
-  call: ServerWritableStream<Buffer, ReadSnapshotResponse>,
+  call: ServerWritableStream<Buffer, wire.ReadSnapshotResponse>,
   content: AsyncIterable<Uint8Array>,
   pieceBytes: number,
 ): Promise<void> {

@@ -8,29 +8,25 @@ import {
 import { type NodeApi, CallError } from '../ports/node-api.ts';
 import type { MemberId } from '../core/types.ts';
 import { PROTOCOL_VERSION, type Envelope, type Lane, type Transport, laneOf } from '../ports/transport.ts';
-import type { MayCall } from '../ports/caller.ts';
-import type { Tokens } from '../ports/tokens.ts';
 import { GrpcService } from './grpc-service.ts';
-import { certificateEndsMs, contextOf, securityOf, type TlsMaterial, identityOf } from './grpc/credentials.ts';
+import { certificateEndsMs, contextOf, securityOf, type TlsMaterial } from './grpc/credentials.ts';
 import { type Dialer, buildIntroduction } from './grpc/dialer.ts';
 import { type Founders, NO_FOUNDERS, compareFounders, SUSPECT_FOUNDERS } from './grpc/founders.ts';
 import { SERVER_OPTIONS } from './grpc/limits.ts';
 import { Listener, type RefusalObserver } from './grpc/listener.ts';
 import { NO_LINEAGE, type OwnLineage, findMismatch } from './grpc/peer-match.ts';
-import { OutgoingLane, DELIVER_PATH } from './grpc/lane.ts';
+import { OutgoingLane, DELIVER_PATH, type LaneOptions } from './grpc/lane.ts';
 import { DeliverResponse } from './generated/raft_inspector/v1/peer.ts';
-import { toBuffer } from './grpc/bytes.ts';
 import { toStatus } from './grpc/failure.ts';
 import { decodeFrame, type Frame } from './grpc/peer-codec.ts';
+import { type CallRules, certifiedCaller, wrongVersion } from './grpc/call-guard.ts';
+import { asBuffer } from '../native/counter.ts';
 
 const LANES: readonly Lane[] = ['control', 'append', 'snapshot'];
 
 export type { TlsMaterial } from './grpc/credentials.ts';
 
-export interface GrpcTransportOptions {
-  readonly clusterId: string;
-  readonly generation: number;
-  readonly memberId: MemberId;
+export interface GrpcTransportOptions extends CallRules {
   readonly maxFeatureLevel: number;
   /** The address to listen on. With port 0 the system picks a port. */
   readonly host: string;
@@ -43,8 +39,6 @@ export interface GrpcTransportOptions {
   readonly machine?: string;
   /** By default, the member's lineage has no id. */
   readonly lineage?: OwnLineage;
-  /** Reported in the status. */
-  readonly sharedSettings?: Readonly<Record<string, string>>;
   /** Mutual TLS. Exactly one of `tls` and `insecureLoopback` is given. */
   readonly tls?: TlsMaterial;
   /** Plain text: refuses to listen on, accept from, or dial anything but loopback. */
@@ -53,12 +47,8 @@ export interface GrpcTransportOptions {
   readonly dial?: (id: MemberId, address: string) => string;
   /** The limit of concurrent client calls. Further calls are refused as overloaded. The default is 4096. */
   readonly maxClientCalls?: number;
-  readonly mayCall?: MayCall | undefined;
-  readonly tokens?: Tokens | undefined;
   /** Reported in the status, because a new member should encrypt its data too. */
   readonly isEncrypted?: boolean;
-  /** Larger commands are refused before the member sees them. */
-  readonly maxCommandBytes?: number;
   /** A connection to a member that is not a peer closes after being idle for this long. The default is 10 s. */
   readonly guestIdleMs?: number;
   readonly observer?: TransportObserver;
@@ -130,17 +120,11 @@ export class GrpcTransport implements Transport {
     this.certificateEndsMs = options.tls && certificateEndsMs(options.tls);
     this.service = new GrpcService(
       {
-        clusterId: options.clusterId,
-        generation: options.generation,
+        ...options,
         founders: options.founders?.isNoted === true ? options.founders.digest : '',
         lineageId: () => this.dialer.lineage.id,
-        sharedSettings: options.sharedSettings,
-        memberId: options.memberId,
         security: security.kind,
         maxCalls: options.maxClientCalls ?? 4_096,
-        mayCall: options.mayCall,
-        tokens: options.tokens,
-        maxCommandBytes: options.maxCommandBytes,
         refused: (rule, from) => this.refused(rule, from),
       },
       () => ({ certificateEndsMs: this.certificateEndsMs, isEncrypted: options.isEncrypted }),
@@ -289,12 +273,8 @@ export class GrpcTransport implements Transport {
   }
 }
 
-interface PeerOptions {
-  readonly peer: { readonly id: string; readonly address: string };
-  readonly dialer: Dialer;
-  readonly sentFrame: () => void;
+interface PeerOptions extends Pick<LaneOptions, 'peer' | 'dialer' | 'sentFrame' | 'refused'> {
   readonly dropped: (lane: Lane, messages: number) => void;
-  readonly refused: (rule: string) => void;
 }
 
 /** The three lanes to one peer. Only the control lane redials an unreachable peer, and the others follow it. */
@@ -304,14 +284,11 @@ class OutgoingPeer {
   constructor(private readonly options: PeerOptions) {
     const make = (lane: Lane): OutgoingLane =>
       new OutgoingLane({
+        ...options,
         lane,
-        peer: options.peer,
-        dialer: options.dialer,
         mayDial: () => lane === 'control' || this.lanes.control.isOpen,
-        sentFrame: options.sentFrame,
         dropped: (messages) => options.dropped(lane, messages),
         opened: () => (lane === 'control' ? this.found() : undefined),
-        refused: options.refused,
       });
     this.lanes = { control: make('control'), append: make('append'), snapshot: make('snapshot') };
   }
@@ -358,7 +335,7 @@ const PEER_SERVICE: ServiceDefinition = {
     responseStream: true,
     requestSerialize: (bytes: Buffer) => bytes,
     requestDeserialize: (bytes: Buffer) => bytes, // decoded where a failure can be told as what it is
-    responseSerialize: (greeting: DeliverResponse) => toBuffer(DeliverResponse.encode(greeting).finish()),
+    responseSerialize: (greeting: DeliverResponse) => asBuffer(DeliverResponse.encode(greeting).finish()),
     responseDeserialize: (bytes: Buffer) => DeliverResponse.decode(bytes),
   },
 };
@@ -392,38 +369,16 @@ export class PeerService {
   }
 
   private deliver(call: Call): void {
-    const { self, security } = this.options.dialer;
-    const identity = security.kind === 'mtls' ? identityOf(call.getAuthContext().sslPeerCertificate) : null;
     call.on('error', () => undefined); // a cut connection; 'cancelled' and 'end' tidy up
-    if (security.kind === 'mtls') {
-      if (identity === null)
-        return this.refuse(
-          call,
-          'not-authorized',
-          'certificate-identity',
-          'unknown',
-          'the certificate names neither a member nor a client',
-        );
-      if (identity.clusterId !== self.clusterId)
-        return this.refuse(
-          call,
-          'wrong-lineage',
-          'certificate-cluster',
-          identity.name,
-          `the certificate is of cluster ${identity.clusterId}, this is ${self.clusterId}`,
-        );
-      if (identity.kind !== 'member')
-        return this.refuse(
-          call,
-          'not-authorized',
-          'client-on-peer-service',
-          identity.name,
-          'a client certificate may not open a stream between members',
-        );
+    let certified: string | null;
+    try {
+      certified = this.authenticate(call);
+    } catch (error) {
+      return void call.emit('error', toStatus(error));
     }
     let key: string | null = null;
     call.on('data', (bytes: Buffer) => {
-      const frame = this.checked(call, bytes, identity?.name ?? null);
+      const frame = this.checked(call, bytes, certified);
       if (frame === null) return;
       if (key === null) {
         if (!this.greet(call, frame)) return;
@@ -445,6 +400,16 @@ export class PeerService {
       forget();
       call.end();
     });
+  }
+
+  /** Returns the id of the calling member, or null without certificates. @throws {CallError} */
+  private authenticate(call: Call): string | null {
+    const { self, security } = this.options.dialer;
+    if (security.kind !== 'mtls') return null;
+    const { kind, name } = certifiedCaller(call, self.clusterId, (...why) => this.refusal(...why));
+    if (kind === 'member') return name;
+    const problem = 'a client certificate may not open a stream between members';
+    throw this.refusal('not-authorized', 'client-on-peer-service', name, problem);
   }
 
   private enter(call: Call, frame: Frame): string {
@@ -472,50 +437,46 @@ export class PeerService {
     call.write({ ...buildIntroduction(dialer), to: from });
     if (compareFounders(dialer.founders, frame.founders ?? NO_FOUNDERS) === 'suspect')
       this.options.refused(SUSPECT_FOUNDERS, from);
-    if (mismatch !== null) this.refuse(call, 'wrong-lineage', mismatch.rule, from, `${from} ${mismatch.problem}`);
-    return mismatch === null;
+    if (mismatch === null) return true;
+    call.emit('error', toStatus(this.refusal('wrong-lineage', mismatch.rule, from, `${from} ${mismatch.problem}`)));
+    return false;
   }
 
   /** Returns null if the frame was refused, which also ends the stream. */
   private checked(call: Call, bytes: Buffer, certified: string | null): Frame | null {
     if (call.writableEnded) return null;
+    try {
+      return this.decode(bytes, certified);
+    } catch (error) {
+      call.emit('error', toStatus(error));
+      return null;
+    }
+  }
+
+  /** @throws {CallError} When the frame is malformed, or is not from this sender to this member. */
+  private decode(bytes: Buffer, certified: string | null): Frame {
     const { self } = this.options.dialer;
     let frame: Frame;
     try {
       frame = decodeFrame(bytes);
     } catch (error) {
-      this.refuse(
-        call,
-        'bad-request',
-        'malformed',
-        certified ?? 'unknown',
-        error instanceof Error ? error.message : 'malformed',
-      );
-      return null;
+      const problem = error instanceof Error ? error.message : 'malformed';
+      throw this.refusal('bad-request', 'malformed', certified ?? 'unknown', problem);
     }
-    const { head } = frame;
-    const from = certified ?? head.from;
-    const refusal: [CallError['rule'], string, string] | null =
-      head.clusterId !== self.clusterId
-        ? ['wrong-lineage', 'cluster', `this is cluster ${self.clusterId}, not ${head.clusterId}`]
-        : head.version !== PROTOCOL_VERSION
-          ? [
-              'bad-request',
-              'version',
-              `this member speaks version ${PROTOCOL_VERSION} of the protocol, not ${head.version}`,
-            ]
-          : head.from !== from
-            ? ['not-authorized', 'sender', `the certificate is of ${from}, the message says ${head.from}`]
-            : head.to !== self.from
-              ? ['wrong-lineage', 'addressee', `this is member ${self.from}, not ${head.to}`]
-              : null;
-    if (refusal === null) return frame;
-    this.refuse(call, refusal[0], refusal[1], from, refusal[2]);
-    return null;
+    const { clusterId, version, from: sender, to } = frame.head;
+    const from = certified ?? sender;
+    if (clusterId !== self.clusterId)
+      throw this.refusal('wrong-lineage', 'cluster', from, `this is cluster ${self.clusterId}, not ${clusterId}`);
+    if (version !== PROTOCOL_VERSION) throw this.refusal('bad-request', 'version', from, wrongVersion(version));
+    if (sender !== from)
+      throw this.refusal('not-authorized', 'sender', from, `the certificate is of ${from}, the message says ${sender}`);
+    if (to !== self.from)
+      throw this.refusal('wrong-lineage', 'addressee', from, `this is member ${self.from}, not ${to}`);
+    return frame;
   }
 
-  private refuse(call: Call, rule: CallError['rule'], observed: string, from: string, message: string): void {
+  private refusal(rule: CallError['rule'], observed: string, from: string, message: string): CallError {
     this.options.refused(observed, from);
-    call.emit('error', toStatus(new CallError('failed', rule, message)));
+    return new CallError('failed', rule, message);
   }
 }

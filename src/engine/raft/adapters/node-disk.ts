@@ -98,19 +98,16 @@ export class NodeDisk implements Disk {
 }
 
 class NodeDiskFile implements DiskFile {
-  readonly #handle: FileHandle;
-  readonly #mode: OpenMode;
-
-  constructor(handle: FileHandle, mode: OpenMode) {
-    this.#handle = handle;
-    this.#mode = mode;
-  }
+  constructor(
+    private readonly handle: FileHandle,
+    private readonly mode: OpenMode,
+  ) {}
 
   async read(position: number, length: number): Promise<Uint8Array> {
     const bytes = new Uint8Array(length);
     let done = 0;
     while (done < length) {
-      const { bytesRead } = await this.#handle.read(bytes, done, length - done, position + done);
+      const { bytesRead } = await this.handle.read(bytes, done, length - done, position + done);
       if (bytesRead === 0) break;
       done += bytesRead;
     }
@@ -121,23 +118,23 @@ class NodeDiskFile implements DiskFile {
   async write(position: number, bytes: Uint8Array): Promise<void> {
     let done = 0;
     while (done < bytes.length)
-      done += (await this.#handle.write(bytes, done, bytes.length - done, position + done)).bytesWritten;
+      done += (await this.handle.write(bytes, done, bytes.length - done, position + done)).bytesWritten;
   }
 
   async truncate(bytes: number): Promise<void> {
-    await this.#handle.truncate(bytes);
+    await this.handle.truncate(bytes);
   }
 
   async sync(): Promise<void> {
-    if (this.#mode !== 'in-place' || !WRITES_THROUGH) await this.#handle.sync();
+    if (this.mode !== 'in-place' || !WRITES_THROUGH) await this.handle.sync();
   }
 
   async size(): Promise<number> {
-    return (await this.#handle.stat()).size;
+    return (await this.handle.stat()).size;
   }
 
   async close(): Promise<void> {
-    await this.#handle.close();
+    await this.handle.close();
   }
 }
 

@@ -121,12 +121,8 @@ export class AddressBook {
         const { address } = link;
         const isGiven = this.given.includes(address);
         try {
-          return {
-            address,
-            isGiven,
-            status: await this.ask(link, Math.min(attemptMs, deadline.remainingMs)),
-            error: null,
-          };
+          const status = await this.ask(link, Math.min(attemptMs, deadline.remainingMs));
+          return { address, isGiven, status, error: null };
         } catch (error) {
           if (error instanceof CallError) return { address, isGiven, status: null, error };
           throw error;
@@ -142,20 +138,13 @@ export class AddressBook {
   async ask(link: Link, timeoutMs: number): Promise<NodeStatus> {
     const { founders, ...status } = await link.status(timeoutMs);
     const { clusterId, generation } = status;
+    const stranger = (problem: string): Error => new CallError('failed', 'wrong-lineage', `${link.address} ${problem}`);
     if (this.expected !== null && clusterId !== this.expected)
-      throw new CallError(
-        'failed',
-        'wrong-lineage',
-        `${link.address} is of cluster ${clusterId}, not ${this.expected}`,
-      );
+      throw stranger(`is of cluster ${clusterId}, not ${this.expected}`);
     this.known ??= { clusterId, generation, founders };
     if (this.known.clusterId !== clusterId || this.known.generation !== generation) {
       const other = `another member is of ${this.known.clusterId}, generation ${this.known.generation}`;
-      throw new CallError(
-        'failed',
-        'wrong-lineage',
-        `${link.address} is of cluster ${clusterId}, generation ${generation}; ${other}`,
-      );
+      throw stranger(`is of cluster ${clusterId}, generation ${generation}; ${other}`);
     }
     checkLineageId(this.known, link.address, reportedLineageId(status));
     this.known = {
@@ -164,11 +153,7 @@ export class AddressBook {
       lineageId: this.known.lineageId ?? reportedLineageId(status),
     };
     if (founders !== '' && founders !== this.known.founders)
-      throw new CallError(
-        'failed',
-        'wrong-lineage',
-        `${link.address} is of another cluster that is named ${clusterId} too: it was set up with other initialMembers`,
-      );
+      throw stranger(`is of another cluster that is named ${clusterId} too: it was set up with other initialMembers`);
     this.learn(status);
     return status;
   }

@@ -5,13 +5,6 @@ import { LIMITS } from '../adapters/grpc/limits.ts';
 import { CallError } from '../ports/node-api.ts';
 import type { Timing } from './timing.ts';
 
-/** A command that was applied, and what the state machine answered. */
-export interface Done {
-  readonly index: number;
-  readonly term: number;
-  readonly result: Uint8Array;
-}
-
 interface Waiting<Answer> {
   readonly resolve: (answer: Answer) => void;
   readonly reject: (error: CallError) => void;

@@ -1,7 +1,7 @@
 import type tls from 'node:tls';
 import { Client, Metadata, status } from '@grpc/grpc-js';
 import type { ChannelCredentials, ClientReadableStream, ServiceError } from '@grpc/grpc-js';
-import { toBuffer, toPlain } from '../adapters/grpc/bytes.ts';
+import { toPlain } from '../adapters/grpc/bytes.ts';
 import { METHODS, type ClientMethod } from '../adapters/grpc/client-methods.ts';
 import { decodeStatus } from '../adapters/grpc/client-codec.ts';
 import { DialCredentials, type Security } from '../adapters/grpc/credentials.ts';
@@ -9,11 +9,12 @@ import { FAILURE_KEY, fromStatus } from '../adapters/grpc/failure.ts';
 import { CHANNEL_OPTIONS } from '../adapters/grpc/limits.ts';
 import type * as wire from '../adapters/generated/raft_inspector/v1/client.ts';
 import type { SessionCall } from '../ports/session.ts';
-import { CallError, type Lineage, type NodeStatus } from '../ports/node-api.ts';
+import { CallError, type Lineage, type NodeStatus, type Applied } from '../ports/node-api.ts';
 import { PROTOCOL_VERSION } from '../ports/transport.ts';
-import { CallPipe, type Done } from './call-pipe.ts';
+import { CallPipe } from './call-pipe.ts';
 import { checkLineageId, reportedLineageId } from './lineage-check.ts';
 import type { Timing } from './timing.ts';
+import { asBuffer } from '../native/counter.ts';
 
 /** The transport for calls to one member. */
 export type Wire = Pick<Client, 'makeUnaryRequest' | 'makeBidiStreamRequest' | 'makeServerStreamRequest' | 'close'>;
@@ -59,7 +60,7 @@ const VOUCHED_MS = 400;
 function callArguments<Request, Response>({ path, request, response }: ClientMethod<Request, Response>) {
   return [
     path,
-    (message: Request) => toBuffer(request.encode(message).finish()),
+    (message: Request) => asBuffer(request.encode(message).finish()),
     (bytes: Buffer) => response.decode(toPlain(bytes)),
   ] as const;
 }
@@ -78,7 +79,7 @@ function tokenMetadata(token: string | undefined): Metadata {
 interface Channel {
   readonly client: Wire;
   readonly credentials: DialCredentials;
-  proposals?: CallPipe<wire.StreamProposal, wire.ProposeStreamRequest, Done>;
+  proposals?: CallPipe<wire.StreamProposal, wire.ProposeStreamRequest, Applied>;
   queries?: CallPipe<wire.StreamQuery, wire.QueryStreamRequest, wire.QueryResponse>;
   /** The token that the pipes were opened with. */
   pipeToken?: string | undefined;
@@ -89,6 +90,10 @@ interface Channel {
   hasAnswered: boolean;
   /** What the member's latest status on this connection said. */
   lineageId?: string | undefined;
+}
+
+function openStream<Request, Response>({ client, pipeToken }: Channel, method: ClientMethod<Request, Response>) {
+  return client.makeBidiStreamRequest(...callArguments(method), tokenMetadata(pipeToken), {});
 }
 
 /** The connection to one member. It is opened when needed, and again after each network failure. */
@@ -164,15 +169,11 @@ export class Link {
   }
 
   /** Proposes a command on a stream that carries many at once. Call `vouch` first. @throws {CallError} */
-  async propose(command: Uint8Array, timeoutMs: number, session?: SessionCall, traceparent?: string): Promise<Done> {
+  async propose(command: Uint8Array, timeoutMs: number, session?: SessionCall, traceparent?: string): Promise<Applied> {
     const channel = this.piped();
     if (channel.proposals?.isEnded !== false)
       channel.proposals = new CallPipe(
-        channel.client.makeBidiStreamRequest(
-          ...callArguments(METHODS.proposeStream),
-          tokenMetadata(channel.pipeToken),
-          {},
-        ),
+        openStream(channel, METHODS.proposeStream),
         {
           unanswered: 'unknown',
           message: (proposals, isFirst) => ({
@@ -203,11 +204,7 @@ export class Link {
       return await this.unary(METHODS.query, (header) => ({ header, request, level }), timeoutMs, 'none');
     if (channel.queries?.isEnded !== false)
       channel.queries = new CallPipe(
-        channel.client.makeBidiStreamRequest(
-          ...callArguments(METHODS.queryStream),
-          tokenMetadata(channel.pipeToken),
-          {},
-        ),
+        openStream(channel, METHODS.queryStream),
         {
           unanswered: 'failed',
           message: (queries, isFirst) => ({ header: isFirst ? this.header(timeoutMs, 'known') : undefined, queries }),

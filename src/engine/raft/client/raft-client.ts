@@ -5,11 +5,10 @@ import { METHODS } from '../adapters/grpc/client-methods.ts';
 import type { ConfigurationChange } from '../core/configuration.ts';
 import type { LogIndex, MemberId, Term } from '../core/types.ts';
 import type { SessionCall } from '../ports/session.ts';
-import { CallError, type NodeStatus, type ReadLevel, type ReadToken } from '../ports/node-api.ts';
+import { CallError, type NodeStatus, type ReadLevel, type ReadToken, type Applied } from '../ports/node-api.ts';
 import { AddressBook, type Answered } from './address-book.ts';
 import { checkLineageId } from './lineage-check.ts';
 import { Link, type LinkContext, type Connect } from './link.ts';
-import type { Done } from './call-pipe.ts';
 import { afterDoubtfulChange, afterDoubtfulCommand, Deadline, mayRetry, withRetries, type Verdict } from './retry.ts';
 import { ClientSession, ofLeader } from './session.ts';
 import { realTiming, type Timing } from './timing.ts';
@@ -92,7 +91,7 @@ export class RaftClient {
       options.clusterId ?? null,
       () => this.pace.random(),
     );
-    const send = (command: Uint8Array, call: SessionCall, timeoutMs: number, traceparent?: string): Promise<Done> =>
+    const send = (command: Uint8Array, call: SessionCall, timeoutMs: number, traceparent?: string): Promise<Applied> =>
       this.repeatable(
         timeoutMs,
         (link, leftMs) => link.propose(command, leftMs, call, traceparent),
@@ -109,7 +108,7 @@ export class RaftClient {
   }
 
   /** A command for the state machine. Settles when it is applied. Many calls may be in flight. */
-  async propose(command: Uint8Array, { timeoutMs, traceparent }: CallTime): Promise<Done> {
+  async propose(command: Uint8Array, { timeoutMs, traceparent }: CallTime): Promise<Applied> {
     if (command.length > LIMITS.messageBytes)
       throw new CallError(
         'failed',

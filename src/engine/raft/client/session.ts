@@ -1,7 +1,6 @@
 import { FEATURE_LEVELS } from '../core/configuration.ts';
 import { MAX_OPEN_CALLS, type SessionCall } from '../ports/session.ts';
-import { CallError, type NodeStatus } from '../ports/node-api.ts';
-import type { Done } from './call-pipe.ts';
+import { CallError, type NodeStatus, type Applied } from '../ports/node-api.ts';
 import { Deadline, mayRetry } from './retry.ts';
 import type { Timing } from './timing.ts';
 
@@ -35,10 +34,10 @@ export class ClientSession {
       call: SessionCall,
       timeoutMs: number,
       traceparent?: string,
-    ) => Promise<Done>,
+    ) => Promise<Applied>,
   ) {}
 
-  async propose(command: Uint8Array, timeoutMs: number, traceparent?: string): Promise<Done> {
+  async propose(command: Uint8Array, timeoutMs: number, traceparent?: string): Promise<Applied> {
     const deadline = new Deadline(this.pace, timeoutMs);
     for (;;) {
       const isOpener = this.opened === null;

@@ -1,8 +1,7 @@
 import { Ajv } from 'ajv';
 import { z } from 'zod';
 import { encodeJson, RefusedCommandError, type JsonObject } from '../client/json-client.ts';
-import type { ConfigSchema, ConfigVersion } from '../machines/config/config-program.ts';
-import { valueKey } from '../machines/config/config-program.ts';
+import { valueKey, type ConfigSchema, type ConfigVersion } from '../machines/config/config-program.ts';
 import { whyNotStorable } from '../native/storable-json.ts';
 import { type Backend, markOfRow, type OnBehalf, type View } from './backend.ts';
 import { HttpError } from './http-server.ts';
@@ -47,51 +46,30 @@ export function configRoutes(backend: Backend): Route[] {
     }
   };
   return [
-    route('GET', '/v1/config', 'Values below a prefix', { query: listing, body: null }, (request) =>
+    route('GET', '/v1/config', 'Values below a prefix', { query: listing }, (request) =>
       backend.show(values(request.query), request.query, request),
     ),
-    route(
-      'GET',
-      '/v1/config/*key',
-      'One value, or an older version of it',
-      { query: getting, body: null },
-      ({ params, query, ...request }) => backend.show(oneValue(params['key'] ?? '', query.version), query, request),
+    route('GET', '/v1/config/*key', 'One value, or an older version of it', { query: getting }, (request) =>
+      backend.show(oneValue(request.params['key'] ?? '', request.query.version), request.query, request),
     ),
-    route(
-      'PUT',
-      '/v1/config/*key',
-      'Set a value',
-      { query: expecting, body: any },
-      async ({ params, query, body, ...request }) => {
-        const answer = await set(params['key'] ?? '', body, query.expected, request);
-        return { index: Number(answer['index']), body: answer };
-      },
-    ),
-    route(
-      'DELETE',
-      '/v1/config/*key',
-      'Delete a value',
-      { query: expecting, body: null },
-      async ({ params, query, ...request }) => {
-        const expected = query.expected === undefined ? {} : { expected: query.expected };
-        const answer = await backend.do({ op: 'delete', key: params['key'], ...expected }, request);
-        return { index: Number(answer['index']), body: answer };
-      },
-    ),
-    route(
-      'GET',
-      '/v1/config-history/*key',
-      'The newest versions of a value',
-      { query: paging, body: null },
-      async ({ params, query, ...request }) => ({
-        body: await backend.ask({ op: 'history', key: params['key'], before: query.before }, query, request),
-      }),
-    ),
+    route('PUT', '/v1/config/*key', 'Set a value', { query: expecting, body: any }, async (request) => {
+      const answer = await set(request.params['key'] ?? '', request.body, request.query.expected, request);
+      return { index: Number(answer['index']), body: answer };
+    }),
+    route('DELETE', '/v1/config/*key', 'Delete a value', { query: expecting }, async (request) => {
+      const { params, query } = request;
+      const answer = await backend.do({ op: 'delete', key: params['key'], expected: query.expected }, request);
+      return { index: Number(answer['index']), body: answer };
+    }),
+    route('GET', '/v1/config-history/*key', 'The newest versions of a value', { query: paging }, async (request) => {
+      const { params, query } = request;
+      return { body: await backend.ask({ op: 'history', key: params['key'], before: query.before }, query, request) };
+    }),
     route(
       'PUT',
       '/v1/config-schema/*prefix',
       'Set the JSON schema of all values below a prefix; null removes it',
-      { query: z.object({}), body: any },
+      { body: any },
       async ({ params, body, ...request }) => {
         const command = { op: 'schema', prefix: params['prefix'], schema: body };
         if (body !== null) {

@@ -226,14 +226,12 @@ function toHttp(error: unknown, onBug: HttpOptions['onBug']): { readonly status:
 }
 
 function describing(routes: readonly Route[]): Route {
-  const description = openApi(routes);
-  return route('GET', '/v1/openapi.json', 'This description', { query: description.anyQuery, body: null }, () =>
-    Promise.resolve({ body: description.document }),
-  );
+  const body = openApi(routes);
+  return route('GET', '/v1/openapi.json', 'This description', {}, () => Promise.resolve({ body }));
 }
 
 /** Builds the OpenAPI document from the routes' own schemas, so that it always matches what they accept. */
-function openApi(routes: readonly Route[]): { readonly document: object; readonly anyQuery: z.ZodType } {
+function openApi(routes: readonly Route[]): object {
   const paths: Record<string, Record<string, object>> = {};
   for (const { method, path, summary, query, body } of routes) {
     const named = path.replace(/[:*](\w+)/g, '{$1}');
@@ -257,8 +255,5 @@ function openApi(routes: readonly Route[]): { readonly document: object; readonl
       responses: { 200: { description: 'done' }, default: { description: 'why not, as text' } },
     };
   }
-  return {
-    document: { openapi: '3.1.0', info: { title: 'raft-inspector gateway', version: '1' }, paths },
-    anyQuery: z.object({}),
-  };
+  return { openapi: '3.1.0', info: { title: 'raft-inspector gateway', version: '1' }, paths };
 }

@@ -1,10 +1,10 @@
 import { z } from 'zod';
 import { namespaceKey } from '../access/request-keys.ts';
-import type { Check, Instance } from '../machines/registry/registry-program.ts';
-import { serviceKey } from '../machines/registry/registry-program.ts';
-import { type Backend, markOfRow, type View } from './backend.ts';
+import { serviceKey, type Check, type Instance } from '../machines/registry/registry-program.ts';
+import { type Backend, markOfRow, type View, type OnBehalf } from './backend.ts';
 import { HttpError } from './http-server.ts';
-import { duration, queryFlag, reading, type Incoming, route, type Route } from './route.ts';
+import { duration, queryFlag, reading, type Incoming, route, type Route, type Reply } from './route.ts';
+import type { JsonObject } from '../client/json-client.ts';
 
 const inNamespace = {
   ns: z
@@ -63,14 +63,16 @@ export const registryMarks = 'service/';
 
 /** The part of Consul's API that services and their agents use, over the registry. */
 export function registryRoutes(backend: Backend): Route[] {
-  const report = async (
-    { params, query, ...request }: Incoming<{ ns: string }, unknown>,
+  const write = async (command: JsonObject, request: OnBehalf): Promise<Reply> => ({
+    index: Number((await backend.do(command, request))['index']),
+  });
+  const report = (
+    request: Incoming<{ ns: string }, unknown>,
     status: Check['status'],
     output: string,
-  ) => {
-    const command = { op: 'report', ns: query.ns, check: params['id'], status, output: shortened(output) };
-    const { index } = await backend.do(command, request);
-    return { index: Number(index) };
+  ): Promise<Reply> => {
+    const { params, query } = request;
+    return write({ op: 'report', ns: query.ns, check: params['id'], status, output: shortened(output) }, request);
   };
   const setters = [
     { word: 'pass', status: 'passing' },
@@ -90,9 +92,9 @@ export function registryRoutes(backend: Backend): Route[] {
           throw new HttpError(400, `body: Namespace: also name it in the query, as ?ns=${body.Namespace}`);
         const given = [Check ?? {}, ...(Checks ?? [])].filter((fields) => Object.keys(fields).length > 0);
         const checks = given.map(({ CheckID, Name, Status, TTL }) => ({
-          ...(CheckID ? { id: CheckID } : {}),
-          ...(Name ? { name: Name } : {}),
-          ...(Status === undefined ? {} : { status: Status }),
+          id: CheckID || undefined,
+          name: Name || undefined,
+          status: Status,
           ttlMs: TTL,
         }));
         const instance = {
@@ -103,66 +105,39 @@ export function registryRoutes(backend: Backend): Route[] {
           tags: Tags ?? [],
           meta: Meta ?? {},
         };
-        const { index } = await backend.do({ op: 'register', ns: query.ns, ...instance, checks }, request);
-        return { index: Number(index) };
+        return await write({ op: 'register', ns: query.ns, ...instance, checks }, request);
       },
     ),
-    route(
-      'PUT',
-      '/v1/agent/service/deregister/*id',
-      'Deregister an instance',
-      { query: inSpace, body: null },
-      async ({ params, query, ...request }) => {
-        const { index } = await backend.do({ op: 'deregister', ns: query.ns, id: params['id'] }, request);
-        return { index: Number(index) };
-      },
+    route('PUT', '/v1/agent/service/deregister/*id', 'Deregister an instance', { query: inSpace }, (request) =>
+      write({ op: 'deregister', ns: request.query.ns, id: request.params['id'] }, request),
     ),
     ...setters.map(({ word, status }) =>
-      route(
-        'PUT',
-        `/v1/agent/check/${word}/*id`,
-        `Report a check as ${status}`,
-        { query: withNote, body: null },
-        (request) => report(request, status, request.query.note),
+      route('PUT', `/v1/agent/check/${word}/*id`, `Report a check as ${status}`, { query: withNote }, (request) =>
+        report(request, status, request.query.note),
       ),
     ),
     route('PUT', '/v1/agent/check/update/*id', 'Report a check', { query: inSpace, body: update }, (request) =>
       report(request, request.body.Status, request.body.Output),
     ),
-    route(
-      'GET',
-      '/v1/health/service/:service',
-      'Instances with their checks',
-      { query: read, body: null },
-      ({ params, query, ...request }) =>
-        backend.show(instances('health', params['service'] ?? '', query), query, request),
+    route('GET', '/v1/health/service/:service', 'Instances with their checks', { query: read }, (request) =>
+      backend.show(instances('health', request.params['service'] ?? '', request.query), request.query, request),
     ),
-    route(
-      'GET',
-      '/v1/catalog/service/:service',
-      'Instances without their checks',
-      { query: read, body: null },
-      ({ params, query, ...request }) =>
-        backend.show(instances('catalog', params['service'] ?? '', query), query, request),
+    route('GET', '/v1/catalog/service/:service', 'Instances without their checks', { query: read }, (request) =>
+      backend.show(instances('catalog', request.params['service'] ?? '', request.query), request.query, request),
     ),
-    route('GET', '/v1/catalog/services', 'Services and their tags', { query: read, body: null }, (request) =>
+    route('GET', '/v1/catalog/services', 'Services and their tags', { query: read }, (request) =>
       backend.show(services(request.query.ns), request.query, request),
     ),
-    route(
-      'GET',
-      '/v1/agent/service/*id',
-      'One instance',
-      { query: read, body: null },
-      async ({ params, query, ...request }) => {
-        const { service, instance } = await backend.ask(
-          { op: 'instance', ns: query.ns, id: params['id'] },
-          query,
-          request,
-        );
-        if (instance === null) throw new HttpError(404, `no instance ${params['id']} is registered`);
-        return { body: toHealthEntry(String(service), instance as Instance).Service };
-      },
-    ),
+    route('GET', '/v1/agent/service/*id', 'One instance', { query: read }, async (request) => {
+      const { params, query } = request;
+      const { service, instance } = await backend.ask(
+        { op: 'instance', ns: query.ns, id: params['id'] },
+        query,
+        request,
+      );
+      if (instance === null) throw new HttpError(404, `no instance ${params['id']} is registered`);
+      return { body: toHealthEntry(String(service), instance as Instance).Service };
+    }),
   ];
 }
 

@@ -69,14 +69,15 @@ export interface Route {
   readonly handle: (incoming: Incoming<unknown, unknown>) => Promise<Reply>;
 }
 
-/** Ties the types of a route's schemas to those of its handler. */
-export function route<Query extends z.ZodType, Body extends z.ZodType | null>(
+/** Ties the types of a route's schemas to those of its handler. By default, the query and the body are ignored. */
+export function route<Query = unknown, Body = null>(
   method: Route['method'],
   path: string,
   summary: string,
-  schemas: { readonly query: Query; readonly body: Body },
-  handle: (incoming: Incoming<z.output<Query>, Body extends z.ZodType ? z.output<Body> : null>) => Promise<Reply>,
+  { query, body }: { readonly query?: z.ZodType<Query>; readonly body?: z.ZodType<Body> },
+  handle: (incoming: Incoming<Query, Body>) => Promise<Reply>,
 ): Route {
+  const schemas = { query: query ?? z.object({}), body: body ?? null };
   return { method, path, parts: path.split('/'), summary, ...schemas, handle: handle as Route['handle'] };
 }
 

@@ -6,18 +6,18 @@ import { REGISTRY } from '../machines/registry/registry-program.ts';
 import { type NodeApi, CallError, type NodeStatus } from '../ports/node-api.ts';
 import { Backend, TIMEOUT_MS } from './backend.ts';
 import { requestedConfigKey, configMarks, configRoutes } from './config-routes.ts';
-import { HttpServer, HttpError } from './http-server.ts';
+import { HttpServer, HttpError, type HttpOptions } from './http-server.ts';
 import { requestedRegistryKey, registryMarks, registryRoutes } from './registry-routes.ts';
 import { memberFieldsProblem } from '../core/member-fields.ts';
 import { route, type Route, type Incoming, type Reply } from './route.ts';
 import { wallClockAlarm } from '../adapters/wall-clock-alarm.ts';
 import type { Caller, CallMethod, MayCall } from '../ports/caller.ts';
 import { expiredToken, type Grant, TokenError, type Tokens } from '../ports/tokens.ts';
+import type { ConfigurationChange } from '../core/configuration.ts';
 
 const PROMOTE_MS = 30_000;
 const PAUSE_MS = 500;
 const MAX_CHANGE_ID = 255;
-const nothing = z.object({});
 const joining = z.object({ ID: z.string().min(1), Addr: z.string().min(1) });
 
 /** The routes for the leader, this member's status, and joining. */
@@ -25,20 +25,20 @@ function clusterRoutes(backend: Backend): Route[] {
   const status = (): NodeStatus => backend.node.status();
   const addressOf = (id: string | null): string => status().members.find((member) => member.id === id)?.address ?? '';
   return [
-    route('GET', '/v1/status/leader', 'Address of the leader', { query: nothing, body: null }, () =>
+    route('GET', '/v1/status/leader', 'Address of the leader', {}, () =>
       Promise.resolve({ body: addressOf(status().leader) }),
     ),
-    route('GET', '/v1/status/peers', 'Addresses of the voters', { query: nothing, body: null }, () =>
+    route('GET', '/v1/status/peers', 'Addresses of the voters', {}, () =>
       Promise.resolve({ body: status().members.flatMap(({ role, address }) => (role === 'voter' ? [address] : [])) }),
     ),
-    route('GET', '/v1/raft/stats', 'How far this member is', { query: nothing, body: null }, () =>
+    route('GET', '/v1/raft/stats', 'How far this member is', {}, () =>
       Promise.resolve({ body: toRaftStats(status()) }),
     ),
     route(
       'POST',
       '/v1/raft/join',
       'Add a member; it is to be started with `join: true`',
-      { query: nothing, body: joining },
+      { body: joining },
       async ({ body, judge }) => {
         judge('changeMembership', new Uint8Array(0));
         const { ID: id, Addr: address } = body;
@@ -81,11 +81,7 @@ async function promoted(backend: Backend, id: string): Promise<boolean> {
   return false;
 }
 
-function change(
-  backend: Backend,
-  what: Parameters<Backend['cluster']['changeMembership']>[0],
-  changeId: string,
-): Promise<unknown> {
+function change(backend: Backend, what: ConfigurationChange, changeId: string): Promise<unknown> {
   return backend.cluster.changeMembership(what, { changeId, expectedIndex: null, timeoutMs: TIMEOUT_MS });
 }
 
@@ -102,17 +98,11 @@ function toRaftStats(status: NodeStatus): Record<string, string> {
   );
 }
 
-export interface GatewayOptions extends RouteGuard {
-  readonly clusterId: string;
-  /** The address of the HTTP listener. */
-  readonly host: string;
-  readonly port: number;
+export interface GatewayOptions extends RouteGuard, Omit<HttpOptions, 'leaderContact'> {
   /** This member's own gRPC port, from which the others are learned. */
   readonly member: string;
-  readonly tls: TlsMaterial | null;
   /** HTTP is plain text even where the member has certificates. */
   readonly insecureLoopback: boolean;
-  readonly onBug: (error: unknown) => void;
 }
 
 /** The machines that speak HTTP, and the rows whose changes wake long polls. */

@@ -16,9 +16,6 @@ export function decoded<T>(value: T): Decoded<T> {
   return { ok: true, value };
 }
 
-export function undecodable(
-  rule: RecordRule,
-  problem: string,
-): { readonly ok: false; readonly rule: RecordRule; readonly problem: string } {
+export function undecodable(rule: RecordRule, problem: string): Decoded<never> & { readonly ok: false } {
   return { ok: false, rule, problem };
 }

@@ -5,11 +5,11 @@ export const KV_MAX_KEY_BYTES = 4096;
 /** Longest value in bytes, after an append too. */
 export const KV_MAX_VALUE_BYTES = 1024 * 1024;
 
-const VERSION = 1;
+export const VERSION = 1;
 const OPS = { put: 1, delete: 2, cas: 3, append: 4 } as const;
 const EXPECTATIONS = { absent: 0, value: 1, revision: 2 } as const;
 const STATUSES = { ok: 0, conflict: 1, bad: 2 } as const;
-const MAX_REASON_BYTES = 1024;
+export const MAX_REASON_BYTES = 1024;
 
 /** The condition under which a compare-and-swap takes effect. */
 export type KvExpectation =
@@ -62,11 +62,9 @@ export function encodeKvCommand(command: KvCommand): Uint8Array {
 
 /** The bytes of a command as values; they are views into `bytes`. @throws {RangeError} When they are not a command. */
 export function decodeKvCommand(bytes: Uint8Array): KvCommand {
-  const from = new ByteCursor(bytes);
-  expectVersion(from);
-  const op = from.u8();
-  const key = kvKey(from);
-  const command = ((): KvCommand => {
+  return decodeWhole(bytes, (from) => {
+    const op = from.u8();
+    const key = kvKey(from);
     switch (op) {
       case OPS.put:
         return { op: 'put', key, value: from.bytes(KV_MAX_VALUE_BYTES) };
@@ -79,9 +77,7 @@ export function decodeKvCommand(bytes: Uint8Array): KvCommand {
       default:
         throw new RangeError(`unknown kv operation ${op}`);
     }
-  })();
-  from.end();
-  return command;
+  });
 }
 
 /** Why a command breaks the limits, or null. */
@@ -115,10 +111,8 @@ export function encodeKvResult(result: KvResult): Uint8Array {
 
 /** @throws {RangeError} When the bytes are not a result. */
 export function decodeKvResult(bytes: Uint8Array): KvResult {
-  const from = new ByteCursor(bytes);
-  expectVersion(from);
-  const status = from.u8();
-  const result = ((): KvResult => {
+  return decodeWhole(bytes, (from) => {
+    const status = from.u8();
     switch (status) {
       case STATUSES.ok:
         return { status: 'ok', revision: from.u64(), existed: from.u8() === 1 };
@@ -129,9 +123,7 @@ export function decodeKvResult(bytes: Uint8Array): KvResult {
       default:
         throw new RangeError(`unknown kv result ${status}`);
     }
-  })();
-  from.end();
-  return result;
+  });
 }
 
 /** u8 presence, then u64 revision and the value. */
@@ -152,10 +144,14 @@ export function kvKey(from: ByteCursor): Uint8Array {
   return key;
 }
 
-/** @throws {RangeError} When the first byte is another version. */
-export function expectVersion(from: ByteCursor): void {
+/** Reads the version, and the rest with `read`. @throws {RangeError} For another version, or if bytes are left over. */
+export function decodeWhole<T>(bytes: Uint8Array, read: (from: ByteCursor) => T): T {
+  const from = new ByteCursor(bytes);
   const version = from.u8();
   if (version !== VERSION) throw new RangeError(`version ${version} of the kv encoding, known is ${VERSION}`);
+  const value = read(from);
+  from.end();
+  return value;
 }
 
 function readExpectation(from: ByteCursor): KvExpectation {

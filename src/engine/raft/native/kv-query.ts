@@ -1,12 +1,14 @@
 import { ByteBuilder, ByteCursor } from './byte-cursor.ts';
 import {
-  expectVersion,
   KV_MAX_KEY_BYTES,
   KV_MAX_VALUE_BYTES,
   kvKey,
   readKvFound,
   writeKvFound,
   type KvFound,
+  decodeWhole,
+  VERSION,
+  MAX_REASON_BYTES,
 } from './kv-command.ts';
 import { MAX_PLACE_BYTES } from './kv-record.ts';
 
@@ -15,13 +17,11 @@ export const KV_MAX_RANGE_ITEMS = 1024;
 /** A range answer ends after the pair that passes this many bytes. */
 export const KV_MAX_RANGE_BYTES = 1024 * 1024;
 
-const VERSION = 1;
 const QUERIES = { get: 1, range: 2 } as const;
 const ANSWERS = { value: 1, range: 2, bad: 3 } as const;
 const EVENTS = { put: 1, delete: 2, lost: 3, several: 4 } as const;
 /** Changes of one command. */
 const MAX_EVENTS = 65_536;
-const MAX_REASON_BYTES = 1024;
 // A continuation names a place in the store. No place is longer, and the store cannot look for a longer one.
 const MAX_CONTINUATION_BYTES = MAX_PLACE_BYTES;
 
@@ -72,20 +72,15 @@ export function encodeKvQuery(query: KvQuery): Uint8Array {
 
 /** @throws {RangeError} When the bytes are not a query. */
 export function decodeKvQuery(bytes: Uint8Array): KvQuery {
-  const from = new ByteCursor(bytes);
-  expectVersion(from);
-  const kind = from.u8();
-  if (kind === QUERIES.get) {
-    const key = kvKey(from);
-    from.end();
-    return { kind: 'get', key };
-  }
-  if (kind !== QUERIES.range) throw new RangeError(`unknown kv query ${kind}`);
-  const prefix = from.bytes(KV_MAX_KEY_BYTES);
-  const limit = from.u32();
-  const continuation = from.u8() === 0 ? null : from.bytes(MAX_CONTINUATION_BYTES);
-  from.end();
-  return { kind: 'range', prefix, limit, continuation };
+  return decodeWhole(bytes, (from) => {
+    const kind = from.u8();
+    if (kind === QUERIES.get) return { kind: 'get', key: kvKey(from) };
+    if (kind !== QUERIES.range) throw new RangeError(`unknown kv query ${kind}`);
+    const prefix = from.bytes(KV_MAX_KEY_BYTES);
+    const limit = from.u32();
+    const continuation = from.u8() === 0 ? null : from.bytes(MAX_CONTINUATION_BYTES);
+    return { kind: 'range', prefix, limit, continuation };
+  });
 }
 
 export function encodeKvAnswer(answer: KvAnswer): Uint8Array {
@@ -105,10 +100,8 @@ export function encodeKvAnswer(answer: KvAnswer): Uint8Array {
 
 /** @throws {RangeError} When the bytes are not an answer. */
 export function decodeKvAnswer(bytes: Uint8Array): KvAnswer {
-  const from = new ByteCursor(bytes);
-  expectVersion(from);
-  const kind = from.u8();
-  const answer = ((): KvAnswer => {
+  return decodeWhole(bytes, (from) => {
+    const kind = from.u8();
     switch (kind) {
       case ANSWERS.value:
         return { kind: 'value', found: readKvFound(from) };
@@ -119,9 +112,7 @@ export function decodeKvAnswer(bytes: Uint8Array): KvAnswer {
       default:
         throw new RangeError(`unknown kv answer ${kind}`);
     }
-  })();
-  from.end();
-  return answer;
+  });
 }
 
 function readRange(from: ByteCursor): KvAnswer {
@@ -146,12 +137,11 @@ export function encodeKvWatch(watch: KvWatch): Uint8Array {
 
 /** @throws {RangeError} When the bytes are not a watch request. */
 export function decodeKvWatch(bytes: Uint8Array): KvWatch {
-  const from = new ByteCursor(bytes);
-  expectVersion(from);
-  const prefix = from.bytes(KV_MAX_KEY_BYTES);
-  const fromRevision = from.u8() === 0 ? null : from.u64();
-  from.end();
-  return { prefix, fromRevision };
+  return decodeWhole(bytes, (from) => {
+    const prefix = from.bytes(KV_MAX_KEY_BYTES);
+    const fromRevision = from.u8() === 0 ? null : from.u64();
+    return { prefix, fromRevision };
+  });
 }
 
 export function encodeKvEvent(event: KvEvent): Uint8Array {
@@ -171,24 +161,20 @@ export function encodeKvEvents(revision: number, events: readonly Uint8Array[]):
 /** Decodes the changes of one command. @throws {RangeError} When the bytes are not a list of events. */
 export function decodeKvEvents(bytes: Uint8Array): KvEvent[] {
   if (bytes[1] !== EVENTS.several) return [decodeKvEvent(bytes)];
-  const from = new ByteCursor(bytes);
-  expectVersion(from);
-  from.u8();
-  from.u64();
-  const count = from.u32();
-  if (count > MAX_EVENTS) throw new RangeError(`${count} changes in one event, limit ${MAX_EVENTS}`);
-  const events = Array.from({ length: count }, () => decodeKvEvent(from.bytes()));
-  from.end();
-  return events;
+  return decodeWhole(bytes, (from) => {
+    from.u8();
+    from.u64();
+    const count = from.u32();
+    if (count > MAX_EVENTS) throw new RangeError(`${count} changes in one event, limit ${MAX_EVENTS}`);
+    return Array.from({ length: count }, () => decodeKvEvent(from.bytes()));
+  });
 }
 
 /** @throws {RangeError} When the bytes are not an event. */
 export function decodeKvEvent(bytes: Uint8Array): KvEvent {
-  const from = new ByteCursor(bytes);
-  expectVersion(from);
-  const kind = from.u8();
-  const revision = from.u64();
-  const event = ((): KvEvent => {
+  return decodeWhole(bytes, (from) => {
+    const kind = from.u8();
+    const revision = from.u64();
     switch (kind) {
       case EVENTS.put: {
         const key = kvKey(from);
@@ -201,7 +187,5 @@ export function decodeKvEvent(bytes: Uint8Array): KvEvent {
       default:
         throw new RangeError(`unknown kv event ${kind}`);
     }
-  })();
-  from.end();
-  return event;
+  });
 }

@@ -46,9 +46,7 @@ export type RecordType = keyof typeof RECORD_TYPE;
  * version, so that damage is told from a record that is merely newer.
  */
 export function frameRecord(type: RecordType, body: Uint8Array): Buffer {
-  if (body.length > MAX_BODY_BYTES)
-    throw new RangeError(`record body of ${body.length} bytes, limit ${MAX_BODY_BYTES}`);
-  const record = Buffer.allocUnsafe(FRAME_BYTES + body.length);
+  const record = emptyFrame(body.length);
   record.set(body, HEADER_BYTES);
   return sealFrame(type, record);
 }

@@ -1,9 +1,10 @@
 import { encodeConfiguration, type Configuration } from '../core/configuration.ts';
-import type { LogIndex, LogPosition, MemberId } from '../core/types.ts';
+import type { LogIndex, LogPosition } from '../core/types.ts';
 import type { Decoded } from './decoded.ts';
 import { FieldError, Fields, parseFields } from './json-fields.ts';
 import { frameJson, readJson } from './named-records.ts';
 import { MAX_ID_BYTES } from './position-records.ts';
+import type { Identity } from '../ports/storage.ts';
 
 /** The number of recoveries that a store remembers. */
 const MAX_RECOVERIES = 16;
@@ -13,11 +14,7 @@ const MAX_STATEMENT_BYTES = 2048;
 const MAX_WORD_BYTES = 64;
 
 /** One member of one lineage. */
-interface LineageMember {
-  readonly clusterId: string;
-  readonly generation: number;
-  readonly memberId: MemberId;
-}
+export type LineageMember = Pick<Identity, 'clusterId' | 'generation' | 'memberId'>;
 
 /** Describes a forced recovery. It is stored in the entry that the recovery appends, and in the record `recoveries`. */
 export interface RecoveryMark {

@@ -1,4 +1,4 @@
-import type { ParseManifest, SnapshotBase, SnapshotHead, SnapshotManifest } from '../ports/snapshot-files.ts';
+import type { SnapshotBase, SnapshotHead, SnapshotManifest } from '../ports/snapshot-files.ts';
 import { placedConfigurationFromJson, placedConfigurationToJson } from './configuration-json.ts';
 import { FieldError, type Fields, parseFields } from './json-fields.ts';
 import { MAX_ID_BYTES } from './position-records.ts';
@@ -75,7 +75,7 @@ export function encodeManifest(manifest: SnapshotManifest): Buffer {
 }
 
 /** Parses a manifest from a file or a peer. @throws {RangeError} When it is invalid or inconsistent. */
-export const parseManifest: ParseManifest = (bytes) => {
+export function parseManifest(bytes: Uint8Array): SnapshotManifest {
   if (bytes.length > MAX_MANIFEST_BYTES)
     throw new RangeError(`manifest of ${bytes.length} bytes, limit ${MAX_MANIFEST_BYTES}`);
   try {
@@ -84,7 +84,7 @@ export const parseManifest: ParseManifest = (bytes) => {
     if (error instanceof FieldError) throw new RangeError(error.message, { cause: error });
     throw error;
   }
-};
+}
 
 function manifestFromJson(bytes: Uint8Array): SnapshotManifest {
   const fields = parseFields(bytes, 'manifest');

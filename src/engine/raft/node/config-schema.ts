@@ -1,10 +1,9 @@
 import { z } from 'zod';
-import { MACHINE_NAMES } from '../native/machine-names.ts';
+import { MACHINE_NAMES, hasGateway } from '../native/machine-names.ts';
 import { LINEAGE_ID } from '../core/configuration.ts';
 import { addressProblem, idProblem } from '../core/member-fields.ts';
 import { TICK_MS } from '../core/settings.ts';
 import { MAX_INCREMENTS } from '../native/snapshot-manifest.ts';
-import { hasGateway } from '../native/machine-names.ts';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -164,54 +163,24 @@ export const nodeConfigSchema = z
     lab: z.strictObject({}).optional(),
   })
   .superRefine((config, context) => {
-    if (config.http !== undefined && !hasGateway(config.machine))
-      context.addIssue({
-        code: 'custom',
-        path: ['http'],
-        message: `is for the machines config and registry, not ${config.machine}`,
-      });
-    if (
-      config.http !== undefined &&
-      (config.insecureLoopback || config.http.insecureLoopback) &&
-      !isLoopback(config.http.listen)
-    )
-      context.addIssue({
-        code: 'custom',
-        path: ['http', 'listen'],
-        message: 'must be a loopback address without certificates',
-      });
-    if ((config.tls === undefined) !== config.insecureLoopback) {
-      context.addIssue({
-        code: 'custom',
-        path: ['tls'],
-        message: config.tls === undefined ? 'is missing' : 'and insecureLoopback cannot be combined',
-      });
-    }
-    if (config.auth !== undefined && config.insecureLoopback)
-      context.addIssue({
-        code: 'custom',
-        path: ['auth'],
-        message: 'needs tls: without it, anybody can pose as a member',
-      });
-    if (config.insecureLoopback && !isLoopback(config.listen))
-      context.addIssue({
-        code: 'custom',
-        path: ['listen'],
-        message: 'must be a loopback address with insecureLoopback',
-      });
-    if (config.join && config.initialMembers !== undefined)
-      context.addIssue({ code: 'custom', path: ['initialMembers'], message: 'and join cannot be combined' });
+    const { http, tls, insecureLoopback, initialMembers } = config;
+    const refuse = (path: string[], message: string): void => context.addIssue({ code: 'custom', path, message });
+    if (http !== undefined && !hasGateway(config.machine))
+      refuse(['http'], `is for the machines config and registry, not ${config.machine}`);
+    if (http !== undefined && (insecureLoopback || http.insecureLoopback) && !isLoopback(http.listen))
+      refuse(['http', 'listen'], 'must be a loopback address without certificates');
+    if ((tls === undefined) !== insecureLoopback)
+      refuse(['tls'], tls === undefined ? 'is missing' : 'and insecureLoopback cannot be combined');
+    if (config.auth !== undefined && insecureLoopback)
+      refuse(['auth'], 'needs tls: without it, anybody can pose as a member');
+    if (insecureLoopback && !isLoopback(config.listen))
+      refuse(['listen'], 'must be a loopback address with insecureLoopback');
+    if (config.join && initialMembers !== undefined) refuse(['initialMembers'], 'and join cannot be combined');
     const isLater = (config.generation ?? 1) > 1;
-    if (isLater && config.initialMembers !== undefined)
-      context.addIssue({
-        code: 'custom',
-        path: ['initialMembers'],
-        message: `belong to generation 1, not to ${config.generation}`,
-      });
-    if (config.lineageId !== undefined && !isLater)
-      context.addIssue({ code: 'custom', path: ['lineageId'], message: 'needs a generation above 1' });
-    if (!config.join && !isLater && config.initialMembers === undefined)
-      context.addIssue({ code: 'custom', path: ['initialMembers'], message: 'is missing' });
+    if (isLater && initialMembers !== undefined)
+      refuse(['initialMembers'], `belong to generation 1, not to ${config.generation}`);
+    if (config.lineageId !== undefined && !isLater) refuse(['lineageId'], 'needs a generation above 1');
+    if (!config.join && !isLater && initialMembers === undefined) refuse(['initialMembers'], 'is missing');
   });
 
 /** The file as written, checked and with defaults. */

@@ -24,7 +24,7 @@ export interface InitialMember {
 }
 
 /** A member's settings, with defaults filled in, paths made absolute and names resolved. */
-export interface NodeConfig {
+export interface NodeConfig extends Readonly<Pick<RawNodeConfig, 'auth' | 'encryption' | 'metrics' | 'tracing'>> {
   readonly file: string;
   readonly clusterId: string;
   /** If null, the data directory decides, and a new one gets generation 1. */
@@ -44,10 +44,6 @@ export interface NodeConfig {
   readonly machine: string;
   /** The `host:port` of the HTTP listener, or null if there is none. */
   readonly http: { readonly listen: string; readonly insecureLoopback: boolean } | null;
-  readonly auth?: RawNodeConfig['auth'];
-  readonly encryption?: RawNodeConfig['encryption'];
-  readonly metrics?: RawNodeConfig['metrics'];
-  readonly tracing?: RawNodeConfig['tracing'];
   readonly snapshot: { readonly entries: number; readonly bytes: number; readonly increments?: number };
   readonly limits: { readonly maxCommandBytes: number; readonly compactionMargin: number };
   readonly ballastBytes: number;
@@ -70,7 +66,7 @@ export function parseNodeConfig(file: string, text: string, hostname = os.hostna
   const raw = parsed.data;
   const initialMembers = toInitialMembers(raw);
   checkUnique(file, initialMembers);
-  const member = toMember(file, raw, initialMembers, hostname);
+  const member = toMember(file, raw.member, initialMembers, hostname);
   const listed = initialMembers.find((initialMember) => initialMember.id === member.id);
   if (raw.initialMembers !== undefined && listed === undefined) {
     throw new ConfigError(
@@ -97,33 +93,24 @@ export function parseNodeConfig(file: string, text: string, hostname = os.hostna
       'Set the address at which other members and clients reach this one: advertise: host:port',
     );
   }
-  const from = path.dirname(file);
+  const absolute = (name: string): string => path.resolve(path.dirname(file), name);
+  const { tls, auth, encryption } = raw;
   return {
     file,
     clusterId: raw.clusterId,
     generation: raw.generation ?? null,
     ...(raw.lineageId !== undefined && { lineageId: raw.lineageId }),
     member,
-    dataDir: path.resolve(from, raw.dataDir),
+    dataDir: absolute(raw.dataDir),
     listen: raw.listen,
     advertise,
     initialMembers,
-    tls:
-      raw.tls === undefined
-        ? null
-        : {
-            ca: path.resolve(from, raw.tls.ca),
-            cert: path.resolve(from, raw.tls.cert),
-            key: path.resolve(from, raw.tls.key),
-          },
+    tls: tls === undefined ? null : { ca: absolute(tls.ca), cert: absolute(tls.cert), key: absolute(tls.key) },
     settings: toSettings(raw),
     machine: raw.machine,
     http: raw.http ?? null,
-    auth: raw.auth && { ...raw.auth, keys: isUrl(raw.auth.keys) ? raw.auth.keys : path.resolve(from, raw.auth.keys) },
-    encryption:
-      raw.encryption && 'keyFile' in raw.encryption
-        ? { keyFile: path.resolve(from, raw.encryption.keyFile) }
-        : raw.encryption,
+    auth: auth && { ...auth, keys: isUrl(auth.keys) ? auth.keys : absolute(auth.keys) },
+    encryption: encryption && 'keyFile' in encryption ? { keyFile: absolute(encryption.keyFile) } : encryption,
     metrics: raw.metrics,
     tracing: raw.tracing,
     snapshot: raw.snapshot,
@@ -159,18 +146,12 @@ function toInitialMembers({ initialMembers }: RawNodeConfig): InitialMember[] {
 
 function toMember(
   file: string,
-  raw: RawNodeConfig,
+  member: RawNodeConfig['member'],
   initial: readonly InitialMember[],
   hostname: string,
 ): { id: string; name: string } {
-  if (raw.member !== 'hostname')
-    return {
-      id: raw.member.id,
-      name:
-        raw.member.name ??
-        initial.find((listed) => raw.member !== 'hostname' && listed.id === raw.member.id)?.name ??
-        raw.member.id,
-    };
+  if (member !== 'hostname')
+    return { id: member.id, name: member.name ?? initial.find(({ id }) => id === member.id)?.name ?? member.id };
   const id = hostname.split('.')[0] ?? '';
   if (/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/.test(id)) return { id, name: id };
   throw new ConfigError(

@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { createHash } from 'node:crypto';
-import { DataLock } from '../adapters/data-lock.ts';
+import { DataLock, readStart } from '../adapters/data-lock.ts';
 import { LmdbKvStore } from '../adapters/lmdb-kv-store.ts';
 import { NodeDisk } from '../adapters/node-disk.ts';
 import { type Configuration, decodeConfiguration } from '../core/configuration.ts';
@@ -23,8 +23,7 @@ import { StorageDamagedError } from '../ports/damage.ts';
 import type { KvReader, KvStore } from '../ports/kv-store.ts';
 import type { SnapshotFiles } from '../ports/snapshot-files.ts';
 import type { Identity } from '../ports/storage.ts';
-import { readRecoveries } from '../storage/bootstrap.ts';
-import { readMeta } from '../storage/meta.ts';
+import { readMeta, readRecoveries } from '../storage/meta.ts';
 import { readStore } from '../storage/stored-state.ts';
 import { WriteAheadStore } from '../storage/write-ahead-store.ts';
 import type { NodeConfig } from './config.ts';
@@ -53,6 +52,24 @@ export async function openLog(directory: string): Promise<WriteAheadStore> {
   return WriteAheadStore.open(await openEnvironment(directory), new NodeDisk(directory));
 }
 
+/** Opens an environment for the duration of `use`. */
+export async function inEnvironment<T>(
+  directory: string,
+  use: (store: KvStore) => Promise<T>,
+  open = openEnvironment,
+): Promise<T> {
+  const store = await open(directory);
+  try {
+    return await use(store);
+  } finally {
+    await store.close();
+  }
+}
+
+export function inLog<T>(dataDir: string, use: (store: KvStore) => Promise<T>): Promise<T> {
+  return inEnvironment(path.join(dataDir, RAFT_DIRECTORY), use, openLog);
+}
+
 /** @throws {RefusedError} `not-initialised` when no member was ever made in the data directory. */
 export function checkInitialised({ dataDir, file }: Pick<NodeConfig, 'dataDir' | 'file'>): void {
   if (fs.existsSync(path.join(dataDir, RAFT_DIRECTORY))) return;
@@ -71,8 +88,13 @@ export function checkInitialised({ dataDir, file }: Pick<NodeConfig, 'dataDir' |
  */
 export function checkFence(dataDir: string): void {
   const file = path.join(dataDir, FENCE_FILE);
-  const text = readStart(file);
-  if (text === null) return;
+  let text = '';
+  try {
+    text = readStart(file, MAX_FENCE_BYTES + 1).toString('utf8');
+  } catch (error) {
+    // A file that is there fences the directory, even if it cannot be read.
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return;
+  }
   const fence = parseFence(text);
   const why =
     fence === null
@@ -83,25 +105,6 @@ export function checkFence(dataDir: string): void {
     `${dataDir} must not be started: ${why}`,
     `Set its contents aside and let its member join the recovered cluster under a new id. Only when the recovery was undone, remove ${file}`,
   );
-}
-
-/** The beginning of a small file; null when there is none. */
-function readStart(file: string): string | null {
-  let fd: number;
-  try {
-    fd = fs.openSync(file, fs.constants.O_RDONLY | fs.constants.O_NONBLOCK);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
-    return ''; // It is there: that fences, whatever it says.
-  }
-  try {
-    const bytes = Buffer.alloc(MAX_FENCE_BYTES + 1);
-    return bytes.toString('utf8', 0, fs.readSync(fd, bytes, 0, bytes.length, 0));
-  } catch {
-    return '';
-  } finally {
-    fs.closeSync(fd);
-  }
 }
 
 /** Reads the identity in a data directory, or null if it has none or is unreadable. A member may be running on it. */
@@ -119,12 +122,7 @@ export function identityIn(dataDir: string): Identity | null {
 export async function configurationIn(dataDir: string): Promise<Configuration | null> {
   const lock = DataLock.take(dataDir);
   try {
-    const store = await openLog(path.join(dataDir, RAFT_DIRECTORY));
-    try {
-      return readStore(store).configurations.at(-1)?.configuration ?? null;
-    } finally {
-      await store.close();
-    }
+    return await inLog(dataDir, async (store) => readStore(store).configurations.at(-1)?.configuration ?? null);
   } finally {
     lock.release();
   }
@@ -141,11 +139,7 @@ export function checkIdentity(
   const { lineageId = '(none)' } = identity;
   const wrong = [
     { what: 'cluster', there: identity.clusterId, wanted: config.clusterId },
-    {
-      what: 'generation',
-      there: String(identity.generation),
-      wanted: String(config.generation ?? identity.generation),
-    },
+    { what: 'generation', there: identity.generation, wanted: config.generation ?? identity.generation },
     { what: 'member', there: identity.memberId, wanted: config.member.id },
     { what: 'lineage', there: lineageId, wanted: config.lineageId ?? lineageId },
     { what: 'state machine', there: identity.machine, wanted: config.machine ?? identity.machine },

@@ -10,7 +10,7 @@ import { FOUNDERS_FILE, RAFT_DIRECTORY, SNAPSHOT_DIRECTORY, STATE_DIRECTORY } fr
 import type { Identity } from '../ports/storage.ts';
 import { initialise } from '../storage/initialise.ts';
 import { keepBallast } from './ballast.ts';
-import { foundersDigest, openEnvironment } from './environment.ts';
+import { foundersDigest, inEnvironment } from './environment.ts';
 import { ConfigError } from './config-error.ts';
 import type { NodeConfig } from './config.ts';
 import { readConfiguredKeys } from './member-keys.ts';
@@ -55,14 +55,11 @@ export async function initMember(config: NodeConfig): Promise<Initialised> {
       ...(config.lineageId !== undefined && { lineageId: config.lineageId }),
     };
     const configuration = config.initialMembers.length === 0 ? null : bootstrapConfiguration(config);
-    const store = await openEnvironment(path.join(aside, RAFT_DIRECTORY));
-    try {
+    await inEnvironment(path.join(aside, RAFT_DIRECTORY), async (store) => {
       await initialise(store, identity, configuration, keys.currentId);
       if (configuration !== null)
         fs.writeFileSync(path.join(aside, FOUNDERS_FILE), `${foundersDigest(configuration)}\n`, { flush: true });
-    } finally {
-      await store.close();
-    }
+    });
     const ballast = keepBallast(aside, config.ballastBytes);
     for (const directory of [path.join(aside, RAFT_DIRECTORY), aside]) syncDirectory(directory);
     refuseTaken(dataDir);

@@ -17,7 +17,7 @@ import { toStorageFailure } from '../storage/storage-failure.ts';
 import { readStore } from '../storage/stored-state.ts';
 import { ConfigError } from './config-error.ts';
 import type { NodeConfig } from './config.ts';
-import { checkIdentity, checkInitialised, openEnvironment, openLog } from './environment.ts';
+import { checkIdentity, checkInitialised, inEnvironment, inLog } from './environment.ts';
 import { checkKeys, keysInUse, readConfiguredKeys, noteKey } from './member-keys.ts';
 
 export interface Rekeyed {
@@ -120,23 +120,6 @@ async function replaceEnvironment(
   fs.renameSync(built, file);
   syncDirectory(directory);
   return `${name}/${DATA_FILE}`;
-}
-
-function inLog<T>(dataDir: string, use: (store: KvStore) => Promise<T>): Promise<T> {
-  return inEnvironment(path.join(dataDir, RAFT_DIRECTORY), use, openLog);
-}
-
-async function inEnvironment<T>(
-  directory: string,
-  use: (store: KvStore) => Promise<T>,
-  open = openEnvironment,
-): Promise<T> {
-  const store = await open(directory);
-  try {
-    return await use(store);
-  } finally {
-    await store.close();
-  }
 }
 
 /** One file at a time exists twice, and encryption makes small rows larger. Each directory may be on its own disk. */

@@ -132,13 +132,7 @@ function describe(error: Error, { dataDir }: Pick<NodeConfig, 'dataDir'>): Recor
     reason === 'full' && fs.existsSync(ballast)
       ? { relief: `Delete this file to free disk space; it is reserved for that: ${ballast}` }
       : {};
-  return {
-    ...known,
-    ...relief,
-    ...(rule === undefined ? {} : { rule }),
-    ...(where === undefined ? {} : { where }),
-    ...(reason === undefined ? {} : { reason }),
-  };
+  return { ...known, ...relief, rule, where, reason };
 }
 
 function waitForSignal(): { signal: Promise<'SIGTERM' | 'SIGINT'>; forget(): void } {

@@ -143,16 +143,24 @@ export interface NodeStatus {
   readonly uptimeMs?: number;
 }
 
+/** The position of an applied entry, and the state machine's result. That is empty for a membership change. */
+export interface Applied extends LogPosition {
+  readonly result: Uint8Array;
+}
+
+/** The answer to a query, and the index of the state that it is from. */
+export interface ReadAnswer {
+  readonly index: LogIndex;
+  readonly leaderContactMs: number | null;
+  readonly result: Uint8Array;
+}
+
+export type Transferred = { readonly leader: MemberId; readonly term: Term };
+
 /** What a running member offers its clients and operators. Every call takes a deadline and ends by it. */
 export interface NodeApi {
-  propose(
-    command: Uint8Array,
-    options: ProposeOptions,
-  ): Promise<{ readonly index: LogIndex; readonly term: Term; readonly result: Uint8Array }>;
-  query(
-    request: Uint8Array,
-    options: { level: ReadLevel; timeoutMs: number },
-  ): Promise<{ readonly index: LogIndex; readonly leaderContactMs: number | null; readonly result: Uint8Array }>;
+  propose(command: Uint8Array, options: ProposeOptions): Promise<Applied>;
+  query(request: Uint8Array, options: { level: ReadLevel; timeoutMs: number }): Promise<ReadAnswer>;
   watch(request: Uint8Array, emit: (event: Uint8Array) => void): () => void;
   status(): NodeStatus;
   /** Settles when the change is committed. */
@@ -161,10 +169,7 @@ export interface NodeApi {
     options: { changeId: string; expectedIndex: LogIndex | null; timeoutMs: number },
   ): Promise<{ readonly index: LogIndex; readonly term: Term }>;
   /** Settles when another member leads. */
-  transfer(
-    to: MemberId | null,
-    options: { timeoutMs: number },
-  ): Promise<{ readonly leader: MemberId; readonly term: Term }>;
+  transfer(to: MemberId | null, options: { timeoutMs: number }): Promise<Transferred>;
   /** Takes a snapshot now; settles when it is durable and named. */
   takeSnapshot(): Promise<{ readonly id: string; readonly index: LogIndex; readonly term: Term }>;
   /** The bytes of a snapshot file of this node, newest when `id` is null. */

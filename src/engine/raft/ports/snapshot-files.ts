@@ -87,6 +87,3 @@ export interface SnapshotFiles {
    */
   raw(id: string, lineage: { readonly clusterId: string; readonly generation: number }): AsyncIterable<Uint8Array>;
 }
-
-/** Parses and checks a manifest from a peer or a file. @throws {RangeError} When it is invalid. */
-export type ParseManifest = (bytes: Uint8Array) => SnapshotManifest;

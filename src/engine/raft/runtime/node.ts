@@ -6,23 +6,33 @@ import { startRaft } from '../core/start.ts';
 import { type RaftState, activeConfiguration } from '../core/state.ts';
 import type { LogPosition, MemberId, Term } from '../core/types.ts';
 import { OlderDiskError } from '../ports/damage.ts';
-import { CallError, type NodeApi, type NodeStatus, type ProposeOptions, type ReadLevel } from '../ports/node-api.ts';
-import type { NamedSnapshot, StoredState } from '../ports/storage.ts';
+import {
+  CallError,
+  type NodeApi,
+  type NodeStatus,
+  type ProposeOptions,
+  type ReadLevel,
+  type Applied,
+  type ReadAnswer,
+  type Transferred,
+} from '../ports/node-api.ts';
+import type { NamedSnapshot, StoredState, Identity } from '../ports/storage.ts';
 import { type Envelope, PROTOCOL_VERSION } from '../ports/transport.ts';
 import { AppendCalls, Proposals } from './proposals.ts';
 import { ApplyLoop } from './apply-loop.ts';
 import type { NodeObserver, NodeOptions, NodePorts } from './contract.ts';
 import { Driver } from './driver.ts';
-import { nodeStatus } from './node-status.ts';
 import { Reads } from './reads.ts';
 import { Expiry } from './expiry.ts';
 import { IncomingSnapshot } from './snapshot-receiver.ts';
-import { SnapshotKeeper } from './snapshot-keeper.ts';
+import { SnapshotKeeper, toSnapshotPosition } from './snapshot-keeper.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
 import { checkStored, openMachine, restoreFrom, buildStart } from './start-up.ts';
 import { Ticker } from './ticker.ts';
 import type { Clock } from '../ports/clock.ts';
 import { PendingCall } from './pending-call.ts';
+import { statusOf } from '../core/status.ts';
+import { TICK_MS } from '../core/settings.ts';
 
 /** The limit of waiting proposals and calls. Beyond it, calls are refused as overloaded. */
 const MAX_OPEN_CALLS = 65_536;
@@ -129,20 +139,8 @@ export class RaftNode implements NodeApi {
       currentTerm: () => driver.state.term,
       commitIndex: () => driver.state.commit,
       mayBegin: () => this.keeper.swept(),
-      received: (from, term, manifest) => {
-        const { index, configuration } = manifest;
-        driver.input({
-          kind: 'snapshot-received',
-          from,
-          term,
-          snapshot: {
-            index,
-            term: manifest.term,
-            configuration: configuration.configuration,
-            configurationIndex: configuration.index,
-          },
-        });
-      },
+      received: (from, term, manifest) =>
+        driver.input({ kind: 'snapshot-received', from, term, snapshot: toSnapshotPosition(manifest) }),
       refused: (rule, from) => observer.refused?.(rule, from),
       failed: fail,
     });
@@ -154,7 +152,7 @@ export class RaftNode implements NodeApi {
       : null;
   }
 
-  async propose(command: Uint8Array, options: ProposeOptions): Promise<LogPosition & { readonly result: Uint8Array }> {
+  async propose(command: Uint8Array, options: ProposeOptions): Promise<Applied> {
     this.checkOpen();
     this.checkRoom();
     const id = ++this.lastId;
@@ -163,10 +161,7 @@ export class RaftNode implements NodeApi {
     return await outcome;
   }
 
-  async query(
-    request: Uint8Array,
-    { level, timeoutMs }: { level: ReadLevel; timeoutMs: number },
-  ): Promise<{ readonly index: number; readonly leaderContactMs: number | null; readonly result: Uint8Array }> {
+  async query(request: Uint8Array, { level, timeoutMs }: { level: ReadLevel; timeoutMs: number }): Promise<ReadAnswer> {
     this.checkOpen();
     return await this.reads.read(request, level, timeoutMs);
   }
@@ -178,15 +173,41 @@ export class RaftNode implements NodeApi {
 
   status(): NodeStatus {
     const { machine } = this.ports;
-    return nodeStatus(this.driver.state, {
-      identity: this.driver.identity,
-      options: this.options,
-      appliedIndex: machine.appliedIndex(),
-      stateHash: machine.stateHash(),
+    const { version, maxFeatureLevel } = this.options;
+    const { identity, state } = this.driver;
+    const raft = statusOf(state);
+    return {
+      clusterId: identity.clusterId,
+      generation: identity.generation,
+      memberId: identity.memberId,
+      name: identity.name,
+      version,
+      machine: identity.machine,
+      role: raft.role,
+      term: raft.term,
+      votedFor: raft.votedFor,
+      leader: raft.leader,
       leaderSinceMs: this.leaderSinceMs,
+      commitIndex: raft.commitIndex,
+      appliedIndex: machine.appliedIndex(),
+      firstIndex: raft.firstIndex,
+      lastEntry: raft.lastEntry,
+      snapshotIndex: raft.snapshotIndex,
+      stateHash: machine.stateHash(),
+      configurationIndex: raft.configurationIndex,
+      isChangePending: raft.isChangePending,
+      members: raft.members.map(({ contactAgeTicks, ...member }) => ({
+        ...member,
+        lastContactMs: contactAgeTicks === null ? null : contactAgeTicks * TICK_MS,
+        version: member.state === 'self' ? version : null,
+      })),
+      removedIds: raft.configuration.tombstones,
+      isRemoved: raft.isRemoved,
       eventLoopDelayMs: this.ticker.delayMs,
+      featureLevel: raft.configuration.featureLevel ?? 0,
+      maxFeatureLevel,
       isBehind: this.reads.isBehind,
-    });
+    };
   }
 
   async changeMembership(
@@ -199,15 +220,9 @@ export class RaftNode implements NodeApi {
     const id = ++this.lastId;
     const call = this.calls.add(id, options.timeoutMs, 'membership change');
     const { changeId, expectedIndex } = options;
+    const wallClockMs = this.ports.clock.wallClockMs();
     this.calls.putting([id], () =>
-      this.driver.input({
-        kind: 'change',
-        id,
-        changeId,
-        change,
-        expectedIndex,
-        wallClockMs: this.ports.clock.wallClockMs(),
-      }),
+      this.driver.input({ kind: 'change', id, changeId, change, expectedIndex, wallClockMs }),
     );
     const { index, term } = await call.promise;
     return { index, term };
@@ -236,12 +251,7 @@ export class RaftNode implements NodeApi {
   readSnapshot(id: string | null): AsyncIterable<Uint8Array> {
     this.checkOpen();
     const wanted = id === null ? this.keeper.newest : this.keeper.all.find((held) => held.id === id);
-    if (wanted === null || wanted === undefined)
-      throw new CallError(
-        'failed',
-        'bad-request',
-        id === null ? 'this member has no snapshot yet' : `this member has no snapshot ${id}`,
-      );
+    if (!wanted) throw new CallError('failed', 'bad-request', `this member has no snapshot ${id ?? 'yet'}`);
     return this.ports.snapshots.raw(wanted.id, this.driver.identity);
   }
 
@@ -392,40 +402,18 @@ export class RaftNode implements NodeApi {
   }
 }
 
-/** The header of every RPC, whether from a member, a client or an operator. */
-interface EnvelopeHead {
-  readonly clusterId: string;
-  readonly generation: number;
-  readonly to: MemberId;
-  readonly version: number;
-}
-
-/** The recipient that an envelope must name. */
-interface Addressee {
-  readonly clusterId: string;
-  readonly generation: number;
-  readonly memberId: MemberId;
-}
-
 type EnvelopeRule = 'wrong-cluster' | 'wrong-generation' | 'wrong-addressee' | 'wrong-version' | 'wrong-sender';
-
-/** Returns the reason to refuse a header, or null. Peers, clients and operators all pass this check. */
-function headProblem(head: EnvelopeHead, own: Addressee): EnvelopeRule | null {
-  if (head.clusterId !== own.clusterId) return 'wrong-cluster';
-  if (head.generation !== own.generation) return 'wrong-generation';
-  if (head.to !== own.memberId) return 'wrong-addressee';
-  if (head.version !== PROTOCOL_VERSION) return 'wrong-version';
-  return null;
-}
 
 /**
  * Returns the reason to refuse an envelope, or null. The sender need not be in this member's configuration: a lagging
  * member must accept leaders that joined later, and a removed one must learn of its removal (Ongaro thesis 4.1). The
  * certificate and lineage prove that the sender belongs to the cluster, and the core checks the rest.
  */
-function envelopeProblem(envelope: Envelope, own: Addressee): EnvelopeRule | null {
-  const problem = headProblem(envelope, own);
-  if (problem !== null) return problem;
+function envelopeProblem(envelope: Envelope, own: Identity): EnvelopeRule | null {
+  if (envelope.clusterId !== own.clusterId) return 'wrong-cluster';
+  if (envelope.generation !== own.generation) return 'wrong-generation';
+  if (envelope.to !== own.memberId) return 'wrong-addressee';
+  if (envelope.version !== PROTOCOL_VERSION) return 'wrong-version';
   const { body } = envelope;
   if (envelope.from === own.memberId || body.from !== envelope.from) return 'wrong-sender';
   return body.to === own.memberId ? null : 'wrong-addressee';
@@ -463,8 +451,6 @@ class PeerLevels {
     throw new CallError('failed', 'old-member', `not known to support feature level ${level}: ${names}`);
   }
 }
-
-export type Transferred = { readonly leader: MemberId; readonly term: Term };
 
 /** Calls that wait for the leadership to move. */
 class Transfers {

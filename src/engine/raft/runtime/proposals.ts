@@ -4,7 +4,7 @@ import { termAt } from '../core/log.ts';
 import type { LogPosition, LogIndex, Term } from '../core/types.ts';
 import { decodeSessionAnswer, encodeSessionCall, ownerOf } from '../native/session-call.ts';
 import type { SessionAnswer } from '../ports/session.ts';
-import { CallError, type ProposeOptions } from '../ports/node-api.ts';
+import { CallError, type ProposeOptions, type Applied } from '../ports/node-api.ts';
 import type { NodeOptions, NodePorts } from './contract.ts';
 import type { Driver } from './driver.ts';
 import type { Proposal } from '../core/input.ts';
@@ -17,8 +17,6 @@ import { PendingCall } from './pending-call.ts';
  * heartbeats.
  */
 const TURN_BYTES = 4 * 1024 * 1024;
-
-type Applied = LogPosition & { readonly result: Uint8Array };
 
 /**
  * Passes commands to the core. It limits their number, batches those of one turn, and applies those of a session once.
@@ -162,16 +160,8 @@ class ProposalQueue {
   }
 }
 
-/** The result of an appended entry. */
-interface AppendedResult extends LogPosition {
-  /** The state machine's; empty for a membership change. */
-  readonly result: Uint8Array;
-}
-
-interface Appended {
-  readonly index: LogIndex;
-  readonly term: Term;
-  readonly call: PendingCall<AppendedResult>;
+interface Appended extends LogPosition {
+  readonly call: PendingCall<Applied>;
 }
 
 export type RefusalError = (refusal: Refusal) => CallError;
@@ -181,7 +171,7 @@ export type RefusalError = (refusal: Refusal) => CallError;
  * then by its log position, and is answered when that entry is applied. Every call ends as ok, failed or unknown.
  */
 export class AppendCalls {
-  private readonly asked = new Map<number, PendingCall<AppendedResult>>();
+  private readonly asked = new Map<number, PendingCall<Applied>>();
   private readonly appended = new Map<LogIndex, Set<Appended>>();
   private readonly placed = new Map<number, Appended>();
 
@@ -194,8 +184,8 @@ export class AppendCalls {
     return this.asked.size + this.placed.size;
   }
 
-  add(id: number, timeoutMs: number, what: string): PendingCall<AppendedResult> {
-    const call: PendingCall<AppendedResult> = new PendingCall(this.clock, timeoutMs, what, () => this.forget(id));
+  add(id: number, timeoutMs: number, what: string): PendingCall<Applied> {
+    const call: PendingCall<Applied> = new PendingCall(this.clock, timeoutMs, what, () => this.forget(id));
     this.asked.set(id, call);
     return call;
   }

@@ -1,24 +1,20 @@
 import type { Outcome } from '../core/ready.ts';
 import { newestIndex } from '../core/rounds.ts';
 import type { LogIndex } from '../core/types.ts';
-import type { RaftState } from '../core/state.ts';
-import { CallError, type ReadLevel } from '../ports/node-api.ts';
+import { type RaftState, activeConfiguration } from '../core/state.ts';
+import { CallError, type ReadLevel, type ReadAnswer } from '../ports/node-api.ts';
 import type { NodePorts } from './contract.ts';
 import type { Driver } from './driver.ts';
 import type { RefusalError } from './proposals.ts';
-import { leaderContactMs } from './node-status.ts';
 import { PendingCall } from './pending-call.ts';
 import type { Clock } from '../ports/clock.ts';
+import { quorumValue } from '../core/configuration.ts';
+import { peerOf } from '../core/peers.ts';
+import { TICK_MS } from '../core/settings.ts';
+import { leaderContactTicks } from '../core/status.ts';
 
 /** Heartbeats that wait for the state machine: two seconds of them. */
 const MAX_AWAITED = 64;
-
-/** An answer, and the index of the state it is from. */
-interface ReadAnswer {
-  readonly index: LogIndex;
-  readonly leaderContactMs: number | null;
-  readonly result: Uint8Array;
-}
 
 interface Read {
   readonly request: Uint8Array;
@@ -276,4 +272,22 @@ class TurnBudget {
     while (done < this.waiting.length && !this.isSpent) this.waiting[done++]?.();
     this.waiting = this.waiting.slice(done);
   }
+}
+
+/**
+ * How old this member's knowledge of the leader may be, in milliseconds. A follower counts from its last contact with
+ * the leader, and the leader from its last contact with a quorum, since it may be cut off. Null if there was none in
+ * this term.
+ */
+function leaderContactMs(state: RaftState): number | null {
+  const { leading } = state;
+  if (leading === null) {
+    const ticks = leaderContactTicks(state);
+    return ticks === null ? null : ticks * TICK_MS;
+  }
+  const heardTick = quorumValue(activeConfiguration(state), (voter) => {
+    const peer = peerOf(state, voter);
+    return voter === state.id || peer?.isHeard === true ? state.now : (peer?.contactTick ?? leading.sinceTick);
+  });
+  return (state.now - heardTick) * TICK_MS;
 }

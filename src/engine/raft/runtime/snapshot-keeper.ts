@@ -213,12 +213,10 @@ export class SnapshotKeeper {
   }
 }
 
-function toNamedSnapshot(manifest: SnapshotManifest): NamedSnapshot {
-  const { id, index, term, chainHash, configuration } = manifest;
+function toNamedSnapshot({ id, index, term, chainHash, configuration }: SnapshotManifest): NamedSnapshot {
   return { id, index, term, chainHash, configuration };
 }
 
-function toSnapshotPosition(snapshot: Pick<NamedSnapshot, 'index' | 'term' | 'configuration'>): SnapshotPosition {
-  const { index, term, configuration } = snapshot;
+export function toSnapshotPosition({ index, term, configuration }: NamedSnapshot): SnapshotPosition {
   return { index, term, configuration: configuration.configuration, configurationIndex: configuration.index };
 }

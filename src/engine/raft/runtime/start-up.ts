@@ -9,28 +9,22 @@ export function checkStored(stored: StoredState): void {
   const { log, hardState, snapshots } = stored;
   const last = lastStoredIndex(stored);
   const newest = snapshots[0]?.index ?? 0;
+  const damaged = (rule: string, problem: string): Error => new StorageDamagedError(rule, 'raft', problem);
   if (hardState.commit > last)
-    throw new StorageDamagedError(
+    throw damaged(
       'commit-beyond-log',
-      'raft',
       `the commit index ${hardState.commit} is beyond the last entry ${last}: the log lost its end`,
     );
   if (newest > last)
-    throw new StorageDamagedError(
-      'snapshot-beyond-log',
-      'raft',
-      `the newest snapshot covers ${newest}, the log ends at ${last}`,
-    );
+    throw damaged('snapshot-beyond-log', `the newest snapshot covers ${newest}, the log ends at ${last}`);
   if (log.base.index > newest)
-    throw new StorageDamagedError(
+    throw damaged(
       'log-gap',
-      'raft',
       `the log begins after ${log.base.index}, the newest snapshot covers ${newest}: entries between them are gone`,
     );
   if (hardState.commit < newest)
-    throw new StorageDamagedError(
+    throw damaged(
       'snapshot-beyond-commit',
-      'raft',
       `the newest snapshot covers ${newest}, the commit index is ${hardState.commit}`,
     );
 }
@@ -51,7 +45,7 @@ export async function openMachine(ports: NodePorts, stored: StoredState): Promis
       `the state machine has applied ${appliedIndex}, the log ends at ${last}: the log lost its end`,
     );
   if (appliedIndex >= stored.log.base.index) return appliedIndex;
-  const problems: unknown[] = [];
+  const problems: StorageDamagedError[] = [];
   for (const snapshot of stored.snapshots) {
     if (snapshot.index < stored.log.base.index) continue;
     try {
@@ -62,7 +56,7 @@ export async function openMachine(ports: NodePorts, stored: StoredState): Promis
       problems.push(error);
     }
   }
-  const reasons = problems.map((problem) => (problem instanceof Error ? problem.message : String(problem))).join('; ');
+  const reasons = problems.map(({ message }) => message).join('; ');
   const problem =
     `the state machine stands at ${appliedIndex}, the log begins after ${stored.log.base.index}, ` +
     `and no snapshot between them can be read${reasons === '' ? '' : `: ${reasons}`}`;

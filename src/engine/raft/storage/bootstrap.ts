@@ -1,42 +1,31 @@
-import {
-  type Configuration,
-  memberOf,
-  type PlacedConfiguration,
-  withLineage,
-  FEATURE_LEVELS,
-} from '../core/configuration.ts';
+import { type Configuration, memberOf, withLineage, FEATURE_LEVELS } from '../core/configuration.ts';
 import type { HardState } from '../core/entry.ts';
 import type { LogIndex, LogPosition, MemberId, Term } from '../core/types.ts';
 import { RefusedError } from '../../errors.ts';
 import { decodeBatch } from '../native/batch-record.ts';
 import type { ChainedEntry } from '../native/entry-record.ts';
-import { indexKey, META_DATABASE, META_KEY, segmentName, segmentStart } from '../native/layout.ts';
+import { indexKey, segmentName, segmentStart } from '../native/layout.ts';
 import { decodeFormat, decodeIdentity, decodeSnapshotNames, encodeIdentity } from '../native/named-records.ts';
 import { decodeHardState, decodePosition, encodeHardState } from '../native/position-records.ts';
 import {
   boundedMark,
-  decodeRecoveries,
   encodeRecoveries,
   encodeRecoveryEntry,
   type RecoveryMark,
+  type LineageMember,
 } from '../native/recovery-record.ts';
 import { StorageDamagedError } from '../ports/damage.ts';
 import type { KvOperation, KvReader } from '../ports/kv-store.ts';
 import type { Identity, NamedSnapshot } from '../ports/storage.ts';
 import { LogEdit } from './log-edit.ts';
 import { walkLog, type WalkedLog } from './log-walk.ts';
-import { putMeta, putTail, readMeta, required } from './meta.ts';
+import { putMeta, putTail, readMeta, required, readRecoveries } from './meta.ts';
 
 /** The inputs of the edit besides the store. With the same inputs, equal stores give equal results. */
 export interface NativeBootstrap {
   /** The member that the store must belong to, according to the plan. */
-  readonly from: { readonly clusterId: string; readonly generation: number; readonly memberId: MemberId };
-  readonly to: {
-    readonly clusterId: string;
-    readonly generation: number;
-    readonly memberId: MemberId;
-    readonly name: string;
-  };
+  readonly from: LineageMember;
+  readonly to: LineageMember & { readonly name: string };
   /** The new member's address, or null to keep the address from the newest remaining configuration. */
   readonly address: string | null;
   /** Term of the recovery entry: above every term seen. */
@@ -45,17 +34,6 @@ export interface NativeBootstrap {
   readonly keepTo: LogIndex;
   readonly wallClockMs: number;
   readonly why: Pick<RecoveryMark, 'planId' | 'at' | 'source' | 'floor' | 'verdict' | 'proof' | 'statement' | 'facts'>;
-}
-
-/** What the store holds once the operations are durable. */
-interface BootstrapOutcome {
-  readonly operations: KvOperation[];
-  readonly identity: Identity;
-  readonly configuration: PlacedConfiguration;
-  /** The recovery entry. */
-  readonly last: LogPosition;
-  readonly hardState: HardState;
-  readonly mark: RecoveryMark;
 }
 
 /** What was read of the store; nothing is changed by it. */
@@ -76,11 +54,6 @@ interface OldStore {
  * @throws {RefusedError} When the edit does not fit the store.
  */
 export function planNativeBootstrap(reader: KvReader, bootstrap: NativeBootstrap): KvOperation[] {
-  return nativeBootstrap(reader, bootstrap).operations;
-}
-
-/** Like `planNativeBootstrap`, but also returns the outcome. */
-export function nativeBootstrap(reader: KvReader, bootstrap: NativeBootstrap): BootstrapOutcome {
   const store = readOldStore(reader);
   const { walked, edit, hardState } = store;
   checkFit(store, bootstrap);
@@ -110,26 +83,13 @@ export function nativeBootstrap(reader: KvReader, bootstrap: NativeBootstrap): B
   // The commit index is never above the kept entries, and never below a snapshot.
   const commit = Math.max(Math.min(hardState.commit, bootstrap.keepTo), store.snapshots[0]?.index ?? 0);
   const next: HardState = { term: bootstrap.term, vote: '', commit };
-  return {
-    operations: [
-      ...edit.operations(),
-      ...putTail(edit.tail),
-      putMeta('hardState', encodeHardState(next)),
-      putMeta('identity', encodeIdentity(identity)),
-      putMeta('recoveries', encodeRecoveries([mark, ...store.recoveries])),
-    ],
-    identity,
-    configuration: { index, configuration },
-    last: { term: bootstrap.term, index },
-    hardState: next,
-    mark,
-  };
-}
-
-/** Recoveries that a store went through, newest first; none when it never did. */
-export function readRecoveries(reader: KvReader): readonly RecoveryMark[] {
-  const bytes = reader.get(META_DATABASE, META_KEY.recoveries);
-  return bytes === undefined ? [] : required('raft/meta/recoveries', decodeRecoveries(bytes));
+  return [
+    ...edit.operations(),
+    ...putTail(edit.tail),
+    putMeta('hardState', encodeHardState(next)),
+    putMeta('identity', encodeIdentity(identity)),
+    putMeta('recoveries', encodeRecoveries([mark, ...store.recoveries])),
+  ];
 }
 
 /**

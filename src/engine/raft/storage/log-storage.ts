@@ -37,7 +37,7 @@ interface Durable {
 export class LogStorage implements Storage {
   readonly #kv: KvStore;
   readonly #keys: Keyring;
-  readonly #cache = new BatchCache(CACHE_BYTES);
+  readonly #cache = new BatchCache();
   /**
    * The batches that a running trim has read. LMDB shows a commit to readers before it returns, and a cut batch is then
    * no longer under its key.
@@ -55,13 +55,12 @@ export class LogStorage implements Storage {
   }
 
   async open(): Promise<StoredState> {
-    const store = readStore(this.#kv, this.#keys);
+    const { extent, ...store } = readStore(this.#kv, this.#keys);
     const incarnation = store.incarnation + 1;
     await this.#enqueue('incarnation', () => this.#transact([putMeta('incarnation', encodeIncarnation(incarnation))]));
-    this.#firsts = store.extent.firsts;
-    this.#durable = { hardState: store.hardState, snapshots: store.snapshots, extent: store.extent };
-    const { identity, hardState, outline, snapshots, configurations } = store;
-    return { identity, incarnation, hardState, log: outline, snapshots, configurations };
+    this.#firsts = extent.firsts;
+    this.#durable = { hardState: store.hardState, snapshots: store.snapshots, extent };
+    return { ...store, incarnation };
   }
 
   commit(write: StorageWrite): Promise<void> {
@@ -300,17 +299,12 @@ function checkSnapshots(
 }
 
 /**
- * The batches read last, decoded, up to a number of bytes: a member that lags needs the same batch several times. Holds
+ * The batches read last, decoded, up to `CACHE_BYTES`: a member that lags needs the same batch several times. Holds
  * durable batches only.
  */
 class BatchCache {
   readonly #batches = new Map<number, { readonly entries: readonly ChainedEntry[]; readonly bytes: number }>();
-  readonly #maxBytes: number;
   #bytes = 0;
-
-  constructor(maxBytes: number) {
-    this.#maxBytes = maxBytes;
-  }
 
   get(first: number): readonly ChainedEntry[] | undefined {
     const found = this.#batches.get(first);
@@ -325,7 +319,7 @@ class BatchCache {
     this.#batches.set(first, { entries, bytes });
     this.#bytes += bytes;
     for (const oldest of this.#batches.keys()) {
-      if (this.#bytes <= this.#maxBytes || oldest === first) break;
+      if (this.#bytes <= CACHE_BYTES || oldest === first) break;
       this.delete(oldest);
     }
   }

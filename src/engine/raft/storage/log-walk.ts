@@ -1,4 +1,4 @@
-import { decodeConfiguration, type PlacedConfiguration } from '../core/configuration.ts';
+import { decodeConfiguration, type PlacedConfiguration, type Configuration } from '../core/configuration.ts';
 import type { LogOutline } from '../core/log.ts';
 import type { LogIndex, Term } from '../core/types.ts';
 import { type Batch, decodeBatch } from '../native/batch-record.ts';
@@ -131,11 +131,7 @@ function misplaced(where: string, first: LogIndex, tail: ChainPosition, isFirst:
   return new StorageDamagedError('log-gap', where, `entries ${tail.index + 1} to ${first - 1} are missing`);
 }
 
-function decodeStoredConfiguration(
-  where: string,
-  index: LogIndex,
-  payload: Uint8Array,
-): PlacedConfiguration['configuration'] {
+function decodeStoredConfiguration(where: string, index: LogIndex, payload: Uint8Array): Configuration {
   try {
     return decodeConfiguration(payload);
   } catch (error) {

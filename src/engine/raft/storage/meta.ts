@@ -6,6 +6,7 @@ import { encodeFormat, encodeIdentity, encodeSnapshotNames } from '../native/nam
 import { encodeHardState, encodeIncarnation, encodePosition, type ChainPosition } from '../native/position-records.ts';
 import { StorageDamagedError } from '../ports/damage.ts';
 import type { Identity, NamedSnapshot } from '../ports/storage.ts';
+import { decodeRecoveries, type RecoveryMark } from '../native/recovery-record.ts';
 
 type MetaKey = keyof typeof META_KEY;
 
@@ -65,4 +66,10 @@ export function putStore({ identity, keys, snapshots, hardState, base, tail }: N
 export function putTail(tail: ChainPosition): KvOperation[] {
   const value = encodePosition('tail', tail);
   return [putMeta('tail', value), { kind: 'put', database: TAIL_DATABASE, key: TAIL_COPY_KEY, value }];
+}
+
+/** Recoveries that a store went through, newest first; none when it never did. */
+export function readRecoveries(reader: KvReader): readonly RecoveryMark[] {
+  const bytes = reader.get(META_DATABASE, META_KEY.recoveries);
+  return bytes === undefined ? [] : required('raft/meta/recoveries', decodeRecoveries(bytes));
 }

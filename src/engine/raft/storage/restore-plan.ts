@@ -1,8 +1,14 @@
 import { type Configuration } from '../core/configuration.ts';
-import type { LogPosition, MemberId, Term } from '../core/types.ts';
+import type { LogPosition, Term } from '../core/types.ts';
 import { RefusedError } from '../../errors.ts';
 import { chainBytes } from '../native/chain-hash.ts';
-import { boundedMark, encodeRecoveries, encodeRecoveryEntry, type RecoveryMark } from '../native/recovery-record.ts';
+import {
+  boundedMark,
+  encodeRecoveries,
+  encodeRecoveryEntry,
+  type RecoveryMark,
+  type LineageMember,
+} from '../native/recovery-record.ts';
 import type { KvOperation } from '../ports/kv-store.ts';
 import type { SnapshotManifest } from '../ports/snapshot-files.ts';
 import type { Identity } from '../ports/storage.ts';
@@ -11,12 +17,7 @@ import { putMeta, putStore } from './meta.ts';
 
 /** Describes the member that is created from a snapshot. */
 export interface NativeRestore {
-  readonly to: {
-    readonly clusterId: string;
-    readonly generation: number;
-    readonly memberId: MemberId;
-    readonly name: string;
-  };
+  readonly to: LineageMember & { readonly name: string };
   readonly address: string;
   /** Above the snapshot's, and above every other that was seen. */
   readonly term: Term;
@@ -55,27 +56,15 @@ export function planNativeRestore(
     );
   const { index, configuration } = manifest;
   const kept: LogPosition = { term: manifest.term, index };
-  const identity: Identity = {
-    clusterId: to.clusterId,
-    generation: to.generation,
-    memberId: to.memberId,
-    name: to.name,
-    machine: manifest.machine,
-  };
+  const { clusterId, generation, memberId, name } = to;
+  const identity: Identity = { clusterId, generation, memberId, name, machine: manifest.machine };
   // It is unknown which of the members took the snapshot.
   const from = {
     clusterId: manifest.clusterId,
     generation: manifest.generation,
     memberId: configuration.configuration.members[0]?.id ?? to.memberId,
   };
-  const mark = boundedMark({
-    ...why,
-    from,
-    to: { clusterId: to.clusterId, generation: to.generation, memberId: to.memberId },
-    floor: index,
-    last: kept,
-    kept,
-  });
+  const mark = boundedMark({ ...why, from, to: { clusterId, generation, memberId }, floor: index, last: kept, kept });
   const base = { ...kept, chainHash };
   const edit = new LogEdit({ base, tail: base, firsts: [] }, () => []);
   edit.append([

@@ -38,9 +38,9 @@ import type {
 import { ChunkWriter } from './chunk-writer.ts';
 import { PartReceiver } from './snapshot-receiver.ts';
 import { toStorageFailure } from './storage-failure.ts';
-import type { Decoded } from '../native/decoded.ts';
 import { compareBytes, decodeRecord, placeOf } from '../native/kv-record.ts';
 import { type KvFrame, readKvStream, readStoredKvStream } from '../native/kv-stream.ts';
+import { required } from './meta.ts';
 
 const RAW_BYTES = 1024 * 1024;
 /** A chain ends once its files take this many times the space of a full snapshot. */
@@ -138,9 +138,7 @@ export class SnapshotFileStore implements SnapshotFiles {
 
   receive(manifest: SnapshotManifest): Promise<SnapshotReceiver> {
     return this.#guarded('receiving a snapshot', async () => {
-      if (!isSnapshotId(manifest.id))
-        throw new StorageMisuseError('snapshot-id', `"${manifest.id}" is not a valid snapshot id`);
-      const part = `${manifest.id}${PART_SUFFIX}`;
+      const part = `${checkedId(manifest.id)}${PART_SUFFIX}`;
       const file = await this.#openPart(part, 'update');
       try {
         const receiver = await PartReceiver.over(
@@ -333,13 +331,17 @@ export class SnapshotFileStore implements SnapshotFiles {
   }
 
   #pathOf(id: string): string {
-    if (!isSnapshotId(id)) throw new StorageMisuseError('snapshot-id', `"${id}" is not a valid snapshot id`);
-    return this.#path(`${id}${SNAPSHOT_SUFFIX}`);
+    return this.#path(`${checkedId(id)}${SNAPSHOT_SUFFIX}`);
   }
 
   #path(name: string): string {
     return this.#directory === '' ? name : `${this.#directory}/${name}`;
   }
+}
+
+function checkedId(id: string): string {
+  if (isSnapshotId(id)) return id;
+  throw new StorageMisuseError('snapshot-id', `"${id}" is not a valid snapshot id`);
 }
 
 class ContentError extends Error {}
@@ -365,12 +367,11 @@ function newestPart(names: readonly string[], kept: readonly string[]): string |
 /** A finished snapshot, with the files of its chain open. Chunks are checked as they are read. */
 class ChunkedSnapshotReader implements SnapshotReader {
   readonly manifest: SnapshotManifest;
-  readonly #content: SnapshotContent<DiskFile>;
-  readonly #path: string;
 
-  constructor(content: SnapshotContent<DiskFile>, path: string) {
-    this.#content = content;
-    this.#path = path;
+  constructor(
+    private readonly content: SnapshotContent<DiskFile>,
+    private readonly path: string,
+  ) {
     this.manifest = content.manifest;
   }
 
@@ -398,20 +399,20 @@ class ChunkedSnapshotReader implements SnapshotReader {
     if (hash.digest('hex') !== this.manifest.sha256)
       throw new StorageDamagedError(
         'snapshot-content',
-        this.#path,
+        this.path,
         'the digest of the content is not the one in the manifest',
       );
   }
 
   async close(): Promise<void> {
-    for (const { file } of this.#content.chain) await file.close();
+    for (const { file } of this.content.chain) await file.close();
   }
 
   async #chunk(number: number): Promise<Uint8Array> {
-    const reading = this.#content.chunk(number);
+    const reading = this.content.chunk(number);
     let step = reading.next();
     while (!step.done) step = reading.next(await step.value.file.read(step.value.offset, step.value.length));
-    return check(`${this.#path}, chunk ${number}`, step.value);
+    return required(`${this.path}, chunk ${number}`, step.value);
   }
 }
 
@@ -426,20 +427,15 @@ async function readSnapshotEnd(
 ): Promise<{ readonly manifest: SnapshotManifest; readonly manifestOffset: number }> {
   if (size < SNAPSHOT_HEADER_BYTES + TRAILER_BYTES)
     throw new StorageDamagedError('record-damaged', path, `a snapshot file of ${size} bytes`);
-  check(path, checkSnapshotHeader(await file.read(0, SNAPSHOT_HEADER_BYTES)));
-  const { manifestOffset, manifestBytes } = check(
+  required(path, checkSnapshotHeader(await file.read(0, SNAPSHOT_HEADER_BYTES)));
+  const { manifestOffset, manifestBytes } = required(
     path,
     decodeTrailer(await file.read(size - TRAILER_BYTES, TRAILER_BYTES), size),
   );
   return {
-    manifest: check(path, decodeManifestRecord(await file.read(manifestOffset, manifestBytes), manifestOffset)),
+    manifest: required(path, decodeManifestRecord(await file.read(manifestOffset, manifestBytes), manifestOffset)),
     manifestOffset,
   };
-}
-
-function check<T>(path: string, result: Decoded<T>): T {
-  if (result.ok) return result.value;
-  throw new StorageDamagedError(result.rule, path, result.problem);
 }
 
 /** A stretch of the content that the base holds as well. */

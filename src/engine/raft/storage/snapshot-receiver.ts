@@ -29,16 +29,13 @@ interface PartFile {
 
 /** A snapshot that is being received. After a crash, the chunks written so far are found by their checksums. */
 export class PartReceiver implements SnapshotReceiver {
-  readonly manifest: SnapshotManifest;
-  readonly #part: PartFile;
-  readonly #writer: ChunkWriter;
   #isOver = false;
 
-  private constructor(manifest: SnapshotManifest, part: PartFile, writer: ChunkWriter) {
-    this.manifest = manifest;
-    this.#part = part;
-    this.#writer = writer;
-  }
+  private constructor(
+    readonly manifest: SnapshotManifest,
+    private readonly part: PartFile,
+    private readonly writer: ChunkWriter,
+  ) {}
 
   static async over(part: PartFile, manifest: SnapshotManifest, key: ContentKey | null): Promise<PartReceiver> {
     const header = await part.file.read(0, SNAPSHOT_HEADER_BYTES);
@@ -50,7 +47,7 @@ export class PartReceiver implements SnapshotReceiver {
   }
 
   get offset(): number {
-    return this.#writer.bytes;
+    return this.writer.bytes;
   }
 
   async add(bytes: Uint8Array): Promise<void> {
@@ -59,22 +56,22 @@ export class PartReceiver implements SnapshotReceiver {
       await this.#discard();
       throw new StorageDamagedError(
         'snapshot-content',
-        this.#part.path,
+        this.part.path,
         `more than the ${this.manifest.bytes} bytes of its manifest arrived`,
       );
     }
-    await this.#writer.add(bytes);
+    await this.writer.add(bytes);
   }
 
   async finish(): Promise<SnapshotManifest> {
     this.#mustBeOpen();
     const { manifest } = this;
     try {
-      await this.#writer.end(({ bytes, sha256 }) => {
+      await this.writer.end(({ bytes, sha256 }) => {
         if (bytes === manifest.bytes && sha256 === manifest.sha256) return manifest;
         throw new StorageDamagedError(
           'snapshot-content',
-          this.#part.path,
+          this.part.path,
           `${bytes} bytes with sha256 ${sha256} arrived, the manifest says ${manifest.bytes} and ${manifest.sha256}`,
         );
       });
@@ -83,9 +80,9 @@ export class PartReceiver implements SnapshotReceiver {
       throw error;
     }
     this.#isOver = true;
-    await this.#part.file.close();
-    await this.#part.publish();
-    this.#part.release();
+    await this.part.file.close();
+    await this.part.publish();
+    this.part.release();
     return manifest;
   }
 
@@ -93,22 +90,22 @@ export class PartReceiver implements SnapshotReceiver {
     if (this.#isOver) return;
     this.#isOver = true;
     try {
-      await this.#writer.flushRest();
+      await this.writer.flushRest();
     } finally {
-      this.#part.release();
-      await this.#part.file.close();
+      this.part.release();
+      await this.part.file.close();
     }
   }
 
   async #discard(): Promise<void> {
     this.#isOver = true;
-    this.#part.release();
-    await this.#part.file.close();
-    await this.#part.remove();
+    this.part.release();
+    await this.part.file.close();
+    await this.part.remove();
   }
 
   #mustBeOpen(): void {
-    if (this.#isOver) throw new StorageMisuseError('receiver-over', `${this.#part.path} was finished or abandoned`);
+    if (this.#isOver) throw new StorageMisuseError('receiver-over', `${this.part.path} was finished or abandoned`);
   }
 }
 

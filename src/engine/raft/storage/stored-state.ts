@@ -1,6 +1,4 @@
-import type { PlacedConfiguration } from '../core/configuration.ts';
 import type { HardState } from '../core/entry.ts';
-import type { LogOutline } from '../core/log.ts';
 import { chainHex, EMPTY_CHAIN } from '../native/chain-hash.ts';
 import { TAIL_COPY_KEY, TAIL_DATABASE } from '../native/layout.ts';
 import type { Keyring } from '../native/keyring.ts';
@@ -8,22 +6,16 @@ import { decodeFormat, decodeIdentity, decodeSnapshotNames } from '../native/nam
 import { decodeHardState, decodeIncarnation, decodePosition, type ChainPosition } from '../native/position-records.ts';
 import { StorageDamagedError } from '../ports/damage.ts';
 import type { KvReader } from '../ports/kv-store.ts';
-import type { Identity, NamedSnapshot } from '../ports/storage.ts';
-import { readRecoveries } from './bootstrap.ts';
+import type { NamedSnapshot, StoredState } from '../ports/storage.ts';
 import type { LogExtent } from './log-edit.ts';
 import { walkLog, type WalkedLog } from './log-walk.ts';
-import { readMeta, readRecord } from './meta.ts';
+import { readMeta, readRecord, readRecoveries } from './meta.ts';
 
 /** The contents of a verified store. */
-interface CheckedStore {
-  readonly identity: Identity;
+interface CheckedStore extends StoredState {
   /** The stored value, from the previous start. */
   readonly incarnation: number;
-  readonly hardState: HardState;
-  readonly snapshots: readonly NamedSnapshot[];
   readonly extent: LogExtent & { readonly firsts: number[] };
-  readonly outline: LogOutline;
-  readonly configurations: readonly PlacedConfiguration[];
 }
 
 /**
@@ -42,7 +34,7 @@ export function readStore(reader: KvReader, keys: Keyring | null = null): Checke
   readRecoveries(reader);
   const base = readMeta(reader, 'base', (bytes) => decodePosition('base', bytes));
   const tail = readTail(reader);
-  if (base.index === 0 && (base.term !== 0 || !same(base.chainHash, EMPTY_CHAIN)))
+  if (base.index === 0 && (base.term !== 0 || Buffer.compare(base.chainHash, EMPTY_CHAIN) !== 0))
     throw new StorageDamagedError(
       'record-invalid',
       'raft/meta/base',
@@ -63,7 +55,7 @@ export function readStore(reader: KvReader, keys: Keyring | null = null): Checke
     hardState,
     snapshots,
     extent: { base, tail: walked.tail, firsts: walked.firsts },
-    outline: walked.outline,
+    log: walked.outline,
     configurations,
   };
 }
@@ -105,35 +97,22 @@ function checkHardState(hardState: HardState, walked: WalkedLog, snapshots: read
 }
 
 function checkSnapshots(snapshots: readonly NamedSnapshot[], base: ChainPosition, walked: WalkedLog): void {
-  const where = 'raft/meta/snapshots';
+  const damaged = (rule: string, problem: string): Error =>
+    new StorageDamagedError(rule, 'raft/meta/snapshots', problem);
   if (snapshots.length === 0 && base.index > 0)
-    throw new StorageDamagedError(
-      'snapshot-missing',
-      where,
-      `the log begins at entry ${base.index + 1} and no snapshot is named`,
-    );
+    throw damaged('snapshot-missing', `the log begins at entry ${base.index + 1} and no snapshot is named`);
   for (const snapshot of snapshots) {
     if (snapshot.index < base.index)
-      throw new StorageDamagedError(
-        'snapshot-gap',
-        where,
-        `snapshot ${snapshot.id} ends before the log begins, at entry ${base.index + 1}`,
-      );
+      throw damaged('snapshot-gap', `snapshot ${snapshot.id} ends before the log begins, at entry ${base.index + 1}`);
     if (snapshot.index > walked.tail.index)
-      throw new StorageDamagedError(
+      throw damaged(
         'snapshot-beyond-log',
-        where,
         `snapshot ${snapshot.id} covers more than the log, which ends at ${walked.tail.index}`,
       );
     const position = walked.positions.get(snapshot.index);
-    if (
-      position === undefined ||
-      position.term !== snapshot.term ||
-      chainHex(position.chainHash) !== snapshot.chainHash
-    ) {
-      throw new StorageDamagedError(
+    if (position?.term !== snapshot.term || chainHex(position.chainHash) !== snapshot.chainHash) {
+      throw damaged(
         'snapshot-differs',
-        where,
         `snapshot ${snapshot.id} was taken from another log: term or chain hash at ${snapshot.index} differ`,
       );
     }
@@ -141,11 +120,7 @@ function checkSnapshots(snapshots: readonly NamedSnapshot[], base: ChainPosition
 }
 
 function isSamePosition(a: ChainPosition, b: ChainPosition): boolean {
-  return a.index === b.index && a.term === b.term && same(a.chainHash, b.chainHash);
-}
-
-function same(a: Uint8Array, b: Uint8Array): boolean {
-  return Buffer.compare(a, b) === 0;
+  return a.index === b.index && a.term === b.term && Buffer.compare(a.chainHash, b.chainHash) === 0;
 }
 
 function describe(position: ChainPosition): string {

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { KvClient } from '../../../../src/engine/raft/client/kv-client.ts';
 import { RaftClient } from '../../../../src/engine/raft/client/raft-client.ts';
-import { KvMachine } from '../../../../src/engine/raft/machines/kv/kv-program.ts';
 import { KV_MAX_KEY_BYTES } from '../../../../src/engine/raft/native/kv-command.ts';
 import { encodeKvAnswer } from '../../../../src/engine/raft/native/kv-query.ts';
 import type { KvEvent } from '../../../../src/engine/raft/native/kv-query.ts';
@@ -9,6 +8,7 @@ import { CallError } from '../../../../src/engine/raft/ports/node-api.ts';
 import { FakeCluster, FakeNode } from '../../../helpers/fake-node.ts';
 import { MemoryKvStore } from '../../../helpers/memory-kv-store.ts';
 import { until } from '../../../helpers/until.ts';
+import { KvMachine } from '../../../helpers/kv-machine.ts';
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const time = { timeoutMs: 2_000 };

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
-import { KvMachine } from '../../../../src/engine/raft/machines/kv/kv-program.ts';
 import {
   decodeKvCommand,
   decodeKvResult,
@@ -20,6 +19,7 @@ import { StorageDamagedError } from '../../../../src/engine/raft/ports/damage.ts
 import { CallError } from '../../../../src/engine/raft/ports/node-api.ts';
 import { MemoryKvStore } from '../../../helpers/memory-kv-store.ts';
 import { Bench, bytes, put, text } from '../../../helpers/kv-bench.ts';
+import { KvMachine } from '../../../helpers/kv-machine.ts';
 
 describe('kv machine', () => {
   it('puts, reads, deletes, and gives each key the index that wrote it last', async () => {

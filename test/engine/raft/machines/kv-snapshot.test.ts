@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
-import { KvMachine } from '../../../../src/engine/raft/machines/kv/kv-program.ts';
 import { decodeKvEvent, encodeKvWatch, type KvEvent } from '../../../../src/engine/raft/native/kv-query.ts';
 import { encodeRecord, placeOf } from '../../../../src/engine/raft/native/kv-record.ts';
 import { KvStateHash } from '../../../../src/engine/raft/native/kv-state-hash.ts';
 import { StorageDamagedError } from '../../../../src/engine/raft/ports/damage.ts';
 import { MemoryKvStore } from '../../../helpers/memory-kv-store.ts';
 import { Bench, bytes, collect, pieces, put } from '../../../helpers/kv-bench.ts';
+import { KvMachine } from '../../../helpers/kv-machine.ts';
 
 describe('kv snapshot', () => {
   async function filled(count: number): Promise<Bench> {

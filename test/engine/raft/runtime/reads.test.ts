@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { CallError } from '../../../../src/engine/raft/ports/node-api.ts';
-import { KvMachine } from '../../../../src/engine/raft/machines/kv/kv-program.ts';
 import { MiniWorld } from '../../../helpers/mini-world.ts';
+import { KvMachine } from '../../../helpers/kv-machine.ts';
 
 const failure =
   (outcome: string, rule: string) =>

@@ -9,7 +9,7 @@ import {
   type ChannelCredentials,
   type ServiceError,
 } from '@grpc/grpc-js';
-import { toBuffer, toPlain } from '../../../raft/adapters/grpc/bytes.ts';
+import { toPlain } from '../../../raft/adapters/grpc/bytes.ts';
 import { type ConnectionTrouble, connectionTrouble } from '../../../raft/adapters/grpc/connection-trouble.ts';
 import { unusableCertificates } from '../../../live/failures.ts';
 import type { PemTexts } from '../../../live/connection.ts';
@@ -17,6 +17,7 @@ import { isPortOpen } from '../../../live/probes.ts';
 import { type EtcdMethod, METHODS } from './methods.ts';
 import { commandText, placeholder } from '../../../model/command.ts';
 import { UsageError } from '../../../errors.ts';
+import { asBuffer } from '../../../raft/native/counter.ts';
 
 /** A client endpoint of an etcd member. */
 export interface EtcdEndpoint {
@@ -155,7 +156,7 @@ export class EtcdClient {
       path,
       (bytes: Buffer) => bytes,
       (bytes: Buffer) => response.decode(toPlain(bytes)),
-      toBuffer(request.encode({}).finish()),
+      asBuffer(request.encode({}).finish()),
       metadata,
       { deadline: Date.now() + timeoutMs },
     );
@@ -189,7 +190,7 @@ export class EtcdClient {
         method.path,
         (bytes: Buffer) => bytes,
         (bytes: Buffer) => method.response.decode(toPlain(bytes)),
-        toBuffer(method.request.encode(request).finish()),
+        asBuffer(method.request.encode(request).finish()),
         metadata,
         { deadline: Date.now() + timeoutMs },
         (error, response) => {

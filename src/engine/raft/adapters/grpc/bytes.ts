@@ -1,8 +1,3 @@
-/** The library wants a Buffer; this is a view, not a copy. */
-export function toBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-}
-
 /** Returns a plain view of a Buffer. `slice` shares memory on a Buffer, but copies on a Uint8Array. */
 export function toPlain(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength);

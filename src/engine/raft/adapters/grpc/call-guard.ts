@@ -6,29 +6,34 @@ import { ANY_KEY, parseBearerToken, expiredToken, type Grant, TokenError, type T
 import { PROTOCOL_VERSION } from '../../ports/transport.ts';
 import type { RequestHeader } from '../generated/raft_inspector/v1/client.ts';
 import { wallClockAlarm } from '../wall-clock-alarm.ts';
-import { type Security, identityOf } from './credentials.ts';
+import { type Security, identityOf, type Identity } from './credentials.ts';
 import type { RefusalObserver } from './listener.ts';
 import { OF_OTHER_LINEAGE } from './peer-match.ts';
 
-export interface CallGuardOptions {
+/** Who this member is, and what its clients may do. */
+export interface CallRules {
   readonly clusterId: string;
   readonly generation: number;
-  /** As recorded by `node init`, or empty if unknown. */
-  readonly founders: string;
-  /** Returns an empty string if the lineage has no id, and null if it is not known yet. */
-  readonly lineageId?: (() => string | null) | undefined;
+  readonly memberId: string;
   /** Reported in the status. */
   readonly sharedSettings?: Readonly<Record<string, string>> | undefined;
-  readonly memberId: string;
-  readonly security: Security['kind'];
-  /** The limit of concurrent calls. */
-  readonly maxCalls: number;
-  readonly refused: RefusalObserver;
   /** Without it, any client with a certificate of the cluster may do anything. */
   readonly mayCall?: MayCall | undefined;
   /** Without it, no token is required. */
   readonly tokens?: Tokens | undefined;
+  /** Larger commands are refused before the member sees them. */
   readonly maxCommandBytes?: number | undefined;
+}
+
+export interface CallGuardOptions extends CallRules {
+  /** As recorded by `node init`, or empty if unknown. */
+  readonly founders: string;
+  /** Returns an empty string if the lineage has no id, and null if it is not known yet. */
+  readonly lineageId?: (() => string | null) | undefined;
+  readonly security: Security['kind'];
+  /** The limit of concurrent calls. */
+  readonly maxCalls: number;
+  readonly refused: RefusalObserver;
 }
 
 /** Permission to work on one call. It is released once, when the call ends. */
@@ -91,16 +96,11 @@ export class CallGuard {
     const from = caller.name;
     if (header === undefined) throw this.refusal('bad-request', 'header', from, 'the request has no header');
     if (header.version !== PROTOCOL_VERSION)
-      throw this.refusal(
-        'bad-request',
-        'version',
-        from,
-        `this member speaks version ${PROTOCOL_VERSION} of the protocol, not ${header.version}`,
-      );
+      throw this.refusal('bad-request', 'version', from, wrongVersion(header.version));
     this.checkLineage(header, lineage, from);
     const timeoutMs = end === 'endless' ? 0 : this.deadline(call, header, from);
     const grant = lineage === 'may-be-first' ? null : this.grantOf(call, caller);
-    const free = this.take(1);
+    const free = this.reserve();
     const isJudged = header.isJudged === true && caller.kind === 'member';
     if (grant === null) return { caller, grant, isJudged, timeoutMs, release: free };
     const callOff = onExpiry && wallClockAlarm(grant.endsMs, () => onExpiry(this.tokenRefusal(expiredToken(), from)));
@@ -136,9 +136,17 @@ export class CallGuard {
     this.judge(permit, 'propose', command);
   }
 
-  /** Reserves room for one more call on an admitted stream. @throws {CallError} `overloaded`. */
-  admitStreamed(): () => void {
-    return this.take(1);
+  /** Reserves room for one more call, and returns a function that frees it. @throws {CallError} `overloaded`. */
+  reserve(): () => void {
+    if (this.inWork + 1 > this.options.maxCalls)
+      throw new CallError('failed', 'overloaded', `${this.options.maxCalls} calls are in work already`);
+    this.inWork += 1;
+    let isReleased = false;
+    return () => {
+      if (isReleased) return;
+      isReleased = true;
+      this.inWork -= 1;
+    };
   }
 
   /** Ends a call whose answer is late: the deadline holds even where the member's own operation has none. */
@@ -170,53 +178,30 @@ export class CallGuard {
 
   private authenticate(call: ServerSurfaceCall): Caller {
     if (this.options.security !== 'mtls') return { kind: 'loopback', name: 'loopback' };
-    const identity = identityOf(call.getAuthContext().sslPeerCertificate);
-    if (identity === null)
-      throw this.refusal(
-        'not-authorized',
-        'certificate-identity',
-        'unknown',
-        'the certificate names neither a member nor a client',
-      );
-    if (identity.clusterId === this.options.clusterId) return { kind: identity.kind, name: identity.name };
-    throw this.refusal(
-      'wrong-lineage',
-      'certificate-cluster',
-      identity.name,
-      `the certificate is of cluster ${identity.clusterId}, this is ${this.options.clusterId}`,
-    );
+    const { kind, name } = certifiedCaller(call, this.options.clusterId, (...why) => this.refusal(...why));
+    return { kind, name };
   }
 
   private checkLineage(header: RequestHeader, lineage: 'may-be-first' | 'must-name', from: string): void {
     const { clusterId, generation, memberId } = this.options;
     const { founders } = this.lineage;
     const isFirst = lineage === 'may-be-first' && header.clusterId === '';
+    const refusal = (observed: string, message: string): Error =>
+      this.refusal('wrong-lineage', observed, from, message);
     if (!isFirst && header.clusterId !== clusterId)
-      throw this.refusal(
-        'wrong-lineage',
-        'cluster',
-        from,
-        `this is cluster ${clusterId}, not ${header.clusterId || '(none named)'}`,
-      );
+      throw refusal('cluster', `this is cluster ${clusterId}, not ${header.clusterId || '(none named)'}`);
     if (!isFirst && header.generation !== generation)
-      throw this.refusal(
-        'wrong-lineage',
+      throw refusal(
         'generation',
-        from,
         `this is generation ${generation} of the cluster, not ${header.generation}: ask for the status again`,
       );
     const lineageId = this.options.lineageId?.() ?? null;
     if (header.lineageId !== undefined && lineageId !== null && header.lineageId !== lineageId)
-      throw this.refusal('wrong-lineage', 'lineage', from, `member ${memberId} ${OF_OTHER_LINEAGE}`);
+      throw refusal('lineage', `member ${memberId} ${OF_OTHER_LINEAGE}`);
     if (header.founders !== '' && founders !== '' && header.founders !== founders)
-      throw this.refusal(
-        'wrong-lineage',
-        'founders',
-        from,
-        `member ${memberId} is of another cluster, which is named ${clusterId} too`,
-      );
+      throw refusal('founders', `member ${memberId} is of another cluster, which is named ${clusterId} too`);
     if (header.to !== '' && header.to !== memberId)
-      throw this.refusal('wrong-lineage', 'addressee', from, `this is member ${memberId}, not ${header.to}`);
+      throw refusal('addressee', `this is member ${memberId}, not ${header.to}`);
   }
 
   private deadline(call: ServerSurfaceCall, header: RequestHeader, from: string): number {
@@ -235,20 +220,30 @@ export class CallGuard {
     );
   }
 
-  private take(calls: number): () => void {
-    if (this.inWork + calls > this.options.maxCalls)
-      throw new CallError('failed', 'overloaded', `${this.options.maxCalls} calls are in work already`);
-    this.inWork += calls;
-    let isReleased = false;
-    return () => {
-      if (isReleased) return;
-      isReleased = true;
-      this.inWork -= calls;
-    };
-  }
-
   private refusal(rule: CallError['rule'], observed: string, from: string, message: string): CallError {
     this.options.refused(`client:${observed}`, from);
     return new CallError('failed', rule, message);
   }
+}
+
+/** Reports a refusal to the observer under the rule `observed`, and returns the error for the caller. */
+type Refuse = (rule: CallError['rule'], observed: string, from: string, message: string) => CallError;
+
+/** Returns the identity in the caller's certificate. @throws {CallError} From `refusal`, unless it is of this cluster. */
+export function certifiedCaller(call: ServerSurfaceCall, clusterId: string, refusal: Refuse): Identity {
+  const identity = identityOf(call.getAuthContext().sslPeerCertificate);
+  if (identity === null)
+    throw refusal(
+      'not-authorized',
+      'certificate-identity',
+      'unknown',
+      'the certificate names neither a member nor a client',
+    );
+  if (identity.clusterId === clusterId) return identity;
+  const problem = `the certificate is of cluster ${identity.clusterId}, this is ${clusterId}`;
+  throw refusal('wrong-lineage', 'certificate-cluster', identity.name, problem);
+}
+
+export function wrongVersion(version: number): string {
+  return `this member speaks version ${PROTOCOL_VERSION} of the protocol, not ${version}`;
 }

@@ -98,12 +98,10 @@ export class CallStream<Call extends { id: number; deadlineMs: number }, Done ex
       this.calls.judge(permit, call);
       if (this.open > MAX_PER_STREAM)
         throw new CallError('failed', 'overloaded', `${MAX_PER_STREAM} calls are in work on this stream already`);
-      release = this.guard.admitStreamed();
+      release = this.guard.reserve();
       outcome = { $case: 'done', value: await this.calls.answer(call, permit) };
     } catch (error) {
-      const unexpected = 'the member failed to answer; its log says why';
-      const failure = error instanceof CallError ? error : new CallError('unknown', 'storage-failed', unexpected);
-      outcome = { $case: 'failure', value: toFailure(failure) };
+      outcome = { $case: 'failure', value: toFailure(error) };
     }
     release?.();
     this.open -= 1;

@@ -49,7 +49,12 @@ function isRule(text: string): text is Rule {
   return Object.hasOwn(STATUS_OF, text);
 }
 
-export function toFailure(error: CallError): CallFailure {
+/** Anything but a CallError is a bug, so its effect is reported as unknown and its text is not sent. */
+export function toFailure(thrown: unknown): CallFailure & { readonly rule: Rule } {
+  const error =
+    thrown instanceof CallError
+      ? thrown
+      : new CallError('unknown', 'storage-failed', 'the member failed to answer; its log says why');
   return {
     outcome: error.outcome === 'failed' ? Outcome.OUTCOME_FAILED : Outcome.OUTCOME_UNKNOWN,
     rule: error.rule,
@@ -75,19 +80,11 @@ export function fromFailure(failure: CallFailure): CallError {
   );
 }
 
-/**
- * Converts an error to the status that ends a call. Anything but a CallError is a bug, so its effect is reported as
- * unknown and its text is not sent.
- */
-export function toStatus(
-  error: unknown,
-): Partial<StatusObject> & { code: status; details: string; metadata: Metadata } {
-  const failure =
-    error instanceof CallError
-      ? error
-      : new CallError('unknown', 'storage-failed', 'the member failed to answer; its log says why');
+/** Converts an error to the status that ends a call. */
+export function toStatus(error: unknown): StatusObject {
+  const failure = toFailure(error);
   const metadata = new Metadata();
-  metadata.set(FAILURE_KEY, Buffer.from(CallFailure.encode(toFailure(failure)).finish()));
+  metadata.set(FAILURE_KEY, Buffer.from(CallFailure.encode(failure).finish()));
   return { code: STATUS_OF[failure.rule], details: `${failure.rule}: ${failure.message}`, metadata };
 }
 

@@ -141,7 +141,7 @@ const STALE_MS = 1_000;
 /** Bytes handed to the connection and not yet taken by the operating system. */
 const MAX_INFLIGHT_BYTES = 2 * 1024 * 1024;
 
-interface LaneOptions {
+export interface LaneOptions {
   readonly lane: Lane;
   readonly peer: { readonly id: string; readonly address: string };
   readonly dialer: Dialer;

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import net from 'node:net';
 import tls from 'node:tls';
 import { ServerCredentials, type Server } from '@grpc/grpc-js';
@@ -44,13 +45,7 @@ export class Listener {
     server.on('connection', (socket: net.Socket) => listener.hold(socket));
     if (security.kind === 'mtls') listener.serveTls(server as tls.Server);
     else server.on('connection', (socket: net.Socket) => listener.servePlain(socket));
-    await new Promise<void>((resolve, reject) => {
-      server.once('error', reject);
-      server.listen({ host: options.host, port: options.port }, () => {
-        server.removeListener('error', reject);
-        resolve();
-      });
-    });
+    await once(server.listen({ host: options.host, port: options.port }), 'listening');
     server.on('error', () => options.onRefused('accept-failed', 'listener'));
     return listener;
   }

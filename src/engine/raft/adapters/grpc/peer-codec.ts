@@ -1,11 +1,12 @@
 import { LINEAGE_ID } from '../../core/configuration.ts';
 import type { AppendReply, AppendRequest, VoteRequest } from '../../core/message.ts';
 import type { EntryKind } from '../../core/types.ts';
-import type { Envelope, Lane, PeerBody, SnapshotAck, TracedEntry } from '../../ports/transport.ts';
+import type { Envelope, Lane, PeerBody, SnapshotAck, TracedEntry, SnapshotChunk } from '../../ports/transport.ts';
 import * as wire from '../generated/raft_inspector/v1/peer.ts';
-import { toBuffer, toPlain } from './bytes.ts';
+import { toPlain } from './bytes.ts';
 import { LIMITS } from './limits.ts';
 import type { Introduction } from './peer-match.ts';
+import { asBuffer } from '../../native/counter.ts';
 
 /** A frame is not part of this protocol, or exceeds its limits. Only the stream that carried it is ended. */
 class MalformedFrameError extends Error {
@@ -49,7 +50,7 @@ const STATUSES: Readonly<Record<SnapshotAck['status'], wire.SnapshotStatus>> = {
 
 export function encodeFrame(frame: Frame): Buffer {
   const { head } = frame;
-  return toBuffer(
+  return asBuffer(
     wire.DeliverRequest.encode({
       clusterId: head.clusterId,
       generation: head.generation,
@@ -115,20 +116,9 @@ function encodeBody(body: PeerBody): wire.PeerMessage {
 function variantOf(body: PeerBody): NonNullable<wire.PeerMessage['body']> {
   switch (body.kind) {
     case 'vote':
-      return {
-        $case: 'vote',
-        value: {
-          phase: PHASES[body.phase],
-          campaign: body.campaign,
-          lastEntry: body.lastEntry,
-          isTransfer: body.isTransfer,
-        },
-      };
+      return { $case: 'vote', value: { ...body, phase: PHASES[body.phase] } };
     case 'vote-reply':
-      return {
-        $case: 'voteReply',
-        value: { phase: PHASES[body.phase], campaign: body.campaign, isGranted: body.isGranted },
-      };
+      return { $case: 'voteReply', value: { ...body, phase: PHASES[body.phase] } };
     case 'append':
       return {
         $case: 'append',
@@ -142,10 +132,7 @@ function variantOf(body: PeerBody): NonNullable<wire.PeerMessage['body']> {
     case 'heartbeat':
       return { $case: 'heartbeat', value: body };
     case 'heartbeat-reply':
-      return {
-        $case: 'heartbeatReply',
-        value: { round: body.round, incarnation: body.incarnation, durableIndex: body.durableIndex },
-      };
+      return { $case: 'heartbeatReply', value: body };
     case 'read-index':
       return { $case: 'readIndex', value: { id: body.id } };
     case 'read-index-reply':
@@ -157,22 +144,9 @@ function variantOf(body: PeerBody): NonNullable<wire.PeerMessage['body']> {
     case 'removed':
       return { $case: 'removed', value: { configurationIndex: body.configurationIndex } };
     case 'snapshot-chunk':
-      return {
-        $case: 'snapshotChunk',
-        value: {
-          snapshotId: body.snapshotId,
-          manifest: body.manifest ?? undefined,
-          offset: body.offset,
-          content: body.bytes,
-          crc32c: body.crc32c,
-          isLast: body.isLast,
-        },
-      };
+      return { $case: 'snapshotChunk', value: { ...body, manifest: body.manifest ?? undefined, content: body.bytes } };
     case 'snapshot-ack':
-      return {
-        $case: 'snapshotAck',
-        value: { snapshotId: body.snapshotId, offset: body.offset, status: STATUSES[body.status] },
-      };
+      return { $case: 'snapshotAck', value: { ...body, status: STATUSES[body.status] } };
   }
 }
 
@@ -189,65 +163,34 @@ function encodeEntry(entry: TracedEntry): wire.Entry {
 
 function encodeResult(result: AppendReply['result']): NonNullable<wire.AppendReply['result']> {
   if (result.kind === 'stored') return { $case: 'stored', value: { match: result.match } };
-  return {
-    $case: 'conflict',
-    value: {
-      conflictTerm: result.conflictTerm ?? undefined,
-      firstIndex: result.firstIndex,
-      lastIndex: result.lastIndex,
-    },
-  };
+  return { $case: 'conflict', value: { ...result, conflictTerm: result.conflictTerm ?? undefined } };
 }
 
 function decodeBody(message: wire.PeerMessage, { from, to }: FrameHead): PeerBody {
   // The fields are listed by name, because building the object from a spread is several times slower.
   const { body, term } = message;
   switch (body?.$case) {
-    case 'vote':
-      return {
-        from,
-        to,
-        term,
-        kind: 'vote',
-        phase: decodeEnum(PHASES, body.value.phase, 'phase'),
-        campaign: body.value.campaign,
-        lastEntry: position(body.value.lastEntry),
-        isTransfer: body.value.isTransfer,
-      };
-    case 'voteReply':
-      return {
-        from,
-        to,
-        term,
-        kind: 'vote-reply',
-        phase: decodeEnum(PHASES, body.value.phase, 'phase'),
-        campaign: body.value.campaign,
-        isGranted: body.value.isGranted,
-      };
+    case 'vote': {
+      const { campaign, isTransfer } = body.value;
+      const [phase, lastEntry] = [decodeEnum(PHASES, body.value.phase, 'phase'), position(body.value.lastEntry)];
+      return { from, to, term, kind: 'vote', phase, campaign, lastEntry, isTransfer };
+    }
+    case 'voteReply': {
+      const { phase, campaign, isGranted } = body.value;
+      return { from, to, term, kind: 'vote-reply', phase: decodeEnum(PHASES, phase, 'phase'), campaign, isGranted };
+    }
     case 'append':
       return { from, to, term, kind: 'append', ...decodeAppend(body.value, term) };
-    case 'appendReply':
-      return {
-        from,
-        to,
-        term,
-        kind: 'append-reply',
-        number: body.value.number,
-        incarnation: body.value.incarnation,
-        result: decodeResult(body.value),
-      };
+    case 'appendReply': {
+      const { number, incarnation } = body.value;
+      return { from, to, term, kind: 'append-reply', number, incarnation, result: decodeResult(body.value) };
+    }
     case 'heartbeat':
       return { from, to, term, kind: 'heartbeat', ...body.value };
-    case 'heartbeatReply':
-      return {
-        from,
-        to,
-        term,
-        kind: 'heartbeat-reply',
-        round: body.value.round,
-        incarnation: body.value.incarnation,
-        durableIndex: body.value.durableIndex,
-      };
+    case 'heartbeatReply': {
+      const { round, incarnation, durableIndex } = body.value;
+      return { from, to, term, kind: 'heartbeat-reply', round, incarnation, durableIndex };
+    }
     case 'readIndex':
       return { from, to, term, kind: 'read-index', id: body.value.id };
     case 'readIndexReply':
@@ -321,12 +264,7 @@ function decodeResult(reply: wire.AppendReply): AppendReply['result'] {
   }
 }
 
-function decodeChunk(
-  chunk: wire.SnapshotChunk,
-): Pick<
-  Extract<PeerBody, { kind: 'snapshot-chunk' }>,
-  'snapshotId' | 'manifest' | 'offset' | 'bytes' | 'crc32c' | 'isLast'
-> {
+function decodeChunk(chunk: wire.SnapshotChunk): Omit<SnapshotChunk, 'kind' | 'from' | 'to' | 'term'> {
   if (chunk.content.length > LIMITS.chunkBytes)
     throw new MalformedFrameError(`a snapshot chunk of ${chunk.content.length} bytes, at most ${LIMITS.chunkBytes}`);
   if ((chunk.manifest?.length ?? 0) > LIMITS.manifestBytes)

@@ -18,8 +18,6 @@ import {
 } from '../../native/kv-query.ts';
 import { compareBytes } from '../../native/kv-record.ts';
 import type { Program, Table, TableReader } from '../table/program.ts';
-import type { KvStore } from '../../ports/kv-store.ts';
-import { TableMachine, type TableOptions } from '../table/table-machine.ts';
 
 /** Keys and values: the table itself, and commands that put, delete, swap and append. */
 export const KV: Program = {
@@ -113,13 +111,4 @@ function toFound(found: KvFound | null): KvFound | null {
 
 function refused(reason: string): KvResult {
   return { status: 'bad', reason };
-}
-
-export type KvMachineOptions = TableOptions;
-
-/** The key-value state machine. */
-export class KvMachine extends TableMachine {
-  constructor(store: KvStore, options: Partial<KvMachineOptions> = {}) {
-    super(KV, store, options);
-  }
 }

@@ -8,19 +8,6 @@ export interface ByteSource {
   readInto(into: Uint8Array, offset: number): number;
 }
 
-/** A source over bytes in memory. */
-export function memorySource(name: string, bytes: Uint8Array): ByteSource {
-  return {
-    name,
-    size: bytes.length,
-    readInto(into, offset) {
-      const part = bytes.subarray(Math.min(offset, bytes.length), Math.min(offset + into.length, bytes.length));
-      into.set(part);
-      return part.length;
-    },
-  };
-}
-
 /** An inconsistency in a file. `byteOffset` is the start of the page or node. */
 export interface PageDamage {
   readonly byteOffset: number;

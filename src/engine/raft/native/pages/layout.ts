@@ -41,13 +41,10 @@ export function u64(bytes: Buffer, at: number): number {
   return high > 0x1fffff ? Infinity : high * 0x1_0000_0000 + bytes.readUInt32LE(at);
 }
 
-/** Root and counts of one B+ tree; `root` null when it is empty. */
+/** Root and size of one B+ tree; `root` null when it is empty. */
 export interface TreeHead {
   readonly flags: number;
   readonly depth: number;
-  readonly branchPages: number;
-  readonly leafPages: number;
-  readonly overflowPages: number;
   readonly entries: number;
   readonly root: number | null;
 }
@@ -59,9 +56,6 @@ export function decodeTreeHead(bytes: Buffer, at: number): TreeHead {
   return {
     flags: bytes.readUInt16LE(at + 4),
     depth: bytes.readUInt16LE(at + 6),
-    branchPages: u64(bytes, at + 8),
-    leafPages: u64(bytes, at + 16),
-    overflowPages: u64(bytes, at + 24),
     entries: u64(bytes, at + 32),
     root: bytes.readBigUInt64LE(at + 40) === INVALID_PAGE ? null : u64(bytes, at + 40),
   };

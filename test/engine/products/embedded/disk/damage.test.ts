@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { memorySource } from '../../../../../src/engine/raft/native/pages/byte-source.ts';
 import { openLmdb } from '../../../../../src/engine/raft/native/pages/lmdb-file.ts';
 import { encodeHardState, encodePosition } from '../../../../../src/engine/raft/native/position-records.ts';
 import { identityOf, NativeWriter, threeMembers } from '../../../../helpers/native-writer.ts';
 import { PAGE, writeMember, read, copyOf, damaged, indexesOf, range, LAST } from './sample-member.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
+import { memorySource } from '../../../../helpers/memory-source.ts';
 
 const scratch = temporaryDirectory('native-reader-');
 after(() => fs.rmSync(scratch, { recursive: true, force: true }));

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { memorySource } from '../../../../../src/engine/raft/native/pages/byte-source.ts';
 import { openLmdb } from '../../../../../src/engine/raft/native/pages/lmdb-file.ts';
 import type { Evidence } from '../../../../../src/engine/model/evidence.ts';
 import { evidenceText } from '../../../../../src/engine/model/evidence.ts';
@@ -14,6 +13,7 @@ import { examine, pick } from '../../../../../src/engine/workflows/recover/pick/
 import type { Identity } from '../../../../../src/engine/raft/ports/storage.ts';
 import { identityOf, NativeWriter, threeMembers } from '../../../../helpers/native-writer.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
+import { memorySource } from '../../../../helpers/memory-source.ts';
 
 const scratch = temporaryDirectory('native-recovery-');
 after(() => fs.rmSync(scratch, { recursive: true, force: true }));

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { memorySource } from '../../../../../src/engine/raft/native/pages/byte-source.ts';
 import { openLmdb } from '../../../../../src/engine/raft/native/pages/lmdb-file.ts';
 import type { LmdbView } from '../../../../../src/engine/raft/native/pages/lmdb-file.ts';
 import { nativeReader } from '../../../../../src/engine/products/embedded/disk/reader.ts';
 import type { LogRecord, MemberReading } from '../../../../../src/engine/model/reading.ts';
 import { identityOf, NativeWriter, threeMembers } from '../../../../helpers/native-writer.ts';
+import { memorySource } from '../../../../helpers/memory-source.ts';
 
 export const PAGE = 4096;
 

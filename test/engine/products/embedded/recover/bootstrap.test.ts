@@ -7,15 +7,15 @@ import { recoveryOf } from '../../../../../src/engine/raft/native/recovery-recor
 import type { KvStore } from '../../../../../src/engine/raft/ports/kv-store.ts';
 import {
   type NativeBootstrap,
-  nativeBootstrap,
   planNativeBootstrap,
-  readRecoveries,
   recoveredId,
 } from '../../../../../src/engine/raft/storage/bootstrap.ts';
 import { initialise } from '../../../../../src/engine/raft/storage/initialise.ts';
 import { LogStorage } from '../../../../../src/engine/raft/storage/log-storage.ts';
 import { lmdbBed, memoryBed } from '../../../raft/storage/beds.ts';
 import { identityOf, threeMembers } from '../../../../helpers/native-writer.ts';
+import { readRecoveries, readMeta } from '../../../../../src/engine/raft/storage/meta.ts';
+import { decodeHardState } from '../../../../../src/engine/raft/native/position-records.ts';
 
 const WHY = {
   planId: 'p1',
@@ -219,8 +219,8 @@ describe('native bootstrap', () => {
   it('cuts a commit index that tells of entries which are gone', async () => {
     const { kv } = await memoryBed();
     await filled(kv);
-    const outcome = nativeBootstrap(kv, bootstrap({ keepTo: 3 }));
-    assert.equal(outcome.hardState.commit, 3);
+    await kv.transact(planNativeBootstrap(kv, bootstrap({ keepTo: 3 })));
+    assert.equal(readMeta(kv, 'hardState', decodeHardState).commit, 3);
   });
 
   it('falls back on the configuration before a dropped change, and still never uses its ids again', async () => {

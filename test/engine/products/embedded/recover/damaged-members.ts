@@ -2,7 +2,6 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { nativeReader } from '../../../../../src/engine/products/embedded/disk/reader.ts';
 import { NodeDisk } from '../../../../../src/engine/raft/adapters/node-disk.ts';
-import { KvMachine } from '../../../../../src/engine/raft/machines/kv/kv-program.ts';
 import { NO_KEYS } from '../../../../../src/engine/raft/native/keyring.ts';
 import { readKvStream } from '../../../../../src/engine/raft/native/kv-stream.ts';
 import { decodeRecord } from '../../../../../src/engine/raft/native/kv-record.ts';
@@ -14,6 +13,7 @@ import { LogStorage } from '../../../../../src/engine/raft/storage/log-storage.t
 import { SnapshotFileStore } from '../../../../../src/engine/raft/storage/snapshot-files.ts';
 import { identityOf, NativeWriter, threeMembers } from '../../../../helpers/native-writer.ts';
 import { sampleKeys } from '../../../../helpers/sample-keys.ts';
+import { KvMachine } from '../../../../helpers/kv-machine.ts';
 
 /** Every member here has entries up to `LAST`, in commits of ten; the last commit is in doubt. */
 export const LAST = 402;

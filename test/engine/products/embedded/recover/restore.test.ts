@@ -4,7 +4,6 @@ import path from 'node:path';
 import { LmdbKvStore } from '../../../../../src/engine/raft/adapters/lmdb-kv-store.ts';
 import { NodeDisk } from '../../../../../src/engine/raft/adapters/node-disk.ts';
 import { RefusedError } from '../../../../../src/engine/errors.ts';
-import { KvMachine } from '../../../../../src/engine/raft/machines/kv/kv-program.ts';
 import { nativeReader } from '../../../../../src/engine/products/embedded/disk/reader.ts';
 import { restoreNativeSnapshot } from '../../../../../src/engine/products/embedded/recover/restore.ts';
 import { openMachine } from '../../../../../src/engine/raft/runtime/start-up.ts';
@@ -13,6 +12,7 @@ import { LogStorage } from '../../../../../src/engine/raft/storage/log-storage.t
 import { SnapshotFileStore } from '../../../../../src/engine/raft/storage/snapshot-files.ts';
 import { identityOf, NativeWriter, threeMembers } from '../../../../helpers/native-writer.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
+import { KvMachine } from '../../../../helpers/kv-machine.ts';
 
 const NOW = new Date('2026-03-14T02:14:07Z');
 const rule =

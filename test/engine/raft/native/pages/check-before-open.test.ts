@@ -4,9 +4,9 @@ import path from 'node:path';
 import { LmdbKvStore } from '../../../../../src/engine/raft/adapters/lmdb-kv-store.ts';
 import { checkBeforeOpen } from '../../../../../src/engine/raft/native/pages/check-before-open.ts';
 import { openLmdb } from '../../../../../src/engine/raft/native/pages/lmdb-file.ts';
-import { memorySource } from '../../../../../src/engine/raft/native/pages/byte-source.ts';
 import { writeSample } from '../../../../helpers/lmdb-sample.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
+import { memorySource } from '../../../../helpers/memory-source.ts';
 
 describe('checkBeforeOpen', () => {
   const directory = temporaryDirectory('check-before-open-');

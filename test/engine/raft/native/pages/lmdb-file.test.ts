@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import { memorySource } from '../../../../../src/engine/raft/native/pages/byte-source.ts';
 import { openLmdb } from '../../../../../src/engine/raft/native/pages/lmdb-file.ts';
 import type { LmdbView } from '../../../../../src/engine/raft/native/pages/lmdb-file.ts';
 import { packageView, writeSample } from '../../../../helpers/lmdb-sample.ts';
 import type { Content, Sample } from '../../../../helpers/lmdb-sample.ts';
 import { Chance } from '../../../../helpers/mutations.ts';
+import { memorySource } from '../../../../helpers/memory-source.ts';
 
 const PAGE = 4096;
 
