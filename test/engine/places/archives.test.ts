@@ -101,6 +101,14 @@ describe('unpacking the archive of a data directory', () => {
     await refuses(write(Buffer.from(text.replace('realsize=8', 'realsize=1'), 'latin1')), /sparse map/);
   });
 
+  it('reports a tar that ends in the padding of a file, or after the long name of the next one', async () => {
+    fs.writeFileSync(at('n1/first'), 'content');
+    const whole = fs.readFileSync(tar('--format=gnu', 'n1/first', `n1/${LONG_NAME}`));
+    // The blocks are the header of the first file, its content, the header of the long name, and the name.
+    for (const bytes of [512 + 'content'.length, 2 * 512 - 1, 4 * 512])
+      await refuses(write(whole.subarray(0, bytes)), /cut short/);
+  });
+
   it('reports a truncated archive of every format', async () => {
     const zip = zipOf([{ name: 'db', body: Buffer.from('content') }]);
     for (const whole of [zip, fs.readFileSync(tar('-S', 'n1/sparse')), fs.readFileSync(tar('-z', 'n1'))])

@@ -85,6 +85,8 @@ class TarParser {
       new TruncatedArchiveError(this.file, this.position(), `the archive ends ${where}`);
     if (this.remaining > 0) throw truncated(`${this.remaining} bytes before the end of a file`);
     if (this.headerBytes > 0 || this.continued !== null) throw truncated('inside a header');
+    // The entries so far are complete, but later ones may be missing. A server's archive has its own list of files.
+    if (this.accepts === 'any-entry' && (this.padding > 0 || this.pax.size > 0)) throw truncated('inside an entry');
     return { trailingBytes: this.trailingBytes };
   }
 
