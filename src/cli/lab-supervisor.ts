@@ -6,7 +6,7 @@ const [dir = '', lifetime = '', file = '', ...args] = process.argv.slice(2);
 const options = { dir, program: [file, ...args] as const, lifetimeMs: Number(lifetime) };
 void LabSupervisor.start(options, () => process.exit(0)).then((supervisor) => {
   for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(signal, () => void supervisor.end());
-  // What is left of a lab whose supervisor failed would only confuse: it ends, and its log says why.
+  // A lab without a working supervisor would be confusing, so the whole lab stops and the error is logged.
   process.on('uncaughtException', (error) => {
     console.error(error);
     void supervisor.end();

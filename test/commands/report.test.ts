@@ -212,7 +212,7 @@ describe('runbook render', function () {
       '12. Reopen traffic',
       '13. Save a snapshot',
       '14. Write it down',
-      'The way back',
+      'Rollback',
       'When a command does not exit with 0',
       'What the plan changes',
     ]);

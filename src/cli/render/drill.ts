@@ -22,7 +22,7 @@ const BAR_CELLS = 42;
 const SHOWN_RUNS = 8;
 /** The characters of a trend, from lowest to highest. */
 const LEVELS = ['_', '.', '-', '=', '+', '*', '#'];
-const RESCUE = ['stop traffic', 'identify', 'rebuild', 'check'];
+const RECOVERY_PHASES = ['stop traffic', 'identify', 'rebuild', 'check'];
 const MEASURES = ['rtoMs', 'rpoLost', 'rpoDuplicated', 'electionMs', 'failureRatePercent'] as const;
 
 type Measure = (typeof MEASURES)[number];
@@ -38,7 +38,7 @@ export function* drillScreen(record: DrillRecord, past: readonly DrillRecord[], 
   yield* paragraphs(style, [['problem', record.problem, style.bad]]);
   if (record.verdict === 'could-not-run') {
     const areBack = record.checks.some(({ name, ok }) => name === STARTED_AGAIN && ok === true);
-    return yield* paragraphs(style, [['members', areBack ? 'none is left down' : null]]);
+    return yield* paragraphs(style, [['members', areBack ? 'all are running again' : null]]);
   }
   const before = history.runsBefore(record, past).at(-1);
   const objectiveOf = (name: Measure) => objectives.find((objective) => objective.name === name);
@@ -60,24 +60,24 @@ export function* drillScreen(record: DrillRecord, past: readonly DrillRecord[], 
       align: 'right',
       when: !!before,
     },
-    { header: '', cell: (name) => style.dim(meaning(record, name)), drop: 1 },
+    { header: '', cell: (name) => style.dim(measureNote(record, name)), drop: 1 },
   ]);
   yield* bars(record, style);
-  const isUnwritten = record.timeline.counts === 'requests';
-  yield* paragraphs(style, [['writes', isUnwritten ? 'none were made, so lost ones were not counted' : null]]);
-  // The problem above is the check that ended the drill early, or else the first one that failed.
+  const hadNoWrites = record.timeline.counts === 'requests';
+  yield* paragraphs(style, [['writes', hadNoWrites ? 'the drill wrote nothing, so data loss was not measured' : null]]);
+  // The "problem" line already shows the check that ended the drill early, or else the first one that failed.
   const failed = record.checks.filter(({ ok }) => ok === false);
   const problem = failed.find(({ name }) => name === FINISHED_CHECK) ?? failed[0];
-  const made = style.verbose ? record.checks : failed.filter((check) => check !== problem);
-  const named = made.map(({ ok, name, detail }) => ({ ok, detail: `${name}: ${detail}` }));
+  const shownChecks = style.verbose ? record.checks : failed.filter((check) => check !== problem);
+  const named = shownChecks.map(({ ok, name, detail }) => ({ ok, detail: `${name}: ${detail}` }));
   yield* checks(style, named);
   const worse = history.findRegressions(record, past).map(regressionWords);
   yield* paragraphs(style, [['REGRESSION', worse, style.caution]]);
-  yield* grid(style, endWords(record));
+  yield* grid(style, summaryCells(record));
 }
 
 export function regressionWords({ measure, measured, median, percent }: history.Regression): string {
-  const usual = `the median ${showDuration(median)} of the runs before`;
+  const usual = `the median of earlier runs (${showDuration(median)})`;
   return `${objectiveTitle(measure)} ${showDuration(measured)}, ${percent} % above ${usual}`;
 }
 
@@ -85,7 +85,7 @@ function measuredValue({ rpo, ...record }: DrillRecord, name: Measure): number |
   return name === 'rpoLost' ? rpo.lost : name === 'rpoDuplicated' ? rpo.duplicated : record[name];
 }
 
-function meaning({ rpo, objectives, checks: made }: DrillRecord, name: Measure): string {
+function measureNote({ rpo, objectives, checks: made }: DrillRecord, name: Measure): string {
   if (name === 'rpoLost') return `of ${rpo.acknowledged} acknowledged${rpo.lost === 0 ? ', all read back' : ''}`;
   if (name === 'rpoDuplicated') return made.find((check) => check.name === IN_DOUBT_CHECK)?.detail ?? '';
   const rto = objectives.find((objective) => objective.name === 'rtoMs');
@@ -107,24 +107,24 @@ function bars({ timeline: { fromMs, toMs, brackets, phases } }: DrillRecord, sty
     return `${cells.join('')}  ${totalMs === 0 ? never : why}`;
   };
   return paragraphs(style, [
-    ['service', bar(NO_SERVICE, ['never down', 'down'], (phase) => RESCUE.includes(phase))],
+    ['service', bar(NO_SERVICE, ['never down', 'down'], (phase) => RECOVERY_PHASES.includes(phase))],
     ['redundancy', bar(NO_REDUNDANCY, ['never lost', 'none'], isGrowPhase)],
   ]);
 }
 
-function endWords({ checks: list, followUps, startedAt, verdict }: DrillRecord): string[] {
+function summaryCells({ checks: list, followUps, startedAt, verdict }: DrillRecord): string[] {
   const made = list.filter((check) => check.ok !== null);
-  const held = made.filter((check) => check.ok).length;
+  const passed = made.filter((check) => check.ok).length;
   const skipped = list.length > made.length ? ` (${list.length - made.length} not run)` : '';
   const open = followUps.filter((task) => task.state === 'open');
   const [first = ''] = open.map(({ id, openedAt, owner }) => {
     const days = history.daysBetween(openedAt, new Date(startedAt));
-    // A record may hold a day that does not exist.
+    // The date in a record may be invalid.
     const age = Number.isFinite(days) ? `${days} days old` : `opened ${openedAt}`;
     return ` (${id}, ${age}, ${owner ?? 'no owner'})`;
   });
   return [
-    `checks ${held} of ${made.length}${skipped}`,
+    `checks ${passed} of ${made.length}${skipped}`,
     `follow-ups ${open.length}${first}`,
     `next drill due ${verdict === 'pass' ? history.nextDue({ startedAt }) : 'now'}`,
   ];
@@ -176,14 +176,14 @@ export function* drillHistoryScreen({ standings, runs, due, directory }: ShownHi
 /** Draws the last runs as a row of levels. `x` is a failed run, and `?` one that could not run or measured nothing. */
 function formatTrend(drill: history.DrillSummary, runs: readonly DrillRecord[]): string {
   const last = runs.filter((run) => isSameDrill(run, drill));
-  const heights = last.slice(-SHOWN_RUNS).map((run) => ({ ...run, measured: run.rtoMs ?? run.electionMs }));
-  const highest = Math.max(1, ...heights.map((run) => run.measured ?? 0));
-  const mark = ({ verdict, measured }: (typeof heights)[number]): string | undefined => {
+  const recentRuns = last.slice(-SHOWN_RUNS).map((run) => ({ ...run, measured: run.rtoMs ?? run.electionMs }));
+  const highest = Math.max(1, ...recentRuns.map((run) => run.measured ?? 0));
+  const mark = ({ verdict, measured }: (typeof recentRuns)[number]): string | undefined => {
     if (verdict === 'fail') return 'x';
     if (verdict === 'could-not-run' || measured === null) return '?';
     return LEVELS[Math.min(LEVELS.length - 1, Math.floor((measured / highest) * LEVELS.length))];
   };
-  return heights.map(mark).join('');
+  return recentRuns.map(mark).join('');
 }
 
 /** Two runs side by side. */
@@ -191,7 +191,7 @@ export function* drillComparisonScreen(comparison: DrillComparison, style: Style
   const { a, b, measures, phases, checks: compared, isComparable } = comparison;
   const [from, to] = [a, b].map(({ verdict }) => style.state(capitals(verdict)));
   const drill = `${a.scenario}, ${a.engine}, ${a.nodes} members`;
-  const context = isComparable ? drill : 'different drills: not judged';
+  const context = isComparable ? drill : 'different drills: no regression check';
   yield* head(style, `${from} -> ${to}`, `${a.drillId} -> ${b.drillId}`, context);
   const rows = [
     ...measures.map((row) => ({ ...row, label: row.measure, unit: row.measure })),
@@ -228,27 +228,27 @@ export function* stagingPlanScreen(plan: StagingPlan, hooks: Hooks, endpoints: r
   yield* table(style, steps, [
     { header: '', cell: (step) => String(steps.indexOf(step) + 1) },
     { header: 'STOPS', cell: (step) => style.strong(listOf(step.members)) },
-    { header: 'WHICH IS', cell: whoIs },
+    { header: 'ROLE', cell: describeStoppedRole },
   ]);
   yield* paragraphs(style, [
     ['stop', hooks.stop],
     ['start', hooks.start],
     writesKeys(kind)
       ? ['writes', `${rate} operations a second, on keys under ${prefix} only; removed at the end`]
-      : ['writes', `nothing: ${rate} requests a second show whether it serves, and lost writes are not counted`],
+      : ['writes', `nothing: ${rate} requests a second check availability, and lost writes are not counted`],
     [
       'lasts',
       `about ${seconds} s${steps.length > 1 ? '; a member is healthy again before the next one is stopped' : ''}`,
     ],
-    ['contacts', endpoints.length === 0 ? null : `${endpoints.join(', ')}, and the members they name`],
+    ['contacts', endpoints.length === 0 ? null : `${endpoints.join(', ')}, and the members listed there`],
     [
-      'way back',
+      'cleanup',
       'Stopped members are restarted, even after Ctrl-C or an error. If the drill is killed, run the same command again',
     ],
   ]);
 }
 
-function whoIs({ stops }: StagingStep): string {
-  if (stops === 'majority') return 'a majority: nothing is served meanwhile';
+function describeStoppedRole({ stops }: StagingStep): string {
+  if (stops === 'majority') return 'a majority: the cluster is unavailable meanwhile';
   return stops === 'leader' ? 'the leader at that time' : 'a follower';
 }

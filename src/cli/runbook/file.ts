@@ -18,7 +18,7 @@ export interface OpenedRunbook {
   readonly runbook: RunbookFile;
   /** Where its commands run. */
   readonly directory: string;
-  /** Its variables: what the environment sets counts where the file has a place to fill in. */
+  /** The runbook's variables. Placeholders in the file are filled in from the environment. */
   readonly values: Readonly<Record<string, string>>;
   /** Variables that nobody has filled in, and what they are. */
   readonly missing: readonly string[];

@@ -7,11 +7,11 @@ import type { Recipe, RestoreRequest } from './restore-recipe.ts';
 
 /** Everything that `recover` and `snapshot restore` need to know about a store. */
 export interface StoreRecovery {
-  /** The ways to recover a member. A plan uses the first one that serves its source. */
+  /** The ways to recover a member. A plan uses the first one that supports the source member. */
   readonly targets: readonly TargetDescription[];
-  /** The server refuses to start if the tool's fence file is in its data directory. If not, a fence moves the data. */
+  /** Whether the server refuses to start when it finds the fence file. If false, fencing moves the data aside. */
   readonly honorsFenceFile: boolean;
-  /** A member report names the program that runs on the store, and plans record that name as their `product`. */
+  /** Whether a member report names the product that uses this store. Plans record that name as their `product`. */
   readonly reportsProgram: boolean;
   /**
    * Finds the directory that the server is started with. `place` is that directory or a part of it, such as `raft/`.
@@ -27,20 +27,20 @@ export interface StoreRecovery {
   checkFence(dataDir: string): Promise<void>;
   /**
    * Decides how a snapshot becomes a data directory. Returns null for a snapshot that this store cannot restore.
-   * @param from Where the snapshot can be read. Messages name `request.file`, which may be packed.
+   * @param from Where the snapshot can be read. Messages name `request.file`, which may be compressed.
    */
   restoreRecipe(snapshot: SnapshotFileReport, request: RestoreRequest, from: string): Promise<Recipe | null>;
 }
 
-/** The properties of a recovery target that a plan is checked and shown by, without loading the target. */
+/** The properties of a recovery target that are needed to check and display a plan without loading the target. */
 export interface TargetTraits {
-  /** All voters stay and only their addresses change. If not, the source becomes a cluster of one. */
+  /** Whether all voters stay and only their addresses change. If false, the source becomes a cluster of one. */
   readonly keepsVoters: boolean;
-  /** It can keep more than the readable log holds: a state that is ahead of the log, or intact entries after damage. */
+  /** Whether the target can keep more than the readable log: a state ahead of it, or intact entries after damage. */
   readonly canKeepBeyondLog: boolean;
-  /** It can give up the log and keep only the newest snapshot. A program's own recovery reads all of the log. */
+  /** Whether the target can discard the log and keep only the newest snapshot. A product's own recovery cannot. */
   readonly canCutAtSnapshot: boolean;
-  /** It writes a new log, which does not begin at the same index as the old one. */
+  /** Whether the target writes a new log, which does not begin at the same index as the old one. */
   readonly startsNewLog: boolean;
   /** The result may end at a lower index than the last entry that the plan keeps. */
   readonly mayLowerLastIndex: boolean;
@@ -68,15 +68,15 @@ export const APPENDS_TO_LOG: TargetTraits = {
 /** Where the recovered member serves clients. */
 export interface RecoveredEndpoint {
   readonly address: string;
-  /** It comes from a default. It may be shown to the operator, but a runbook must not connect to it. */
+  /** Whether the address is only a default. A default may be shown, but a runbook must not connect to it. */
   readonly isGuess: boolean;
   readonly needsCertificates: boolean;
 }
 
-/** The product's part of the advice that follows a recovery: how to start the result, reach it and grow it again. */
+/** Product-specific advice shown after a recovery: how to start the member, connect to it and add members again. */
 export interface ProductRecovery {
   readonly hostAdvice: HostAdvice;
-  /** The flag or setting that names the data directory; null if there is no short way to say it. */
+  /** The flag or setting that names the data directory; null if no single flag or setting does. */
   readonly dataDirSetting: string | null;
   /** The default address of the server's HTTP API on its own host; null if the product has no such API. */
   readonly localApi: string | null;

@@ -14,7 +14,7 @@ export interface Obstacle {
   readonly rule: RuleId;
   readonly message: string;
   readonly hint: string;
-  /** Whether `--override` lifts it. */
+  /** Whether the rule can be overridden. */
   readonly canLift: boolean;
 }
 
@@ -44,7 +44,7 @@ export interface UpgradeRules {
    * @param worksAs The newest protocol or storage version that any member still uses, or null if that is unknown.
    */
   judgeStep(step: VersionStep, worksAs: string | null): Obstacle[];
-  /** The way back from a step to a newer version, once `upgraded` of the `members` run it. */
+  /** Returns how to roll back an upgrade once `upgraded` of the `members` run the new version. */
   wayBack(step: VersionStep, upgraded: number, members: number): WayBack;
   /** Further checks of a cluster that has a leader, or null if the product needs none. */
   readonly checkCluster: ((cluster: LiveCluster, step: VersionStep, timeoutMs: number) => Promise<Preflight>) | null;

@@ -113,7 +113,7 @@ const reportSchema = z.strictObject({
     .strictObject({
       ...confSets,
       index: counter,
-      /** Its entry comes after `commitFloor`. */
+      /** Whether its log entry comes after `commitFloor`. */
       pending: z.boolean(),
       members: z.array(
         z.strictObject({ id: text, name: maybeText, addresses: ids, role: z.enum(['voter', 'learner']) }),

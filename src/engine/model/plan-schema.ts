@@ -182,7 +182,7 @@ const onePlan = z.strictObject({
   /** The operator's own commands, which `recover verify` runs. */
   checks: texts,
   rollback: z.strictObject({ command: text, until: text }),
-  /** The rules that the operator lifted. */
+  /** The rules that the operator overrode. */
   overrides: z.array(z.strictObject({ rule: name, at: z.iso.datetime(), by: text })).max(100),
   /** Anything else that a reviewer should know, one sentence each. */
   notes: texts,

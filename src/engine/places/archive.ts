@@ -12,7 +12,7 @@ import { loadReaders } from '../products/index.ts';
 
 const MAX_DEPTH = 8;
 const MAX_DIRECTORIES = 5000;
-const SHORT_COPY =
+const TRUNCATED_HINT =
   'The archive is incomplete, but the original data may be intact. Create it again and compare the sizes';
 
 /** Returns whether the content of a file is a tar or zip archive, other than a snapshot that a server saved. */
@@ -29,26 +29,26 @@ export function isArchive(file: string): boolean {
  * @param shown The name of the archive in messages.
  * @throws {UnreadableError} If it is truncated, not an archive, too large, or would write outside its directory.
  */
-export async function unpackArchive(file: string, shown = file): Promise<UnpackRoom> {
-  using source = FileSource.open(file, shown);
-  if (source.size === 0) throw new UnreadableError(shown, 'is empty, 0 bytes', SHORT_COPY);
+export async function unpackArchive(file: string, displayName = file): Promise<UnpackRoom> {
+  using source = FileSource.open(file, displayName);
+  if (source.size === 0) throw new UnreadableError(displayName, 'is empty, 0 bytes', TRUNCATED_HINT);
   const format = detectFormat(source);
   const packing: Packing = format === 'zip' ? 'zip' : format === 'gzip' ? 'tar.gz' : 'tar';
   const room = await unpack(source, packing, dataDirectoryRoom).catch((error: unknown) => {
     throw error instanceof CorruptDataError ? asUnreadable(source, error) : error;
   });
   if (fs.readdirSync(room.directory).length === 0)
-    throw new UnreadableError(shown, 'holds no files', 'Pack the data directory again');
+    throw new UnreadableError(displayName, 'holds no files', 'Pack the data directory again');
   return room;
 }
 
 /** A bad archive says nothing about the member's data, so it is not reported as corrupt data. */
 function asUnreadable({ name, size }: FileSource, cause: CorruptDataError): UnreadableError {
   if (cause instanceof TruncatedArchiveError)
-    return new UnreadableError(name, `the archive is cut short after ${size} bytes`, SHORT_COPY, { cause });
+    return new UnreadableError(name, `the archive is cut short after ${size} bytes`, TRUNCATED_HINT, { cause });
   const hint =
     cause instanceof RefusedEntryError
-      ? 'Nothing was unpacked. If you trust it, unpack it yourself and name the directory'
+      ? 'Nothing was unpacked. If you trust it, unpack it yourself and pass the directory'
       : 'Only unencrypted zip, tar and tar.gz archives can be read. Compare its size and checksum with the original';
   return new UnreadableError(name, cause.problem, hint, { cause });
 }
@@ -56,7 +56,7 @@ function asUnreadable({ name, size }: FileSource, cause: CorruptDataError): Unre
 /**
  * Unpacks the archive that a path such as `n1.zip/member/snap/db` leads through. The rest of the path may be relative
  * to the root of the archive, or to the data directory in it.
- * @returns The unpacked file or directory, or null if the path does not lead through an archive.
+ * @returns The unpacked file or directory, or null if no part of the path is an archive.
  * @throws {UnreadableError} If the archive cannot be unpacked, or has no such entry.
  */
 export async function openInsideArchive(target: string): Promise<({ path: string } & Disposable) | null> {
@@ -84,7 +84,7 @@ export async function openInsideArchive(target: string): Promise<({ path: string
  * @throws {UsageError} If there are several.
  * @throws {UnknownStoreError} If there is none.
  */
-export async function findMember(root: string, shown: string, options: ReadOptions): Promise<string> {
+export async function findMember(root: string, displayName: string, options: ReadOptions): Promise<string> {
   const { detectReader } = await loadReaders();
   let level = [root];
   let seen = 0;
@@ -94,7 +94,7 @@ export async function findMember(root: string, shown: string, options: ReadOptio
     if (known.length > 1) {
       const names = known.map((name) => path.relative(root, name)).sort();
       throw new UsageError(
-        `${shown} holds ${known.length} members: ${names.slice(0, 5).join(', ')}`,
+        `${displayName} holds ${known.length} members: ${names.slice(0, 5).join(', ')}`,
         'Unpack it and name each directory',
       );
     }
@@ -113,7 +113,7 @@ export async function findMember(root: string, shown: string, options: ReadOptio
     if (seen > MAX_DIRECTORIES) break;
   }
   throw new UnknownStoreError(
-    `${shown} holds no Raft data`,
+    `${displayName} holds no Raft data`,
     'Pack the data directory itself: tar -czSf n1.tgz <data dir>',
   );
 }

@@ -9,7 +9,7 @@ import { waitUntilSync } from './wait.ts';
 const SILENCE_MS = 10_000;
 const CHUNK_BYTES = 64 * 1024;
 
-/** Its message quotes a byte of the file, so do not show it if the file is a secret. */
+/** The message of this error quotes a byte of the file, so do not show it if the file is a secret. */
 export class NotTextError extends UnreadableError {}
 
 /**

@@ -11,7 +11,7 @@ import {
 import { isVersionBetween } from '../../model/version.ts';
 import type { HashicorpKind } from './live/api.ts';
 
-/** Longer steps that have their own page in Consul's upgrade guide: the first and last source version, and the target. */
+/** Larger version jumps that Consul's upgrade guide documents: the first and last source version, and the target. */
 const CONSUL_LONG_STEPS = [
   ['0.8.5', '1.2.3', '1.2.4'],
   ['1.2.4', '1.6.9', '1.6.10'],
@@ -26,13 +26,13 @@ const CONSUL_WITHDRAWN: WithdrawnReleases = {
 };
 
 const NOMAD_WITHDRAWN: WithdrawnReleases = {
-  '1.4.0': ['1.4.1', 'as leader it makes older servers panic'],
+  '1.4.0': ['1.4.1', 'older servers panic when it is the leader'],
   '1.7.0': ['1.7.1', 'a change of leaders breaks its keyring'],
   '1.9.2': ['1.9.3', 'it could drop all state'],
 };
 
 const CONSUL_AND_NOMAD: Omit<UpgradeRules, 'snapshotFormat' | 'judgeStep'> = {
-  // Autopilot waits as long before it trusts a server.
+  // Matches the time that Autopilot waits before it considers a server stable.
   stableMs: 10_000,
   // An old server receives what the new leader writes, and older releases crash on entries that they do not know.
   stopsAfterHandover: true,

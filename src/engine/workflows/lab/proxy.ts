@@ -3,9 +3,9 @@ import { type LinkFault, NO_FAULT } from './faults.ts';
 
 /** Reading pauses when this many bytes are buffered in one direction of a connection. */
 const MAX_HELD_BYTES = 4 * 1024 * 1024;
-const TICK_BYTES = 16 * 1024;
+const MAX_THROTTLED_CHUNK_BYTES = 16 * 1024;
 
-interface Held {
+interface QueuedChunk {
   /** The time at which the bytes may be sent, by `performance.now()`. */
   due: number;
   /** Null marks the end of the stream. */
@@ -17,7 +17,7 @@ interface Held {
  * window and not an error. When the fault ends, all buffered bytes are sent at once.
  */
 class ByteFlow {
-  private readonly held: Held[] = [];
+  private readonly held: QueuedChunk[] = [];
   private heldBytes = 0;
   private isBlocked = false;
   private timer: NodeJS.Timeout | undefined;
@@ -64,7 +64,7 @@ class ByteFlow {
     const pieces =
       bytes === null || bytesPerSecond === null
         ? [bytes]
-        : slices(bytes, Math.min(TICK_BYTES, Math.max(1, Math.floor(bytesPerSecond / 20))));
+        : slices(bytes, Math.min(MAX_THROTTLED_CHUNK_BYTES, Math.max(1, Math.floor(bytesPerSecond / 20))));
     const now = performance.now();
     for (const piece of pieces) {
       const travel = delayMs + (jitterMs > 0 ? Math.random() * jitterMs : 0);
@@ -107,8 +107,8 @@ function slices(bytes: Buffer, size: number): Buffer[] {
 const HOST = '127.0.0.1';
 
 interface Connection {
-  readonly near: net.Socket;
-  readonly far: net.Socket;
+  readonly client: net.Socket;
+  readonly upstream: net.Socket;
   readonly forward: ByteFlow;
   readonly backward: ByteFlow;
 }
@@ -120,7 +120,7 @@ interface Connection {
 export class LinkProxy {
   private readonly connections = new Set<Connection>();
   private fault: LinkFault = NO_FAULT;
-  private readonly server = net.createServer({ allowHalfOpen: true, noDelay: true }, (near) => this.accept(near));
+  private readonly server = net.createServer({ allowHalfOpen: true, noDelay: true }, (client) => this.accept(client));
 
   /** @param targetPort The port of the member that accepts the connections. */
   constructor(private readonly targetPort: number) {}
@@ -164,18 +164,18 @@ export class LinkProxy {
     await closed;
   }
 
-  private accept(near: net.Socket): void {
+  private accept(client: net.Socket): void {
     if (this.fault.mode === 'cut') {
-      near.on('error', () => undefined);
-      near.resetAndDestroy();
+      client.on('error', () => undefined);
+      client.resetAndDestroy();
       return;
     }
-    const far = net.connect({ host: HOST, port: this.targetPort, allowHalfOpen: true, noDelay: true });
+    const upstream = net.connect({ host: HOST, port: this.targetPort, allowHalfOpen: true, noDelay: true });
     const connection: Connection = {
-      near,
-      far,
-      forward: new ByteFlow(near, far, 'forward', this.fault),
-      backward: new ByteFlow(far, near, 'backward', this.fault),
+      client,
+      upstream,
+      forward: new ByteFlow(client, upstream, 'forward', this.fault),
+      backward: new ByteFlow(upstream, client, 'backward', this.fault),
     };
     this.connections.add(connection);
     const end = (): void => {
@@ -184,23 +184,23 @@ export class LinkProxy {
       connection.backward.stop();
     };
     // An error on one side (the member was killed, refused, or reset it) is passed on as a reset.
-    near.on('error', () => {
-      far.resetAndDestroy();
+    client.on('error', () => {
+      upstream.resetAndDestroy();
       end();
     });
-    far.on('error', () => {
-      near.resetAndDestroy();
+    upstream.on('error', () => {
+      client.resetAndDestroy();
       end();
     });
-    const closeBoth = (): void => {
-      if (near.destroyed && far.destroyed) end();
+    const endIfBothClosed = (): void => {
+      if (client.destroyed && upstream.destroyed) end();
     };
-    near.on('close', closeBoth);
-    far.on('close', closeBoth);
+    client.on('close', endIfBothClosed);
+    upstream.on('close', endIfBothClosed);
   }
 }
 
-function reset({ near, far }: Connection): void {
-  near.resetAndDestroy();
-  far.resetAndDestroy();
+function reset({ client, upstream }: Connection): void {
+  client.resetAndDestroy();
+  upstream.resetAndDestroy();
 }

@@ -7,7 +7,7 @@ import { undoCommand } from '../recover/commands.ts';
 import { formatCommand } from '../../model/command.ts';
 import { quorumOf } from '../../raft/core/types.ts';
 
-/** The steps of a recovery in order, gates in between, when not to act, and the way back. */
+/** The steps of a recovery in order, gates in between, when not to act, and how to roll back. */
 export function recoveryRunbook(plan: RecoveryPlan, words: RunbookWords): Runbook {
   const undo = formatCommand(undoCommand(plan, words.plan));
   return {
@@ -48,7 +48,7 @@ function describeEntries({ from, to }: { from: number; to: number }): string {
 
 function wayBack(plan: RecoveryPlan, undo: string): string[] {
   return [
-    '## The way back',
+    '## Rollback',
     '',
     `At any point, until ${mdText(plan.rollback.until)}: stop the server, then`,
     '',
@@ -108,7 +108,7 @@ function exitTable(undo: string): string[] {
         [
           '4',
           'refused by a safety rule, nothing was changed',
-          'do what the message says; lift a rule only when two people agree',
+          'do what the message says; override a rule only when two people agree',
         ],
         ['5', 'not confirmed, nothing was changed', 'start the step again'],
         ['6', 'not reachable in time', 'check that the server runs, then repeat the command'],

@@ -16,41 +16,41 @@ export interface Replacement {
   readonly old: LiveMember;
   readonly name: string;
   readonly address: string;
-  /** The steps that the cluster takes, in the order that keeps the majority. */
+  /** The membership changes, in the order that keeps the majority. */
   readonly plan: MembershipPlan;
   /** The command that starts the new member. It is empty for a practice cluster, which starts members itself. */
   readonly start: readonly string[];
 }
 
-type Words = LiveWords & Pick<RunbookWords, 'blanks' | 'start'>;
+type RunbookOptions = LiveWords & Pick<RunbookWords, 'blanks' | 'start'>;
 
 /** Builds the runbook for a replacement, with the real names, ids and addresses in its commands. */
-export function replaceRunbook(replacement: Replacement, words: Words): Runbook {
+export function replaceRunbook(replacement: Replacement, words: RunbookOptions): Runbook {
   const { kind, list, old, name, address, plan } = replacement;
   const oldName = nameOf(list, old.id);
   const others = list.members.filter(({ id }) => id !== old.id).map(({ id }) => mdText(nameOf(list, id)));
   const state = old.healthy ? 'up: it stays until the new member is a voter' : `down: ${old.problem ?? 'no answer'}`;
   return {
-    title: `replace ${mdText(oldName)} by ${name === oldName ? 'a new member of that name' : mdText(name)}`,
+    title: `replace ${mdText(oldName)} with ${name === oldName ? 'a new member of that name' : mdText(name)}`,
     before: [
       ...mdTable(
         ['', ''],
         [
           ['Cluster', `${mdCode(list.clusterId)}, ${kind}, with ${others.join(', ') || 'no other member'}`],
           ['Old member', `${mdText(oldName)}, id ${mdCode(old.id)}, ${old.addresses.map(mdCode).join(', ')}`],
-          ['It is', mdText(state)],
+          ['Status', mdText(state)],
           ['New member', `${mdText(name)}, ${mdCode(address)}`],
         ],
       ),
       '',
     ],
     steps: [
-      ...(old.healthy ? [] : [gone(oldName)]),
+      ...(old.healthy ? [] : [confirmLostStep(oldName)]),
       saveStep(`before-replace-${fileNameFor(list.clusterId)}-${fileNameFor(old.id)}`, words),
       {
         id: 'preview',
         title: 'Preview',
-        text: ['The members before and after, and the steps in between. The steps below are the same ones.'],
+        text: ['Shows the membership before and after, and the steps that this runbook then performs.'],
         commands: [commandText('member replace', [oldName, name, address], words.connection)],
         isResumable: true,
         expect: 'PREVIEW, exit 0',
@@ -59,34 +59,34 @@ export function replaceRunbook(replacement: Replacement, words: Words): Runbook 
       ...changes(replacement, words),
       {
         id: 'healthy',
-        title: 'All members are well',
+        title: 'Check that all members are healthy',
         text: [],
         wait: commandText('member list', [], words.connection),
         timeout: '5m',
         expect: `${plan.after.voters.length} voters, all healthy`,
-        otherwise: 'the list says which member is down; its log says why',
+        otherwise: 'the list shows which member is down; check the log of that member',
       },
     ],
     after: [
-      '## Stop half-way',
+      '## If you need to stop early',
       '',
-      'You can stop after any step: the cluster serves with the members that it has then. ' +
+      'You can stop after any step: the cluster keeps running with its current members. ' +
         `${mdCode(commandText('member list', [], words.connection))} shows them.`,
     ],
     blanks: words.blanks ?? [],
   };
 }
 
-function gone(name: string): RunbookStep {
+function confirmLostStep(name: string): RunbookStep {
   return {
     id: 'gone',
     title: `${mdText(name)} cannot return`,
-    text: ['A member that was removed can never come back with its data. If its disk is sound, start it instead.'],
+    text: ['A member that was removed can never come back with its data. If its disk is intact, restart it instead.'],
     gate: `Is ${mdText(name)} gone permanently? Who confirms it?`,
   };
 }
 
-function changes(replacement: Replacement, words: Words): RunbookStep[] {
+function changes(replacement: Replacement, words: RunbookOptions): RunbookStep[] {
   const { kind, plan, name, address, old } = replacement;
   const { joinsByItself, startsBeforeAdd } = productNamed(kind).membership;
   const { connection, confirm } = words;
@@ -113,7 +113,7 @@ function changes(replacement: Replacement, words: Words): RunbookStep[] {
           const add: RunbookStep = {
             id: 'add',
             title: `Add ${mdText(name)}`,
-            text: ['As a learner: it gets the data and does not vote yet.'],
+            text: ['The member joins as a learner: it receives the data but does not vote yet.'],
             commands: [commandText('member add', [name, address], { execute: true, ...connection })],
             isResumable: true,
             expect: 'it is a member, exit 0',
@@ -131,7 +131,7 @@ function changes(replacement: Replacement, words: Words): RunbookStep[] {
     });
 }
 
-function start({ name, kind, start: lines }: Replacement, words: Words): RunbookStep {
+function start({ name, kind, start: lines }: Replacement, words: RunbookOptions): RunbookStep {
   return {
     id: 'start',
     title: `Start ${mdText(name)}`,
@@ -139,20 +139,20 @@ function start({ name, kind, start: lines }: Replacement, words: Words): Runbook
       lines.length === 0
         ? []
         : [
-            `On its host, with an empty data directory. ${mdText(`${joinCaution(productNamed(kind).recovery.hostAdvice)}. Paths, ports and certificate names below are guesses:`)}`,
+            `Start the member on its host, with an empty data directory. ${mdText(`${joinCaution(productNamed(kind).recovery.hostAdvice)}. Paths, ports and certificate names below are guesses:`)}`,
             mdBlock(lines, 'sh').join('\n'),
           ],
     ...startedBy(name, words),
     expect: 'it runs, and stays up',
-    otherwise: 'its log says why',
+    otherwise: 'check the log of the new member',
   };
 }
 
 /**
- * A running member is removed last. Its server is stopped first if gossip would bring it back, and otherwise
- * afterwards.
+ * A running member is removed last. If gossip would add it again, its server is stopped before the removal. Otherwise
+ * it is stopped afterwards.
  */
-function remove(old: LiveMember, target: string, { kind, list }: Replacement, words: Words): RunbookStep[] {
+function remove(old: LiveMember, target: string, { kind, list }: Replacement, words: RunbookOptions): RunbookStep[] {
   const name = mdText(nameOf(list, old.id));
   const leave = productNamed(kind).membership.beforeRemoval;
   const stop: RunbookStep = {

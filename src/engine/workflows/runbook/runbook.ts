@@ -38,9 +38,9 @@ export interface RunbookStep {
 export interface Blank {
   readonly name: string;
   readonly what: string;
-  /** Its form in commands, such as `"$ENDPOINT"`. */
+  /** How the placeholder appears in commands, such as `"$ENDPOINT"`. */
   readonly typed: string;
-  /** Its form on the page, such as `<host:port>`. */
+  /** How the placeholder appears on the page, such as `<host:port>`. */
   readonly shown: string;
   readonly isOptional?: true;
 }

@@ -44,7 +44,7 @@ export const UPGRADE_PLAN = z.object({
     .object({ file: z.string(), bytes: z.number(), sha256: z.string(), takenAt: z.string().nullable() })
     .nullable()
     .default(null),
-  /** Rules that the operator lifted. */
+  /** Rules that the operator overrode. */
   overrides: z.array(z.string()).default([]),
   /** The flags that connect to the cluster. They hold the paths of keys, never the keys. */
   connection: z.record(z.string(), z.union([z.string(), z.array(z.string())])),

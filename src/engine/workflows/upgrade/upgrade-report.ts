@@ -7,10 +7,10 @@ import { judgeWayBack } from './version-rules.ts';
 
 export interface UpgradedMember {
   readonly name: string;
-  /** Its version when the upgrade was planned, and the target version. */
+  /** The member's version when the upgrade was planned, and the target version. */
   readonly from: string | null;
   readonly to: string;
-  /** Its current version, or null if it does not answer. */
+  /** The member's current version, or null if it does not answer. */
   readonly version: string | null;
   /** The longest time that the cluster did not answer during its restart, or null if that was not measured. */
   readonly gapMs: number | null;

@@ -35,7 +35,7 @@ export function judgeStep(kind: ClusterKind, from: string, to: string, worksAs: 
   return productNamed(kind).upgrade?.judgeStep({ from, to }, worksAs) ?? [];
 }
 
-/** The way back to the old version once `upgraded` of the `members` run the new one. */
+/** Returns how to roll back to the old version once `upgraded` of the `members` run the new one. */
 export function judgeWayBack(kind: ClusterKind, from: string, to: string, upgraded: number, members: number): WayBack {
   if (from === to) return openWayBack('not needed: the version stays the same');
   if (compareVersions(to, from) < 0) return openWayBack(`open: upgrade to ${from} again, at any time`);

@@ -2,8 +2,8 @@ import type { FileSource } from '../../../system/file-source.ts';
 
 /**
  * What is at a position in a WAL segment. `end` is a zero length field or the exact end of the file, and `short` is
- * fewer than 8 bytes. `beyond` is a body that exceeds the file or any sane size, and `malformed` one that is not a
- * record.
+ * fewer than 8 bytes. `beyond` is a body that exceeds the file or any sane size, and `malformed` is a body that is not
+ * a record.
  */
 export type FrameStatus = 'record' | 'end' | 'short' | 'beyond' | 'malformed';
 
@@ -21,7 +21,7 @@ const NO_BYTES = Buffer.alloc(0);
 
 /**
  * Reads the frames of one WAL segment. A frame is a length field of 8 bytes, a walpb.Record, and zeros up to the next
- * multiple of 8. Segments that etcd 2.0 to 2.2 started have no padding, and later releases continue them that way. The
+ * multiple of 8. Segments created by etcd 2.0 to 2.2 have no padding, even where a later release appended to them. The
  * fields describe the last frame, whose bytes stay in `buffer` until the next call, so nothing is allocated per record.
  * @see etcd v3.6.14, server/storage/wal/decoder.go and walpb/record.proto
  */
@@ -142,7 +142,7 @@ export class WalFrameReader {
     return offset + length <= this.windowEnd;
   }
 
-  /** Decodes walpb.Record {1 V type, 2 V crc, 3 L data} by hand, for speed. An unknown field makes it malformed. */
+  /** Decodes walpb.Record (varint type = 1, varint crc = 2, bytes data = 3) inline for speed. Rejects other fields. */
   private decodeRecord(end: number): boolean {
     const { buffer } = this;
     let at = this.bodyFrom;
@@ -174,13 +174,13 @@ export class WalFrameReader {
   }
 }
 
-/** The first records of a segment are small, and one of them has a size that would need padding. */
-const TELLING_FRAMES = 8;
+/** How many frames to probe for padding. One of the first few has a size that is not a multiple of 8. */
+const FRAMES_TO_PROBE = 8;
 const RECORD_TAG = 0x08;
 
 /** Whether the first record whose size is not a multiple of 8 is directly followed by the next one. */
 function isUnpadded(source: FileSource, size: number): boolean {
-  for (let at = 0, frame = 0; frame < TELLING_FRAMES && at + HEADER_BYTES <= size; frame++) {
+  for (let at = 0, frame = 0; frame < FRAMES_TO_PROBE && at + HEADER_BYTES <= size; frame++) {
     const field = source.read(at, HEADER_BYTES);
     if (field.length < HEADER_BYTES || field[7] !== 0) return false;
     const bytes = field.readUInt32LE(0);

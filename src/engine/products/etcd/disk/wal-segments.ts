@@ -9,7 +9,7 @@ export interface WalSegment {
   seq: number;
   /** The index that its first entry was expected to have when it was created. */
   firstIndex: number;
-  /** Its position among the segments that are present. */
+  /** The position of this segment among those that are present. */
   ordinal: number;
 }
 

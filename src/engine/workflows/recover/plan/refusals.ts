@@ -19,7 +19,7 @@ export class NoSourceError extends InspectorError {
   readonly exitCode = EXIT['no-candidate'];
 }
 
-/** Returns whether the operator lifted a rule. If so, the call also records the override in the plan. */
+/** Returns whether the operator overrode a rule. If so, the call also records the override in the plan. */
 export type UseOverride = (rule: PlanOverride) => boolean;
 
 /** The surveyed members of the chosen cluster. Members of other clusters are left out. */
