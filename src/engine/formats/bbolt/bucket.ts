@@ -75,14 +75,10 @@ export class BoltBucket {
   /** @throws {CorruptDataError} */
   get(key: string | Uint8Array): Buffer | null {
     const wanted = typeof key === 'string' ? Buffer.from(key) : key;
-    let page = this.open(this.root);
-    for (let depth = 0; page.kind === 'branch'; depth++) {
-      if (depth >= MAX_DEPTH || page.count === 0) throw this.pages.corrupt(page.id, `page ${page.id} leads to no leaf`);
-      const branch = page;
+    const leaf = this.descend((branch) => {
       const after = lowerBound(branch.count, (i) => Buffer.compare(branchElement(branch, i).key, wanted) > 0);
-      page = this.open(branchElement(branch, Math.max(0, after - 1)).child);
-    }
-    const leaf = page;
+      return Math.max(0, after - 1);
+    });
     const index = lowerBound(leaf.count, (i) => Buffer.compare(leafElement(leaf, i).key, wanted) >= 0);
     if (index >= leaf.count) return null;
     const element = leafElement(leaf, index);
@@ -97,11 +93,7 @@ export class BoltBucket {
 
   /** @throws {CorruptDataError} */
   lastKey(): Buffer | null {
-    let page = this.open(this.root);
-    for (let depth = 0; page.kind === 'branch'; depth++) {
-      if (depth >= MAX_DEPTH || page.count === 0) throw this.pages.corrupt(page.id, `page ${page.id} leads to no leaf`);
-      page = this.open(branchElement(page, page.count - 1).child);
-    }
+    const page = this.descend((branch) => branch.count - 1);
     for (let i = page.count - 1; i >= 0; i--) {
       const element = leafElement(page, i);
       if (!element.isBucket) return Buffer.from(element.key);
@@ -109,8 +101,14 @@ export class BoltBucket {
     return null;
   }
 
-  private open(root: TreeRoot): Page {
-    return typeof root === 'number' ? this.pages.tree(root) : root;
+  /** Goes from the root to a leaf. `choose` returns the index of the element to follow in a branch page. */
+  private descend(choose: (branch: Page) => number): Page {
+    let page = typeof this.root === 'number' ? this.pages.tree(this.root) : this.root;
+    for (let depth = 0; page.kind === 'branch'; depth++) {
+      if (depth >= MAX_DEPTH || page.count === 0) throw this.pages.corrupt(page.id, `page ${page.id} leads to no leaf`);
+      page = this.pages.tree(branchElement(page, choose(page)).child);
+    }
+    return page;
   }
 }
 

@@ -1,7 +1,7 @@
 import type { FileSource } from '../../system/file-source.ts';
 import { BoltBucket, bucketRoot } from './bucket.ts';
 import { checkPages, MAX_PROBLEMS, type BoltProblem, type ContentVisitor, type PageProblem } from './check.ts';
-import { type BoltMeta, type Metas, readMetas } from './meta.ts';
+import { type BoltMeta, readMetas } from './meta.ts';
 import { PageReader } from './page.ts';
 import { elements } from './walk.ts';
 
@@ -94,12 +94,10 @@ export class BoltFile {
 
   /** Returns true if a running server has committed a transaction since the file was opened. */
   movedOn(): boolean {
-    let now: Metas;
     try {
-      now = readMetas(this.source);
+      return readMetas(this.source).current.txid !== this.txid;
     } catch {
       return true; // The meta pages are half written, so a server is writing.
     }
-    return now.current.txid !== this.txid;
   }
 }

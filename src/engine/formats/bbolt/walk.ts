@@ -123,7 +123,14 @@ export function* leaves(pages: PageReader, root: TreeRoot, walk: BoltWalk): Gene
       const index = top.next++;
       const upper = nextKey(top, index);
       if (walk.from && upper && Buffer.compare(upper, walk.from) <= 0) continue;
-      descend(top, index, upper, walk, enter);
+      let element;
+      try {
+        element = branchElement(top.page, index);
+      } catch (error) {
+        report(walk, asCorrupt(error), top.lower, upper);
+        continue;
+      }
+      enter(element.child, element.key, upper);
     }
   }
 }
@@ -135,23 +142,6 @@ function openTree(pages: PageReader, target: TreeRoot, visited: PageSet, depth: 
   if (!visited.add(target)) throw pages.corrupt(target, `page ${target} is reached twice`);
   if (page.kind === 'branch' && page.count === 0) throw pages.corrupt(target, `branch page ${target} has no elements`);
   return page;
-}
-
-function descend(
-  frame: Frame,
-  index: number,
-  upper: Buffer | null,
-  walk: BoltWalk,
-  enter: (id: number, lower: Buffer | null, upper: Buffer | null) => void,
-): void {
-  let element;
-  try {
-    element = branchElement(frame.page, index);
-  } catch (error) {
-    report(walk, asCorrupt(error), frame.lower, upper);
-    return;
-  }
-  enter(element.child, element.key, upper);
 }
 
 /** Returns the key of the next readable element, which is the upper bound of everything below element `index`. */

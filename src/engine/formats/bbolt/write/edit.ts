@@ -66,8 +66,7 @@ class Transaction {
     const held = copyPage(root);
     const rows = leafRows(held);
     for (const edit of edits) this.apply(held, rows, edit);
-    const newRoot = this.write((id) => pageImage(id, LEAF_FLAG, rows));
-    this.commit(newRoot);
+    this.commit(this.write(LEAF_FLAG, rows));
   }
 
   private apply(root: Page, rows: PageRow[], edit: BucketEdit): void {
@@ -81,11 +80,10 @@ class Transaction {
     const sequence = value.subarray(8, BUCKET_HEADER_BYTES);
     const at = bucketRoot(root, name, value);
     if (edit.kind === 'append') {
-      const first = typeof at === 'number' ? copyPage(this.pages.tree(at)) : at;
       row.value =
         typeof at === 'number'
-          ? bucketValue(this.appendBelow(first, edit, 0), sequence)
-          : this.smallBucket([...leafRows(first), leafRow(edit.key, edit.value)], sequence);
+          ? bucketValue(this.appendBelow(copyPage(this.pages.tree(at)), edit, 0), sequence)
+          : this.smallBucket([...leafRows(at), leafRow(edit.key, edit.value)], sequence);
       return;
     }
     const items = edit.kind === 'replace' ? [] : (this.small.get(edit.bucket) ?? this.allRows(at, edit.bucket));
@@ -98,10 +96,7 @@ class Transaction {
   private smallBucket(rows: PageRow[], sequence: Buffer): Buffer {
     const image = pageImage(0, LEAF_FLAG, rows);
     if (image.length <= this.bolt.pageSize / INLINE_SHARE) return Buffer.concat([bucketValue(0, sequence), image]);
-    return bucketValue(
-      this.write((id) => pageImage(id, LEAF_FLAG, rows)),
-      sequence,
-    );
+    return bucketValue(this.write(LEAF_FLAG, rows), sequence);
   }
 
   /** Copies the path to the last leaf and adds the element there. Returns the id of the page that replaces `page`. */
@@ -112,13 +107,13 @@ class Transaction {
       const last = rows.at(-1);
       if (last && Buffer.compare(last.key, edit.key) >= 0)
         throw new RangeError('the key does not come behind the last one');
-      return this.write((id) => pageImage(id, LEAF_FLAG, [...rows, leafRow(edit.key, edit.value)]));
+      return this.write(LEAF_FLAG, [...rows, leafRow(edit.key, edit.value)]);
     }
     const rows = branchRows(page);
     const last = rows.at(-1);
     if (!last) throw this.pages.corrupt(page.id, `branch page ${page.id} has no elements`);
     last.child = this.appendBelow(copyPage(this.pages.tree(last.child)), edit, depth + 1);
-    return this.write((id) => pageImage(id, BRANCH_FLAG, rows));
+    return this.write(BRANCH_FLAG, rows);
   }
 
   private allRows(at: number | Page, bucket: string): PageRow[] {
@@ -141,10 +136,10 @@ class Transaction {
   }
 
   /** Appends a page with the overflow that it needs, and returns its id. */
-  private write(makeImage: (id: number) => Buffer): number {
+  private write(flags: number, rows: readonly PageRow[]): number {
     const { pageSize } = this.bolt;
     const id = this.nextPage;
-    const bytes = padToPages(makeImage(id), pageSize);
+    const bytes = padToPages(pageImage(id, flags, rows), pageSize);
     REAL_FILES.write(this.fd, bytes, id * pageSize);
     this.nextPage += bytes.length / pageSize;
     return id;

@@ -67,8 +67,7 @@ function bucketValue(writer: PageWriter, { items }: FreshBucket): Buffer {
   let bytes = PAGE_HEADER_BYTES;
   let next = rows.next();
   for (; !next.done && bytes + rowBytes(next.value) <= writer.pageSize / INLINE_SHARE; next = rows.next()) {
-    const { key, value } = next.value;
-    first.push({ ...next.value, key: Buffer.from(key), value: Buffer.from(value) });
+    first.push(copyRow(next.value));
     bytes += rowBytes(next.value);
   }
   const header = Buffer.alloc(BUCKET_HEADER_BYTES);

@@ -4,7 +4,7 @@ import { finding, type Finding } from '../../../model/finding.ts';
 import type { LogReading } from './log-reading.ts';
 import { placeIn } from './log-view.ts';
 import { isUsable, type MemberSnapshot } from './snapshot-directory.ts';
-import type { Stored, StoredRecords } from './stored-records.ts';
+import type { StoredRecords } from './stored-records.ts';
 
 const MAX_PER_RULE = 20;
 const OTHER_MEMBER = 'Take these entries from another member: recover compare shows which one holds them';
@@ -61,18 +61,7 @@ function checkPages(errors: FileErrors, log: LogReading): void {
 }
 
 function checkRecords(errors: FileErrors, records: StoredRecords): void {
-  const all: readonly Stored<unknown>[] = [
-    records.format,
-    records.identity,
-    records.hardState,
-    records.incarnation,
-    records.snapshots,
-    records.base,
-    records.tail,
-    records.tailCopy,
-    records.recoveries,
-  ];
-  for (const stored of all) {
+  for (const stored of Object.values(records)) {
     if (!('rule' in stored)) continue;
     const fix = stored.rule === 'record-newer' ? 'Read it with a newer version of this tool' : DO_NOT_START;
     errors.add(stored.rule, stored.byteOffset, stored.problem, fix);

@@ -11,8 +11,8 @@ import type { EntryRange, LogEntry, LogRecord } from '../../../model/reading.ts'
 import { FileSource } from '../../../system/file-source.ts';
 import { laterRecords, readEnvironment, type Environment } from './environment.ts';
 import { LogView, placeIn, shownEntry } from './log-view.ts';
-import { walkLog, type LogBounds, type WalkedEntry } from './log-walk.ts';
-import { surveyLog, type LogSurvey } from './log-survey.ts';
+import { LogWalk, type WalkedEntry, type WalkItem } from './log-walk.ts';
+import { LogSurvey } from './log-survey.ts';
 import { readStoredRecords, newestTail, type StoredRecords } from './stored-records.ts';
 import type { NativeDir } from './data-dir.ts';
 
@@ -74,7 +74,7 @@ function readView(
   const { source, name, badMetas, damage, freeDamage } = environment;
   const records = readStoredRecords(view);
   const tail = newestTail(records);
-  const survey = surveyLog(walkLog(view, name, logBounds(records), keysFor(records, keys)), {
+  const survey = new LogSurvey(walkLog(view, name, records, keys), {
     file: name,
     base: records.base.value,
     snapshotIndex: snapshotIndex(records),
@@ -93,7 +93,7 @@ function readView(
     walDamage: view.walDamage,
     lostCommit: findLostCommit(environment, directory, view),
     storedCommit: readStoredCommit(view),
-    isDamaged: survey.damagedPlaces > 0 || badMetas.length > 0 || view.walDamage.length > 0,
+    isDamaged: survey.damage.length > 0 || badMetas.length > 0 || view.walDamage.length > 0,
   };
 }
 
@@ -127,12 +127,16 @@ function keysFor({ format }: StoredRecords, keys: Keyring): Keyring {
   return format.value?.keys?.includes(NO_KEY) === false ? keys.to('encrypt-all') : keys;
 }
 
-function logBounds(records: StoredRecords): LogBounds {
-  const tail = newestTail(records);
-  return {
-    base: records.base.value?.index ?? null,
-    tail: tail && { index: tail.position.index, byteOffset: tail.byteOffset },
-  };
+function walkLog(view: LogView, file: string, records: StoredRecords, keys: Keyring, from = 0): Iterable<WalkItem> {
+  const newest = newestTail(records);
+  const tail = newest && { index: newest.position.index, byteOffset: newest.byteOffset };
+  return new LogWalk(
+    view,
+    file,
+    { base: records.base.value?.index ?? null, tail },
+    keysFor(records, keys),
+    from,
+  ).items();
 }
 
 /**
@@ -156,7 +160,7 @@ export function* readRecords(
     const view = new LogView(stored, directory.root, directory.log);
     let isMoved = false;
     const records = readStoredRecords(view);
-    for (const item of walkLog(view, directory.log, logBounds(records), keysFor(records, keys), from)) {
+    for (const item of walkLog(view, directory.log, records, keys, from)) {
       isMoved = item.type === 'damage' && attempt < RESTARTS && hasMoved(stored);
       if (isMoved) break;
       if (item.type === 'damage') {
@@ -188,9 +192,7 @@ export function* storedEntries(directory: NativeDir, keys: Keyring, transaction:
   const stored = openLmdb(source).views.find((view) => view.meta.transaction === transaction);
   if (stored === undefined) return;
   const view = new LogView(stored, directory.root, directory.log);
-  const records = readStoredRecords(view);
-  for (const item of walkLog(view, directory.log, logBounds(records), keysFor(records, keys)))
-    if (item.type === 'entry') yield item;
+  for (const item of walkLog(view, directory.log, readStoredRecords(view), keys)) if (item.type === 'entry') yield item;
 }
 
 /** Passes the chain hash as an extension, so that the digests of two members differ from where their logs diverge. */

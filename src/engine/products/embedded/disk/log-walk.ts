@@ -34,20 +34,8 @@ interface Loss {
 /**
  * Yields the entries of a view in index order, with each damaged place between its neighbours. Only one batch is in
  * memory at a time. From a batch that does not decode, the entries that are intact by themselves are kept.
- * @param from Batches that end before this index are skipped.
  */
-export function* walkLog(
-  view: LogView,
-  file: string,
-  bounds: LogBounds,
-  keys: Keyring,
-  from: LogIndex = 0,
-): Generator<WalkItem, void, void> {
-  const walk = new LogWalk(view, file, bounds, keys, from);
-  yield* walk.items();
-}
-
-class LogWalk {
+export class LogWalk {
   /** Index that should come next; null before anything is known. */
   private next: LogIndex | null;
   private losses: Loss[] = [];
@@ -57,6 +45,7 @@ class LogWalk {
     private readonly file: string,
     private readonly bounds: LogBounds,
     private readonly keys: Keyring,
+    /** Batches that end before this index are skipped. */
     private readonly from: LogIndex,
   ) {
     this.next = bounds.base === null ? null : bounds.base + 1;

@@ -61,16 +61,8 @@ export function readSnapshots(
 /** Only the Raft directory was given, so a snapshot that it names may well be intact. */
 function elsewhere(named: NamedSnapshot): MemberSnapshot {
   const { id, term, index } = named;
-  return {
-    file: `${SNAPSHOT_DIRECTORY}/${id}${SNAPSHOT_SUFFIX}`,
-    id,
-    position: { term, index },
-    bytes: 0,
-    mtimeMs: 0,
-    manifest: null,
-    named,
-    problem: null,
-  };
+  const file = `${SNAPSHOT_DIRECTORY}/${id}${SNAPSHOT_SUFFIX}`;
+  return { file, id, position: { term, index }, bytes: 0, mtimeMs: 0, manifest: null, named, problem: null };
 }
 
 function readOne(
@@ -108,11 +100,7 @@ function readOne(
 }
 
 /** Detects an intact file that has the wrong name, or differs from what the environment records for its id. */
-function misfit(
-  manifest: SnapshotManifest | null,
-  id: string,
-  named: NamedSnapshot | null,
-): { byteOffset: number; problem: string } | null {
+function misfit(manifest: SnapshotManifest | null, id: string, named: NamedSnapshot | null): MemberSnapshot['problem'] {
   if (manifest === null) return null;
   if (manifest.id !== id) return { byteOffset: 0, problem: `its name says ${id}, its manifest ${manifest.id}` };
   if (named !== null && named.chainHash !== manifest.chainHash)
@@ -123,15 +111,8 @@ function misfit(
   return null;
 }
 
-export function toSnapshotReport({
-  file,
-  position,
-  bytes,
-  manifest,
-  named,
-  isLocked,
-  problem,
-}: MemberSnapshot): SnapshotReport {
+export function toSnapshotReport(snapshot: MemberSnapshot): SnapshotReport {
+  const { file, position, bytes, manifest, named, isLocked, problem } = snapshot;
   const configuration = manifest?.configuration.configuration ?? named?.configuration.configuration ?? null;
   return {
     file,

@@ -5,8 +5,13 @@ import type { StateReport } from '../../../model/member-report.ts';
 import { decodeRecord } from '../../../raft/native/kv-record.ts';
 import { isBuiltIn } from '../../../raft/native/machine-names.ts';
 import { KvStateHash } from '../../../raft/native/kv-state-hash.ts';
-import { decodeStateRecord, sessionsOf, STATE_DATABASE, STATE_KEY } from '../../../raft/native/kv-state-record.ts';
-import type { StateRecord } from '../../../raft/native/kv-state-record.ts';
+import {
+  decodeStateRecord,
+  sessionsOf,
+  STATE_DATABASE,
+  STATE_KEY,
+  type StateRecord,
+} from '../../../raft/native/kv-state-record.ts';
 import { END_OF_SESSIONS, frameOf, streamHead } from '../../../raft/native/kv-stream.ts';
 import type { LmdbView } from '../../../raft/native/pages/lmdb-file.ts';
 import { StorageDamagedError } from '../../../raft/ports/damage.ts';
@@ -50,7 +55,7 @@ export function readState(
     const problem = error instanceof UnreadableError ? error.problem : error.message;
     return (error.cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT'
       ? NO_STATE
-      : { ...NO_STATE, ...damagedState([{ file: directory.state, byteOffset: null, problem }]) };
+      : { ...NO_STATE, ...damagedState(directory.state, [{ byteOffset: null, problem }]) };
   }
 }
 
@@ -59,7 +64,7 @@ export function* stateContent({ root, state: file }: NativeDir): Generator<Uint8
   if (file === null) return;
   using source = FileSource.open(path.join(root, file), file);
   const { view } = openEnvironment(source, file);
-  const record = view && stateRecord(view, file, []);
+  const record = view && stateRecord(view, []);
   if (view === null || record === null) throw new UnreadableError(file, 'it has changed since it was read');
   const [session] = view.items(sessionsOf(record.database));
   yield streamHead(session !== undefined);
@@ -78,15 +83,14 @@ function* encodeFrames(view: LmdbView, database: string, file: string): Generato
 }
 
 interface Problem {
-  readonly file: string;
   readonly byteOffset: number | null;
   readonly problem: string;
 }
 
-function damagedState(problems: readonly Problem[]): Pick<MemberState, 'findings' | 'isDamaged'> {
+function damagedState(file: string, problems: readonly Problem[]): Pick<MemberState, 'findings' | 'isDamaged'> {
   const findings = problems
     .slice(0, 20)
-    .map(({ file, byteOffset, problem }) =>
+    .map(({ byteOffset, problem }) =>
       finding('state-damaged', 'warn', `the state machine's store: ${problem}`, { file, byteOffset, fix: FIX }),
     );
   return { findings, isDamaged: problems.length > 0 };
@@ -94,16 +98,14 @@ function damagedState(problems: readonly Problem[]): Pick<MemberState, 'findings
 
 function readKvState(environment: Environment, depth: 'log' | 'full', keyring: Keyring): MemberState {
   const { source, name: file, view, forsaken, damage, badMetas } = environment;
-  const problems: Problem[] = [
-    ...badMetas,
-    ...[damage, environment.freeDamage, forsaken?.damage ?? null].filter((value) => value !== null),
-  ].map(({ byteOffset, problem }) => ({ file, byteOffset, problem }));
-  const record = view === null ? null : stateRecord(view, file, problems);
+  const pages = [...badMetas, damage, environment.freeDamage, forsaken?.damage ?? null];
+  const problems: Problem[] = pages.filter((problem) => problem !== null);
+  const record = view === null ? null : stateRecord(view, problems);
   const besideContent = problems.length;
   const content =
     view === null || record === null || depth === 'log'
       ? { keys: null, revision: null }
-      : summariseContent(view, record, keyring, file, problems);
+      : summariseContent(view, record, keyring, problems);
   const state = record && {
     revision: content.revision,
     keys: content.keys,
@@ -118,20 +120,20 @@ function readKvState(environment: Environment, depth: 'log' | 'full', keyring: K
     mtimeMs: source.mtimeMs,
     isVerified: content.revision !== null && problems.length === besideContent,
     hasClearRows,
-    ...damagedState(problems),
+    ...damagedState(file, problems),
   };
 }
 
-function stateRecord(view: LmdbView, file: string, problems: Problem[]): StateRecord | null {
+function stateRecord(view: LmdbView, problems: Problem[]): StateRecord | null {
   const found = view.get(STATE_DATABASE, Buffer.from(STATE_KEY));
   // Nothing was ever applied here, or a restore has not ended.
   if (found === undefined) return null;
   try {
     if ('value' in found) return decodeStateRecord(found.value);
-    problems.push({ file, byteOffset: found.byteOffset, problem: found.problem });
+    problems.push({ byteOffset: found.byteOffset, problem: found.problem });
   } catch (error) {
     if (!(error instanceof StorageDamagedError || error instanceof RangeError)) throw error;
-    problems.push({ file, byteOffset: 'value' in found ? found.byteOffset : null, problem: error.message });
+    problems.push({ byteOffset: 'value' in found ? found.byteOffset : null, problem: error.message });
   }
   return null;
 }
@@ -140,7 +142,6 @@ function summariseContent(
   view: LmdbView,
   record: StateRecord,
   keyring: Keyring,
-  file: string,
   problems: Problem[],
 ): { keys: number | null; revision: number | null } {
   const hash = KvStateHash.empty();
@@ -166,14 +167,13 @@ function summariseContent(
       } catch (error) {
         if (!(error instanceof StorageDamagedError)) throw error;
         bad++;
-        problems.push({ file, byteOffset: item.byteOffset, problem: error.message });
+        problems.push({ byteOffset: item.byteOffset, problem: error.message });
       }
     }
   }
   if (bad === 0 && hasLocked) return { keys, revision: null };
   if (bad === 0 && hash.toString() !== record.stateHash) {
     problems.push({
-      file,
       byteOffset: null,
       problem:
         `its ${keys} keys have the digest ${hash.toString().slice(0, 16)}…, the ` +

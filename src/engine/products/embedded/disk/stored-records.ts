@@ -1,16 +1,13 @@
-import type { HardState } from '../../../raft/core/entry.ts';
 import type { Decoded, RecordRule } from '../../../raft/native/decoded.ts';
 import { META_DATABASE, META_KEY, TAIL_COPY_KEY, TAIL_DATABASE } from '../../../raft/native/layout.ts';
+import { decodeFormat, decodeIdentity, decodeSnapshotNames } from '../../../raft/native/named-records.ts';
 import {
-  decodeFormat,
-  decodeIdentity,
-  decodeSnapshotNames,
-  type StoreFormat,
-} from '../../../raft/native/named-records.ts';
-import { decodeHardState, decodeIncarnation, decodePosition } from '../../../raft/native/position-records.ts';
-import type { ChainPosition } from '../../../raft/native/position-records.ts';
-import { decodeRecoveries, type RecoveryMark } from '../../../raft/native/recovery-record.ts';
-import type { Identity, NamedSnapshot } from '../../../raft/ports/storage.ts';
+  decodeHardState,
+  decodeIncarnation,
+  decodePosition,
+  type ChainPosition,
+} from '../../../raft/native/position-records.ts';
+import { decodeRecoveries } from '../../../raft/native/recovery-record.ts';
 import type { LogView } from './log-view.ts';
 
 /** One record of the environment: its value, or why there is none. */
@@ -24,20 +21,9 @@ export type Stored<T> =
     };
 
 /** All records other than the entries. */
-export interface StoredRecords {
-  readonly format: Stored<StoreFormat>;
-  readonly identity: Stored<Identity>;
-  readonly hardState: Stored<HardState>;
-  readonly incarnation: Stored<number>;
-  readonly snapshots: Stored<readonly NamedSnapshot[]>;
-  readonly base: Stored<ChainPosition>;
-  readonly tail: Stored<ChainPosition>;
-  readonly tailCopy: Stored<ChainPosition>;
-  /** Newest first. Empty if there was never a recovery, in which case the record does not exist. */
-  readonly recoveries: Stored<readonly RecoveryMark[]>;
-}
+export type StoredRecords = Readonly<ReturnType<typeof readStoredRecords>>;
 
-export function readStoredRecords(view: LogView): StoredRecords {
+export function readStoredRecords(view: LogView) {
   const meta = <T>(key: Uint8Array, decode: (bytes: Uint8Array) => Decoded<T>): Stored<T> =>
     readOne(view, META_DATABASE, key, decode);
   return {
@@ -49,6 +35,7 @@ export function readStoredRecords(view: LogView): StoredRecords {
     base: meta(META_KEY.base, (bytes) => decodePosition('base', bytes)),
     tail: meta(META_KEY.tail, (bytes) => decodePosition('tail', bytes)),
     tailCopy: readOne(view, TAIL_DATABASE, TAIL_COPY_KEY, (bytes) => decodePosition('tail', bytes)),
+    /** Newest first. Empty if there was never a recovery, in which case the record does not exist. */
     recoveries: absentIs([], meta(META_KEY.recoveries, decodeRecoveries)),
   };
 }

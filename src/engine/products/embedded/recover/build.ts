@@ -134,10 +134,7 @@ async function rebuildStore(
   ]);
 }
 
-function readSalvage(
-  dataDir: string,
-  planned: SalvageReport,
-): { parts: MemberParts; log: LogReading; salvage: Salvage } {
+function readSalvage(dataDir: string, planned: SalvageReport) {
   const parts = readNativeParts(dataDir, {});
   const salvage = salvagesOf(parts).find(({ from, base }) => from === planned.from && base.index === planned.baseIndex);
   if (salvage === undefined || parts.log === null) throw sourceChangedError(dataDir);

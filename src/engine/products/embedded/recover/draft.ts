@@ -124,11 +124,7 @@ function removalOfWal(dataDir: string, content: string): FileChange[] {
   return [plannedRemoval(dataDir, WRITE_AHEAD_FILE, [`  ${content} in the new ${LOG_STORE_FILE}`])];
 }
 
-function checkSource(
-  dataDir: string,
-  report: MemberReport,
-  decision: Decision,
-): { clusterId: string; generation: number; memberId: MemberId } {
+function checkSource(dataDir: string, report: MemberReport, decision: Decision): NativeParameters['from'] {
   const { clusterId, memberId, salvage, startable } = report;
   const { lastEntry } = salvage ?? report;
   const generation = report.generation ?? null;
@@ -210,11 +206,7 @@ function describeLogChange(
   ];
 }
 
-function planFences(
-  members: readonly PlannedMember[],
-  old: { readonly memberId: MemberId; readonly generation: number },
-  generation: number,
-): Fence[] {
+function planFences(members: readonly PlannedMember[], old: NativeParameters['from'], generation: number): Fence[] {
   return members
     .filter((member) => member.id !== old.memberId)
     .map((member) => ({

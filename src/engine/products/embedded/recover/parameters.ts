@@ -2,8 +2,6 @@ import { z } from 'zod';
 import { counter } from '../../../disk/target-kit.ts';
 import { RefusedError } from '../../../errors.ts';
 import { salvageSchema } from '../../../model/evidence-schema.ts';
-import type { SalvageReport } from '../../../model/member-report.ts';
-import type { NativeBootstrap } from '../../../raft/storage/bootstrap.ts';
 
 const id = z.string().min(1).max(1024);
 const lineageMember = { clusterId: id, generation: counter, memberId: id };
@@ -40,11 +38,7 @@ const schema = z.strictObject({
 });
 
 /** The parameters of a plan of kind `native`. */
-export interface NativeParameters extends NativeBootstrap {
-  readonly keptChain: string | null;
-  readonly commitBefore: number;
-  readonly salvage?: SalvageReport | undefined;
-}
+export type NativeParameters = z.infer<typeof schema>;
 
 /** Validates the parameters, which come from a file. @throws {RefusedError} `bad-plan`. */
 export function readParameters(raw: Readonly<Record<string, unknown>>): NativeParameters {

@@ -49,7 +49,7 @@ export function readBackend(place: { path: string; name: string } | null, option
   };
   if (!place) return nothing;
   try {
-    return readAttempts(place, options, ATTEMPTS);
+    return readAttempts(place, options);
   } catch (error) {
     if (!(error instanceof CorruptDataError) && !(error instanceof UnreadableError)) throw error;
     const byteOffset = error instanceof CorruptDataError ? error.byteOffset : null;
@@ -65,8 +65,8 @@ export function readBackend(place: { path: string; name: string } | null, option
   }
 }
 
-function readAttempts(place: { path: string; name: string }, options: ReadOptions, attempts: number): Backend {
-  for (let left = attempts; ; left--) {
+function readAttempts(place: { path: string; name: string }, options: ReadOptions): Backend {
+  for (let left = ATTEMPTS; ; left--) {
     using source = FileSource.open(place.path, place.name);
     const db = readEtcdDb(source, {
       depth: options.depth ?? 'full',

@@ -1,3 +1,5 @@
+import { RECORD, type WalFrameReader } from './wal-frame.ts';
+
 /**
  * The fields of a raftpb.Entry {1 V type, 2 V term, 3 V index, 4 L data}. One object is reused for all entries, so that
  * nothing is allocated per entry. A missing field is 0, because proto3 omits zeros.
@@ -9,6 +11,11 @@ export class EntryHeader {
   /** The bounds of the payload in the buffer that was passed to `decode`. They are equal if there is none. */
   dataFrom = 0;
   dataTo = 0;
+
+  /** Decodes the record of a frame. Returns false if it is not an entry, or is malformed. */
+  read(frame: WalFrameReader): boolean {
+    return frame.type === RECORD.entry && this.decode(frame.buffer, frame.dataFrom, frame.dataTo) === undefined;
+  }
 
   /** Returns a description of the problem, or undefined on success. */
   decode(buffer: Uint8Array, from: number, to: number): string | undefined {

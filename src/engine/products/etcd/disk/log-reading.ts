@@ -4,7 +4,6 @@ import type { EtcdDb } from './db/index.ts';
 import { EntryHeader } from './entry-header.ts';
 import { LogSurvey, filePosition } from './log-survey.ts';
 import { makesRevision } from './member-writes.ts';
-import { RECORD } from './wal-frame.ts';
 import { walkWal, type WalEnds } from './wal-scan.ts';
 import { SEGMENT_BYTES, type WalSegment } from './wal-segments.ts';
 
@@ -74,10 +73,9 @@ function recount(
   run.resetCounts();
   survey.revisions = 0;
   for (const { damage, frame, segment } of walkWal(segments, { ends })) {
-    if (damage || frame.type !== RECORD.entry) continue;
+    if (damage || !header.read(frame)) continue;
     const position = filePosition(segment.ordinal, frame.offset);
     if (closedAt !== null && position >= closedAt) return;
-    if (header.decode(frame.buffer, frame.dataFrom, frame.dataTo) !== undefined) continue;
     const { index, type, dataFrom, dataTo } = header;
     if (index < run.first || index > run.last || !stepBacks.keeps(position, index)) continue;
     run.count(header);
@@ -112,8 +110,7 @@ export function* readRecords(
         yield { type: 'damage', ...place, fromIndex, toIndex, reason };
       if (damage) continue;
     }
-    if (frame.type !== RECORD.entry || header.decode(frame.buffer, frame.dataFrom, frame.dataTo) !== undefined)
-      continue;
+    if (!header.read(frame)) continue;
     const { index, term } = header;
     if (index < from || index > to || !survey.stepBacks.keeps(filePosition(segment.ordinal, frame.offset), index))
       continue;
@@ -126,7 +123,5 @@ export function* readRecords(
  * The newest segment that, by its name, starts at or before `index`. The first segment if one is missing in between.
  */
 function firstOrdinal(segments: readonly WalSegment[], index: number): number {
-  let ordinal = 0;
-  for (const segment of segments) if (segment.ordinal > 0 && segment.firstIndex < index) ordinal = segment.ordinal;
-  return ordinal;
+  return segments.findLast(({ firstIndex }) => firstIndex < index)?.ordinal ?? 0;
 }

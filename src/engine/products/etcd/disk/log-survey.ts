@@ -12,7 +12,7 @@ import {
   type StoredHardState,
 } from './raft-messages.ts';
 import { RECORD, SERVER_MAX_RECORD_BYTES, type WalFrameReader } from './wal-frame.ts';
-import type { WalDamage, WalEvent } from './wal-scan.ts';
+import { type WalDamage, type WalEvent, walDamage } from './wal-scan.ts';
 import type { WalSegment } from './wal-segments.ts';
 
 /** A place in a file of the member. */
@@ -96,18 +96,9 @@ export class LogSurvey {
     const bytes = frame.bodyTo - frame.bodyFrom;
     if (bytes >= SERVER_MAX_RECORD_BYTES) this.oversized ??= { file: segment.name, byteOffset: frame.offset, bytes };
     const reason = this.record(frame, segment);
-    if (reason !== undefined)
-      this.damage({
-        kind: 'bad-record',
-        segment,
-        byteOffset: frame.offset,
-        reason,
-        inNewest,
-        recordType: frame.type,
-        server: 'refuses',
-        checksum: null,
-        claimedBytes: frame.claimedBytes,
-      });
+    if (reason === undefined) return;
+    const { offset, type: recordType, claimedBytes } = frame;
+    this.damage(walDamage('bad-record', segment, offset, reason, { inNewest, recordType, claimedBytes }));
   }
 
   private record(frame: WalFrameReader, segment: WalSegment): string | undefined {
@@ -205,17 +196,9 @@ export class LogSurvey {
     Object.assign(report, { fromIndex: run.last + 1, toIndex: index - 1 });
     this.behindSeen.add(report);
     const reason = `entry ${index} follows ${run.last}: ${index - run.last - 1} entries are missing, and no snapshot covers them`;
-    this.damages.push({
-      kind: 'bad-record',
-      segment,
-      byteOffset: frame.offset,
-      reason,
-      inNewest: false,
-      recordType: RECORD.entry,
-      server: null,
-      checksum: null,
-      claimedBytes: 0,
-    });
+    this.damages.push(
+      walDamage('bad-record', segment, frame.offset, reason, { recordType: RECORD.entry, server: null }),
+    );
     run.close('damage');
   }
 

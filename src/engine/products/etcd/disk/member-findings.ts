@@ -3,6 +3,7 @@ import { finding, type Finding } from '../../../model/finding.ts';
 import type { EtcdDb } from './db/index.ts';
 import type { MemberParts } from './member-parts.ts';
 import { followMembership, type Membership, type MembershipSources } from './membership.ts';
+import { minorVersion } from './rolled-back.ts';
 
 /**
  * Compares the members according to raft and the v2 store with the `members` bucket of the db. Before 3.6 the bucket is
@@ -67,12 +68,6 @@ export function memberFindings(
     );
   }
   return findings;
-}
-
-/** Returns 6 for `3.6.0`, and -1 if the version is unknown. */
-export function minorVersion(version: string | null): number {
-  const match = /^3\.(\d+)/.exec(version ?? '');
-  return match ? Number(match[1]) : -1;
 }
 
 /**

@@ -1,6 +1,7 @@
 import type { MemberId } from '../../../raft/core/types.ts';
 import { ProtobufError, ProtobufReader, WIRE } from '../../../formats/protobuf.ts';
-import { memberFacts, parseJson } from './raft-messages.ts';
+import { memberFacts } from './raft-messages.ts';
+import { tryParseJson } from '../../../model/is-record.ts';
 
 /** An entry, other than a configuration change, that updates the attributes of a member or of the cluster. */
 export type MemberWrite =
@@ -76,7 +77,7 @@ function fromV2(buffer: Uint8Array, from: number, to: number): MemberWrite | nul
   if (path === '/0/version') return { type: 'version', version: value };
   const id = MEMBER_ATTRIBUTES.exec(path)?.[1];
   if (id === undefined) return null;
-  const { name, clientUrls } = memberFacts(parseJson(value));
+  const { name, clientUrls } = memberFacts(tryParseJson(value));
   return { type: 'attributes', id, name, clientUrls };
 }
 

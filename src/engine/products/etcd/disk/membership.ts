@@ -1,9 +1,61 @@
-import type { LogIndex, MemberId } from '../../../raft/core/types.ts';
+import type { LogIndex, MemberId, LogPosition } from '../../../raft/core/types.ts';
 import type { ConfigurationChange } from '../../../model/reading.ts';
 import type { LoggedConfChange, LoggedMemberWrite } from './log-survey.ts';
-import type { StoredConfChange } from './raft-messages.ts';
+import { type StoredConfChange, type StoreMember, blankMember } from './raft-messages.ts';
 import type { SnapFile } from './snap-file.ts';
-import type { StoreMember } from './v2-store.ts';
+import type { EtcdDb } from './db/index.ts';
+import type { MemberParts } from './member-parts.ts';
+import { minorVersion } from './rolled-back.ts';
+
+/** The highest `--max-learners` that is tried. Each value costs one walk over the logged changes. */
+const MAX_LEARNERS = 8;
+
+/** The inputs for the membership, with the rules of the release that applied the changes. */
+export function membershipSources({ usable, log, backend }: MemberParts): MembershipSources {
+  const { survey } = log;
+  const sources = { snaps: usable, changes: survey.confChanges, writes: survey.memberWrites };
+  return { ...sources, rules: inferRules(sources, backend.db) };
+}
+
+/**
+ * The outcome of some changes depends on the patch release and its flags, which are not in the data. This chooses the
+ * rules that lead to the outcome recorded in the db, and the older rules if that is ambiguous.
+ */
+function inferRules(sources: MembershipSources, db: EtcdDb | null): StoreRules {
+  const minor = minorVersion(db?.clusterVersion ?? null);
+  const learners = sources.changes.filter(({ change }) => change?.type === 'add-learner').length;
+  const isPlain = learners < 2 && !sources.changes.some(({ change }) => change?.type === 'update');
+  if (!db || minor <= 4 || isPlain) return USUAL_RULES;
+  const limits = minor >= 6 ? Math.min(learners, MAX_LEARNERS) : 1;
+  const candidates = Array.from({ length: Math.max(1, limits) }, (_, at) => at + 1).flatMap((maxLearners) =>
+    [false, true].map((keepsLearners) => ({ maxLearners, keepsLearners })),
+  );
+  const applied = db.consistentIndex ?? 0;
+  const scored = candidates.map((rules) => ({
+    rules,
+    score: matchScore(followMembership({ ...sources, rules }, applied).membership, db),
+  }));
+  return scored.reduce((best, candidate) => (candidate.score > best.score ? candidate : best)).rules;
+}
+
+/** Scores how well a membership matches the db. Raft's configuration counts most, because the rows may be stale. */
+function matchScore({ voters, learners, members }: Membership, db: EtcdDb): number {
+  const { confState } = db;
+  const isConf = confState !== null && sameSet(voters, confState.voters) && sameSet(learners, confState.learners);
+  const rows = db.members.filter(({ id, isLearner, peerUrls }) => {
+    const member = members.get(id);
+    return member?.isLearner === isLearner && member.peerUrls.join() === peerUrls.join();
+  });
+  return (isConf ? MAX_ROWS : 0) + rows.length - Math.abs(members.size - db.members.length);
+}
+
+/** Larger than any number of member rows that is read from a db. */
+const MAX_ROWS = 10_000;
+
+/** The highest minor version in the db, the log and the snapshot, or -1. It only rises, and each of them may lag. */
+export function newestMinor({ version }: Membership, { backend: { db } }: MemberParts): number {
+  return Math.max(...[version, db?.clusterVersion, db?.storageVersion].map((value) => minorVersion(value ?? null)));
+}
 
 /** The ways in which releases of etcd treat a membership change differently. */
 export interface StoreRules {
@@ -16,7 +68,7 @@ export interface StoreRules {
   keepsLearners: boolean;
 }
 
-export const USUAL_RULES: StoreRules = { maxLearners: 1, keepsLearners: false };
+const USUAL_RULES: StoreRules = { maxLearners: 1, keepsLearners: false };
 
 /** The voters, learners and member attributes according to raft and the store at `index`. */
 export class Membership {
@@ -50,7 +102,7 @@ export class Membership {
    */
   apply(change: StoredConfChange, index: LogIndex): boolean {
     if (this.rejects(change)) return false;
-    const { id } = change;
+    const { id, name, peerUrls, clientUrls } = change;
     const known = this.members.get(id);
     if (change.type === 'remove') {
       this.members.delete(id);
@@ -59,20 +111,13 @@ export class Membership {
       this.removed.add(id);
     } else if (change.type === 'update') {
       const isLearner = this.rules.keepsLearners && known?.isLearner === true;
-      this.members.set(id, { ...blank(id), ...known, peerUrls: change.peerUrls, isLearner });
+      this.members.set(id, { ...blankMember(id), ...known, peerUrls, isLearner });
     } else {
       const isLearner = change.type === 'add-learner';
       (isLearner ? this.learners : this.voters).add(id);
       (isLearner ? this.voters : this.learners).delete(id);
-      if (change.isPromote) this.members.set(id, { ...blank(id), ...known, isLearner: false });
-      else
-        this.members.set(id, {
-          id,
-          name: change.name,
-          peerUrls: change.peerUrls,
-          clientUrls: change.clientUrls,
-          isLearner,
-        });
+      if (change.isPromote) this.members.set(id, { ...blankMember(id), ...known, isLearner: false });
+      else this.members.set(id, { id, name, peerUrls, clientUrls, isLearner });
     }
     this.index = index;
     return true;
@@ -134,7 +179,7 @@ export function followMembership(
 ): MembershipHistory {
   const membership = new Membership(rules);
   const configurations: ConfigurationChange[] = [];
-  const add = (index: LogIndex, term: number, source: 'log' | 'snapshot', change: string, effective: boolean): void => {
+  const add = ({ index, term }: LogPosition, source: 'log' | 'snapshot', change: string, effective: boolean): void => {
     configurations.push({
       index,
       term,
@@ -151,7 +196,7 @@ export function followMembership(
       order: 0,
       happen: () => {
         const effective = logged.change !== null && membership.apply(logged.change, logged.index);
-        add(logged.index, logged.term, 'log', describe(logged.change, membership), effective);
+        add(logged, 'log', describe(logged.change, membership), effective);
       },
     })),
     ...writes.map((logged) => ({ index: logged.index, order: 1, happen: () => membership.note(logged) })),
@@ -160,13 +205,7 @@ export function followMembership(
       order: 2,
       happen: () => {
         membership.restore(snap);
-        add(
-          snap.position.index,
-          snap.position.term,
-          'snapshot',
-          `configuration of ${membership.voters.size + membership.learners.size}`,
-          true,
-        );
+        add(snap.position, 'snapshot', `configuration of ${membership.voters.size + membership.learners.size}`, true);
       },
     })),
   ];
@@ -182,10 +221,6 @@ function describe(change: StoredConfChange | null, membership: Membership): stri
   if (change.type === 'remove') return `remove ${name}`;
   if (change.type === 'update') return `update ${name} ${change.peerUrls.join(',')}`;
   return `add ${change.type === 'add-learner' ? 'learner' : 'voter'} ${name}`;
-}
-
-function blank(id: MemberId): StoreMember {
-  return { id, name: null, peerUrls: [], clientUrls: [], isLearner: false };
 }
 
 function sameSet(a: Set<string>, b: readonly string[]): boolean {

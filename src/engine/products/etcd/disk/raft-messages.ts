@@ -1,5 +1,6 @@
 import type { LogPosition, MemberId } from '../../../raft/core/types.ts';
 import { ProtobufReader } from '../../../formats/protobuf.ts';
+import { tryParseJson } from '../../../model/is-record.ts';
 
 /** raftpb.HardState {1 V term, 2 V vote, 3 V commit}; `vote` null for none. */
 export interface StoredHardState {
@@ -13,19 +14,29 @@ export interface StoredConfState {
   learners: MemberId[];
 }
 
-export type ConfChangeType = 'add-voter' | 'remove' | 'update' | 'add-learner';
-
-/** raftpb.ConfChange with its context, etcd's description of the member. */
-export interface StoredConfChange {
-  type: ConfChangeType;
+/** A member as etcd stores it: in the v2 store, in the `members` bucket, and in the context of a change. */
+export interface StoreMember {
   id: MemberId;
-  isPromote: boolean;
   name: string | null;
   peerUrls: string[];
   clientUrls: string[];
+  isLearner: boolean;
 }
 
-const CONF_CHANGE_TYPES: readonly ConfChangeType[] = ['add-voter', 'remove', 'update', 'add-learner'];
+/** A member of which only the id is known. */
+export function blankMember(id: MemberId): StoreMember {
+  return { id, name: null, peerUrls: [], clientUrls: [], isLearner: false };
+}
+
+/** The position in this list is the number in raftpb.ConfChangeType. */
+export const CONF_CHANGE_TYPES = ['add-voter', 'remove', 'update', 'add-learner'] as const;
+export type ConfChangeType = (typeof CONF_CHANGE_TYPES)[number];
+
+/** raftpb.ConfChange with its context, etcd's description of the member. */
+export interface StoredConfChange extends Omit<StoreMember, 'isLearner'> {
+  type: ConfChangeType;
+  isPromote: boolean;
+}
 
 export function decodeHardState(data: Uint8Array): StoredHardState {
   const state: StoredHardState = { term: 0, vote: null, commit: 0 };
@@ -89,7 +100,7 @@ export function decodeConfChange(data: Uint8Array): StoredConfChange | null {
   for (const reader = new ProtobufReader(data); reader.next();) {
     if (reader.field === 2) type = reader.number;
     else if (reader.field === 3) id = reader.hex;
-    else if (reader.field === 4) context = parseJson(reader.text);
+    else if (reader.field === 4) context = tryParseJson(reader.text);
   }
   const known = CONF_CHANGE_TYPES[type];
   return known === undefined ? null : { type: known, id, ...memberFacts(context) };
@@ -99,13 +110,7 @@ export function decodeConfChange(data: Uint8Array): StoredConfChange | null {
  * The fields of etcd's member JSON other than the id (server/etcdserver/api/membership/member.go). A field of the wrong
  * type counts as absent.
  */
-export function memberFacts(json: unknown): {
-  isPromote: boolean;
-  isLearner: boolean;
-  name: string | null;
-  peerUrls: string[];
-  clientUrls: string[];
-} {
+export function memberFacts(json: unknown): Omit<StoreMember, 'id'> & { isPromote: boolean } {
   const fields = (typeof json === 'object' && json !== null ? json : {}) as Record<string, unknown>;
   const name = fields['name'];
   return {
@@ -115,14 +120,6 @@ export function memberFacts(json: unknown): {
     peerUrls: strings(fields['peerURLs']),
     clientUrls: strings(fields['clientURLs']),
   };
-}
-
-export function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
-  }
 }
 
 function strings(value: unknown): string[] {

@@ -5,7 +5,7 @@ import type { MemberReading } from '../../../model/reading.ts';
 import { memberReport } from '../../../disk/member-report.ts';
 import { heldLock } from '../../../system/proc.ts';
 import type { Backend } from './backend.ts';
-import type { EtcdDb } from './db/index.ts';
+import { type EtcdDb, membersByRole } from './db/index.ts';
 import type { MemberParts } from './member-parts.ts';
 import {
   droppedFindings,
@@ -20,11 +20,10 @@ import {
   alarmFindings,
   foreignParts,
 } from './part-findings.ts';
-import { memberFindings, storeFindings, minorVersion } from './member-findings.ts';
-import { followMembership, type Membership } from './membership.ts';
+import { memberFindings, storeFindings } from './member-findings.ts';
+import { followMembership, type Membership, membershipSources, newestMinor } from './membership.ts';
 import { missingSnap, toSnapshotReport, type SnapFile } from './snap-file.ts';
 import { serverMinor, serverStart, withRefusal, oversizedFindings } from './server-start.ts';
-import { membershipSources } from './store-rules.ts';
 import { brokenFindings } from './wal-broken.ts';
 import { mayBeOutdated } from './rolled-back.ts';
 
@@ -60,11 +59,12 @@ export function assemble(parts: MemberParts): Omit<MemberReading, 'records'> {
   const missing = missingSnap(directory, snaps, survey.snapshots, survey.provenCommit);
   // If the snapshots agree with a log that has every entry, only the db is foreign, and it can be rebuilt.
   const isDbForeign = foreign.db !== null && running === null && !(isComplete && usable[0]);
+  const minor = newestMinor(membership, parts);
   const report = memberReport({
     place: parts.place,
     mtimes: [log.mtimeMs, backend.mtimeMs, ...snaps.map(({ mtimeMs }) => mtimeMs)],
     store: 'etcd',
-    software: { name: 'etcd', version: clusterVersion(membership, backend) },
+    software: { name: 'etcd', version: minor < 0 ? null : `3.${minor}` },
     memberId: survey.memberId,
     clusterId: survey.clusterId,
     hardState: loadedHardState(parts),
@@ -188,25 +188,11 @@ function memberName(id: string, { members }: Membership, { db }: Backend): strin
 /** Takes the members from the db, when there is no log or the log names none. */
 function fromBackend(membership: Membership, { db }: Backend): void {
   if (!db) return;
-  const confState = mayBeOutdated(db) ? null : db.confState;
-  membership.voters = new Set(
-    confState?.voters ?? db.members.filter((member) => !member.isLearner).map(({ id }) => id),
-  );
-  membership.learners = new Set(
-    confState?.learners ?? db.members.filter((member) => member.isLearner).map(({ id }) => id),
-  );
+  const confState = (mayBeOutdated(db) ? null : db.confState) ?? membersByRole(db);
+  membership.voters = new Set(confState.voters);
+  membership.learners = new Set(confState.learners);
   membership.members = new Map(db.members.map((member) => [member.id, member]));
   membership.index = db.consistentIndex ?? 0;
-}
-
-/** The highest cluster version in the db, the log and the snapshot, such as `3.5`. It only rises, and each may lag. */
-function clusterVersion(membership: Membership, { db }: Backend): string | null {
-  const minor = Math.max(
-    minorVersion(membership.version),
-    minorVersion(db?.clusterVersion ?? null),
-    minorVersion(db?.storageVersion ?? null),
-  );
-  return minor < 0 ? null : `3.${minor}`;
 }
 
 /**
@@ -215,10 +201,7 @@ function clusterVersion(membership: Membership, { db }: Backend): string | null 
  * refuse (damage in the log, a missing `.snap`, or a log that ends before the db), a recovery rebuilds the log around
  * the db. A log with every entry from the first one needs no db, because etcd rebuilds it.
  */
-function whyNotStartable(
-  { backend, directory, log }: Pick<MemberParts, 'backend' | 'directory' | 'log'>,
-  holdsEverything: boolean,
-): string | null {
+function whyNotStartable({ backend, directory, log }: MemberParts, holdsEverything: boolean): string | null {
   if (holdsEverything) return null;
   const { run } = log.survey;
   if (backend.name === null) return 'it has no db, and its log does not hold every entry from the first one on';

@@ -62,7 +62,7 @@ const OPERATIONS: Record<number, Decode> = {
   4: decodePut,
   5: keyed('delete-range'),
   6: decodeTxn,
-  7: counters('compaction', [[1, 'revision']]),
+  7: (message) => decoded('compaction', null, `revision ${numbers(message).get(1) ?? 0n}`),
   8: (message) => {
     const fields = numbers(message);
     return decoded('lease-grant', null, `lease ${hexField(fields, 2)}, ttl ${fields.get(1) ?? 0n} s`);
@@ -205,13 +205,6 @@ function named(op: string, second?: number): Decode {
       else if (message.field === second) entry.detail = message.text;
     }
     return entry;
-  };
-}
-
-function counters(op: string, shown: [number, string][]): Decode {
-  return (message) => {
-    const fields = numbers(message);
-    return decoded(op, null, shown.map(([field, name]) => `${name} ${fields.get(field) ?? 0n}`).join(', '));
   };
 }
 

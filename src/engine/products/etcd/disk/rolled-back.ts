@@ -1,6 +1,5 @@
 import type { LogIndex, Term } from '../../../raft/core/types.ts';
 import type { EtcdDb } from './db/index.ts';
-import { minorVersion } from './member-findings.ts';
 import type { MemberParts } from './member-parts.ts';
 
 /**
@@ -12,18 +11,20 @@ export function mayBeOutdated({ clusterVersion }: Pick<EtcdDb, 'clusterVersion'>
 }
 
 /** Whether 3.4 has written to the db after 3.5. The db then has an older term for its last entry than the log has. */
-export function isRolledBack({
-  backend: { db },
-  log,
-  usable,
-}: Pick<MemberParts, 'backend' | 'log' | 'usable'>): boolean {
+export function isRolledBack(parts: MemberParts): boolean {
+  const { db } = parts.backend;
   if (!db?.term || db.consistentIndex === null || !mayBeOutdated(db)) return false;
-  const logged = termAt({ log, usable }, db.consistentIndex);
+  const logged = termAt(parts, db.consistentIndex);
   return logged !== null && db.term < logged;
 }
 
 /** The term of an entry according to the log or the snapshots. */
-export function termAt({ log: { survey }, usable }: Pick<MemberParts, 'log' | 'usable'>, index: LogIndex): Term | null {
-  const run = survey.run.termRuns.find(({ first, last }) => first <= index && index <= last);
-  return run?.term ?? usable.find(({ position }) => position.index === index)?.position.term ?? null;
+export function termAt({ log: { survey }, usable }: MemberParts, index: LogIndex): Term | null {
+  return survey.run.termAt(index) ?? usable.find(({ position }) => position.index === index)?.position.term ?? null;
+}
+
+/** Returns 6 for `3.6.0`, and -1 if the version is unknown. */
+export function minorVersion(version: string | null): number {
+  const match = /^3\.(\d+)/.exec(version ?? '');
+  return match ? Number(match[1]) : -1;
 }

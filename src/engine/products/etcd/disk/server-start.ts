@@ -1,10 +1,8 @@
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
-import { minorVersion } from './member-findings.ts';
 import type { MemberParts } from './member-parts.ts';
-import { followMembership } from './membership.ts';
-import { isRolledBack } from './rolled-back.ts';
-import { membershipSources } from './store-rules.ts';
+import { followMembership, membershipSources } from './membership.ts';
+import { isRolledBack, minorVersion } from './rolled-back.ts';
 import type { PageProblem } from '../../../formats/bbolt/check.ts';
 import { BRANCH_FLAG, FREELIST_FLAG, LEAF_FLAG } from '../../../formats/bbolt/page.ts';
 import type { Backend } from './backend.ts';

@@ -52,16 +52,7 @@ export function snapName({ term, index }: LogPosition): string {
  */
 export function readSnapFile(file: string, name: string, options: { store: boolean }): SnapFile {
   using source = FileSource.open(file, name);
-  const named = parseSnapName(file.slice(file.lastIndexOf('/') + 1)) ?? { term: 0, index: 0 };
-  const snap: SnapFile = {
-    file: name,
-    position: named,
-    bytes: source.size,
-    problem: null,
-    confState: null,
-    store: null,
-    mtimeMs: source.mtimeMs,
-  };
+  const snap = { ...blankSnap(file, name), bytes: source.size, mtimeMs: source.mtimeMs };
   try {
     readInto(snap, source, options.store);
   } catch (error) {
@@ -69,6 +60,11 @@ export function readSnapFile(file: string, name: string, options: { store: boole
     snap.problem = `cannot be decoded (${error.message})`;
   }
   return snap;
+}
+
+function blankSnap(file: string, name: string): SnapFile {
+  const position = parseSnapName(path.basename(file)) ?? { term: 0, index: 0 };
+  return { file: name, position, bytes: 0, problem: null, confState: null, store: null, mtimeMs: 0 };
 }
 
 function readInto(snap: SnapFile, source: FileSource, wantsStore: boolean): void {
@@ -158,8 +154,7 @@ function readOne(file: string, name: string, store: boolean): SnapFile {
     return readSnapFile(file, name, { store });
   } catch (error) {
     if (!(error instanceof UnreadableError)) throw error;
-    const position = parseSnapName(path.basename(file)) ?? { term: 0, index: 0 };
-    return { file: name, position, bytes: 0, problem: error.problem, confState: null, store: null, mtimeMs: 0 };
+    return { ...blankSnap(file, name), problem: error.problem };
   }
 }
 
@@ -179,21 +174,13 @@ export function missingSnap(
   if (!directory.snapDir) return null;
   const newest = named
     .filter(({ index }) => index > 0 && index <= commit)
-    .reduce<LogPosition | null>(
-      (best, position) => (best && comparePositions(best, position) >= 0 ? best : position),
-      null,
-    );
+    .sort(comparePositions)
+    .at(-1);
   if (!newest || snaps.some(({ position }) => comparePositions(position, newest) === 0)) return null;
   return { file: directory.snapPrefix + snapName(newest), ...newest, bytes: 0, status: 'bad', confState: null };
 }
 
 export function toSnapshotReport({ file, position, bytes, problem, confState }: SnapFile): SnapshotReport {
-  return {
-    file,
-    term: position.term,
-    index: position.index,
-    bytes,
-    status: problem === null ? 'verified' : 'bad',
-    confState,
-  };
+  const { term, index } = position;
+  return { file, term, index, bytes, status: problem === null ? 'verified' : 'bad', confState };
 }

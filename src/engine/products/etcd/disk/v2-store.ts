@@ -1,14 +1,7 @@
 import type { MemberId } from '../../../raft/core/types.ts';
 import { JsonStrings } from './json-strings.ts';
-import { memberFacts, parseJson } from './raft-messages.ts';
-
-export interface StoreMember {
-  id: MemberId;
-  name: string | null;
-  peerUrls: string[];
-  clientUrls: string[];
-  isLearner: boolean;
-}
+import { memberFacts, blankMember, type StoreMember } from './raft-messages.ts';
+import { tryParseJson } from '../../../model/is-record.ts';
 
 /** The cluster data in the v2 store of a snapshot, which is the authority on members before etcd 3.6. */
 export interface V2Store {
@@ -57,7 +50,7 @@ export class V2StoreReader {
     if (place !== 'members') return;
     const member = this.memberOf(id);
     if (member === undefined || last !== 'Value' || value === null) return;
-    const { name, clientUrls, peerUrls, isLearner } = memberFacts(parseJson(value));
+    const { name, clientUrls, peerUrls, isLearner } = memberFacts(tryParseJson(value));
     if (part === 'raftAttributes') Object.assign(member, { peerUrls, isLearner });
     if (part === 'attributes') Object.assign(member, { name, clientUrls });
   }
@@ -65,7 +58,7 @@ export class V2StoreReader {
   private memberOf(id: MemberId): StoreMember | undefined {
     const known = this.members.get(id);
     if (known || this.members.size >= MAX_MEMBERS) return known;
-    const member = { id, name: null, peerUrls: [], clientUrls: [], isLearner: false };
+    const member = blankMember(id);
     this.members.set(id, member);
     return member;
   }

@@ -2,7 +2,6 @@ import type { LogIndex, Term } from '../../../raft/core/types.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { TermRun } from '../../../model/member-report.ts';
 import { EntryHeader } from './entry-header.ts';
-import { RECORD } from './wal-frame.ts';
 import { walkWal } from './wal-scan.ts';
 import { listBroken, type WalSegment } from './wal-segments.ts';
 
@@ -36,12 +35,7 @@ function readCopy(copy: WalSegment, runs: readonly TermRun[], floor: LogIndex): 
   const header = new EntryHeader();
   for (const { damage, frame } of walkWal([copy])) {
     if (damage?.kind === 'unreadable') result.problem = damage.reason;
-    if (
-      damage ||
-      frame.type !== RECORD.entry ||
-      header.decode(frame.buffer, frame.dataFrom, frame.dataTo) !== undefined
-    )
-      continue;
+    if (damage || !header.read(frame)) continue;
     const { index, term } = header;
     // An entry replaces all entries from its index on.
     if (result.later && index <= result.later.last)

@@ -26,6 +26,18 @@ export interface WalDamage {
   claimedBytes: number;
 }
 
+/** Damage that makes etcd refuse the log, unless `details` say otherwise. */
+export function walDamage(
+  kind: WalDamage['kind'],
+  segment: WalSegment,
+  byteOffset: number,
+  reason: string,
+  details: Partial<WalDamage>,
+): WalDamage {
+  const usual = { inNewest: false, recordType: 0, server: 'refuses', checksum: null, claimedBytes: 0 } as const;
+  return { kind, segment, byteOffset, reason, ...usual, ...details };
+}
+
 /** One step of a walk over the WAL: a record with a valid checksum, or damage. The object is reused for each step. */
 export interface WalEvent {
   damage: WalDamage | null;
@@ -80,17 +92,9 @@ export function* walkWal(
   for (const segment of segments.slice(options.fromOrdinal ?? 0)) {
     const inNewest = segment.ordinal === segments.length - 1;
     if (previous && segment.seq !== previous.seq + 1) {
-      yield damageEvent({
-        kind: 'missing-segment',
-        segment,
-        byteOffset: 0,
-        reason: missingReason(previous, segment),
-        inNewest: false,
-        recordType: 0,
-        server: 'refuses',
-        checksum: 'chain',
-        claimedBytes: 0,
-      });
+      yield damageEvent(
+        walDamage('missing-segment', segment, 0, missingReason(previous, segment), { checksum: 'chain' }),
+      );
       chain.known = false;
     }
     previous = segment;
@@ -98,30 +102,13 @@ export function* walkWal(
     try {
       using source = FileSource.open(segment.path, segment.name);
       options.onOpen?.(source);
-      const scan = new SegmentScan(
-        source,
-        segment,
-        inNewest,
-        chain,
-        options.ends?.[segment.ordinal] ?? source.size,
-        options.onBytes,
-      );
+      const scan = new SegmentScan(source, segment, inNewest, chain, options);
       for (let event = scan.next(); event; event = scan.next()) yield event;
       options.onEnd?.(segment, scan.endsInDamage ? source.size : scan.offset);
     } catch (error) {
       if (!(error instanceof UnreadableError)) throw error;
       chain.known = false;
-      yield damageEvent({
-        kind: 'unreadable',
-        segment,
-        byteOffset: 0,
-        reason: error.problem,
-        inNewest,
-        recordType: 0,
-        server: 'refuses',
-        checksum: null,
-        claimedBytes: 0,
-      });
+      yield damageEvent(walDamage('unreadable', segment, 0, error.problem, { inNewest }));
     }
   }
 }
@@ -161,10 +148,9 @@ class SegmentScan {
     private readonly segment: WalSegment,
     private readonly inNewest: boolean,
     private readonly chain: Chain,
-    limit: number,
-    private readonly onBytes: ((bytes: number) => void) | undefined,
+    private readonly options: WalScanOptions,
   ) {
-    this.frame = new WalFrameReader(source, limit);
+    this.frame = new WalFrameReader(source, options.ends?.[segment.ordinal]);
     this.event = { damage: null, frame: this.frame, segment, inNewest };
   }
 
@@ -206,7 +192,7 @@ class SegmentScan {
   }
 
   private progress(offset: number): void {
-    this.onBytes?.(offset - this.reported);
+    this.options.onBytes?.(offset - this.reported);
     this.reported = offset;
   }
 

@@ -10,23 +10,7 @@ import {
 import { toHexId } from './methods.ts';
 
 /** The status that one member reported. */
-export interface EtcdStatus {
-  readonly memberId: string;
-  readonly clusterId: string;
-  readonly endpoint: string;
-  readonly leader: string | null;
-  readonly term: number;
-  readonly commitIndex: number;
-  /** Null before 3.4, which does not report it. */
-  readonly appliedIndex: number | null;
-  readonly version: string;
-  readonly revision: number;
-  readonly isLearner: boolean;
-  readonly errors: readonly string[];
-  readonly quotaBytes: number | null;
-  readonly dbBytes: number;
-  readonly usedBytes: number;
-}
+export type EtcdStatus = Readonly<ReturnType<typeof toEtcdStatus>>;
 
 /** A member as the cluster lists it. */
 export interface EtcdMember {
@@ -37,17 +21,11 @@ export interface EtcdMember {
   readonly isLearner: boolean;
 }
 
-export function toEtcdMember(member: Member): EtcdMember {
-  return {
-    id: toHexId(member.id),
-    name: member.name,
-    peerUrls: member.peerUrls,
-    clientUrls: member.clientUrls,
-    isLearner: member.isLearner,
-  };
+export function toEtcdMember({ id, name, peerUrls, clientUrls, isLearner }: Member): EtcdMember {
+  return { id: toHexId(id), name, peerUrls, clientUrls, isLearner };
 }
 
-export function toEtcdStatus(response: StatusResponse, endpoint: string): EtcdStatus {
+export function toEtcdStatus(response: StatusResponse, endpoint: string) {
   return {
     memberId: toHexId(response.header?.memberId ?? '0'),
     clusterId: toHexId(response.header?.clusterId ?? '0'),
@@ -55,6 +33,7 @@ export function toEtcdStatus(response: StatusResponse, endpoint: string): EtcdSt
     leader: response.leader === '0' ? null : toHexId(response.leader),
     term: Math.max(response.raftTerm, response.header?.raftTerm ?? 0),
     commitIndex: response.raftIndex,
+    /** Null before 3.4, which does not report it. */
     appliedIndex: response.raftAppliedIndex === 0 ? null : response.raftAppliedIndex,
     version: response.version,
     revision: response.header?.revision ?? 0,

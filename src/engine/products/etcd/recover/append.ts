@@ -36,6 +36,7 @@ import {
 import { type AppendParameters, appendSchema } from './parameters.ts';
 import { draftRebuild, refuseCutBelowFloor } from './rebuild.ts';
 import { dbFault, lastOversized } from './source-faults.ts';
+import { type WalSegment } from '../disk/wal-segments.ts';
 
 /**
  * The default target for etcd 3.3 to 3.6. It appends configuration changes and a hard state to the WAL, so every entry
@@ -125,8 +126,7 @@ function draftFromAppendPlan(
     lastEntry: { term, index: commit },
     commitIndex: commit,
     termAbove: term,
-    revision: effect.revision,
-    stateHash: effect.stateHash,
+    ...effect,
   };
   const self =
     decision.selfAddress === null ? membership.self : { ...membership.self, peerUrls: [decision.selfAddress] };
@@ -203,17 +203,9 @@ function planAppend(parts: MemberParts, request: AppendRequest): AppendPlan | Ap
   const vote = survey.hardState?.term === term ? survey.hardState.vote : null;
   const commit = keepTo + changes.length;
   if (!snapshotServes(parts, commit)) return { why: 'its newest snapshot is ahead of its db' };
-  const tail = parts.directory.segments.at(-1) as MemberParts['directory']['segments'][number];
-  const parameters = {
-    tail: tail.name,
-    endOffset: end.byteOffset,
-    crc: end.crc,
-    term,
-    vote,
-    commit,
-    changes,
-    bump: null,
-  };
+  const tail = parts.directory.segments.at(-1) as WalSegment;
+  const { byteOffset: endOffset, crc } = end;
+  const parameters = { tail: tail.name, endOffset, crc, term, vote, commit, changes, bump: null };
   return { membership, parameters, change: describeAppend(parts, membership, parameters, keepTo), keepTo, notes };
 }
 

@@ -5,9 +5,8 @@ import { InspectorError, RefusedError } from '../../../errors.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
 import { isDirectory } from '../../../system/file-source.ts';
 import { type DataDir, findDataDir } from '../disk/data-dir.ts';
-import { followMembership } from '../disk/membership.ts';
+import { followMembership, membershipSources } from '../disk/membership.ts';
 import { readParts } from '../disk/reader.ts';
-import { membershipSources } from '../disk/store-rules.ts';
 
 /** The port on which etcd serves clients by default. */
 export const CLIENT_PORT = 2379;

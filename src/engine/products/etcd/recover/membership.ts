@@ -1,9 +1,7 @@
 import type { LogIndex, MemberId } from '../../../raft/core/types.ts';
-import { minorVersion } from '../disk/member-findings.ts';
 import type { MemberParts } from '../disk/member-parts.ts';
-import { followMembership, type Membership } from '../disk/membership.ts';
-import { membershipSources } from '../disk/store-rules.ts';
-import type { StoreMember } from '../disk/v2-store.ts';
+import { followMembership, type Membership, membershipSources, newestMinor } from '../disk/membership.ts';
+import { type StoreMember, blankMember } from '../disk/raft-messages.ts';
 
 /** The membership at the end of the kept log, as seen by the member that stays. */
 export interface EtcdMembership {
@@ -42,15 +40,7 @@ export function membershipAt(parts: MemberParts, upTo: LogIndex, selfId: MemberI
       : membership.members;
   const otherIds = [...new Set([...raftIds, ...listed.keys()])].filter((id) => id !== selfId).sort(byNumber);
   const known = (id: MemberId): StoreMember =>
-    membership.members.get(id) ??
-    listed.get(id) ??
-    db?.members.find((member) => member.id === id) ?? {
-      id,
-      name: null,
-      peerUrls: [],
-      clientUrls: [],
-      isLearner: false,
-    };
+    membership.members.get(id) ?? listed.get(id) ?? db?.members.find((member) => member.id === id) ?? blankMember(id);
   return {
     self:
       listed.has(selfId) || !membership.removed.has(selfId)
@@ -77,10 +67,6 @@ export function membershipAt(parts: MemberParts, upTo: LogIndex, selfId: MemberI
 /** The cluster's minor version, or -1 if it is unknown. Any record of it may lag, so the highest one counts. */
 export function minorAt(parts: MemberParts): number {
   return newestMinor(followMembership(membershipSources(parts)).membership, parts);
-}
-
-function newestMinor({ version }: Membership, { backend: { db } }: MemberParts): number {
-  return Math.max(...[version, db?.clusterVersion, db?.storageVersion].map((value) => minorVersion(value ?? null)));
 }
 
 /** Finds the details of a removed member, in the log before its removal or in an older snapshot. */

@@ -8,9 +8,9 @@ import type { LogIndex } from '../../../raft/core/types.ts';
 import type { EtcdDb } from '../disk/db/index.ts';
 import { readMemberWrite } from '../disk/member-writes.ts';
 import { decodeEtcdEntry, putsWithLease } from '../disk/requests.ts';
-import type { StoreMember } from '../disk/v2-store.ts';
 import { HOST_ADVICE } from './host-advice.ts';
 import { type EtcdMembership, memberWords } from './membership.ts';
+import { type StoreMember } from '../disk/raft-messages.ts';
 
 /** The instructions that keep the former members from coming back. */
 export function fencesFor(others: readonly StoreMember[], hasNewId: boolean): Fence[] {

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { counter } from '../../../disk/target-kit.ts';
+import { CONF_CHANGE_TYPES } from '../disk/raft-messages.ts';
 
 const id = z.string().regex(/^[0-9a-f]{1,16}$/);
 const text = z.string().max(65_536);
@@ -19,7 +20,7 @@ const bumpSchema = z.strictObject({
 
 const changeSchema = z.strictObject({
   index: counter,
-  type: z.enum(['add-voter', 'remove', 'update', 'add-learner']),
+  type: z.enum(CONF_CHANGE_TYPES),
   id,
   context: text.nullable(),
 });

@@ -21,7 +21,6 @@ import type { MemberParts } from '../disk/member-parts.ts';
 import { etcdReader, readParts } from '../disk/reader.ts';
 import { mayBeOutdated } from '../disk/rolled-back.ts';
 import { snapName } from '../disk/snap-file.ts';
-import type { StoreMember } from '../disk/v2-store.ts';
 import { SERVER_MAX_RECORD_BYTES } from '../disk/wal-frame.ts';
 import { segmentName } from '../disk/wal-segments.ts';
 import { confStateJson, encodeNormalEntry, FIRST_MINOR_WITH_CONF_STATE, memberJson } from '../write/raft-messages.ts';
@@ -44,6 +43,7 @@ import {
 import { type RebuildParameters, rebuildSchema } from './parameters.ts';
 import { rebuildBase, type RebuildBase } from './rebuild-base.ts';
 import { lastOversized } from './source-faults.ts';
+import { type StoreMember } from '../disk/raft-messages.ts';
 
 /**
  * Writes a new log and snapshot around the db, and copies the entries that the db has not applied yet. It is used if
@@ -159,7 +159,7 @@ const FIRST_MINOR_WITHOUT_LIMIT = 5;
 /** The most bytes that a record adds to its payload. */
 const RECORD_OVERHEAD = 64;
 
-export interface RebuildPlan {
+interface RebuildPlan {
   base: RebuildBase;
   membership: EtcdMembership;
   self: StoreMember;
@@ -193,10 +193,7 @@ function planRebuild(source: SourceDirectory, read: MemberParts, decision: Decis
   const snapshot = { term: termAt(parts, base), index: base.index };
   const membership = membershipAt(parts, keepTo, id);
   const self = resolveOwnMember(membership, decision);
-  const lastTerm =
-    keepTo > snapshot.index
-      ? (run.termRuns.find(({ first, last }) => keepTo >= first && keepTo <= last)?.term ?? run.lastTerm)
-      : snapshot.term;
+  const lastTerm = keepTo > snapshot.index ? (run.termAt(keepTo) ?? run.lastTerm) : snapshot.term;
   const changes = confChanges.filter(({ index }) => index > snapshot.index);
   const dropped = changes.filter(({ index }) => index <= keepTo).map(({ index }) => index);
   // Kept entries may still mention these ids. etcd panics on the attributes of a member that is neither present nor
@@ -266,13 +263,13 @@ export function refuseCutBelowFloor(
  */
 function termAt({ log, usable, snaps }: MemberParts, { index, applied, content }: RebuildBase): Term {
   const { run, hardState, provenTerm } = log.survey;
-  const inLog = run.termRuns.find(({ first, last }) => index >= first && index <= last)?.term;
   const sound = [...usable, ...snaps].filter(({ problem }) => problem === null);
   const inSnap = sound.find(({ position }) => position.index === index)?.position.term;
   const inDb = index === applied && content !== null && !mayBeOutdated(content) ? content.term : null;
   const next = !run.isEmpty && run.first > index ? run.termRuns[0]?.term : undefined;
   const before = sound.flatMap(({ position }) => (position.index < index ? [position.term] : []));
-  return inLog ?? inDb ?? inSnap ?? next ?? Math.max(hardState?.term ?? 0, provenTerm, run.lastTerm, ...before, 1);
+  const known = run.termAt(index) ?? inDb ?? inSnap ?? next;
+  return known ?? Math.max(hardState?.term ?? 0, provenTerm, run.lastTerm, ...before, 1);
 }
 
 function requireMemberId({ serverId }: Decision, stored: MemberId | null): MemberId {

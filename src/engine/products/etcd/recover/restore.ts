@@ -13,7 +13,7 @@ import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import type { LogPosition, MemberId } from '../../../raft/core/types.ts';
 import { copyFile } from '../../../system/copy.ts';
 import { FileSource } from '../../../system/file-source.ts';
-import { type DbAlarm, type DbMember, readEtcdDb } from '../disk/db/index.ts';
+import { type DbAlarm, readEtcdDb } from '../disk/db/index.ts';
 import { holdsKubernetesKeys } from '../disk/kubernetes.ts';
 import { etcdReader } from '../disk/reader.ts';
 import { snapName } from '../disk/snap-file.ts';
@@ -31,6 +31,7 @@ import { writeSegment } from '../write/wal.ts';
 import { bumpEdits, DEFAULT_BUMP, raisedRevision } from './bump.ts';
 import { CLIENT_PORT } from './data-directory.ts';
 import { HOST_ADVICE } from './host-advice.ts';
+import { type StoreMember } from '../disk/raft-messages.ts';
 
 const SELF_SIGNED =
   'The snapshot does not say where its certificates are, so the start command below makes a self-signed one with ' +
@@ -102,8 +103,8 @@ function readImage(file: string) {
 }
 
 /** Without a match by name or address, any of the old members may have been on this host, so none is proposed. */
-function guessRegrowth(members: readonly DbMember[], name: string, peerUrls: readonly string[]): Regrowth {
-  const hasAddress = (member: DbMember): boolean => member.peerUrls.some((url) => peerUrls.includes(url));
+function guessRegrowth(members: readonly StoreMember[], name: string, peerUrls: readonly string[]): Regrowth {
+  const hasAddress = (member: StoreMember): boolean => member.peerUrls.some((url) => peerUrls.includes(url));
   const same = members.filter((member) => member.name === name || hasAddress(member));
   const [peerUrl = ''] = peerUrls;
   const { protocol, hostname } = new URL(peerUrl);

@@ -7,7 +7,7 @@ import type { LogIndex } from '../../../raft/core/types.ts';
 import { FileSource } from '../../../system/file-source.ts';
 import { EntryHeader } from '../disk/entry-header.ts';
 import type { MemberParts } from '../disk/member-parts.ts';
-import { RECORD, SERVER_MAX_RECORD_BYTES } from '../disk/wal-frame.ts';
+import { SERVER_MAX_RECORD_BYTES } from '../disk/wal-frame.ts';
 import { walkWal } from '../disk/wal-scan.ts';
 
 /**
@@ -66,8 +66,7 @@ export function lastOversized({ directory, log }: MemberParts, minor: number): O
   let found: OversizedEntry | null = null;
   const header = new EntryHeader();
   for (const { damage, frame } of walkWal(directory.segments, { ends: log.ends })) {
-    if (damage || frame.type !== RECORD.entry || frame.bodyTo - frame.bodyFrom < SERVER_MAX_RECORD_BYTES) continue;
-    if (header.decode(frame.buffer, frame.dataFrom, frame.dataTo) !== undefined) continue;
+    if (damage || frame.bodyTo - frame.bodyFrom < SERVER_MAX_RECORD_BYTES || !header.read(frame)) continue;
     found = { index: header.index, bytes: header.dataTo - header.dataFrom };
   }
   return found;

@@ -3,13 +3,12 @@ import { CorruptDataError } from '../../../errors.ts';
 import type { Progress } from '../../../model/reading.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import { BoltFile } from '../../../formats/bbolt/file.ts';
-import { readEtcdDb, readSnapshotStatus, type EtcdDb } from '../disk/db/index.ts';
+import { readEtcdDb, readSnapshotStatus, type EtcdDb, membersByRole } from '../disk/db/index.ts';
 import { decodeRevision, userKeyOf } from '../disk/db/key-value.ts';
 import type { FileSource } from '../../../system/file-source.ts';
 import { readStamp } from './stamp.ts';
 import { readStoredSamples, sampleDigest, type Samples, type SnapshotOrigin } from '../../../disk/snapshots/origin.ts';
-import type { RecordSink } from '../../../disk/snapshots/reader.ts';
-import type { VerifyOptions } from '../../../disk/snapshots/reader.ts';
+import type { RecordSink, VerifyOptions } from '../../../disk/snapshots/reader.ts';
 import { blankReport, CheckList, concluded, type Verified } from '../../../disk/snapshots/check-list.ts';
 import { findDataDir } from '../disk/data-dir.ts';
 
@@ -133,7 +132,7 @@ function describeImage(db: EtcdDb, list: CheckList): Partial<Image> {
   const fields = {
     term: db.term,
     index: db.consistentIndex,
-    confState: db.confState ?? membersAsConfState(db),
+    confState: db.confState ?? (db.members.length === 0 ? null : membersByRole(db)),
     formatVersion: db.storageVersion ?? db.clusterVersion,
   };
   if (db.problem !== null) return { ...fields, state };
@@ -156,13 +155,6 @@ function describeImage(db: EtcdDb, list: CheckList): Partial<Image> {
 function countsLiveKeys(db: EtcdDb): boolean {
   const [major = 0, minor = 0] = (db.storageVersion ?? '').split('.').map(Number);
   return major > 3 || (major === 3 && minor >= 6);
-}
-
-function membersAsConfState(db: EtcdDb): SnapshotFileReport['confState'] {
-  if (db.members.length === 0) return null;
-  const ids = (isLearner: boolean) =>
-    db.members.filter((member) => member.isLearner === isLearner).map((member) => member.id);
-  return { voters: ids(false), learners: ids(true) };
 }
 
 function countBuckets(bolt: BoltFile): SnapshotFileReport['parts'] {

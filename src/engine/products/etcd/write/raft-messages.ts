@@ -1,13 +1,17 @@
 import { bytesField, varintField } from '../../../formats/protobuf-writer.ts';
 import type { LogPosition, MemberId } from '../../../raft/core/types.ts';
-import type { ConfChangeType, StoredConfState, StoredHardState } from '../disk/raft-messages.ts';
+import {
+  type ConfChangeType,
+  type StoredConfState,
+  type StoredHardState,
+  CONF_CHANGE_TYPES,
+} from '../disk/raft-messages.ts';
 
 /** `meta/confState` and the configuration in the log's snapshot record exist since 3.5. */
 export const FIRST_MINOR_WITH_CONF_STATE = 5;
 
 const NORMAL = 0;
 const CONF_CHANGE = 1;
-const CONF_CHANGE_TYPES: readonly ConfChangeType[] = ['add-voter', 'remove', 'update', 'add-learner'];
 
 /** A change of the configuration as a recovery writes it. */
 export interface ConfChangeToWrite {

@@ -1,4 +1,4 @@
-import type { CorruptDataError } from '../../../../errors.ts';
+import { CorruptDataError } from '../../../../errors.ts';
 import { finding, type Finding, type Severity } from '../../../../model/finding.ts';
 
 /** Only this many findings are listed, so that a badly damaged file does not bury everything else. */
@@ -27,6 +27,17 @@ export class DamageLog {
     if (this.places.has(error.byteOffset)) return;
     if (this.places.size < 1000) this.places.add(error.byteOffset);
     this.add('db-page-bad', 'error', error.byteOffset, error.problem);
+  }
+
+  /** Returns the result of `read`, or null after reporting the damage that it ran into. */
+  attempt<T>(read: () => T): T | null {
+    try {
+      return read();
+    } catch (error) {
+      if (!(error instanceof CorruptDataError)) throw error;
+      this.page(error);
+      return null;
+    }
   }
 
   /** Whether damage at this offset was reported as a bad page. */

@@ -249,7 +249,6 @@ function mix(h: number): number {
 /** A bit set that grows as needed, up to its highest set bit. */
 class GrowingBits {
   private bytes = new Uint8Array(1 << 12);
-  count = 0;
 
   has(bit: number): boolean {
     return ((this.bytes[bit >>> 3] ?? 0) & (1 << (bit & 7))) !== 0;
@@ -263,12 +262,10 @@ class GrowingBits {
       this.bytes = larger;
     }
     this.bytes[at] = (this.bytes[at] as number) | (1 << (bit & 7));
-    this.count += 1;
   }
 
   clear(bit: number): void {
     const at = bit >>> 3;
     this.bytes[at] = (this.bytes[at] as number) & ~(1 << (bit & 7));
-    this.count -= 1;
   }
 }

@@ -5,12 +5,13 @@ import type { PageFault, PageProblem } from '../../../../formats/bbolt/check.ts'
 import { BoltFile } from '../../../../formats/bbolt/file.ts';
 import type { FileSource } from '../../../../system/file-source.ts';
 import { DamageLog } from './damage-log.ts';
-import { currentRevision, readLastRevision, readMvcc, type MvccState } from './mvcc.ts';
+import { currentRevision, readLastRevision, MvccReading, type MvccState, type Compaction } from './mvcc.ts';
 import { scanDb, type DbScan } from './scan.ts';
-import { openBucket, readSchema, type DbSchema } from './schema.ts';
+import { readSchema, type DbSchema } from './schema.ts';
 import { crc32c } from '../../../../raft/native/crc32c.ts';
+import { type StoredConfState } from '../raft-messages.ts';
 
-export type { DbAlarm, DbMember, DbSchema } from './schema.ts';
+export type { DbAlarm, DbSchema } from './schema.ts';
 
 /** The backend of an etcd member (`member/snap/db`), or the image in a snapshot file. */
 export interface EtcdDb extends Omit<DbSchema, 'compaction'> {
@@ -119,12 +120,7 @@ function hasBuckets(bolt: BoltFile, log: DamageLog): boolean {
 }
 
 /** Scans the file only if no problem has been found so far. */
-function scanIfIntact(
-  bolt: BoltFile,
-  compaction: DbSchema['compaction'],
-  log: DamageLog,
-  options: EtcdDbOptions,
-): DbScan | null {
+function scanIfIntact(bolt: BoltFile, compaction: Compaction, log: DamageLog, options: EtcdDbOptions): DbScan | null {
   if (log.problem !== null) return null;
   try {
     const bucket = bolt.bucket('key');
@@ -141,29 +137,23 @@ interface State extends Omit<MvccState, 'revision'> {
   revision: number | null;
 }
 
-function readState(bolt: BoltFile, compaction: DbSchema['compaction'], log: DamageLog, options: EtcdDbOptions): State {
+function readState(bolt: BoltFile, compaction: Compaction, log: DamageLog, options: EtcdDbOptions): State {
   const unknown: State = {
     revision: null,
     compactRevision: Math.max(compaction.scheduled, compaction.finished),
     liveKeys: null,
     hash: null,
   };
-  const bucket = openBucket(bolt, 'key', log);
+  const bucket = log.attempt(() => bolt.bucket('key'));
   if (!bucket) return unknown;
   if (options.depth === 'full') {
-    return readMvcc(bucket, compaction, log, {
+    return new MvccReading(bucket, compaction, log, {
       totalBytes: bolt.highWater * bolt.pageSize,
       ...(options.hashAt === undefined ? {} : { at: options.hashAt }),
       ...(options.progress ? { progress: options.progress } : {}),
-    });
+    }).read();
   }
-  try {
-    return { ...unknown, revision: currentRevision(readLastRevision(bucket), compaction) };
-  } catch (error) {
-    if (!(error instanceof CorruptDataError)) throw error;
-    log.page(error);
-    return unknown;
-  }
+  return { ...unknown, revision: log.attempt(() => currentRevision(readLastRevision(bucket), compaction)) };
 }
 
 function firstOfEach(problems: readonly PageProblem[]): PageFaults {
@@ -207,4 +197,10 @@ export function readSnapshotStatus(bolt: BoltFile): SnapshotStatus {
     }
   }
   return { hash, totalRows, totalBytes: bolt.highWater * bolt.pageSize };
+}
+
+/** The configuration according to the `members` bucket. */
+export function membersByRole({ members }: EtcdDb): StoredConfState {
+  const ids = (isLearner: boolean) => members.filter((member) => member.isLearner === isLearner).map(({ id }) => id);
+  return { voters: ids(false), learners: ids(true) };
 }

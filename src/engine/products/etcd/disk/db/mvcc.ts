@@ -49,16 +49,7 @@ export function readLastRevision(bucket: BoltBucket): number {
  * and values, without what a compaction would have removed and without tombstones at the compaction revision itself
  * (older versions delete those, newer ones keep them: left out, all versions hash alike).
  */
-export function readMvcc(
-  bucket: BoltBucket,
-  compaction: Compaction,
-  log: DamageLog,
-  options: MvccOptions = {},
-): MvccState {
-  return new MvccReading(bucket, compaction, log, options).read();
-}
-
-class MvccReading {
+export class MvccReading {
   private readonly generations: Generations;
   private readonly compact: number;
   private readonly at: number;
@@ -104,6 +95,10 @@ class MvccReading {
     this.log.page(error);
   }
 
+  private loseItem({ byteOffset }: BoltItem, problem: string): void {
+    this.lose(new CorruptDataError(this.log.file, byteOffset, problem));
+  }
+
   /** Yields the items in order with their revision. An item whose key is not a revision is reported and skipped. */
   private *revisions(what: string): Generator<{ item: BoltItem; revision: Revision; ordinal: number }> {
     let ordinal = 0;
@@ -114,13 +109,7 @@ class MvccReading {
       const revision = decodeRevision(item.key);
       if (!revision || !isAfter(revision, previous)) {
         const why = revision ? 'out of order' : 'not a revision';
-        this.lose(
-          new CorruptDataError(
-            this.log.file,
-            item.byteOffset,
-            `key 0x${item.key.subarray(0, 32).toString('hex')} of bucket key is ${why}`,
-          ),
-        );
+        this.loseItem(item, `key 0x${item.key.subarray(0, 32).toString('hex')} of bucket key is ${why}`);
         continue;
       }
       if (revision.main > this.at) return;
@@ -134,13 +123,7 @@ class MvccReading {
     for (const { item, revision, ordinal } of this.revisions('keys')) {
       const key = userKeyOf(item.value);
       if (!key) {
-        this.lose(
-          new CorruptDataError(
-            this.log.file,
-            item.byteOffset,
-            `the value at revision ${revision.main}.${revision.sub} is not a KeyValue message`,
-          ),
-        );
+        this.loseItem(item, `the value at revision ${revision.main}.${revision.sub} is not a KeyValue message`);
         continue;
       }
       this.noteGap(item, revision);

@@ -1,11 +1,10 @@
-import { CorruptDataError } from '../../../../errors.ts';
 import { crc32c } from '../../../../raft/native/crc32c.ts';
 import type { LeafCells, Page } from '../../../../formats/bbolt/page.ts';
 import type { ContentVisitor } from '../../../../formats/bbolt/check.ts';
 import type { BoltFile } from '../../../../formats/bbolt/file.ts';
 import type { Progress } from '../../../../model/reading.ts';
 import { Generations, MAX_ORDINAL } from './generations.ts';
-import { findUserKey, type KeySpan } from './key-value.ts';
+import { findUserKey, type KeySpan, u64be } from './key-value.ts';
 import { currentRevision, type Compaction, type MvccState } from './mvcc.ts';
 
 const REVISION_BYTES = 17;
@@ -33,17 +32,13 @@ export interface ScanOptions {
 /**
  * Checks the pages, follows the keys and computes both hashes in one pass, without allocating an object per row. HashKV
  * of a compacted file needs a second pass, because the first one determines which rows it covers. Returns null on any
- * irregularity. The file is then read row by row (`readMvcc`, `checkPages`), which locates the problem.
+ * irregularity. The file is then read row by row (`MvccReading`, `checkPages`), which locates the problem.
+ * @throws {CorruptDataError} If the file has changed since the first pass.
  */
 export function scanDb(bolt: BoltFile, options: ScanOptions): DbScan | null {
   const scan = new Scan(bolt, options);
   if (bolt.checkPages(scan).length > 0 || !scan.finish()) return null;
-  try {
-    return scan.result();
-  } catch (error) {
-    if (error instanceof CorruptDataError) return null; // changed since the first pass
-    throw error;
-  }
+  return scan.result();
 }
 
 class Scan implements ContentVisitor {
@@ -144,7 +139,7 @@ class Scan implements ContentVisitor {
     let ordinal = 0;
     for (const { page, cells } of this.bolt.bucket('key')?.soundLeaves() ?? []) {
       const { bytes } = page;
-      const first = cells.count === 0 ? 0 : mainAt(bytes, cells.keys[0] as number);
+      const first = cells.count === 0 ? 0 : u64be(bytes, cells.keys[0] as number);
       if (first > this.compact) hash = crc32c(cells.run(page), hash);
       else hash = this.hashSome(bytes, cells, ordinal, hash);
       ordinal += cells.count;
@@ -159,7 +154,7 @@ class Scan implements ContentVisitor {
     for (let i = 0; i < count; i++) {
       const at = keys[i] as number;
       const isTombstone = (values[i] as number) - at > REVISION_BYTES;
-      const isHashed = this.generations.isHashed(mainAt(bytes, at), isTombstone, ordinal + i);
+      const isHashed = this.generations.isHashed(u64be(bytes, at), isTombstone, ordinal + i);
       if (isHashed && from < 0) from = at;
       if (isHashed || from < 0) continue;
       hash = crc32c(bytes.subarray(from, at), hash);
@@ -178,7 +173,3 @@ class Scan implements ContentVisitor {
 }
 
 const PROGRESS_BYTES = 1 << 20;
-
-function mainAt(bytes: Buffer, at: number): number {
-  return bytes.readUInt32BE(at) * TWO_32 + bytes.readUInt32BE(at + 4);
-}

@@ -1,19 +1,10 @@
-import { CorruptDataError } from '../../../../errors.ts';
 import type { BoltFile } from '../../../../formats/bbolt/file.ts';
-import { hexId, hexIds, isJsonObject, parseExactJson, stringItems } from '../json-bigint.ts';
-import type { BoltBucket, BoltItem } from '../../../../formats/bbolt/bucket.ts';
+import { hexId, hexIds, isJsonObject, parseExactJson } from '../json-bigint.ts';
+import type { BoltItem } from '../../../../formats/bbolt/bucket.ts';
 import type { DamageLog } from './damage-log.ts';
 import { decodeRevision, u64be } from './key-value.ts';
 import type { Compaction } from './mvcc.ts';
-
-/** A member in the `members` bucket. The bucket is only a copy before etcd 3.6, and the authority from 3.6 on. */
-export interface DbMember {
-  id: string;
-  name: string | null;
-  peerUrls: string[];
-  clientUrls: string[];
-  isLearner: boolean;
-}
+import { type StoreMember, blankMember, memberFacts } from '../raft-messages.ts';
 
 export interface DbAlarm {
   memberId: string;
@@ -30,7 +21,8 @@ export interface DbSchema {
   confState: { voters: string[]; learners: string[] } | null;
   compaction: Compaction;
   storageVersion: string | null;
-  members: DbMember[];
+  /** The `members` bucket, which is only a copy before etcd 3.6, and the authority from 3.6 on. */
+  members: StoreMember[];
   removed: string[];
   clusterVersion: string | null;
   downgrade: { targetVersion: string; enabled: boolean } | null;
@@ -50,46 +42,38 @@ export function readSchema(bolt: BoltFile, log: DamageLog): DbSchema {
   eachRow(bolt, 'meta', log, (item) => meta.set(item.key.toString(), { ...item }));
   const cluster = new Map<string, BoltItem>();
   eachRow(bolt, 'cluster', log, (item) => cluster.set(item.key.toString(), { ...item }));
-  const members: DbMember[] = [];
+  const members: StoreMember[] = [];
   eachRow(bolt, 'members', log, (item) => members.push(decodeMember(item, log)));
   const removed: string[] = [];
   eachRow(bolt, 'members_removed', log, ({ key }) => removed.push(key.toString()));
   const alarms: DbAlarm[] = [];
   eachRow(bolt, 'alarm', log, (item) => alarms.push(decodeAlarm(item, log)));
-  const { at, text } = fields(log);
   return {
-    consistentIndex: at(meta.get('consistent_index'), 'consistent_index'),
-    term: at(meta.get('term'), 'term'),
+    consistentIndex: readCounter(meta.get('consistent_index'), 'consistent_index', log),
+    term: readCounter(meta.get('term'), 'term', log),
     confState: decodeConfState(meta.get('confState'), log),
     compaction: {
       scheduled: readMainRevision(meta.get('scheduledCompactRev'), 'scheduledCompactRev', log),
       finished: readMainRevision(meta.get('finishedCompactRev'), 'finishedCompactRev', log),
     },
-    storageVersion: text(meta.get('storageVersion')),
+    storageVersion: readText(meta.get('storageVersion')),
     members,
     removed,
-    clusterVersion: text(cluster.get('clusterVersion')),
+    clusterVersion: readText(cluster.get('clusterVersion')),
     downgrade: decodeDowngrade(cluster.get('downgrade'), log),
     alarms,
     leases: countRows(bolt, 'lease', log),
-    authEnabled: readAuthEnabled(bolt, log),
+    authEnabled: log.attempt(() => bolt.bucket('auth')?.get('authEnabled'))?.[0] === 1,
   };
 }
 
-/** A top-level bucket, null when it is missing or its header is damaged (which is logged). */
-export function openBucket(bolt: BoltFile, name: string, log: DamageLog): BoltBucket | null {
-  try {
-    return bolt.bucket(name);
-  } catch (error) {
-    if (!(error instanceof CorruptDataError)) throw error;
-    log.page(error);
-    return null;
-  }
+function readRows(bolt: BoltFile, name: string, log: DamageLog): Iterable<BoltItem> {
+  return log.attempt(() => bolt.bucket(name))?.items({ onDamage: (error) => log.page(error) }) ?? [];
 }
 
 function eachRow(bolt: BoltFile, name: string, log: DamageLog, take: (item: BoltItem) => void): void {
   let rows = 0;
-  for (const item of openBucket(bolt, name, log)?.items({ onDamage: (error) => log.page(error) }) ?? []) {
+  for (const item of readRows(bolt, name, log)) {
     if (++rows > MAX_ROWS) {
       log.add(
         'db-value-bad',
@@ -105,18 +89,8 @@ function eachRow(bolt: BoltFile, name: string, log: DamageLog, take: (item: Bolt
 
 function countRows(bolt: BoltFile, name: string, log: DamageLog): number {
   let rows = 0;
-  for (const _ of openBucket(bolt, name, log)?.items({ onDamage: (error) => log.page(error) }) ?? []) rows += 1;
+  for (const _ of readRows(bolt, name, log)) rows += 1;
   return rows;
-}
-
-function readAuthEnabled(bolt: BoltFile, log: DamageLog): boolean {
-  try {
-    return openBucket(bolt, 'auth', log)?.get('authEnabled')?.[0] === 1;
-  } catch (error) {
-    if (!(error instanceof CorruptDataError)) throw error;
-    log.page(error);
-    return false;
-  }
 }
 
 function bad(log: DamageLog, item: BoltItem, what: string): null {
@@ -130,15 +104,14 @@ function bad(log: DamageLog, item: BoltItem, what: string): null {
   return null;
 }
 
-function fields(log: DamageLog) {
-  return {
-    at: (item: BoltItem | undefined, what: string): number | null => {
-      if (!item) return null;
-      const value = item.value.length === 8 ? u64be(item.value, 0) : NaN;
-      return Number.isSafeInteger(value) ? value : bad(log, item, what);
-    },
-    text: (item: BoltItem | undefined): string | null => (item ? item.value.subarray(0, 64).toString() : null),
-  };
+function readCounter(item: BoltItem | undefined, what: string, log: DamageLog): number | null {
+  if (!item) return null;
+  const value = item.value.length === 8 ? u64be(item.value, 0) : NaN;
+  return Number.isSafeInteger(value) ? value : bad(log, item, what);
+}
+
+function readText(item: BoltItem | undefined): string | null {
+  return item ? item.value.subarray(0, 64).toString() : null;
 }
 
 function readMainRevision(item: BoltItem | undefined, what: string, log: DamageLog): number {
@@ -167,23 +140,17 @@ function decodeDowngrade(item: BoltItem | undefined, log: DamageLog): DbSchema['
   return { targetVersion: typeof target === 'string' ? target : '', enabled: json['enabled'] === true };
 }
 
-function decodeMember(item: BoltItem, log: DamageLog): DbMember {
+function decodeMember(item: BoltItem, log: DamageLog): StoreMember {
   const keyId = item.key.subarray(0, 32).toString();
   const json = parseJsonValue(item);
   const id = json && hexId(json['id']);
   if (!json || !id) {
     bad(log, item, `member ${keyId}`);
-    return { id: keyId, name: null, peerUrls: [], clientUrls: [], isLearner: false };
+    return blankMember(keyId);
   }
   if (id !== keyId) log.add('db-value-bad', 'error', item.byteOffset, `member ${keyId} carries the id ${id}`);
-  const name = json['name'];
-  return {
-    id,
-    name: typeof name === 'string' && name !== '' ? name : null,
-    peerUrls: stringItems(json['peerURLs']),
-    clientUrls: stringItems(json['clientURLs']),
-    isLearner: json['isLearner'] === true,
-  };
+  const { name, peerUrls, clientUrls, isLearner } = memberFacts(json);
+  return { id, name, peerUrls, clientUrls, isLearner };
 }
 
 /** The key is an `AlarmMember` message: 1 memberID, 2 alarm, both varints. */
