@@ -2,11 +2,10 @@ import { fileURLToPath } from 'node:url';
 import { type Command, Config, type Interfaces, settings, Plugin } from '@oclif/core';
 import { UsageError } from '../engine/errors.ts';
 import { type Asked, type Catalogue, readCommandLine } from './frame/command-line.ts';
-import { type Run, toFailure } from './frame/failure.ts';
+import { presentFailure, type Run, toFailure } from './frame/failure.ts';
 import { globalFlags } from './flags/common.ts';
 import { manner } from './frame/output-options.ts';
 import { ClosedPipe, terminalWidth, writeAll } from './frame/output.ts';
-import { presentFailure } from './frame/present.ts';
 import { helpCommand, PROGRAM } from '../engine/model/command.ts';
 
 /** Commands that are bundled into the program, instead of being read from the package's directory. */

@@ -1,10 +1,8 @@
 import path from 'node:path';
 import { Args } from '@oclif/core';
-import type { Answer } from '../cli/frame/answer.ts';
+import { type Answer, BaseCommand } from '../cli/frame/base-command.ts';
 import { UsageError } from '../engine/errors.ts';
-import { BaseCommand } from '../cli/frame/base-command.ts';
-import { completionScript, type Shell, SHELLS } from '../cli/completion/scripts.ts';
-import { type ManifestCommand, buildVocabulary } from '../cli/completion/vocabulary.ts';
+import { completionScript, type Shell, SHELLS, buildVocabulary } from '../cli/completion/scripts.ts';
 
 export interface CompletionData {
   shell: Shell;
@@ -32,7 +30,7 @@ It does not run this tool, so completion is fast.`;
       throw new UsageError('no shell given, and $SHELL is not bash, zsh or fish', 'Add bash, zsh or fish');
     const { catalogue } = await import('../engine/workflows/drill/scenarios/index.ts');
     const drills = catalogue().map(({ name }) => name);
-    const commands = this.config.commands as unknown as ManifestCommand[];
+    const { commands } = this.config;
     const lines = completionScript(shell, buildVocabulary(commands, { 'drill:run': drills, 'drill:init': drills }));
     return { data: { shell, script: `${lines.join('\n')}\n` }, screen: () => lines };
   }

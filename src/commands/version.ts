@@ -1,5 +1,4 @@
-import { BaseCommand } from '../cli/frame/base-command.ts';
-import type { Answer } from '../cli/frame/answer.ts';
+import { BaseCommand, type Answer } from '../cli/frame/base-command.ts';
 import { buildVersion } from '../cli/frame/build-version.ts';
 
 export interface VersionData {

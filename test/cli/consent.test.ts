@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { type ConsentRequest, consentTo, type Prompter } from '../../src/cli/frame/consent.ts';
+import { type ConsentRequest, consentTo, type Prompter } from '../../src/cli/frame/change-command.ts';
 import { createStyle } from '../../src/cli/render/style.ts';
 import { DeclinedError, RefusedError, UsageError } from '../../src/engine/errors.ts';
 

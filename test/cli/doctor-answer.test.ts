@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
-import { publicReport } from '../../src/cli/render/doctor.ts';
+import { checkedAnswer } from '../../src/cli/render/doctor.ts';
 import { shellFix, unread, wrong } from '../../src/engine/workflows/doctor/check.ts';
 
 describe('the JSON of a doctor report', () => {
   it('has only the documented fields of a check', () => {
     const checks = [wrong('owner', 'mode 0500', shellFix('chmod 700 data')), unread('data', 'permission denied')];
-    assert.deepEqual(publicReport({ state: 'ill', checks }), {
+    assert.deepEqual(checkedAnswer({ state: 'ill', checks }).data, {
       state: 'ill',
       checks: [
         { name: 'owner', ok: false, detail: 'mode 0500', fix: 'chmod 700 data' },

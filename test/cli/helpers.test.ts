@@ -13,9 +13,8 @@ import {
 import { parseDuration, parseSize, showDuration, showSize } from '../../src/cli/flags/measure.ts';
 import { manner } from '../../src/cli/frame/output-options.ts';
 import { createProgressDisplay } from '../../src/cli/frame/progress.ts';
-import { createStyle, wantsColour } from '../../src/cli/render/style.ts';
+import { createStyle, wantsColour, displayWidth } from '../../src/cli/render/style.ts';
 import { columns } from '../../src/cli/render/table.ts';
-import { displayWidth } from '../../src/cli/render/text.ts';
 import { UsageError } from '../../src/engine/errors.ts';
 import { shellQuote as quote } from '../../src/engine/model/shell-quote.ts';
 import { command, formatCommand } from '../../src/engine/model/command.ts';

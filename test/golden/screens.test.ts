@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { TOPICS } from '../../src/cli/help/topics.ts';
+import { TOPICS } from '../../src/cli/help/help.ts';
 import { ensureBuilt, ROOT } from '../helpers/cli.ts';
 import { corpusCases, truthOf, unpackCase } from '../helpers/corpus.ts';
 import { keyText } from '../helpers/sample-keys.ts';

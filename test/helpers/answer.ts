@@ -1,7 +1,5 @@
 import { Config } from '@oclif/core';
-import type { Answer } from '../../src/cli/frame/answer.ts';
-import type { BaseCommand } from '../../src/cli/frame/base-command.ts';
-import { exitCodeFor } from '../../src/cli/frame/present.ts';
+import { type Answer, type BaseCommand, exitCodeFor } from '../../src/cli/frame/base-command.ts';
 import { InspectorError } from '../../src/engine/errors.ts';
 import { ROOT } from './cli.ts';
 

@@ -1,6 +1,5 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../src/cli/frame/answer.ts';
-import { BaseCommand } from '../../src/cli/frame/base-command.ts';
+import { type Answer, BaseCommand } from '../../src/cli/frame/base-command.ts';
 import { CorruptDataError, EXIT, RefusedError } from '../../src/engine/errors.ts';
 import { finding } from '../../src/engine/model/finding.ts';
 import { command } from '../../src/engine/model/command.ts';

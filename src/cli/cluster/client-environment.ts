@@ -1,5 +1,4 @@
 import type { ClusterKind } from '../../engine/live/cluster.ts';
-import type { Scope } from '../../engine/live/connection.ts';
 import { productNamed, PRODUCTS } from '../../engine/products/index.ts';
 import { UsageError, UnreadableError, InspectorError } from '../../engine/errors.ts';
 import { withoutCredentials } from '../../engine/model/secrets.ts';
@@ -63,28 +62,15 @@ function readBearerToken(file: string): string {
 }
 
 /** The values of the variables that a product's own command line client reads. Those that are not set are null. */
-export interface ClientEnvironment {
-  readonly endpoints: string | null;
-  readonly cacert: string | null;
-  readonly cert: string | null;
-  readonly key: string | null;
-  readonly token: string | null;
-  readonly tokenFile: string | null;
-  readonly serverName: string | null;
-  /** True if every endpoint is reached with TLS, whatever its scheme. */
-  readonly wantsTls: boolean;
-  readonly scope: Scope;
-  /** A domain whose SRV records list the members. */
-  readonly discovery: string | null;
-  readonly user: { readonly name: string; readonly password: string } | null;
-}
+export type ClientEnvironment = Readonly<ReturnType<typeof clientEnvironment>>;
 
-export function clientEnvironment(kind: ClusterKind, env: NodeJS.ProcessEnv): ClientEnvironment {
+export function clientEnvironment(kind: ClusterKind, env: NodeJS.ProcessEnv) {
   const names = productNamed(kind).client.variables;
   const read = (name: string | undefined): string | null => (name === undefined ? null : env[name] || null);
   return {
     endpoints: read(names.endpoints?.find((name) => env[name])),
     scope: { region: read(names.region), namespace: read(names.namespace), partition: read(names.partition) },
+    /** A domain whose SRV records list the members. */
     discovery: read(names.discovery),
     cacert: read(names.cacert),
     cert: read(names.cert),
@@ -92,6 +78,7 @@ export function clientEnvironment(kind: ClusterKind, env: NodeJS.ProcessEnv): Cl
     token: read(names.token),
     tokenFile: read(names.tokenFile),
     serverName: read(names.serverName),
+    /** True if every endpoint is reached with TLS, whatever its scheme. */
     wantsTls: /^(?:1|t|true)$/i.test(read(names.wantsTls) ?? ''),
     user: parseUser(read(names.user), read(names.password)),
   };
@@ -104,7 +91,7 @@ export function isNamedIn(env: NodeJS.ProcessEnv, kind: ClusterKind | null): boo
 }
 
 /** Takes `name:password`, or a name and a separate password. A name alone is ignored, because there is no prompt. */
-function parseUser(user: string | null, password: string | null): ClientEnvironment['user'] {
+function parseUser(user: string | null, password: string | null): { name: string; password: string } | null {
   if (user === null) return null;
   if (password !== null) return { name: user, password };
   const at = user.indexOf(':');

@@ -6,7 +6,7 @@ import type { LiveMember, MemberList } from '../../engine/live/member-list.ts';
 import { productNamed } from '../../engine/products/index.ts';
 import type { MemberId } from '../../engine/raft/core/types.ts';
 import { clientEnvironment } from './client-environment.ts';
-import type { LiveFlagValues } from './live-flags.ts';
+import type { LiveFlagValues } from './live-command.ts';
 
 /**
  * Selects the given endpoints that will still work later and on other hosts. It drops those that could not be read,

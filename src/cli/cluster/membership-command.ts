@@ -22,11 +22,9 @@ import {
 import { NO_JOURNAL, StepJournalFile } from '../../engine/workflows/membership/step-journal.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 import { caseDirectory } from '../../engine/workflows/recover/case/case-directory.ts';
-import type { Answer } from '../frame/answer.ts';
-import { ChangeCommand } from '../frame/change-command.ts';
-import { changeFlags, consentTo, executeFlags } from '../frame/consent.ts';
-import { changedNothing, checkOverrides, withCluster } from './live-command.ts';
-import { liveFlags, type OpenedCluster } from './live-flags.ts';
+import type { Answer } from '../frame/base-command.ts';
+import { ChangeCommand, changeFlags, consentTo, executeFlags } from '../frame/change-command.ts';
+import { withCluster, liveFlags, type OpenedCluster } from './live-command.ts';
 import { escapeControl } from '../frame/escape.ts';
 import { writeError } from '../frame/output.ts';
 import { manner } from '../frame/output-options.ts';
@@ -47,7 +45,6 @@ import { planFiles } from '../../engine/workflows/recover/case/case-files.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
 import { manualLines } from '../render/screen.ts';
 import type { Lines, Style } from '../render/style.ts';
-import { textFlag } from '../flags/common.ts';
 
 /** The only settings of an etcd member that have to change when its host joins again. */
 const INITIAL_CLUSTER = /^--initial-cluster(-state)? /;
@@ -117,11 +114,6 @@ export interface MembershipChangeReport extends Omit<MembershipPlan, 'steps' | '
 
 export const membershipFlags = { ...changeFlags, ...liveFlags };
 
-export const caseFlag = textFlag(
-  '<dir>',
-  'Directory for the journal (default: ./case-<first 8 characters of the cluster id>)',
-);
-
 type FlagValues = Interfaces.InferredFlags<typeof membershipFlags> & { case?: string | undefined };
 
 /** What a command passes to `MembershipCommand.change`. */
@@ -133,8 +125,8 @@ export interface MembershipUse {
   readonly command: ToolCommand<`member ${MembershipRequest['kind']}`>;
   readonly timeoutMs: number;
   /** Whether the run ends only when this member is healthy and caught up. */
-  readonly awaits: string | null;
-  readonly keepsJournal: boolean;
+  readonly awaits?: string;
+  readonly keepsJournal?: boolean;
 }
 
 /** A change as it is about to be made. */
@@ -157,7 +149,7 @@ interface Planned {
 export abstract class MembershipCommand extends ChangeCommand<MembershipChangeReport> {
   protected async change(flags: FlagValues, use: MembershipUse): Promise<Answer<MembershipChangeReport>> {
     // Every refusal here is the cluster's own and protects its data: none can be lifted.
-    checkOverrides(this.globals.override, []);
+    this.checkOverrides([]);
     return withCluster(flags, async (opened) => {
       const { cluster, isLab } = opened;
       const found = await cluster.memberList({ timeoutMs: use.timeoutMs });
@@ -180,7 +172,7 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
       const planned = { opened, plan, settings, machine: list.machine, again, isAsked: flags.execute };
       if (plan.steps.every((step) => step.isDone)) {
         const [first] = plan.steps;
-        const given = new Map(first === undefined || use.awaits === null ? [] : [[use.awaits, first.target]]);
+        const given = new Map(first === undefined || use.awaits === undefined ? [] : [[use.awaits, first.target]]);
         return buildAnswer(planned, 'already', nextCommands(use, opened, given));
       }
       const preview = buildAnswer(planned, 'preview', [again]);
@@ -189,10 +181,8 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
         const fix = 'Wait for it: only one change can run at a time';
         preview.findings = [...(preview.findings ?? []), finding('change-pending', 'warn', what, { fix })];
       }
-      const { execute, confirm } = flags;
       const consent = await consentTo({
-        execute,
-        confirm,
+        ...flags,
         clusterId,
         isLab,
         severe,
@@ -227,11 +217,11 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
     const isAwaited =
       run.failure === null && !this.globals['no-wait'] && !productNamed(cluster.kind).membership.assignsIds;
     const leftMs = timeoutMs - (REAL_CLOCK.nowMs() - startedAt);
-    const wait = isAwaited && use.awaits !== null ? await caughtUp(cluster, use.awaits, leftMs) : null;
+    const wait = isAwaited && use.awaits !== undefined ? await caughtUp(cluster, use.awaits, leftMs) : null;
     const failure = run.failure ?? wait?.failure ?? null;
     const whole = { ...run, steps: [...run.steps, ...(wait?.steps ?? [])], failure };
     if (failure === null) {
-      const third = use.awaits === null && !opened.isLab ? thirdVoterCommands(plan, opened.connection) : [];
+      const third = use.awaits === undefined && !opened.isLab ? thirdVoterCommands(plan, opened.connection) : [];
       return buildAnswer(planned, 'done', [...nextCommands(use, opened, run.given), ...third], whole, journal?.file);
     }
     const resume = run.failure === null ? command('member wait', [use.awaits ?? ''], opened.connection) : again;
@@ -354,7 +344,7 @@ function nextCommands(
   given: RunReport['given'],
 ): Command[] {
   const { joinsByItself, assignsIds } = productNamed(cluster.kind).membership;
-  if (awaits === null || joinsByItself) return [command('member list', [], connection)];
+  if (awaits === undefined || joinsByItself) return [command('member list', [], connection)];
   const member = given.get(awaits) ?? awaits;
   const promote = command('member promote', [member], connection);
   return assignsIds ? [command('member wait', [member], connection), promote] : [promote];
@@ -363,4 +353,12 @@ function nextCommands(
 function findingRule(error: Error): string {
   if (error instanceof RefusedError) return error.rule;
   return error instanceof InspectorError ? error.code.toLowerCase().replaceAll('_', '-') : 'failed';
+}
+
+/** Whether an error means that nothing was changed, for sure. */
+function changedNothing(error: Error): boolean {
+  return (
+    error instanceof InspectorError &&
+    (error.exitCode === EXIT.refused || error.exitCode === EXIT.usage || error.code === 'UNREACHABLE')
+  );
 }

@@ -5,13 +5,13 @@ import { writeNewFile } from '../../engine/workflows/recover/case/case-directory
 import { readTextFile } from '../../engine/system/text-file.ts';
 import { withBoundedAliases } from '../../engine/system/yaml-aliases.ts';
 import { UPGRADE_PLAN, type UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
-import type { LiveFlagValues } from './live-flags.ts';
+import type { LiveFlagValues } from './live-command.ts';
 import { toYaml } from '../frame/serialize.ts';
 import { type Command, commandText, placeholder } from '../../engine/model/command.ts';
 import { unreadFindings } from '../../engine/live/unread-endpoints.ts';
 import { finding, type Finding } from '../../engine/model/finding.ts';
 import type { UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
-import type { Answer } from '../frame/answer.ts';
+import type { Answer } from '../frame/base-command.ts';
 import { upgradeReportLines } from '../render/upgrade.ts';
 
 const MAX_PLAN_BYTES = 1024 * 1024;
@@ -53,23 +53,10 @@ export function planConnection(plan: UpgradePlan, given: LiveFlagValues): LiveFl
 }
 
 /** @throws {RefusedError} `wrong-cluster`. */
-export function refuseOtherCluster(
-  { kind, clusterId }: UpgradePlan,
-  list: Pick<MemberList, 'clusterId'>,
-  cluster: Pick<LiveCluster, 'kind'>,
-): void {
-  if (cluster.kind !== kind)
-    throw new RefusedError(
-      'wrong-cluster',
-      `a cluster of ${cluster.kind} answers; the plan is for ${kind}`,
-      'Check the endpoints, or plan again',
-    );
-  if (list.clusterId !== clusterId)
-    throw new RefusedError(
-      'wrong-cluster',
-      `cluster ${list.clusterId} answers; the plan is for ${clusterId}`,
-      'Check the endpoints, or plan again',
-    );
+export function refuseOtherCluster({ kind, clusterId }: UpgradePlan, list: MemberList, cluster: LiveCluster): void {
+  const wrong = (message: string) => new RefusedError('wrong-cluster', message, 'Check the endpoints, or plan again');
+  if (cluster.kind !== kind) throw wrong(`a cluster of ${cluster.kind} answers; the plan is for ${kind}`);
+  if (list.clusterId !== clusterId) throw wrong(`cluster ${list.clusterId} answers; the plan is for ${clusterId}`);
 }
 
 /**

@@ -23,6 +23,10 @@ export const textFlag = (helpValue: string, summary: string) => Flags.string({ h
 /** A flag with a text value that may be repeated. */
 export const textsFlag = (helpValue: string, summary: string) => Flags.string({ ...REPEATABLE, helpValue, summary });
 
+/** A flag whose value is a whole number of at least `min`. */
+export const countFlag = (min: number, summary: string, helpValue = '<n>') =>
+  Flags.integer({ helpValue, min, summary });
+
 /** `--output`, also spelled `-o`. */
 export const outputFlag = (helpValue: string, summary: string) => Flags.string({ char: 'o', helpValue, summary });
 
@@ -104,4 +108,9 @@ export const placeArg = Args.custom<string>({
 export const walDirFlag = Flags.string({
   helpValue: '<dir>',
   summary: 'WAL directory, if it is outside the data directory',
+});
+
+export const snapshotArg = Args.string({
+  required: true,
+  description: 'Snapshot file, snapshot directory or data directory',
 });

@@ -4,11 +4,20 @@ import type { ClusterKind } from '../../engine/live/cluster.ts';
 import { DEFAULT_KIND, PREFERRED_KIND, productNamed } from '../../engine/products/index.ts';
 import { refuseCredentials } from '../cluster/client-environment.ts';
 import { commandText } from '../../engine/model/command.ts';
+import { textFlag } from './common.ts';
 
 export const memberIdArg = Args.string({ required: true, description: 'Member id; for etcd its name or id' });
 export const addressArg = Args.string({
   description: 'Its address for other members: host:port, or the peer URL for etcd; not needed with --lab',
 });
+
+export const newMemberFlags = {
+  data: textFlag(
+    '<dir>',
+    'Data directory of the new member, if on this machine; it must be empty or not exist (not-empty)',
+  ),
+  name: textFlag('<name>', 'Name of the new member (default: its id)'),
+};
 
 /**
  * The word for a new member. Members of the embedded engine have ids of their own; elsewhere it is a name, and the

@@ -1,6 +1,6 @@
 import fs from 'node:fs';
 import { isMainThread } from 'node:worker_threads';
-import { Command, type Interfaces } from '@oclif/core';
+import { Command as OclifCommand, type Interfaces } from '@oclif/core';
 import {
   UsageError,
   DeclinedError,
@@ -8,48 +8,88 @@ import {
   exitName,
   type InspectorError,
   UnreachableError,
+  EXIT,
+  strongestExit,
 } from '../../engine/errors.ts';
 import { hideSecretsIn } from '../../engine/model/secrets.ts';
-import { toJson } from './serialize.ts';
-import type { Answer } from './answer.ts';
-import { type Run, toFailure } from './failure.ts';
+import { toJson, holdsLazy, jsonPieces, toYaml } from './serialize.ts';
+import {
+  presentFailure,
+  type Run,
+  toFailure,
+  closing,
+  type Envelope,
+  envelopeEnd,
+  envelopeHead,
+  type Failure,
+  formatNext,
+  showFailure,
+} from './failure.ts';
 import { type Format, globalFlags } from '../flags/common.ts';
-import { manner } from './output-options.ts';
+import { manner, type OutputOptions } from './output-options.ts';
 import { showDuration } from '../flags/measure.ts';
-import { present, presentFailure } from './present.ts';
 import { createProgressDisplay, type ProgressDisplay } from './progress.ts';
-import type { Redaction } from './escape.ts';
+import { type Redaction, escapeControl, escapeLine } from './escape.ts';
+import type { Finding } from '../../engine/model/finding.ts';
+import type { Style } from '../render/style.ts';
+import { type Command, PROGRAM } from '../../engine/model/command.ts';
+import { ClosedPipe, Output, terminalWidth, writeAll, writeError } from './output.ts';
+
+/** The result of a command. The base command turns it into a screen or a JSON envelope, and an exit code. */
+export interface Answer<T> {
+  data: T;
+  findings?: readonly Finding[];
+  /** Commands to run next. A screen shows at most three. */
+  next?: readonly Command[];
+  /** Instructions that a screen shows in place of `next`, where some of the next steps are manual. */
+  nextSteps?: readonly string[];
+  /** Exit codes in addition to the one that `error` findings cause. The one with the highest precedence is used. */
+  exits?: ExitCode[];
+  /** False where error findings must not change the exit code (`recover pick`). Default true. */
+  findingsDecide?: boolean;
+  /**
+   * The lines of the screen, without newlines. It is called only if a screen is shown, and each line is written as it
+   * is produced.
+   */
+  screen(style: Style): Iterable<string>;
+  /** The answer as a Markdown document of its own; default is the screen in a code block. */
+  markdown?(): Iterable<string>;
+  /** The answer as a YAML document of its own; default is the envelope. */
+  yaml?(): Iterable<string>;
+  /** The rows of `--format ndjson`, where the command streams; default is one line holding the envelope. */
+  rows?(): Iterable<unknown>;
+  /**
+   * An endless stream of output (`kv watch`, `member list --watch`). It replaces `screen` and the envelope.
+   */
+  live?: LiveAnswer;
+}
+
+/**
+ * A terminal gets frames of lines. A pipe or `--json` gets rows, one JSON document per line. Nothing is buffered.
+ */
+export interface LiveAnswer {
+  rows: () => AsyncIterable<unknown>;
+  frames: (style: Style) => AsyncIterable<readonly string[]>;
+  /** Whether a frame is printed after the previous one or replaces it. */
+  mode: 'append' | 'redraw';
+}
 
 /** Appends what a run did to a file, one JSON document per line, for `--log-file`. */
-class RunLog {
-  private constructor(private readonly fd: number | undefined) {}
+type RunLog = (level: 'info' | 'warn' | 'error', event: string, fields: Record<string, unknown>) => void;
 
-  static none(): RunLog {
-    return new RunLog(undefined);
-  }
-
-  /** @throws {UsageError} When the file cannot be appended to. */
-  static open(file: string): RunLog {
-    try {
-      return new RunLog(
-        fs.openSync(
-          file,
-          fs.constants.O_WRONLY | fs.constants.O_APPEND | fs.constants.O_CREAT | fs.constants.O_NONBLOCK,
-          0o600,
-        ),
-      );
-    } catch (error) {
-      throw new UsageError(
-        `--log-file ${file} cannot be written: ${(error as NodeJS.ErrnoException).code ?? 'failed'}`,
-        'Choose a file in a directory that you can write to',
-        { cause: error },
-      );
-    }
-  }
-
-  add(level: 'info' | 'warn' | 'error', event: string, fields: Record<string, unknown> = {}): void {
-    if (this.fd === undefined) return;
-    fs.writeSync(this.fd, `${toJson({ time: new Date().toISOString(), level, event, ...hideSecretsIn(fields) })}\n`);
+/** @throws {UsageError} When the file cannot be appended to. */
+function openRunLog(file: string): RunLog {
+  const { O_WRONLY, O_APPEND, O_CREAT, O_NONBLOCK } = fs.constants;
+  try {
+    const fd = fs.openSync(file, O_WRONLY | O_APPEND | O_CREAT | O_NONBLOCK, 0o600);
+    return (level, event, fields) =>
+      fs.writeSync(fd, `${toJson({ time: new Date().toISOString(), level, event, ...hideSecretsIn(fields) })}\n`);
+  } catch (error) {
+    throw new UsageError(
+      `--log-file ${file} cannot be written: ${(error as NodeJS.ErrnoException).code ?? 'failed'}`,
+      'Choose a file in a directory that you can write to',
+      { cause: error },
+    );
   }
 }
 
@@ -73,7 +113,7 @@ export type EarlyEnd = 'interrupt' | 'timeout';
  * The base class of all commands. It turns answers and errors into screens, envelopes and exit codes. In `execute`, a
  * subclass parses its flags, calls the engine and returns an answer. It does not print the answer itself.
  */
-export abstract class BaseCommand<T> extends Command {
+export abstract class BaseCommand<T> extends OclifCommand {
   static override baseFlags = globalFlags;
 
   /** Set by `parse`. */
@@ -89,7 +129,7 @@ export abstract class BaseCommand<T> extends Command {
     redact: 'values',
   };
   private display: ProgressDisplay | undefined;
-  private runLog = RunLog.none();
+  private runLog: RunLog = () => {};
   private readonly startedAt = new Date();
   private liftTimeout: (() => void) | undefined;
   /** False for a command that must not be ended from outside, and so handles `--timeout` itself. */
@@ -133,6 +173,16 @@ export abstract class BaseCommand<T> extends Command {
     this.display?.clear();
   }
 
+  /** The rules that `--override` names. @throws {UsageError} For any that this command cannot lift. */
+  protected checkOverrides(liftable: readonly string[]): Set<string> {
+    const rule = this.globals.override.find((rule) => !liftable.includes(rule));
+    if (rule === undefined) return new Set(this.globals.override);
+    throw new UsageError(
+      `--override ${rule}: this command has no such rule to lift`,
+      liftable.length === 0 ? 'None of its refusals can be lifted' : `It can lift ${liftable.join(', ')}`,
+    );
+  }
+
   // This is oclif's signature, whose constraints use `any`.
   protected override async parse<
     F extends Interfaces.OutputFlags<any>,
@@ -150,10 +200,10 @@ export abstract class BaseCommand<T> extends Command {
       refuseHostPaths({ ...parsed, declared: { ...globalFlags, ...(options ?? this.ctor).flags } });
     }
     if (flags['log-file'] !== undefined) {
-      this.runLog = RunLog.open(flags['log-file']);
+      this.runLog = openRunLog(flags['log-file']);
       const { withoutSecrets } = await import('./hide-secrets.ts');
       const values = flags.redact === 'none' ? [] : [parsed.args['value'], parsed.flags['value-is']];
-      this.runLog.add('info', 'started', { command: this.id, argv: withoutSecrets(this.argv, values) });
+      this.runLog('info', 'started', { command: this.id, argv: withoutSecrets(this.argv, values) });
     }
     // The thread of a command that only reads is timed by its supervisor.
     if (flags.timeout !== undefined && this.isEndedByTimeout && isMainThread) {
@@ -172,13 +222,13 @@ export abstract class BaseCommand<T> extends Command {
     const run = this.thisRun;
     this.display?.clear();
     const failure = toFailure(error, run.command);
-    this.runLog.add('error', 'failed', { ...failure.body, stack: failure.stack });
+    this.runLog('error', 'failed', { ...failure.body, stack: failure.stack });
     this.end(await presentFailure(failure, run, manner()));
   }
 
   private end(exit: ExitCode, answer?: Answer<unknown>): void {
-    for (const finding of answer?.findings ?? []) this.runLog.add(finding.severity, 'finding', { ...finding });
-    this.runLog.add('info', 'ended', { exit, name: exitName(exit) });
+    for (const finding of answer?.findings ?? []) this.runLog(finding.severity, 'finding', { ...finding });
+    this.runLog('info', 'ended', { exit, name: exitName(exit) });
     process.exitCode = exit;
   }
 
@@ -249,4 +299,149 @@ export abstract class StreamCommand<T> extends BaseCommand<T> {
       process.off('SIGTERM', onInterrupt);
     };
   }
+}
+
+/** The exit code of an answer. Call it after the lazy parts have been read, because they may add findings. */
+export function exitCodeFor(answer: Answer<unknown>): ExitCode {
+  const codes: ExitCode[] = [...(answer.exits ?? [])];
+  if (answer.findingsDecide !== false && answer.findings?.some((finding) => finding.severity === 'error') === true)
+    codes.push(EXIT.findings);
+  return strongestExit(codes);
+}
+
+/** Prints an answer and returns the exit code. */
+async function present<T>(answer: Answer<T>, run: Run, options: OutputOptions): Promise<ExitCode> {
+  const output = new Output();
+  let failure: Failure | undefined;
+  try {
+    failure = await print(answer, run, options, output);
+    output.flush();
+  } catch (error) {
+    // The reader closed the pipe. Exit silently, with the code for what has been read so far.
+    if (error instanceof ClosedPipe) return exitCodeFor(answer);
+    throw error;
+  }
+  const exit = failure ? strongestExit([failure.exit, exitCodeFor(answer)]) : exitCodeFor(answer);
+  if (failure) showFailure(failure, options);
+  const steps = options.format === 'table' ? answer.nextSteps : undefined;
+  if (!options.quiet) writeError(closing(steps ?? formatNext(answer.next), exit, options));
+  return exit;
+}
+
+async function print<T>(
+  answer: Answer<T>,
+  run: Run,
+  options: OutputOptions,
+  output: Output,
+): Promise<Failure | undefined> {
+  let failure: Failure | undefined;
+  const onError = (error: unknown): void => {
+    if (error instanceof ClosedPipe) throw error;
+    failure = toFailure(error, run.command);
+  };
+  const envelope = (): Envelope<T> => ({
+    ...envelopeHead(run),
+    ...envelopeEnd(run, exitCodeFor(answer)),
+    data: answer.data,
+    findings: answer.findings ?? [],
+    next: formatNext(answer.next),
+  });
+  if (answer.live !== undefined) return printLive(answer.live, run, options);
+  switch (options.format) {
+    case 'json':
+      for (const piece of holdsLazy(answer.data)
+        ? lazyDocument(answer, run, onError, () => failure)
+        : [toJson(envelope(), 2)])
+        output.write(piece);
+      output.write('\n');
+      break;
+    case 'ndjson':
+      for (const row of answer.rows?.() ?? [envelope()]) output.write(`${toJson(row)}\n`);
+      break;
+    case 'yaml':
+      if (answer.yaml === undefined) output.write(await toYaml(envelope()));
+      else for (const line of answer.yaml()) output.write(`${line}\n`);
+      break;
+    case 'md':
+      for (const line of answer.markdown?.() ?? markdown(answer, run, options)) output.write(`${line}\n`);
+      break;
+    default:
+      for (const line of answer.screen(options.style)) output.write(`${escapeLine(line, options.colour)}\n`);
+  }
+  return failure;
+}
+
+/** Writes each row or frame immediately, because someone is waiting for it. An error becomes the last row. */
+async function printLive(live: LiveAnswer, run: Run, options: OutputOptions): Promise<Failure | undefined> {
+  const isScreen = options.format === 'table' && options.style.terminal;
+  try {
+    if (isScreen) await printFrames(live, options);
+    else for await (const row of live.rows()) writeAll(1, `${toJson(row)}\n`);
+    return undefined;
+  } catch (error) {
+    if (error instanceof ClosedPipe) throw error;
+    const failure = toFailure(error, run.command);
+    if (!isScreen) writeAll(1, `${toJson({ error: failure.body })}\n`);
+    return failure;
+  }
+}
+
+async function printFrames(live: LiveAnswer, options: OutputOptions): Promise<void> {
+  let shown = 0;
+  let width = terminalWidth();
+  // Read for each frame: people resize their terminal while they watch.
+  const style: Style = {
+    ...options.style,
+    get width() {
+      return terminalWidth();
+    },
+  };
+  for await (const frame of live.frames(style)) {
+    // After a resize the terminal has rewrapped the last frame, so its number of lines is unknown.
+    const over = width === terminalWidth() ? `\r\u001b[${shown}A\u001b[J` : '\u001b[H\u001b[2J';
+    const back = live.mode === 'redraw' && shown > 0 ? over : '';
+    writeAll(1, back + frame.map((line) => `${escapeLine(line, options.colour)}\n`).join(''));
+    [shown, width] = [frame.length, terminalWidth()];
+  }
+}
+
+/** The envelope of a streamed answer: the data first, then the fields that are known only at the end. */
+function* lazyDocument(
+  answer: Answer<unknown>,
+  run: Run,
+  onError: (error: unknown) => void,
+  failed: () => Failure | undefined,
+): Generator<string> {
+  const opening = toJson(envelopeHead(run), 2).slice(0, -2);
+  yield `${opening},\n  "data": `;
+  yield* jsonPieces(answer.data, onError, 1);
+  const failure = failed();
+  const exit = failure ? strongestExit([failure.exit, exitCodeFor(answer)]) : exitCodeFor(answer);
+  const rest: Partial<Envelope<never>> = {
+    findings: answer.findings ?? [],
+    next: formatNext(answer.next),
+    ...envelopeEnd(run, exit),
+  };
+  if (failure) rest.error = failure.body;
+  yield `,${toJson(rest, 2).slice(1)}`;
+}
+
+function* markdown(answer: Answer<unknown>, run: Run, options: OutputOptions): Generator<string> {
+  yield `## ${PROGRAM} ${run.command}`;
+  yield '';
+  yield '```text';
+  for (const line of answer.screen(options.style)) yield escapeLine(line, 'plain').replaceAll('```', "'''");
+  yield '```';
+  const { findings = [] } = answer;
+  if (findings.length > 0) {
+    const cell = (value: string | number | null): string =>
+      value === null ? '-' : escapeControl(String(value)).replaceAll('|', '\\|');
+    yield '';
+    yield '| severity | rule | member | file | byte | message |';
+    yield '|---|---|---|---|---|---|';
+    for (const finding of findings)
+      yield `| ${[finding.severity, finding.rule, finding.member, finding.file, finding.byteOffset, finding.message].map(cell).join(' | ')} |`;
+  }
+  yield '';
+  yield `Exit ${exitCodeFor(answer)}, ${exitName(exitCodeFor(answer))}.`;
 }

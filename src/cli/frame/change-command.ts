@@ -1,7 +1,120 @@
-import { EXIT, InspectorError } from '../../engine/errors.ts';
+import { Flags } from '@oclif/core';
+import { EXIT, InspectorError, DeclinedError, RefusedError, UsageError } from '../../engine/errors.ts';
 import { BaseCommand, type EarlyEnd } from './base-command.ts';
 import { withPartialResult } from './failure.ts';
 import type { Command } from '../../engine/model/command.ts';
+import { showOnStderr } from './output-options.ts';
+import { isTerminal } from './output.ts';
+import type { Style } from '../render/style.ts';
+
+/** Shortest part of a cluster id that confirms. */
+export const CONFIRM_CHARS = 8;
+
+const group = 'CHANGE';
+
+/** What every command that changes something takes. */
+export const changeFlags = {
+  execute: Flags.boolean({ helpGroup: group, summary: 'Make the change; without this flag, only preview it' }),
+  confirm: Flags.string({
+    helpGroup: group,
+    helpValue: '<cluster id>',
+    summary: `Confirm a risky change with the cluster id (at least its first ${CONFIRM_CHARS} characters)`,
+  }),
+};
+
+/** A change that the operator has requested. */
+export interface ConsentRequest {
+  readonly execute: boolean;
+  readonly confirm: string | undefined;
+  readonly clusterId: string;
+  /** Changes to a practice cluster need no confirmation. */
+  readonly isLab: boolean;
+  /** Why the change must be confirmed, or null if it need not be. */
+  readonly severe: string | null;
+  /** The preview, which is shown before the question. */
+  readonly preview: (style: Style) => Iterable<string>;
+}
+
+/** Asks the operator on a terminal. Tests supply their own. */
+export interface Prompter {
+  readonly isInteractive: boolean;
+  show(preview: ConsentRequest['preview']): void;
+  ask(question: string): Promise<string>;
+}
+
+/**
+ * Decides whether to act. Without `--execute`, a change is only previewed. A change that leaves no failure tolerance or
+ * overrides a rule also needs the cluster id, from `--confirm` or typed at a terminal. `--yes` never confirms.
+ * @throws {UsageError} Off a terminal without `--confirm`, or with too short a one. @throws {RefusedError}
+ * `confirm-mismatch`.
+ * @throws {DeclinedError} When something else was typed.
+ */
+export async function consentTo(request: ConsentRequest, prompter: Prompter = TERMINAL): Promise<'preview' | 'go'> {
+  const { confirm, clusterId, severe } = request;
+  if (confirm !== undefined) checkConfirmation(confirm, clusterId);
+  if (!request.execute) return 'preview';
+  if (severe === null || request.isLab || confirm !== undefined) return 'go';
+  if (!prompter.isInteractive)
+    throw new UsageError(
+      `this needs your confirmation: ${severe}`,
+      `To continue, add the id of the cluster: --confirm ${shortId(clusterId)}`,
+    );
+  prompter.show(request.preview);
+  const part = clusterId.length > CONFIRM_CHARS ? ` (at least ${CONFIRM_CHARS} characters)` : '';
+  const typed = (await prompter.ask(`Type the cluster id${part} to continue:`)).trim();
+  if (typed.length >= Math.min(CONFIRM_CHARS, clusterId.length) && clusterId.startsWith(typed)) return 'go';
+  throw new DeclinedError('not confirmed; nothing was changed', `The cluster id is ${clusterId}`);
+}
+
+/** What `--confirm` takes: the first characters of the id. */
+export function shortId(clusterId: string): string {
+  return clusterId.slice(0, CONFIRM_CHARS);
+}
+
+/** The flags that carry out a previewed change. */
+export function executeFlags(clusterId: string, needsConfirmation: boolean) {
+  return { execute: true, confirm: needsConfirmation ? shortId(clusterId) : undefined };
+}
+
+function checkConfirmation(confirm: string, clusterId: string): void {
+  if (confirm.length < Math.min(CONFIRM_CHARS, clusterId.length))
+    throw new UsageError(
+      `--confirm ${confirm} is too short`,
+      `Give at least ${CONFIRM_CHARS} characters of the cluster id`,
+    );
+  if (!clusterId.startsWith(confirm)) {
+    throw new RefusedError(
+      'confirm-mismatch',
+      `--confirm ${confirm} names another cluster: this one is ${clusterId}`,
+      'Nothing was changed. Check that the endpoint or the plan belongs to the cluster that you mean',
+    );
+  }
+}
+
+/** Asks one question on stderr. Call it only on a terminal. It rejects if the operator presses Ctrl-C. */
+export async function promptFor<T>(
+  question: { type: 'input'; message: string } | { type: 'confirm'; message: string; default: false },
+): Promise<T> {
+  const { default: inquirer } = await import('inquirer');
+  const prompt = inquirer.createPromptModule({ output: process.stderr });
+  return (await prompt([{ ...question, name: 'answer' }]))['answer'] as T;
+}
+
+const TERMINAL: Prompter = {
+  // The prompt library waits forever on a closed stdin and accepts a piped answer as if it were typed, so it is used
+  // only on a terminal.
+  get isInteractive() {
+    return isTerminal(0) && isTerminal(2);
+  },
+  show: showOnStderr,
+  async ask(question) {
+    try {
+      return await promptFor<string>({ type: 'input', message: question });
+    } catch (cause) {
+      throw new DeclinedError('not confirmed; nothing was changed', '', { cause });
+    }
+  },
+};
 
 /** A run that was interrupted after its first change. */
 export class PartlyDoneError extends InspectorError {

@@ -1,8 +1,7 @@
 import { DeclinedError, type ExitCode, UnreachableError } from '../../engine/errors.ts';
-import { toFailure } from './failure.ts';
+import { presentFailure, toFailure } from './failure.ts';
 import { manner } from './output-options.ts';
 import { isTerminal, writeError } from './output.ts';
-import { presentFailure } from './present.ts';
 
 /**
  * Reports a run that was interrupted, timed out or crashed. If `hasWritten` is set, part of the answer is already on

@@ -1,5 +1,4 @@
-import crypto from 'node:crypto';
-import { randomInt } from 'node:crypto';
+import { createHash, randomInt } from 'node:crypto';
 import { spellCharacter, UNSAFE_CHARACTERS } from '../../engine/model/control-characters.ts';
 
 const UNSAFE_JSON = /[\u007f-\u009f\u2028\u2029\u200b-\u200f\u202a-\u202e\u2060-\u2069\ufeff]/g;
@@ -63,7 +62,7 @@ export type Redaction = 'none' | 'values' | 'all';
 
 /** A key's stand-in: the same key gives the same hash, so logs stay comparable between members. */
 export function hashKey(key: string): string {
-  return `sha256:${crypto.createHash('sha256').update(key, 'utf8').digest('hex').slice(0, 16)}`;
+  return `sha256:${createHash('sha256').update(key, 'utf8').digest('hex').slice(0, 16)}`;
 }
 
 /** A key for a screen: escaped, or hashed under `all`. */

@@ -10,9 +10,13 @@ import {
   UnreadableError,
 } from '../../engine/errors.ts';
 import { nearest } from './command-line.ts';
-import { formatNext } from './answer.ts';
-import { type Command, type CommandId, helpCommand } from '../../engine/model/command.ts';
+import { type Command, type CommandId, formatCommand, helpCommand } from '../../engine/model/command.ts';
 import type { Finding } from '../../engine/model/finding.ts';
+import { escapeControl, escapeLine } from './escape.ts';
+import { toJson, toYaml } from './serialize.ts';
+import { type OutputOptions } from './output-options.ts';
+import { ClosedPipe, writeAll, writeError } from './output.ts';
+import { displayWidth, wrapAfter } from '../render/style.ts';
 
 /** A thrown error, as the text to print and the exit code. */
 export interface Failure {
@@ -150,14 +154,10 @@ export interface Run {
   startedAt: Date;
 }
 
-function schemaName(command: string): string {
-  return `raft-inspector/${command === '' ? 'root' : command.replaceAll(' ', '-')}/v1`;
-}
-
 /** The fields before the answer. */
 export function envelopeHead(run: Run): Pick<Envelope<never>, 'schema' | 'command' | 'version' | 'startedAt'> {
   return {
-    schema: schemaName(run.command),
+    schema: `raft-inspector/${run.command === '' ? 'root' : run.command.replaceAll(' ', '-')}/v1`,
     command: run.command,
     version: run.version,
     startedAt: run.startedAt.toISOString(),
@@ -169,10 +169,6 @@ export function envelopeEnd(run: Run, exit: ExitCode): Pick<Envelope<never>, 'du
   return { durationMs: Date.now() - run.startedAt.getTime(), exit: { code: exit, name: exitName(exit) } };
 }
 
-export function errorEnvelope(run: Run, exit: ExitCode, error: ErrorBody): Envelope<never> {
-  return { ...envelopeHead(run), ...envelopeEnd(run, exit), data: null, findings: [], next: [], error };
-}
-
 /** An error as it appears in JSON. It never includes a stack trace. */
 function errorBody(error: InspectorError): ErrorBody {
   const body: ErrorBody = { code: error.code, message: error.message, hint: error.hint };
@@ -180,4 +176,71 @@ function errorBody(error: InspectorError): ErrorBody {
   if (error instanceof CorruptDataError) Object.assign(body, { file: error.file, byteOffset: error.byteOffset });
   if (error instanceof UnreadableError) body.file = error.file;
   return body;
+}
+
+/** The next commands as screens and JSON print them, without duplicates. */
+export function formatNext(next: readonly Command[] = []): string[] {
+  return [...new Set(next.map(formatCommand))];
+}
+
+const SHOWN_NEXT = 3;
+const FULL_WIDTH = 100;
+/** Refusals that can never be overridden, because two programs would use the same files. */
+const NEVER_LIFTED: readonly string[] = ['process-running', 'apply-running', 'others-alive'];
+
+/** The last lines of the output: the next commands, and the exit code unless it is 0. */
+export function closing(
+  next: readonly string[],
+  exit: ExitCode,
+  manner: Pick<OutputOptions, 'errorStyle' | 'errorColour'>,
+  rule?: string,
+): string {
+  const isFinal = rule !== undefined && NEVER_LIFTED.includes(rule);
+  const code = exit === EXIT.ok ? '' : `exit ${exit}, ${exitName(exit)}${isFinal ? ', cannot be overridden' : ''}`;
+  const lines = next
+    .slice(0, SHOWN_NEXT)
+    .map((command, at) => `${at === 0 ? 'Next: ' : '      '}${manner.errorStyle.command(escapeControl(command))}`);
+  if (code !== '') {
+    const last = lines.pop() ?? '';
+    const { terminal, width } = manner.errorStyle;
+    const room = (terminal ? Math.min(width, FULL_WIDTH) : FULL_WIDTH) - displayWidth(last) - code.length;
+    if (last !== '' && room < 2) lines.push(last, code);
+    else lines.push(last === '' ? code : `${last}${' '.repeat(room)}${code}`);
+  }
+  return lines.map((line) => `${escapeLine(line, manner.errorColour)}\n`).join('');
+}
+
+/** Prints an error and its hint on stderr. Lines are wrapped only on a terminal. */
+export function showFailure(failure: Failure, { errorStyle, errorColour, verbose }: OutputOptions): void {
+  const { body, exit, stack } = failure;
+  const { terminal, width, bad, dim } = errorStyle;
+  const fit = (head: string, text: string): string[] =>
+    wrapAfter(head, escapeControl(text), terminal ? width : Number.POSITIVE_INFINITY);
+  const [message = body.message, ...listed] = failure.lines ?? [];
+  const lines = [
+    ...fit(`${bad(exit === EXIT.refused ? 'REFUSED' : 'ERROR')}  `, message),
+    ...listed.flatMap((line) => fit(' '.repeat(4 + line.length - line.trimStart().length), line.trimStart())),
+    ...(body.hint === '' ? [] : body.hint.split('\n').flatMap((line) => fit('  ', line).map(dim))),
+    ...(verbose ? (stack?.split('\n') ?? []) : []),
+  ];
+  writeError(lines.map((line) => `${escapeLine(line, errorColour)}\n`).join(''));
+}
+
+/**
+ * Prints a failure on stderr, and also its envelope on stdout if the format has one. Returns the exit code.
+ */
+export async function presentFailure(failure: Failure, run: Run, manner: OutputOptions): Promise<ExitCode> {
+  if (manner.format === 'json' || manner.format === 'ndjson' || manner.format === 'yaml') {
+    const { exit, body: error, data = null, next } = failure;
+    const envelope = { ...envelopeHead(run), ...envelopeEnd(run, exit), data, findings: [], next, error };
+    const indent = manner.format === 'json' ? 2 : undefined;
+    try {
+      writeAll(1, manner.format === 'yaml' ? await toYaml(envelope) : `${toJson(envelope, indent)}\n`);
+    } catch (error) {
+      if (!(error instanceof ClosedPipe)) throw error;
+    }
+  }
+  showFailure(failure, manner);
+  if (!manner.quiet) writeError(closing(failure.next, failure.exit, manner, failure.body.rule));
+  return failure.exit;
 }

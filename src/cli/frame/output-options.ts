@@ -1,7 +1,8 @@
 import { valueIn, wordsBeforeData } from './command-line.ts';
 import { FORMATS, type Format } from '../flags/common.ts';
-import { isTerminal, terminalWidth } from './output.ts';
+import { isTerminal, terminalWidth, writeError } from './output.ts';
 import { createStyle, type Style, wantsColour } from '../render/style.ts';
+import { escapeLine } from './escape.ts';
 
 /** The output format and styles of this run. */
 export interface OutputOptions {
@@ -29,22 +30,18 @@ export function manner(
   const asked = FORMATS.find((format) => format === valueIn(words, '--format')) ?? 'table';
   const format = words.includes('--json') ? 'json' : asked;
   const [verbose, noColour] = [words.includes('--verbose'), words.includes('--no-color')];
-  const look = (fd: 1 | 2): { style: Style; isColoured: boolean } => {
+  const look = (fd: 1 | 2): Pick<OutputOptions, 'style' | 'colour'> => {
     const terminal = isTerminal(fd);
-    const isColoured = (fd === 2 || format === 'table') && wantsColour(env, { noColour, terminal });
-    return {
-      isColoured,
-      style: createStyle({ width: terminalWidth(env), terminal, verbose, colour: isColoured }),
-    };
+    const colour = (fd === 2 || format === 'table') && wantsColour(env, { noColour, terminal });
+    const style = createStyle({ width: terminalWidth(env), terminal, verbose, colour });
+    return { style, colour: colour ? 'coloured' : 'plain' };
   };
   const [out, err] = [look(1), look(2)];
-  return {
-    format,
-    quiet: words.includes('--quiet'),
-    verbose,
-    style: out.style,
-    colour: out.isColoured ? 'coloured' : 'plain',
-    errorStyle: err.style,
-    errorColour: err.isColoured ? 'coloured' : 'plain',
-  };
+  return { format, quiet: words.includes('--quiet'), verbose, ...out, errorStyle: err.style, errorColour: err.colour };
+}
+
+/** Prints the lines of a screen on stderr, such as the preview before a question. */
+export function showOnStderr(screen: (style: Style) => Iterable<string>): void {
+  const { errorStyle, errorColour } = manner();
+  for (const line of screen(errorStyle)) writeError(`${escapeLine(line, errorColour)}\n`);
 }

@@ -13,9 +13,8 @@ import {
 } from '../../engine/model/bench-record.ts';
 import { PRODUCTS } from '../../engine/products/index.ts';
 import { KV_MAX_VALUE_BYTES } from '../../engine/raft/native/kv-command.ts';
-import type { Answer } from '../frame/answer.ts';
-import { BaseCommand } from '../frame/base-command.ts';
-import { durationFlag, outputFlag, sizeFlag, textFlag, type Values } from '../flags/common.ts';
+import { type Answer, BaseCommand } from '../frame/base-command.ts';
+import { countFlag, durationFlag, outputFlag, sizeFlag, textFlag, type Values } from '../flags/common.ts';
 import { phaseLines, toolProgram } from './lab-frame.ts';
 import { createProgressDisplay } from '../frame/progress.ts';
 import { benchLines } from '../render/bench.ts';
@@ -60,16 +59,12 @@ export const loadFlags = {
     helpValue: '<n>',
     summary: 'Maximum number of concurrent requests (default 64)',
   }),
-  rate: Flags.integer({ min: 1, helpValue: '<n>', summary: 'Requests per second' }),
+  rate: countFlag(1, 'Requests per second'),
   duration: durationFlag({ summary: 'Length of a round, after its warm-up (default 5s)' }),
   runs: runsFlag(5, 'Number of rounds, each on a new cluster'),
   against: againstFlag,
   'max-p99': durationFlag({ summary: 'Exit 10 if the p99 latency is higher than this' }),
-  'min-rate': Flags.integer({
-    min: 1,
-    helpValue: '<n>',
-    summary: 'Exit 10 if there are fewer requests per second than this',
-  }),
+  'min-rate': countFlag(1, 'Exit 10 if there are fewer requests per second than this'),
   ...benchFlags,
 };
 

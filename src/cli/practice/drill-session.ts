@@ -8,7 +8,7 @@ import * as history from '../../engine/workflows/drill/history.ts';
 import type { DrillOptions } from '../../engine/workflows/drill/run.ts';
 import type { DrillSource } from '../../engine/workflows/drill/source.ts';
 import type { StagingJournal } from '../../engine/workflows/drill/staging/staging-journal.ts';
-import type { Answer } from '../frame/answer.ts';
+import type { Answer } from '../frame/base-command.ts';
 import { PartlyDoneError } from '../frame/change-command.ts';
 import { givenFlags } from '../flags/common.ts';
 import { phaseLines, toolProgram, supervisorScript } from './lab-frame.ts';

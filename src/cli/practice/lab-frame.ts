@@ -1,7 +1,7 @@
 import path from 'node:path';
 import { Flags } from '@oclif/core';
 import type { LabStatus, Order } from '../../engine/workflows/lab/orders.ts';
-import type { Answer } from '../frame/answer.ts';
+import type { Answer } from '../frame/base-command.ts';
 import { showDuration } from '../flags/measure.ts';
 import { writeError } from '../frame/output.ts';
 import { renderLab } from '../render/lab.ts';

@@ -11,14 +11,10 @@ import { StagingJournal } from '../../engine/workflows/drill/staging/staging-jou
 import { planStaging, refuseScenario, tryKey } from '../../engine/workflows/drill/staging/staging-plan.ts';
 import { startEarlier, removeDrillKeys, undoEarlier } from '../../engine/workflows/drill/staging/staging-keys.ts';
 import { claimCluster } from '../../engine/workflows/upgrade/claim.ts';
-import { consentTo } from '../frame/consent.ts';
-import { escapeLine } from '../frame/escape.ts';
-import { withCluster } from '../cluster/live-command.ts';
-import type { LiveFlagValues, OpenedCluster } from '../cluster/live-flags.ts';
-import { manner } from '../frame/output-options.ts';
-import { writeError } from '../frame/output.ts';
+import { consentTo } from '../frame/change-command.ts';
+import { withCluster, type LiveFlagValues, type OpenedCluster } from '../cluster/live-command.ts';
+import { showOnStderr } from '../frame/output-options.ts';
 import { stagingPlanScreen } from '../render/drill.ts';
-import type { Lines, Style } from '../render/style.ts';
 
 const ASK_MS = 10_000;
 const REACH_MS = 2000;
@@ -55,7 +51,7 @@ export async function onStagingCluster<T>(source: DrillSource, work: Work<T>, re
   refuseScenario(scenario);
   const journal = new StagingJournal(request.flags.history);
   request.onJournal(journal);
-  const tell = (line: string): void => show(() => [line]);
+  const tell = (line: string): void => showOnStderr(() => [line]);
   try {
     const earlier = await startEarlier(journal, hooks.start, tell);
     const { 'cluster-kind': kind = earlier?.kind, ...flags } = request.flags;
@@ -87,7 +83,7 @@ async function planAndRun<T>(
   const runId = `drill-${randomBytes(4).toString('hex')}`;
   const seed = source.file.seed ?? newSeed();
   const plan = planStaging(cluster, list, scenario, { load: source.file.load, runId, seed });
-  if (!request.isQuiet) show((style) => stagingPlanScreen(plan, hooks, endpoints, style));
+  if (!request.isQuiet) showOnStderr((style) => stagingPlanScreen(plan, hooks, endpoints, style));
   const severe = 'the drill stops members of this cluster';
   await consentTo({ execute: true, confirm: request.flags.confirm, clusterId, isLab, severe, preview: () => [] });
   await tryKey(cluster, plan.prefix);
@@ -97,7 +93,7 @@ async function planAndRun<T>(
     await claimCluster(cluster, runId);
     for (const route of await findRoutes(endpoints, cluster.kind, { list, through })) routes.push(await through(route));
     const onStop = (name: string, line: string): void => {
-      if (!request.isQuiet) show(() => [`${' '.repeat(11)}if ${name} stays down: ${line}`]);
+      if (!request.isQuiet) showOnStderr(() => [`${' '.repeat(11)}if ${name} stays down: ${line}`]);
     };
     const { command } = request;
     const staging = { cluster, routes, endpoints, list, hooks, journal, runId, plan, onStop, command };
@@ -145,9 +141,4 @@ async function findRoutes(
   const others = announced.filter((address) => !endpoints.includes(address));
   const all = [...endpoints, ...(await Promise.all([...new Set(others)].map(answers))).flat()];
   return all.map((_, at) => [...all.slice(at), ...all.slice(0, at)]);
-}
-
-function show(lines: (style: Style) => Lines | string[]): void {
-  const { errorStyle, errorColour } = manner();
-  for (const line of lines(errorStyle)) writeError(`${escapeLine(line, errorColour)}\n`);
 }

@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { Args } from '@oclif/core';
-import type { Answer } from '../frame/answer.ts';
+import type { Answer } from '../frame/base-command.ts';
 import { InspectorError, UsageError } from '../../engine/errors.ts';
 import { type RecoveryPlan, shortPlanId } from '../../engine/model/plan.ts';
 import { parsePlan } from '../../engine/workflows/recover/plan/plan-file.ts';

@@ -4,9 +4,9 @@ import { EXIT, type ExitCode, InspectorError, PartialError } from '../../engine/
 import type { ApplyReport, UndoReport, FurtherDisks } from '../../engine/model/apply-report.ts';
 import type { RecoveryPlan } from '../../engine/model/plan.ts';
 import { type OnStep, type Prepared, toRefusal, reportedStep } from '../../engine/workflows/recover/apply/run-steps.ts';
-import type { Answer } from '../frame/answer.ts';
+import type { Answer } from '../frame/base-command.ts';
 import { isLabMember, refusalFindings } from './after-apply.ts';
-import { consentTo, executeFlags } from '../frame/consent.ts';
+import { consentTo, executeFlags } from '../frame/change-command.ts';
 import { withPartialResult } from '../frame/failure.ts';
 import type { Style } from '../render/style.ts';
 import { type Command, commandText, placeholder, type ToolCommand, withFlags } from '../../engine/model/command.ts';

@@ -21,6 +21,7 @@ import {
 import { whichCluster } from '../../engine/workflows/recover/pick/lineage.ts';
 import { UNVERIFIED } from '../../engine/workflows/recover/restore/restore.ts';
 import { command, type Command, shellCommand, type ToolCommand, withFlags } from '../../engine/model/command.ts';
+import { type Evidence } from '../../engine/model/evidence.ts';
 
 const { count, text, texts, toggle } = flagsIn('WHAT YOU KNOW');
 
@@ -94,6 +95,7 @@ function known(label: string, flag: string, labels: readonly string[]): string {
 export interface SurveyedPick {
   opened: OpenedMember[];
   disks: SurveyedDisk[];
+  evidences: Evidence[];
   facts: OperatorFacts;
   outcome: PickOutcome;
 }
@@ -104,10 +106,10 @@ export interface SurveyedPick {
  */
 export async function surveyAndPick(
   words: string[],
-  flags: FactFlagValues & PlaceFlagValues,
-  options: { need: 'report' | 'records'; progress: Progress; redact: Redaction; tool: string },
+  flags: FactFlagValues & PlaceFlagValues & { redact: Redaction },
+  { need, progress, tool }: { need: 'report' | 'records'; progress: Progress; tool: string },
 ): Promise<SurveyedPick> {
-  const { need, progress, redact, tool } = options;
+  const { redact } = flags;
   const opened = await openNamed(words, flags, { progress, need, command: 'recover pick' });
   refuseUnpermitted(opened);
   const [error] = wrongPlaces(opened) ?? [];
@@ -120,15 +122,8 @@ export async function surveyAndPick(
   const disks = await surveyDisks(opened, { tool, ...(redact === 'all' ? { showKey: hashKey } : {}) });
   const evidences = disks.map((disk) => disk.evidence);
   const pairs = compareDisks(disks);
-  return {
-    opened,
-    disks,
-    facts,
-    outcome: examine(evidences, facts, {
-      pairs,
-      showKey: (key) => (redact === 'all' && !key.startsWith('sha256:') ? hashKey(key) : key),
-    }),
-  };
+  const showKey = (key: string): string => (redact === 'all' && !key.startsWith('sha256:') ? hashKey(key) : key);
+  return { opened, disks, evidences, facts, outcome: examine(evidences, facts, { pairs, showKey }) };
 }
 
 /**

@@ -1,9 +1,8 @@
 import { hasEndpoints, kubernetesLines, productFindings } from './after-apply.ts';
-import type { Answer } from '../frame/answer.ts';
+import type { Answer } from '../frame/base-command.ts';
 import { isNamedIn } from '../cluster/client-environment.ts';
 import { givenFlags } from '../flags/common.ts';
-import { withCluster } from '../cluster/live-command.ts';
-import { type LiveFlagValues, liveFlags } from '../cluster/live-flags.ts';
+import { withCluster, type LiveFlagValues, liveFlags } from '../cluster/live-command.ts';
 import { verifyLines } from '../render/apply.ts';
 import { warningLines } from '../render/screen.ts';
 import { EXIT, UsageError } from '../../engine/errors.ts';

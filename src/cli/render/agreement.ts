@@ -4,8 +4,7 @@ import type { MembershipView } from '../../engine/workflows/inspect/membership.t
 import type { Finding } from '../../engine/model/finding.ts';
 import type { CompareReport } from '../../engine/workflows/recover/pick/invariants.ts';
 import { checks, findingLines, head, mark, paragraphs, table } from './screen.ts';
-import type { Lines, Style } from './style.ts';
-import { padTo } from './text.ts';
+import { type Lines, type Style, padTo } from './style.ts';
 import { counted, listOf, nameOf, formatRange } from './words.ts';
 
 const CELL_WIDTH = 40;

@@ -4,10 +4,9 @@ import type { HostReport } from '../../engine/workflows/doctor/host/examine-host
 import type { DoctorReport } from '../../engine/workflows/doctor/cluster/examine.ts';
 import { counted } from '../../engine/report/words.ts';
 import { capitals, hang, head, steps } from './screen.ts';
-import type { Lines, Style } from './style.ts';
-import { padTo } from './text.ts';
-import { EXIT, type ExitCode } from '../../engine/errors.ts';
-import { finding, type Finding } from '../../engine/model/finding.ts';
+import { type Lines, type Style, padTo } from './style.ts';
+import { EXIT } from '../../engine/errors.ts';
+import { finding } from '../../engine/model/finding.ts';
 
 /** The screen of `doctor`: the failed checks first, then the steps that would fix them. */
 export function* doctorLines(report: DoctorReport, style: Style): Lines {
@@ -80,20 +79,19 @@ function* checkRows(checks: readonly DoctorCheck[], style: Style): Lines {
   }
 }
 
-export function checkExits(checks: readonly DoctorCheck[]): ExitCode[] {
-  return overallState(checks) === 'unverified' ? [EXIT.unverifiable] : [];
-}
-
-/** What failed as errors and what deserves a look as warnings, under the ids of the checks. */
-export function checkFindings(checks: readonly DoctorCheck[]): Finding[] {
-  return checks
-    .filter((check) => check.isUnread === true || ['wrong', 'warning'].includes(checkStatus(check)))
-    .map(({ name, ok, detail, fix = '' }) =>
-      finding(`doctor-${name}`, ok === false ? 'error' : 'warn', `${name}: ${detail}`, { fix }),
-    );
-}
-
-/** A report as `--json` prints it, without the fields of its checks that only steer the screen and the next commands. */
-export function publicReport<Report extends { readonly checks: readonly DoctorCheck[] }>(report: Report): Report {
-  return { ...report, checks: report.checks.map(({ fixCommand: _command, isUnknown: _unknown, ...check }) => check) };
+/**
+ * The data, findings and exit codes of a report. Failed checks become errors, and those that deserve a look become
+ * warnings. The data leaves out the fields of the checks that only steer the screen and the next commands.
+ */
+export function checkedAnswer<Report extends { readonly checks: readonly DoctorCheck[] }>(report: Report) {
+  const { checks } = report;
+  return {
+    data: { ...report, checks: checks.map(({ fixCommand: _command, isUnknown: _unknown, ...check }) => check) },
+    findings: checks
+      .filter((check) => check.isUnread === true || ['wrong', 'warning'].includes(checkStatus(check)))
+      .map(({ name, ok, detail, fix = '' }) =>
+        finding(`doctor-${name}`, ok === false ? 'error' : 'warn', `${name}: ${detail}`, { fix }),
+      ),
+    exits: overallState(checks) === 'unverified' ? [EXIT.unverifiable] : [],
+  };
 }

@@ -7,9 +7,8 @@ import { FACT_RULES } from '../../engine/workflows/recover/pick/check-facts.ts';
 import type { PickOutcome } from '../../engine/workflows/recover/pick/pick-outcome.ts';
 import type { Survey } from '../../engine/workflows/recover/pick/survey.ts';
 import { hang, head, type Paragraph, paragraphs, shortList, shortTable } from './screen.ts';
-import type { Lines, Style } from './style.ts';
+import { type Lines, type Style, displayWidth } from './style.ts';
 import type { Column } from './table.ts';
-import { displayWidth } from './text.ts';
 import { describeCluster, counted, healthWords, listOf, lossWords, formatPosition, formatRange } from './words.ts';
 import type { PairComparison } from '../../engine/workflows/recover/pick/divergence.ts';
 

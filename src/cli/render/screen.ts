@@ -1,9 +1,8 @@
 import { type Finding, NAMES_PLACE } from '../../engine/model/finding.ts';
 import { secondsWords } from '../../engine/report/words.ts';
 import { escapePart } from '../frame/escape.ts';
-import type { Lines, Paint, Style } from './style.ts';
+import { type Lines, type Paint, type Style, displayWidth, padTo, wrapAfter } from './style.ts';
 import { type Column, columns } from './table.ts';
-import { displayWidth, padTo, wrapAfter } from './text.ts';
 import type { ManualStep } from '../../engine/model/old-members.ts';
 
 /** Where the context begins in a head line. */

@@ -1,6 +1,6 @@
 import Table from 'cli-table3';
 import { escapePart } from '../frame/escape.ts';
-import { displayWidth, padTo } from './text.ts';
+import { displayWidth, padTo } from './style.ts';
 
 /** A column of a listing. Columns with `drop` go when the rows are too wide, the lowest number first. */
 export interface Column<Row> {

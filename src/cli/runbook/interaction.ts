@@ -3,13 +3,13 @@ import fs from 'node:fs';
 import { UsageError } from '../../engine/errors.ts';
 import type { FileStep, RunbookFile } from '../../engine/workflows/runbook/runbook-file.ts';
 import type { RunbookRun } from '../../engine/workflows/runbook/run-runbook.ts';
-import { escapeControl, escapeLine } from '../frame/escape.ts';
-import { manner } from '../frame/output-options.ts';
+import { escapeControl } from '../frame/escape.ts';
+import { showOnStderr } from '../frame/output-options.ts';
 import { isTerminal, writeError } from '../frame/output.ts';
 import { stepHead } from '../render/runbook.ts';
 import { PROGRAM } from '../../engine/model/command.ts';
 import { shellQuote } from '../../engine/model/shell-quote.ts';
-import { promptFor } from '../frame/consent.ts';
+import { promptFor } from '../frame/change-command.ts';
 
 /** What a run says while it works, on stderr: each step as it begins, and what its commands print. */
 export function createRunbookReporter(
@@ -24,9 +24,7 @@ export function createRunbookReporter(
   return {
     begun(step) {
       clear();
-      const { errorStyle, errorColour } = manner();
-      const lines = [...stepHead(step, steps.indexOf(step) + 1, steps.length, errorStyle)];
-      for (const line of ['', ...lines]) say(`${escapeLine(line, errorColour)}\n`);
+      if (!isQuiet) showOnStderr((style) => ['', ...stepHead(step, steps.indexOf(step) + 1, steps.length, style)]);
     },
     command(text) {
       clear();

@@ -17,10 +17,9 @@ import { type Blank, blank, type Runbook, blanksIn, plainIntro } from '../../eng
 import { upgradeRunbook } from '../../engine/workflows/runbook/upgrade-runbook.ts';
 import { madeAt } from '../../engine/workflows/runbook/words.ts';
 import { reachedWith } from '../recover/after-apply.ts';
-import { shortId } from '../frame/consent.ts';
-import { withCluster } from '../cluster/live-command.ts';
+import { shortId } from '../frame/change-command.ts';
+import { withCluster, type LiveFlagValues, liveFlags, type OpenedCluster } from '../cluster/live-command.ts';
 import { lastingEndpoints, lastingFlags } from '../cluster/lasting-connection.ts';
-import { type LiveFlagValues, liveFlags, type OpenedCluster } from '../cluster/live-flags.ts';
 import { resolveAddress, checkMemberId } from '../flags/member.ts';
 import { settingsFor } from '../cluster/membership-command.ts';
 import { readUpgradePlan } from '../cluster/upgrade-file.ts';

@@ -1,7 +1,5 @@
-import type { Answer } from '../../cli/frame/answer.ts';
 import { againstFlag, BenchCommand, benchFlags, membersFlag, runsFlag } from '../../cli/practice/bench-command.ts';
 import { durationFlag } from '../../cli/flags/common.ts';
-import type { BenchRecord } from '../../engine/model/bench-record.ts';
 
 export default class BenchElection extends BenchCommand {
   static override summary = 'Measure how long writes pause when the leader is killed';
@@ -17,7 +15,7 @@ member. With --against etcd, etcd uses the same election timeouts as the embedde
     ...benchFlags,
   };
 
-  protected async execute(): Promise<Answer<BenchRecord>> {
+  protected async execute() {
     const { flags } = await this.parse(BenchElection);
     const limits = { p98Ms: flags['max-p98'] ?? 300, maxMs: flags['max-gap'] ?? 1000 };
     return await this.measure({ kind: 'election', nodes: Number(flags.members), runs: flags.runs }, limits, flags);

@@ -1,7 +1,5 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
 import { BenchCommand, loadFlags, parseLoadFlags } from '../../cli/practice/bench-command.ts';
-import type { BenchRecord } from '../../engine/model/bench-record.ts';
 
 export default class BenchRead extends BenchCommand {
   static override summary = 'Measure the speed of reads';
@@ -18,7 +16,7 @@ client reads as fast as it can.`;
     ...loadFlags,
   };
 
-  protected async execute(): Promise<Answer<BenchRecord>> {
+  protected async execute() {
     const { flags } = await this.parse(BenchRead);
     const { settings, limits } = parseLoadFlags(flags);
     return await this.measure({ kind: 'read', consistency: flags.consistency, ...settings }, limits, flags);

@@ -1,7 +1,5 @@
-import type { Answer } from '../../cli/frame/answer.ts';
 import { BenchCommand, benchFlags, membersFlag, runsFlag } from '../../cli/practice/bench-command.ts';
 import { durationFlag, sizeFlag } from '../../cli/flags/common.ts';
-import type { BenchRecord } from '../../engine/model/bench-record.ts';
 
 export default class BenchSnapshot extends BenchCommand {
   static override summary = 'Measure how long it takes to save the state and trim the log';
@@ -17,7 +15,7 @@ space.`;
     ...benchFlags,
   };
 
-  protected async execute(): Promise<Answer<BenchRecord>> {
+  protected async execute() {
     const { flags } = await this.parse(BenchSnapshot);
     const settings = {
       nodes: Number(flags.members),

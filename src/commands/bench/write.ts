@@ -1,6 +1,4 @@
-import type { Answer } from '../../cli/frame/answer.ts';
 import { BenchCommand, loadFlags, parseLoadFlags } from '../../cli/practice/bench-command.ts';
-import type { BenchRecord } from '../../engine/model/bench-record.ts';
 
 /** The load and latency that the embedded engine is designed for. */
 const TARGET = { rate: 1000, p99Ms: 10 };
@@ -19,7 +17,7 @@ each client writes as fast as it can.`;
   ];
   static override flags = loadFlags;
 
-  protected async execute(): Promise<Answer<BenchRecord>> {
+  protected async execute() {
     const { flags } = await this.parse(BenchWrite);
     const isDefault = flags.clients === undefined && flags.rate === undefined;
     const { settings, limits } = parseLoadFlags(

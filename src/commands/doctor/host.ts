@@ -1,7 +1,6 @@
 import { Args, Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
-import { checkExits, checkFindings, publicReport, hostLines } from '../../cli/render/doctor.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
+import { checkedAnswer, hostLines } from '../../cli/render/doctor.ts';
 import { flagsIn, textFlag } from '../../cli/flags/common.ts';
 import { examineHost, type HostReport } from '../../engine/workflows/doctor/host/examine-host.ts';
 import { UsageError } from '../../engine/errors.ts';
@@ -53,9 +52,7 @@ directory. It always removes the file and changes nothing else. Use --no-write t
     const fixes = report.checks.flatMap(({ ok, fixCommand }) => (ok === false ? (fixCommand ?? []) : []));
     const look = report.dataDir === null || report.kind === null ? [] : [command('inspect member', [report.dataDir])];
     return {
-      data: publicReport(report),
-      findings: checkFindings(report.checks),
-      exits: checkExits(report.checks),
+      ...checkedAnswer(report),
       next: report.state === 'ill' ? fixes : look,
       screen: (style) => hostLines(report, style),
     };

@@ -1,10 +1,8 @@
-import type { Answer } from '../../cli/frame/answer.ts';
-import { ChangeCommand } from '../../cli/frame/change-command.ts';
-import { changeFlags, consentTo } from '../../cli/frame/consent.ts';
-import { checkExits, checkFindings, publicReport, doctorLines } from '../../cli/render/doctor.ts';
+import type { Answer } from '../../cli/frame/base-command.ts';
+import { ChangeCommand, changeFlags, consentTo } from '../../cli/frame/change-command.ts';
+import { checkedAnswer, doctorLines } from '../../cli/render/doctor.ts';
 import { durationFlag } from '../../cli/flags/common.ts';
-import { withCluster } from '../../cli/cluster/live-command.ts';
-import { liveFlags, type OpenedCluster } from '../../cli/cluster/live-flags.ts';
+import { withCluster, liveFlags, type OpenedCluster } from '../../cli/cluster/live-command.ts';
 import type { Lines, Style } from '../../cli/render/style.ts';
 import {
   applyCures,
@@ -60,7 +58,7 @@ not be read.`;
       const again = command('doctor', [], { ...connection, execute: true });
       const { clusterId } = found.list;
       const preview = (style: Style): Lines => doctorLines(buildReport(cluster.kind, found, false), style);
-      const request = { execute: flags.execute, confirm: flags.confirm, clusterId, isLab, severe: null, preview };
+      const request = { ...flags, clusterId, isLab, severe: null, preview };
       if ((await consentTo(request)) === 'preview' || found.cures.length === 0)
         return buildAnswer(
           buildReport(cluster.kind, found, false),
@@ -87,11 +85,5 @@ function nextCommands({ list }: Examination, kind: ClusterKind, lab: string | un
 }
 
 function buildAnswer(report: DoctorReport, next: Command[]): Answer<DoctorReport> {
-  return {
-    data: publicReport(report),
-    findings: checkFindings(report.checks),
-    exits: checkExits(report.checks),
-    next,
-    screen: (style) => doctorLines(report, style),
-  };
+  return { ...checkedAnswer(report), next, screen: (style) => doctorLines(report, style) };
 }

@@ -1,10 +1,8 @@
 import { Args, Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
-import { checkExits, checkFindings, publicReport, joinLines } from '../../cli/render/doctor.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
+import { checkedAnswer, joinLines } from '../../cli/render/doctor.ts';
 import { flagsIn } from '../../cli/flags/common.ts';
-import { withCluster } from '../../cli/cluster/live-command.ts';
-import { liveFlags } from '../../cli/cluster/live-flags.ts';
+import { withCluster, liveFlags } from '../../cli/cluster/live-command.ts';
 import { checkAddress } from '../../cli/flags/member.ts';
 import type { DoctorCheck } from '../../engine/workflows/doctor/check.ts';
 import { examineJoin, type JoinReport } from '../../engine/workflows/doctor/join/examine-join.ts';
@@ -63,9 +61,7 @@ cannot join, and 11 if an endpoint or the data directory could not be read.`;
         timeoutMs: this.globals.timeout ?? TIMEOUT_MS,
       });
       return {
-        data: publicReport(report),
-        findings: checkFindings(report.checks),
-        exits: checkExits(report.checks),
+        ...checkedAnswer(report),
         next: nextCommands(report, report.isHere ? data : null, opened.connection),
         screen: (style) => joinLines(report, style),
       };

@@ -1,6 +1,5 @@
 import { Args } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { historyFlag } from '../../cli/practice/drill-session.ts';
 import { drillComparisonScreen } from '../../cli/render/drill.ts';
 import { compareDrills, type DrillComparison, locateRecord, readRecord } from '../../engine/workflows/drill/history.ts';

@@ -1,7 +1,6 @@
 import path from 'node:path';
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { historyFlag } from '../../cli/practice/drill-session.ts';
 import { durationFlag, givenFlags, textFlag } from '../../cli/flags/common.ts';
 import { drillHistoryScreen } from '../../cli/render/drill.ts';

@@ -1,6 +1,5 @@
 import { Args, Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { ENGINES, PRACTICE_ENGINE } from '../../engine/workflows/drill/engines.ts';
 import { columns } from '../../cli/render/table.ts';
 import { command } from '../../engine/model/command.ts';
@@ -47,7 +46,7 @@ file that explains every field, or writes it to the file given with -o.`;
 
   protected async execute(): Promise<Answer<DrillInitReport>> {
     const { args, flags } = await this.parse(DrillInit);
-    const { catalogue, supportedEngines: enginesOf } = await import('../../engine/workflows/drill/scenarios/index.ts');
+    const { catalogue, supportedEngines } = await import('../../engine/workflows/drill/scenarios/index.ts');
     const { drillTemplate } = await import('../../engine/workflows/drill/source.ts');
     const scenarios = catalogue().map((scenario) => {
       const { name, topic, title, nodes, seconds, limits } = scenario;
@@ -57,7 +56,7 @@ file that explains every field, or writes it to the file given with -o.`;
         title,
         nodes,
         seconds,
-        engines: enginesOf(scenario),
+        engines: supportedEngines(scenario),
         isForStaging: scenario.stops !== undefined,
         limits: { ...limits },
       };

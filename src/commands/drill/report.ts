@@ -1,6 +1,5 @@
 import { Args, Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { historyFlag } from '../../cli/practice/drill-session.ts';
 import { drillScreen } from '../../cli/render/drill.ts';
 import { reportFormat } from '../../cli/flags/report-format.ts';

@@ -1,25 +1,17 @@
 import { Args, Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
-import { changeFlags } from '../../cli/frame/consent.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
+import { changeFlags } from '../../cli/frame/change-command.ts';
 import { DrillSession, historyFlag } from '../../cli/practice/drill-session.ts';
-import { givenFlags, textFlag } from '../../cli/flags/common.ts';
-import { liveFlags } from '../../cli/cluster/live-flags.ts';
+import { flagsIn, givenFlags, textFlag } from '../../cli/flags/common.ts';
+import { liveFlags } from '../../cli/cluster/live-command.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { command, helpCommand } from '../../engine/model/command.ts';
 import type { DrillRecord } from '../../engine/model/drill-record.ts';
 
+const { text } = flagsIn('CLUSTER');
 const hookFlags = {
-  'hook-stop': Flags.string({
-    helpGroup: 'CLUSTER',
-    helpValue: '<command>',
-    summary: 'Command that stops the member $RAFT_INSPECTOR_MEMBER',
-  }),
-  'hook-start': Flags.string({
-    helpGroup: 'CLUSTER',
-    helpValue: '<command>',
-    summary: 'Command that starts it again',
-  }),
+  'hook-stop': text('<command>', 'Command that stops the member $RAFT_INSPECTOR_MEMBER'),
+  'hook-start': text('<command>', 'Command that starts it again'),
 };
 
 export default class DrillRun extends BaseCommand<DrillRecord> {

@@ -1,6 +1,5 @@
 import { Args } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { memberLines } from '../../cli/render/members.ts';
 import { UsageError } from '../../engine/errors.ts';
@@ -34,13 +33,8 @@ on another machine. This command reads only the files themselves.`;
       exits: opened.flatMap((member) => (member.kind === 'unreadable' ? [member.error.exitCode] : [])),
       *screen(style) {
         if (evidence.length === 0) yield `${style.bad('UNREADABLE')}  no evidence file could be read`;
-        if (evidence.length === 0) yield* findingLines(findings, style);
-        else
-          yield* memberLines(
-            evidence.map((evidence) => evidence.report),
-            findings,
-            style,
-          );
+        const reports = evidence.map(({ report }) => report);
+        yield* evidence.length === 0 ? findingLines(findings, style) : memberLines(reports, findings, style);
         for (const value of evidence)
           yield style.dim(
             `  ${value.report.label}  collected ${value.collectedAt} by raft-inspector ${value.tool}, ` +

@@ -1,7 +1,6 @@
 import { Flags } from '@oclif/core';
 import { compareOpened } from '../../cli/recover/agreement.ts';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { givenFlags, placeArg, textFlag } from '../../cli/flags/common.ts';
 import { lockedExits, openNamed, placeFindings, placeFlags } from '../../cli/flags/places.ts';
 import { fsckLines } from '../../cli/render/agreement.ts';
@@ -55,6 +54,7 @@ warning when you use --fail-on warn.`;
     );
     report.notChecked.push(...unchecked, ...notChecked);
     const incomplete = [...lockedExits(opened), ...unchecked.map(() => EXIT.unverifiable)];
+    const reports = readings.map((reading) => reading.report);
     return {
       data: report,
       findings: all,
@@ -65,14 +65,7 @@ warning when you use --fail-on warn.`;
         ...(report.members.some((member) => member.fault !== null) ? [3 as const] : []),
         ...(flags['fail-on'] === 'warn' && all.some((finding) => finding.severity === 'warn') ? [3 as const] : []),
       ],
-      screen: (style) =>
-        fsckLines(
-          report,
-          all,
-          describeCluster(readings.map((reading) => reading.report)),
-          style,
-          incomplete.length > 0,
-        ),
+      screen: (style) => fsckLines(report, all, describeCluster(reports), style, incomplete.length > 0),
     };
   }
 }

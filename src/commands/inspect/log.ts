@@ -1,7 +1,6 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
-import { givenFlags, placeArg, textFlag } from '../../cli/flags/common.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
+import { countFlag, givenFlags, placeArg, textFlag } from '../../cli/flags/common.ts';
 import { oneReading, openNamed, placeFlags } from '../../cli/flags/places.ts';
 import { decodedFields, logLines, type LogRow } from '../../cli/render/log.ts';
 import { head } from '../../cli/render/screen.ts';
@@ -12,8 +11,6 @@ import type { EntryDecoder, MemberReading } from '../../engine/model/reading.ts'
 import { storeNamed } from '../../engine/products/index.ts';
 import { decoderFor } from '../../engine/workflows/inspect/decoders.ts';
 import { command } from '../../engine/model/command.ts';
-
-const counter = { min: 0 };
 
 export default class InspectLog extends BaseCommand<{ label: string; entries: Iterable<LogRow> }> {
   static override summary = 'Show the decoded entries of a log';
@@ -27,17 +24,13 @@ store, unless you add --decode. Memory use does not grow with the size of the lo
   static override args = { place: placeArg() };
   static override flags = {
     ...placeFlags,
-    'at-byte': Flags.integer({
-      ...counter,
-      helpValue: '<offset>',
-      summary: 'Show the record at this byte offset of its file',
-    }),
-    'from-index': Flags.integer({ ...counter, helpValue: '<index>', summary: 'First index to show' }),
-    'to-index': Flags.integer({ ...counter, aliases: ['to'], helpValue: '<index>', summary: 'Last index to show' }),
-    around: Flags.integer({ min: 1, helpValue: '<index>', summary: 'Show this index and the entries around it' }),
-    term: Flags.integer({ ...counter, helpValue: '<n>', summary: 'Show only entries of this term' }),
+    'at-byte': countFlag(0, 'Show the record at this byte offset of its file', '<offset>'),
+    'from-index': countFlag(0, 'First index to show', '<index>'),
+    'to-index': Flags.integer({ min: 0, aliases: ['to'], helpValue: '<index>', summary: 'Last index to show' }),
+    around: countFlag(1, 'Show this index and the entries around it', '<index>'),
+    term: countFlag(0, 'Show only entries of this term'),
     kind: Flags.string({ options: ['command', 'noop', 'conf-change'], summary: 'Show only entries of this kind' }),
-    tail: Flags.integer({ min: 1, helpValue: '<n>', summary: 'Show only the last n entries' }),
+    tail: countFlag(1, 'Show only the last n entries'),
     decode: textFlag(
       '<name or command>',
       'Decoder: etcd, consul, sider, or a program that reads an entry and prints a line of JSON',

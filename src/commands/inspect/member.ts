@@ -1,6 +1,5 @@
 import { compareOpened, findingsToShow } from '../../cli/recover/agreement.ts';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { givenFlags, placeArg } from '../../cli/flags/common.ts';
 import {
   lockedExits,
@@ -13,7 +12,6 @@ import {
 import { isFaulty, memberLines, type ShownMember } from '../../cli/render/members.ts';
 import { fitFindings } from '../../engine/workflows/inspect/fsck-member.ts';
 import { describeOpeningProcess } from '../../engine/workflows/inspect/open-in.ts';
-import type { Evidence } from '../../engine/model/evidence.ts';
 import type { OpenedMember } from '../../engine/places/open.ts';
 import { unreadableMember } from '../../engine/places/unreadable.ts';
 import { command, type Command } from '../../engine/model/command.ts';
@@ -44,7 +42,7 @@ if anything is damaged.`;
           : unreadableMember(member.label, member.path, member.error),
     );
     const fits = opened.flatMap((member) =>
-      member.kind === 'unreadable' ? [] : fitFindings(reportAndFindings(member)),
+      member.kind === 'unreadable' ? [] : fitFindings(member.kind === 'reading' ? member.reading : member.evidence),
     );
     const agreement = await compareOpened(opened, this.config.version);
     const findings = [...placeFindings(opened), ...fits, ...findingsToShow(agreement)];
@@ -64,12 +62,6 @@ if anything is damaged.`;
       screen: (style) => memberLines(members, findings, style, usedBy),
     };
   }
-}
-
-function reportAndFindings(
-  opened: Exclude<OpenedMember, { kind: 'unreadable' }>,
-): Pick<Evidence, 'report' | 'findings'> {
-  return opened.kind === 'reading' ? opened.reading : opened.evidence;
 }
 
 /** Suggests `inspect stores` if no store was recognised and the errors suggest nothing. */

@@ -1,6 +1,5 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { givenFlags, placeArg } from '../../cli/flags/common.ts';
 import { oneReading, openNamed, placeFlags } from '../../cli/flags/places.ts';
 import { describeCluster } from '../../cli/render/words.ts';

@@ -1,5 +1,4 @@
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { STORES } from '../../engine/products/index.ts';
 
 interface Stores {

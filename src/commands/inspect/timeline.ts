@@ -1,6 +1,5 @@
 import { compareOpened, findingsToShow } from '../../cli/recover/agreement.ts';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { givenFlags, placeArg } from '../../cli/flags/common.ts';
 import { openNamed, placeFindings, placeFlags } from '../../cli/flags/places.ts';
 import { describeCluster } from '../../cli/render/words.ts';
@@ -24,23 +23,9 @@ logs diverge. Membership changes and damage are marked too.`;
     const opened = await openNamed(places, flags, { depth: 'log', progress: this.progress });
     const sources = opened.flatMap((member): TimelineSource[] => {
       if (member.kind === 'unreadable') return [];
-      if (member.kind === 'reading')
-        return [
-          {
-            label: member.label,
-            report: member.reading.report,
-            configurations: member.reading.configurations,
-            reading: member.reading,
-          },
-        ];
-      return [
-        {
-          label: member.label,
-          report: member.evidence.report,
-          configurations: member.evidence.configurations,
-          runs: member.evidence.log.runs,
-        },
-      ];
+      const { report, configurations } = member.kind === 'reading' ? member.reading : member.evidence;
+      const log = member.kind === 'reading' ? { reading: member.reading } : { runs: member.evidence.log.runs };
+      return [{ label: member.label, report, configurations, ...log }];
     });
     const data = buildTimeline(sources);
     const across = findingsToShow(await compareOpened(opened, this.config.version));

@@ -1,6 +1,5 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { escapeBytes } from '../../cli/frame/escape.ts';
 import {
   KV_TIMEOUT_MS,
@@ -12,13 +11,12 @@ import {
   type ShownValue,
   valueFrom,
 } from '../../cli/flags/kv.ts';
-import { withCluster } from '../../cli/cluster/live-command.ts';
-import { liveFlags } from '../../cli/cluster/live-flags.ts';
+import { withCluster, liveFlags } from '../../cli/cluster/live-command.ts';
 import { kvWrittenLine } from '../../cli/render/cluster.ts';
 import { EXIT, UsageError } from '../../engine/errors.ts';
 import type { KvExpectation } from '../../engine/raft/native/kv-command.ts';
 import { command } from '../../engine/model/command.ts';
-import { textFlag } from '../../cli/flags/common.ts';
+import { countFlag, textFlag } from '../../cli/flags/common.ts';
 
 interface KvCasReport {
   key: string;
@@ -42,11 +40,7 @@ export default class KvCas extends BaseCommand<KvCasReport> {
   static override args = { key: keyArg, value: valueArg };
   static override flags = {
     'value-is': textFlag('<value>', 'Expect this value; - reads it from stdin, @file from a file'),
-    'revision-is': Flags.integer({
-      min: 1,
-      helpValue: '<n>',
-      summary: 'Expect that the key was last written at this revision',
-    }),
+    'revision-is': countFlag(1, 'Expect that the key was last written at this revision'),
     absent: Flags.boolean({ summary: 'Expect that the key does not exist' }),
     literal: literalFlag,
     ...liveFlags,

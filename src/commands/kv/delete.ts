@@ -1,8 +1,6 @@
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { KV_TIMEOUT_MS, keyArg, keyBytes } from '../../cli/flags/kv.ts';
-import { withCluster } from '../../cli/cluster/live-command.ts';
-import { liveFlags } from '../../cli/cluster/live-flags.ts';
+import { withCluster, liveFlags } from '../../cli/cluster/live-command.ts';
 import { kvWrittenLine } from '../../cli/render/cluster.ts';
 
 interface KvDeleteReport {

@@ -1,23 +1,18 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { escapeControl } from '../../cli/frame/escape.ts';
 import { durationFlag } from '../../cli/flags/common.ts';
-import { KV_TIMEOUT_MS, keyArg, keyBytes, jsonValue } from '../../cli/flags/kv.ts';
-import { readCluster } from '../../cli/cluster/live-command.ts';
-import { liveFlags } from '../../cli/cluster/live-flags.ts';
+import { jsonValue, keyArg, keyBytes, KV_TIMEOUT_MS, type ShownValue } from '../../cli/flags/kv.ts';
+import { readCluster, liveFlags } from '../../cli/cluster/live-command.ts';
 import { writeError } from '../../cli/frame/output.ts';
 import { kvGetLines } from '../../cli/render/cluster.ts';
 import { UsageError } from '../../engine/errors.ts';
 import type { ReadLevel } from '../../engine/raft/ports/node-api.ts';
 import { finding } from '../../engine/model/finding.ts';
 
-interface KvGetReport {
+/** `value` is null if there is no such key. */
+interface KvGetReport extends ShownValue {
   key: string;
-  /** Null: there is no such key. */
-  value: string | null;
-  /** The encoding of `value`. Null if there is no value. */
-  encoding: 'utf8' | 'base64' | null;
   /** Index of the entry that wrote it; null: there is no such key. */
   revision: number | null;
   consistency: ReadLevel['kind'];

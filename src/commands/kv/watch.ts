@@ -1,13 +1,12 @@
 import { Args, Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { withStream } from '../../cli/cluster/live-command.ts';
-import { liveFlags } from '../../cli/cluster/live-flags.ts';
+import { type Answer, StreamCommand } from '../../cli/frame/base-command.ts';
+import { withStream, liveFlags } from '../../cli/cluster/live-command.ts';
 import { writeError } from '../../cli/frame/output.ts';
 import { kvEventLine } from '../../cli/render/cluster.ts';
 import { escapeControl } from '../../cli/frame/escape.ts';
-import { StreamCommand } from '../../cli/frame/base-command.ts';
 import { jsonValue } from '../../cli/flags/kv.ts';
 import type { KvEvent } from '../../engine/raft/native/kv-query.ts';
+import { countFlag } from '../../cli/flags/common.ts';
 
 type Change = Exclude<KvEvent, { kind: 'lost' }>;
 
@@ -27,12 +26,8 @@ encoding, revision}. Exits 4 (compacted) if --from-revision is older than the hi
   };
   static override flags = {
     prefix: Flags.boolean({ summary: 'Watch all keys that begin with the given key' }),
-    'from-revision': Flags.integer({
-      min: 1,
-      helpValue: '<n>',
-      summary: 'First revision to show (default: from now on)',
-    }),
-    count: Flags.integer({ min: 1, helpValue: '<n>', summary: 'Stop after this many changes' }),
+    'from-revision': countFlag(1, 'First revision to show (default: from now on)'),
+    count: countFlag(1, 'Stop after this many changes'),
     ...liveFlags,
   };
 
@@ -42,7 +37,7 @@ encoding, revision}. Exits 4 (compacted) if --from-revision is older than the hi
     const isExact = args.key !== undefined && !flags.prefix;
     const { quiet } = this.globals;
     this.stopAtTimeout();
-    return withStream(flags, async ({ cluster }) => {
+    return withStream(flags, (cluster) => {
       const options = {
         prefix,
         fromRevision: flags['from-revision'] ?? null,
@@ -59,25 +54,21 @@ encoding, revision}. Exits 4 (compacted) if --from-revision is older than the hi
         }
       };
       return {
-        data: null,
-        screen: () => [],
-        live: {
-          mode: 'append',
-          rows: async function* () {
-            for await (const event of changes()) {
-              const { value: key, encoding: keyEncoding } = jsonValue(event.key);
-              yield {
-                type: event.kind,
-                key,
-                ...(keyEncoding === 'utf8' ? {} : { keyEncoding }),
-                ...jsonValue(event.kind === 'put' ? event.value : null),
-                revision: event.revision,
-              };
-            }
-          },
-          frames: async function* (style) {
-            for await (const event of changes()) yield [kvEventLine(event, style)];
-          },
+        mode: 'append',
+        rows: async function* () {
+          for await (const event of changes()) {
+            const { value: key, encoding: keyEncoding } = jsonValue(event.key);
+            yield {
+              type: event.kind,
+              key,
+              ...(keyEncoding === 'utf8' ? {} : { keyEncoding }),
+              ...jsonValue(event.kind === 'put' ? event.value : null),
+              revision: event.revision,
+            };
+          }
+        },
+        frames: async function* (style) {
+          for await (const event of changes()) yield [kvEventLine(event, style)];
         },
       };
     });

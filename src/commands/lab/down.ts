@@ -1,7 +1,6 @@
 import path from 'node:path';
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { labDirFlag, labFlags } from '../../cli/practice/lab-frame.ts';
 import { command } from '../../engine/model/command.ts';
 

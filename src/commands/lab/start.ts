@@ -1,6 +1,5 @@
 import { Args } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { labAnswer, labDirFlag, labFlags, orderLab } from '../../cli/practice/lab-frame.ts';
 import type { LabStatus } from '../../engine/workflows/lab/orders.ts';
 import { command } from '../../engine/model/command.ts';

@@ -1,6 +1,5 @@
 import path from 'node:path';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { hasFaults, labAnswer, labDirFlag, labFlags, orderLab } from '../../cli/practice/lab-frame.ts';
 import { EXIT } from '../../engine/errors.ts';
 import { finding } from '../../engine/model/finding.ts';

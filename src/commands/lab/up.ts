@@ -1,8 +1,7 @@
 import path from 'node:path';
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
-import { durationFlag } from '../../cli/flags/common.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
+import { countFlag, durationFlag } from '../../cli/flags/common.ts';
 import {
   LAB_LIFETIME_MS,
   labAnswer,
@@ -46,11 +45,7 @@ restarted with its data. All processes stop automatically after --lifetime.`;
     timing: Flags.option({ options: ['fast', 'calm'] as const })({
       summary: 'fast: elections take 150 to 300 ms; calm: ten times as long',
     }),
-    'snapshot-entries': Flags.integer({
-      min: 10,
-      helpValue: '<n>',
-      summary: 'Entries between two snapshots; only for a new lab',
-    }),
+    'snapshot-entries': countFlag(10, 'Entries between two snapshots; only for a new lab'),
     lifetime: durationFlag({ summary: 'Stop everything after this long (default 12h)' }),
   };
 

@@ -1,7 +1,5 @@
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
-import { readCluster } from '../../cli/cluster/live-command.ts';
-import { liveFlags } from '../../cli/cluster/live-flags.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
+import { readCluster, liveFlags } from '../../cli/cluster/live-command.ts';
 import { leaderLines } from '../../cli/render/cluster.ts';
 import { EXIT } from '../../engine/errors.ts';
 import type { LeaderView } from '../../engine/live/member-list.ts';

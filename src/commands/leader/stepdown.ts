@@ -1,9 +1,7 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { ChangeCommand } from '../../cli/frame/change-command.ts';
-import { changeFlags, consentTo, executeFlags } from '../../cli/frame/consent.ts';
-import { checkOverrides, withCluster } from '../../cli/cluster/live-command.ts';
-import { liveFlags } from '../../cli/cluster/live-flags.ts';
+import type { Answer } from '../../cli/frame/base-command.ts';
+import { ChangeCommand, changeFlags, consentTo, executeFlags } from '../../cli/frame/change-command.ts';
+import { withCluster, liveFlags } from '../../cli/cluster/live-command.ts';
 import { stepdownLines } from '../../cli/render/cluster.ts';
 import type { Style } from '../../cli/render/style.ts';
 import { RefusedError } from '../../engine/errors.ts';
@@ -56,7 +54,7 @@ no-leader.`;
 
   protected async execute(): Promise<Answer<StepdownData>> {
     const { flags } = await this.parse(LeaderStepdown);
-    const overrides = checkOverrides(this.globals.override, OVERRIDES['leader stepdown']);
+    const overrides = this.checkOverrides(OVERRIDES['leader stepdown']);
     const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
     return withCluster(flags, async ({ cluster, isLab, connection }) => {
       const list = await cluster.memberList({ timeoutMs });
@@ -84,20 +82,9 @@ no-leader.`;
       const severe = overrides.size > 0 ? `a rule is lifted: ${[...overrides].join(', ')}` : null;
       const screen = (style: Style, done: StepdownReport | null = null): string[] =>
         stepdownLines(list, cluster.kind, chosen, done, style);
-      if (target === list.leader) {
-        return {
-          data: { state: 'already', before, after: before, gapMs: 0, target, overrides: [] },
-          screen,
-        };
-      }
-      const consent = await consentTo({
-        execute: flags.execute,
-        confirm: flags.confirm,
-        clusterId: list.clusterId,
-        isLab,
-        severe,
-        preview: screen,
-      });
+      if (target === list.leader)
+        return { data: { state: 'already', before, after: before, gapMs: 0, target, overrides: [] }, screen };
+      const consent = await consentTo({ ...flags, clusterId: list.clusterId, isLab, severe, preview: screen });
       if (consent === 'preview') {
         return {
           data: { state: 'preview', before, after: null, gapMs: null, target, overrides: [...overrides] },
@@ -107,15 +94,9 @@ no-leader.`;
       }
       this.changing(command('leader show', [], connection));
       const done = await stepDown(cluster, before, target, { timeoutMs, ...REAL_CLOCK });
+      const { after, gapMs } = done;
       return {
-        data: {
-          state: 'done',
-          before: done.before,
-          after: done.after,
-          gapMs: done.gapMs,
-          target,
-          overrides: [...overrides],
-        },
+        data: { state: 'done', before: done.before, after, gapMs, target, overrides: [...overrides] },
         next: [command('member list', [], connection)],
         screen: (style) => screen(style, done),
       };

@@ -1,14 +1,8 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { addressArg, resolveAddress, checkNewMember, memberIdArg } from '../../cli/flags/member.ts';
-import {
-  type MembershipChangeReport,
-  MembershipCommand,
-  membershipFlags,
-} from '../../cli/cluster/membership-command.ts';
+import { addressArg, checkNewMember, memberIdArg, newMemberFlags, resolveAddress } from '../../cli/flags/member.ts';
+import { MembershipCommand, membershipFlags } from '../../cli/cluster/membership-command.ts';
 import { checkPeerAddress, refuseUsedDirectory } from '../../engine/workflows/membership/join-settings.ts';
 import { command } from '../../engine/model/command.ts';
-import { textFlag } from '../../cli/flags/common.ts';
 
 const TIMEOUT_MS = 60_000;
 
@@ -29,16 +23,12 @@ name-in-use, address-in-use, not-empty, too-many-learners, change-pending.`;
   ];
   static override args = { id: memberIdArg, address: addressArg };
   static override flags = {
-    data: textFlag(
-      '<dir>',
-      'Data directory of the new member, if on this machine; it must be empty or not exist (not-empty)',
-    ),
-    name: textFlag('<name>', 'Name of the new member (default: its id)'),
+    ...newMemberFlags,
     'no-wait': Flags.boolean({ summary: 'Return as soon as the change is committed, without waiting for the member' }),
     ...membershipFlags,
   };
 
-  protected async execute(): Promise<Answer<MembershipChangeReport>> {
+  protected async execute() {
     const { args, flags } = await this.parse(MemberAdd);
     const { id } = args;
     const address = await resolveAddress(id, args.address, flags.lab);
@@ -54,7 +44,6 @@ name-in-use, address-in-use, not-empty, too-many-learners, change-pending.`;
       command: command('member add', [id, address], { name: flags.name }),
       timeoutMs: this.globals.timeout ?? TIMEOUT_MS,
       awaits: id,
-      keepsJournal: false,
     });
   }
 }

@@ -1,14 +1,12 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
+import { type Answer, type LiveAnswer, StreamCommand } from '../../cli/frame/base-command.ts';
 import { FORMATS } from '../../cli/flags/common.ts';
-import { readCluster, withStream } from '../../cli/cluster/live-command.ts';
-import { liveFlags, type OpenedCluster } from '../../cli/cluster/live-flags.ts';
+import { liveFlags, readCluster, withStream } from '../../cli/cluster/live-command.ts';
 import { parseDuration } from '../../cli/flags/measure.ts';
 import { WatchMemory, memberListLines, prometheusLines } from '../../cli/render/cluster.ts';
 import { isTerminal } from '../../cli/frame/output.ts';
-import { StreamCommand } from '../../cli/frame/base-command.ts';
 import { EXIT, type ExitCode, InspectorError, UsageError } from '../../engine/errors.ts';
-import type { ClusterKind } from '../../engine/live/cluster.ts';
+import type { ClusterKind, LiveCluster } from '../../engine/live/cluster.ts';
 import { productNamed } from '../../engine/products/index.ts';
 import {
   certificateWarning,
@@ -20,12 +18,13 @@ import {
 import { unreadFindings } from '../../engine/live/unread-endpoints.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 import { command, type Command, commandText, type ConnectionFlags } from '../../engine/model/command.ts';
+import { sleep } from '../../engine/system/wait.ts';
 
 const TIMEOUT_MS = 5000;
 const WATCH_MS = 2000;
 const SHORTEST_WATCH_MS = 200;
 
-export default class MemberList extends StreamCommand<List> {
+export default class MemberList extends StreamCommand<List | null> {
   static override summary = 'Show members, leader, lag, and how many can fail';
   static override description = `A member counts as down if the leader has not heard from it for 1.5 s. Without a
 leader, it is down if it does not answer. You get a warning if the cluster cannot lose another member.
@@ -50,7 +49,7 @@ not be read.`;
     ...liveFlags,
   };
 
-  protected async execute(): Promise<Answer<List>> {
+  protected async execute(): Promise<Answer<List | null>> {
     const everyMs = this.takeInterval();
     const { flags } = await this.parse(MemberList);
     const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
@@ -61,7 +60,7 @@ not be read.`;
           'Leave out --watch: Prometheus polls by itself',
         );
       this.stopAtTimeout();
-      return withStream(flags, async (opened) => this.watching(opened, everyMs, timeoutMs));
+      return withStream(flags, (cluster) => this.watching(cluster, everyMs, timeoutMs));
     }
     return readCluster(flags, async ({ cluster, connection }) => {
       const list = await cluster.memberList({ timeoutMs });
@@ -88,15 +87,9 @@ not be read.`;
     return everyMs;
   }
 
-  private watching(
-    { cluster }: OpenedCluster,
-    everyMs: number,
-    timeoutMs: number,
-  ): Answer<List> & Required<Pick<Answer<List>, 'live'>> {
-    const exits: ExitCode[] = [];
-    const looks = async function* (
-      stopped: AbortSignal,
-    ): AsyncGenerator<{ at: Date; list: List | null; error: InspectorError | null }> {
+  private watching(cluster: LiveCluster, everyMs: number, timeoutMs: number): LiveAnswer {
+    const { stopped } = this;
+    const looks = async function* (): AsyncGenerator<{ at: Date; list: List | null; error: InspectorError | null }> {
       while (!stopped.aborted) {
         const startedAt = performance.now();
         try {
@@ -106,59 +99,40 @@ not be read.`;
           if (!(error instanceof InspectorError) || error.exitCode !== EXIT.unreachable) throw error;
           yield { at: new Date(), list: null, error };
         }
-        await pauseOr(stopped, Math.max(0, everyMs - (performance.now() - startedAt)));
+        await sleep(Math.max(0, everyMs - (performance.now() - startedAt)), stopped);
       }
     };
-    const { stopped } = this;
     const watchKeys = (): (() => void) => onKey(() => this.stop());
     return {
-      data: EMPTY,
-      exits,
-      screen: () => [],
-      live: {
-        mode: 'redraw',
-        rows: async function* () {
-          for await (const { at, list, error } of looks(stopped))
-            yield {
-              at: at.toISOString(),
-              ...(list ?? { error: { code: error?.code, message: error?.message } }),
-              findings: list === null ? [] : clusterFindings(list),
-            };
-        },
-        frames: async function* (style) {
-          const memory = new WatchMemory(everyMs);
-          const release = watchKeys();
-          try {
-            for await (const { at, list, error } of looks(stopped)) {
-              memory.add(list, at.toTimeString().slice(0, 8));
-              const head = style.dim(`every ${everyMs / 1000} s, q quits`.padEnd(60) + at.toTimeString().slice(0, 8));
-              const body =
-                list === null
-                  ? [`${style.bad('ERROR')}  ${error?.message ?? 'no member answered'}`]
-                  : memberListLines(list, cluster.kind, style, memory);
-              yield [head, ...body];
-            }
-          } finally {
-            release();
+      mode: 'redraw',
+      rows: async function* () {
+        for await (const { at, list, error } of looks())
+          yield {
+            at: at.toISOString(),
+            ...(list ?? { error: { code: error?.code, message: error?.message } }),
+            findings: list === null ? [] : clusterFindings(list),
+          };
+      },
+      frames: async function* (style) {
+        const memory = new WatchMemory(everyMs);
+        const release = watchKeys();
+        try {
+          for await (const { at, list, error } of looks()) {
+            memory.add(list, at.toTimeString().slice(0, 8));
+            const head = style.dim(`every ${everyMs / 1000} s, q quits`.padEnd(60) + at.toTimeString().slice(0, 8));
+            const body =
+              list === null
+                ? [`${style.bad('ERROR')}  ${error?.message ?? 'no member answered'}`]
+                : memberListLines(list, cluster.kind, style, memory);
+            yield [head, ...body];
           }
-        },
+        } finally {
+          release();
+        }
       },
     };
   }
 }
-
-const EMPTY: List = {
-  clusterId: '',
-  leader: null,
-  term: 0,
-  commitIndex: 0,
-  members: [],
-  pendingChange: null,
-  configurationIndex: 0,
-  removedIds: [],
-  quorum: 0,
-  failuresTolerated: 0,
-};
 
 /** The problems that a member list shows. */
 export function clusterFindings(list: List): Finding[] {
@@ -216,19 +190,6 @@ function nextAfter(list: List, kind: ClusterKind, connection: ConnectionFlags): 
   if (productNamed(kind).membership.joinsByItself) return [];
   const learner = list.members.find((member) => member.role === 'learner' && member.healthy);
   return learner === undefined ? [] : [command('member promote', [nameOf(list, learner.id)], connection)];
-}
-
-function pauseOr(stopped: AbortSignal, ms: number): Promise<void> {
-  if (stopped.aborted) return Promise.resolve();
-  return new Promise((resolve) => {
-    const end = (): void => {
-      clearTimeout(timer);
-      stopped.removeEventListener('abort', end);
-      resolve();
-    };
-    const timer = setTimeout(end, ms);
-    stopped.addEventListener('abort', end, { once: true });
-  });
 }
 
 /** Calls `quit` on q and Ctrl-C. Returns the function that releases the keyboard. */

@@ -1,10 +1,5 @@
-import type { Answer } from '../../cli/frame/answer.ts';
 import { checkMemberId, memberIdArg } from '../../cli/flags/member.ts';
-import {
-  type MembershipChangeReport,
-  MembershipCommand,
-  membershipFlags,
-} from '../../cli/cluster/membership-command.ts';
+import { MembershipCommand, membershipFlags } from '../../cli/cluster/membership-command.ts';
 import { command } from '../../engine/model/command.ts';
 
 const TIMEOUT_MS = 10_000;
@@ -24,15 +19,13 @@ already a voter.`;
   static override args = { id: memberIdArg };
   static override flags = { ...membershipFlags };
 
-  protected async execute(): Promise<Answer<MembershipChangeReport>> {
+  protected async execute() {
     const { args, flags } = await this.parse(MemberPromote);
     const { id } = args;
     return this.change(flags, {
       request: (kind) => ({ kind: 'promote', id: checkMemberId(id, kind) }),
       command: command('member promote', [id]),
       timeoutMs: this.globals.timeout ?? TIMEOUT_MS,
-      awaits: null,
-      keepsJournal: false,
     });
   }
 }

@@ -1,11 +1,6 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
 import { memberIdArg } from '../../cli/flags/member.ts';
-import {
-  type MembershipChangeReport,
-  MembershipCommand,
-  membershipFlags,
-} from '../../cli/cluster/membership-command.ts';
+import { MembershipCommand, membershipFlags } from '../../cli/cluster/membership-command.ts';
 import { RefusedError } from '../../engine/errors.ts';
 import { memberNamed, type MemberList, nameOf } from '../../engine/live/member-list.ts';
 import { givenFlags, type Values } from '../../cli/flags/common.ts';
@@ -36,15 +31,13 @@ change-pending, and member-up with --if-down.`;
   static override args = { id: memberIdArg };
   static override flags = { ...EARLIER, ...membershipFlags };
 
-  protected async execute(): Promise<Answer<MembershipChangeReport>> {
+  protected async execute() {
     const { args, flags } = await this.parse(MemberRemove);
     return this.change(flags, {
       request: () => ({ kind: 'remove', id: args.id }),
       look: (list) => asPlanned(list, args.id, flags),
       command: command('member remove', [args.id], givenFlags(EARLIER, flags)),
       timeoutMs: this.globals.timeout ?? TIMEOUT_MS,
-      awaits: null,
-      keepsJournal: false,
     });
   }
 }

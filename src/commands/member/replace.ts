@@ -1,12 +1,6 @@
 import { Args } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { addressArg, resolveAddress, checkNewMember } from '../../cli/flags/member.ts';
-import {
-  caseFlag,
-  type MembershipChangeReport,
-  MembershipCommand,
-  membershipFlags,
-} from '../../cli/cluster/membership-command.ts';
+import { addressArg, checkNewMember, newMemberFlags, resolveAddress } from '../../cli/flags/member.ts';
+import { MembershipCommand, membershipFlags } from '../../cli/cluster/membership-command.ts';
 import { checkPeerAddress, refuseUsedDirectory } from '../../engine/workflows/membership/join-settings.ts';
 import { command } from '../../engine/model/command.ts';
 import { textFlag } from '../../cli/flags/common.ts';
@@ -29,16 +23,12 @@ After an interruption (exit 8), run the same command again. It continues where i
     address: addressArg,
   };
   static override flags = {
-    data: textFlag(
-      '<dir>',
-      'Data directory of the new member, if on this machine; it must be empty or not exist (not-empty)',
-    ),
-    name: textFlag('<name>', 'Name of the new member (default: its id)'),
-    case: caseFlag,
+    ...newMemberFlags,
+    case: textFlag('<dir>', 'Directory for the journal (default: ./case-<first 8 characters of the cluster id>)'),
     ...membershipFlags,
   };
 
-  protected async execute(): Promise<Answer<MembershipChangeReport>> {
+  protected async execute() {
     const { args, flags } = await this.parse(MemberReplace);
     const id = args.new;
     const address = await resolveAddress(id, args.address, flags.lab);
@@ -54,7 +44,6 @@ After an interruption (exit 8), run the same command again. It continues where i
       }),
       command: command('member replace', [args.old, id, address], { name: flags.name, case: flags.case }),
       timeoutMs: this.globals.timeout ?? TIMEOUT_MS,
-      awaits: null,
       keepsJournal: true,
     });
   }

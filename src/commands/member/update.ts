@@ -1,10 +1,5 @@
-import type { Answer } from '../../cli/frame/answer.ts';
 import { addressArg, resolveAddress, memberIdArg } from '../../cli/flags/member.ts';
-import {
-  type MembershipChangeReport,
-  MembershipCommand,
-  membershipFlags,
-} from '../../cli/cluster/membership-command.ts';
+import { MembershipCommand, membershipFlags } from '../../cli/cluster/membership-command.ts';
 import { checkPeerAddress } from '../../engine/workflows/membership/join-settings.ts';
 import { command } from '../../engine/model/command.ts';
 
@@ -24,15 +19,13 @@ it.`;
   static override args = { id: memberIdArg, address: addressArg };
   static override flags = { ...membershipFlags };
 
-  protected async execute(): Promise<Answer<MembershipChangeReport>> {
+  protected async execute() {
     const { args, flags } = await this.parse(MemberUpdate);
     const address = await resolveAddress(args.id, args.address, flags.lab);
     return this.change(flags, {
       request: (kind) => ({ kind: 'update', id: args.id, address: checkPeerAddress(kind, address) }),
       command: command('member update', [args.id, address]),
       timeoutMs: this.globals.timeout ?? TIMEOUT_MS,
-      awaits: null,
-      keepsJournal: false,
     });
   }
 }

@@ -1,11 +1,10 @@
 import { Flags } from '@oclif/core';
 import { MACHINE_NAMES } from '../../engine/raft/native/machine-names.ts';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { UsageError } from '../../engine/errors.ts';
-import type { Finding } from '../../engine/model/finding.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { command } from '../../engine/model/command.ts';
+import { countFlag } from '../../cli/flags/common.ts';
 
 export interface NodeInitReport {
   clusterId: string;
@@ -54,11 +53,10 @@ initialMembers, in its configuration or with --generation.`;
   static override examples = ['<%= config.bin %> <%= command.id %> --config n1.yaml'];
   static override flags = {
     config: Flags.string({ required: true, helpValue: '<file>', summary: 'Configuration of the member (YAML)' }),
-    generation: Flags.integer({
-      min: 1,
-      helpValue: '<n>',
-      summary: 'Generation of the cluster to join, as shown by member list (default: from the configuration, else 1)',
-    }),
+    generation: countFlag(
+      1,
+      'Generation of the cluster to join, as shown by member list (default: from the configuration, else 1)',
+    ),
     machine: Flags.string({
       aliases: ['sm'],
       options: [...MACHINE_NAMES],
@@ -91,17 +89,8 @@ initialMembers, in its configuration or with --generation.`;
       );
     const { identity, members, ballast } = await initMember(config);
     const { clusterId, generation, memberId, name, machine } = identity;
-    const findings: Finding[] =
-      ballast === 'no-room'
-        ? [
-            finding(
-              'no-ballast',
-              'warn',
-              `no room beside ${config.dataDir} to reserve ${config.ballastBytes} bytes for emergencies`,
-              { fix: 'Free some disk space before you start the member' },
-            ),
-          ]
-        : [];
+    const noRoom = `no room beside ${config.dataDir} to reserve ${config.ballastBytes} bytes for emergencies`;
+    const fix = 'Free some disk space before you start the member';
     return {
       data: {
         clusterId,
@@ -113,7 +102,7 @@ initialMembers, in its configuration or with --generation.`;
         members: members?.map((member) => ({ ...member })) ?? null,
         ballastBytes: ballast === 'kept' ? config.ballastBytes : 0,
       },
-      findings,
+      findings: ballast === 'no-room' ? [finding('no-ballast', 'warn', noRoom, { fix })] : [],
       next: [command('node start', [], { config: flags.config })],
       *screen(style) {
         yield `${style.strong('CREATED')}  member ${memberId} of cluster ${clusterId}  ${config.dataDir}`;

@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
+import type { Answer } from '../../cli/frame/base-command.ts';
 import { ChangeCommand } from '../../cli/frame/change-command.ts';
 import { escapeControl } from '../../cli/frame/escape.ts';
 import { NO_KEY } from '../../engine/raft/native/keyring.ts';

@@ -1,6 +1,5 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { buildVersion } from '../../cli/frame/build-version.ts';
 import { isTerminal } from '../../cli/frame/output.ts';
 import { textFlag } from '../../cli/flags/common.ts';

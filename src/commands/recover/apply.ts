@@ -7,12 +7,11 @@ import {
   verifyCommand,
   severeReason,
 } from '../../cli/recover/after-apply.ts';
-import type { Answer } from '../../cli/frame/answer.ts';
+import type { Answer } from '../../cli/frame/base-command.ts';
 import { askingWorld, othersFlags } from '../../cli/recover/asking-others.ts';
 import { CaseCommand, backupFlags, caseFlags, planArg } from '../../cli/recover/case-command.ts';
-import { changeFlags } from '../../cli/frame/consent.ts';
+import { changeFlags } from '../../cli/frame/change-command.ts';
 import { type Disk, DiskChanges, locateDisks } from '../../cli/recover/disk-changes.ts';
-import { checkOverrides } from '../../cli/cluster/live-command.ts';
 import { applyLines } from '../../cli/render/apply.ts';
 import { warningLines } from '../../cli/render/screen.ts';
 import { listOf } from '../../cli/render/words.ts';
@@ -59,7 +58,7 @@ original data.`;
 
   protected async execute(): Promise<Answer<ApplyReport>> {
     const { args, flags } = await this.parse(RecoverApply);
-    const overrides = checkOverrides(this.globals.override, OVERRIDES['recover apply']);
+    const overrides = this.checkOverrides(OVERRIDES['recover apply']);
     const opened = await this.openPlan(args.plan, flags.case, flags.data);
     const { plan, caseDir, name } = opened;
     const { here, elsewhere } = locateDisks(opened, 'apply', flags.data !== undefined || flags.into !== undefined);

@@ -6,13 +6,12 @@ import {
   refusalFindings,
   severeReason,
 } from '../../cli/recover/after-apply.ts';
-import type { Answer } from '../../cli/frame/answer.ts';
+import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand, shortestPlanName, planInCase, backupFlags, caseFlags } from '../../cli/recover/case-command.ts';
 import { askingWorld, othersFlags } from '../../cli/recover/asking-others.ts';
-import { changeFlags, consentTo, executeFlags } from '../../cli/frame/consent.ts';
+import { changeFlags, consentTo, executeFlags } from '../../cli/frame/change-command.ts';
 import { factFlags, refuseWithoutSource, surveyAndPick } from '../../cli/recover/survey-pick.ts';
 import { givenFlags, placeArg } from '../../cli/flags/common.ts';
-import { checkOverrides } from '../../cli/cluster/live-command.ts';
 import { originals, placeFlags } from '../../cli/flags/places.ts';
 import { connectionFlags, readPlanChoices, planFlags } from '../../cli/recover/plan-flags.ts';
 import { applyLines } from '../../cli/render/apply.ts';
@@ -70,16 +69,12 @@ data.`;
 
   protected async execute(): Promise<Answer<BootstrapReport>> {
     const { args, flags } = await this.parse(RecoverBootstrap);
-    const lifted = checkOverrides(this.globals.override, OVERRIDES['recover bootstrap']);
+    const lifted = this.checkOverrides(OVERRIDES['recover bootstrap']);
     const places = args.place === undefined ? [] : [args.place];
     if (places.length > 0 && flags.from !== undefined)
       throw new UsageError('both a data directory and --from were given', 'Give one of them');
-    const { opened, disks, facts, outcome } = await surveyAndPick(places, flags, {
-      need: 'records',
-      progress: this.progress,
-      redact: this.globals.redact,
-      tool: this.config.version,
-    });
+    const reading = { need: 'records', progress: this.progress, tool: this.config.version } as const;
+    const { opened, disks, evidences, facts, outcome } = await surveyAndPick(places, flags, reading);
     const stated = givenFlags(factFlags, flags);
     const caseDir = caseDirectory(flags.case, outcome.clusterId, outcome.report.source ?? 'unknown');
     this.keepIn(caseDir, originals(opened));
@@ -121,14 +116,8 @@ data.`;
       ...givenFlags(RecoverBootstrap.flags, { ...flags, ...executeFlags(clusterId, !isLab) }),
     });
     if (flags.execute) refuse(prepared);
-    const consent = await consentTo({
-      execute: flags.execute,
-      confirm: flags.confirm,
-      clusterId,
-      isLab,
-      severe: severeReason(plan),
-      preview: (style) => bothScreens(plan, preview, style),
-    });
+    const screen = (style: Style) => bothScreens(plan, preview, style);
+    const consent = await consentTo({ ...flags, clusterId, isLab, severe: severeReason(plan), preview: screen });
     if (consent === 'preview') {
       return {
         data: { plan, planFile: null, apply: preview },
@@ -136,13 +125,10 @@ data.`;
         findingsDecide: false,
         exits: preview.refusals.map((refusal) => refusal.exit as ExitCode),
         next: preview.refusals.length > 0 ? [] : [again],
-        screen: (style) => bothScreens(plan, preview, style),
+        screen,
       };
     }
-    keepEvidence(
-      caseDir,
-      disks.map((disk) => disk.evidence),
-    );
+    keepEvidence(caseDir, evidences);
     const planFile = begun?.file ?? newPlanFile(caseDir);
     if (begun === null) writeNewFile(planFile, planText(plan));
     this.changing(

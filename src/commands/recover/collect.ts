@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
+import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand, caseFlags } from '../../cli/recover/case-command.ts';
 import { escapeJson, hashKey } from '../../cli/frame/escape.ts';
 import { outputFlag, placeArg } from '../../cli/flags/common.ts';
@@ -22,14 +22,7 @@ import { fileNameFor } from '../../engine/model/file-names.ts';
 import { command } from '../../engine/model/command.ts';
 
 export interface CollectReport {
-  files: {
-    label: string;
-    path: string;
-    bytes: number;
-    digest: string;
-    health: string;
-    lastEntry: { term: number; index: number };
-  }[];
+  files: ReturnType<typeof describeFile>[];
 }
 
 export default class RecoverCollect extends CaseCommand<CollectReport> {
@@ -90,15 +83,7 @@ doubt. It is not written next to the data unless you ask for that with -o.`;
     for (const { evidence, file } of files) {
       const text = evidenceText(evidence);
       writeNewFile(file, text);
-      const { label, health, lastEntry } = evidence.report;
-      data.files.push({
-        label,
-        path: file,
-        bytes: Buffer.byteLength(text),
-        digest: evidence.digest,
-        health,
-        lastEntry,
-      });
+      data.files.push(describeFile(evidence, file, text));
     }
     return {
       data,
@@ -132,14 +117,17 @@ doubt. It is not written next to the data unless you ask for that with -o.`;
     if (this.globals.json || this.globals.format !== undefined)
       throw new UsageError('-o - prints the evidence itself, which is JSON already', 'Leave --json and --format out');
     const text = evidenceText(only);
-    const { label, health, lastEntry } = only.report;
     return {
-      data: { files: [{ label, path: '-', bytes: Buffer.byteLength(text), digest: only.digest, health, lastEntry }] },
+      data: { files: [describeFile(only, '-', text)] },
       findings: only.findings,
       findingsDecide: false,
       screen: () => escapeJson(text).trimEnd().split('\n'),
     };
   }
+}
+
+function describeFile({ report: { label, health, lastEntry }, digest }: Evidence, file: string, text: string) {
+  return { label, path: file, bytes: Buffer.byteLength(text), digest, health, lastEntry };
 }
 
 function outputPath(output: string | undefined, home: string, label: string, many: number): string {

@@ -1,6 +1,5 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { givenFlags, placeArg, walDirFlag } from '../../cli/flags/common.ts';
 import { placeFlags, refuseUnpermitted } from '../../cli/flags/places.ts';
 import { compareScreen } from '../../cli/render/agreement.ts';
@@ -9,8 +8,7 @@ import { EXIT, UsageError } from '../../engine/errors.ts';
 import { openPlaces } from '../../engine/places/open.ts';
 import { isStateDamaged } from '../../engine/workflows/inspect/verdict.ts';
 import { checkAgreement, withAgreement } from '../../engine/workflows/recover/pick/agreement.ts';
-import { compareMembers } from '../../engine/workflows/recover/pick/invariants.ts';
-import type { CompareReport } from '../../engine/workflows/recover/pick/invariants.ts';
+import { compareMembers, type CompareReport } from '../../engine/workflows/recover/pick/invariants.ts';
 import { compareDisks, surveyDisks } from '../../engine/workflows/recover/pick/open-survey.ts';
 import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
 import { command } from '../../engine/model/command.ts';

@@ -1,5 +1,5 @@
 import { Args } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
+import type { Answer } from '../../cli/frame/base-command.ts';
 import { type OpenedPlan, caseFlags, PlanCommand } from '../../cli/recover/case-command.ts';
 import { planDiffScreen } from '../../cli/render/plan.ts';
 import { diffPlans, type PlanDifference } from '../../engine/workflows/recover/plan/diff.ts';

@@ -1,14 +1,13 @@
 import { Args, Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
+import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand, caseFlags } from '../../cli/recover/case-command.ts';
-import { checkOverrides } from '../../cli/cluster/live-command.ts';
 import { fenceLines } from '../../cli/render/apply.ts';
 import type { RecoveryPlan } from '../../engine/model/plan.ts';
 import { fence, type FenceReport } from '../../engine/workflows/recover/apply/fence.ts';
 import { caseDirectories, planFiles } from '../../engine/workflows/recover/case/case-files.ts';
 import { givenFlags, textFlag } from '../../cli/flags/common.ts';
 import { command } from '../../engine/model/command.ts';
-import { changeFlags } from '../../cli/frame/consent.ts';
+import { changeFlags } from '../../cli/frame/change-command.ts';
 
 export default class RecoverFence extends CaseCommand<FenceReport> {
   static override summary = 'Keep an old member from starting again';
@@ -41,7 +40,7 @@ It refuses to fence a directory that a running server is using, or the data that
   protected async execute(): Promise<Answer<FenceReport>> {
     const { args, flags } = await this.parse(RecoverFence);
     // None of its refusals can be overridden safely.
-    checkOverrides(this.globals.override, []);
+    this.checkOverrides([]);
     const plan = await this.planIfAny(flags.plan, flags.case);
     const lift = flags.lift === true;
     const again = command('recover fence', [args.dir], givenFlags(RecoverFence.flags, { ...flags, execute: true }));

@@ -1,4 +1,4 @@
-import type { Answer } from '../../cli/frame/answer.ts';
+import type { Answer } from '../../cli/frame/base-command.ts';
 import { type OpenedPlan, caseFlags, planArg, PlanCommand } from '../../cli/recover/case-command.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { counted } from '../../cli/render/words.ts';

@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
+import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand } from '../../cli/recover/case-command.ts';
 import { escapeControl, showKey } from '../../cli/frame/escape.ts';
 import {
@@ -54,12 +54,8 @@ Exits 0 if a source was found, 9 if there is none, and 10 if the loss is worse t
     const { argv, flags } = await this.parse(RecoverPick);
     const places = argv as string[];
     const { redact } = this.globals;
-    const { opened, facts, outcome } = await surveyAndPick(places, flags, {
-      need: 'report',
-      progress: this.progress,
-      redact,
-      tool: this.config.version,
-    });
+    const reading = { need: 'report', progress: this.progress, tool: this.config.version } as const;
+    const { opened, facts, outcome } = await surveyAndPick(places, flags, reading);
     // The run is recorded only if this cluster already has a case directory. Reading never creates one.
     this.keepIn(caseDirectory(undefined, outcome.clusterId, outcome.report.source ?? 'unknown'), originals(opened));
     const { report } = outcome;
@@ -76,6 +72,7 @@ Exits 0 if a source was found, 9 if there is none, and 10 if the loss is worse t
       WORSE.indexOf(report.loss.verdict) > WORSE.indexOf(flags['max-loss'] as LossVerdict)
     )
       exits.push(EXIT['objective-missed']);
+    const shown = { outcome, facts, explain: flags.explain === true, showKey: (key: string) => showKey(key, redact) };
     return {
       data: report,
       findings: outcome.findings,
@@ -93,18 +90,7 @@ Exits 0 if a source was found, 9 if there is none, and 10 if the loss is worse t
             : nextAfter(outcome, places, flags),
       exits,
       findingsDecide: false,
-      screen: (style) =>
-        wrong !== null
-          ? wrongPlaceLines(wrong, style)
-          : pickScreen(
-              {
-                outcome,
-                facts,
-                explain: flags.explain === true,
-                showKey: (key) => showKey(key, redact),
-              },
-              style,
-            ),
+      screen: (style) => (wrong !== null ? wrongPlaceLines(wrong, style) : pickScreen(shown, style)),
     };
   }
 }

@@ -1,11 +1,10 @@
 import fs from 'node:fs';
 import { resultFindings } from '../../cli/recover/after-apply.ts';
-import type { Answer } from '../../cli/frame/answer.ts';
+import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand, shortestPlanName, caseFlags } from '../../cli/recover/case-command.ts';
 import { escapeJson } from '../../cli/frame/escape.ts';
 import { factFlags, refuseWithoutSource, surveyAndPick } from '../../cli/recover/survey-pick.ts';
 import { givenFlags, outputFlag, placeArg } from '../../cli/flags/common.ts';
-import { checkOverrides } from '../../cli/cluster/live-command.ts';
 import { originals, placeFlags } from '../../cli/flags/places.ts';
 import { addressFindings, connectionFlags, readPlanChoices, planFlags } from '../../cli/recover/plan-flags.ts';
 import { warningLines } from '../../cli/render/screen.ts';
@@ -61,7 +60,7 @@ A refusal (exit 4) names its rule. You can lift certain-loss, other-source and q
   protected async execute(): Promise<Answer<RecoveryPlan>> {
     const { argv, flags } = await this.parse(RecoverPlan);
     const places = argv as string[];
-    checkOverrides(this.globals.override, OVERRIDES['recover plan']);
+    this.checkOverrides(OVERRIDES['recover plan']);
     if (flags.output !== undefined && flags.output !== '-' && fs.existsSync(flags.output))
       throw new UsageError(
         `${flags.output} exists already`,
@@ -69,12 +68,8 @@ A refusal (exit 4) names its rule. You can lift certain-loss, other-source and q
       );
     if (flags.output === '-' && (this.globals.json || this.globals.format !== undefined))
       throw new UsageError('-o - prints the plan itself, which is JSON already', 'Leave --json and --format out');
-    const { opened, disks, facts, outcome } = await surveyAndPick(places, flags, {
-      need: 'records',
-      progress: this.progress,
-      redact: this.globals.redact,
-      tool: this.config.version,
-    });
+    const reading = { need: 'records', progress: this.progress, tool: this.config.version } as const;
+    const { opened, disks, evidences, facts, outcome } = await surveyAndPick(places, flags, reading);
     const stated = givenFlags(factFlags, flags);
     const caseDir = caseDirectory(flags.case, outcome.clusterId, flags.source ?? outcome.report.source ?? 'unknown');
     const directories = originals(opened);
@@ -93,17 +88,15 @@ A refusal (exit 4) names its rule. You can lift certain-loss, other-source and q
       tool: this.config.version,
       progress: this.progress,
     });
-    if (flags.output === '-') return this.toStdout(plan);
+    if (flags.output === '-')
+      return { data: plan, findingsDecide: false, screen: () => escapeJson(planText(plan)).trimEnd().split('\n') };
     const warnings = [...resultFindings(plan), ...(await addressFindings(plan, flags)), ...(await applyFindings(plan))];
-    if (flags.output === undefined)
-      keepEvidence(
-        caseDir,
-        disks.map((disk) => disk.evidence),
-      );
+    if (flags.output === undefined) keepEvidence(caseDir, evidences);
     const file = flags.output ?? newPlanFile(caseDir);
     writeNewFile(file, planText(plan));
     // A screen says where the plan was written; for scripts the commands to type do.
-    const name = this.isForPeople() ? shortestPlanName(file, caseDir, flags.case) : { plan: file };
+    const isForPeople = !this.globals.json && ['table', 'md'].includes(this.globals.format ?? 'table');
+    const name = isForPeople ? shortestPlanName(file, caseDir, flags.case) : { plan: file };
     return {
       data: plan,
       findings: [...outcome.findings, ...warnings],
@@ -116,21 +109,6 @@ A refusal (exit 4) names its rule. You can lift certain-loss, other-source and q
         yield* warningLines(warnings, style);
         yield `  ${'Written'.padEnd(12)}${file}`;
       },
-    };
-  }
-
-  private isForPeople(): boolean {
-    return (
-      !this.globals.json &&
-      (this.globals.format === undefined || this.globals.format === 'table' || this.globals.format === 'md')
-    );
-  }
-
-  private toStdout(plan: RecoveryPlan): Answer<RecoveryPlan> {
-    return {
-      data: plan,
-      findingsDecide: false,
-      screen: () => escapeJson(planText(plan)).trimEnd().split('\n'),
     };
   }
 }

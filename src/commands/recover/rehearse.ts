@@ -1,17 +1,15 @@
 import path from 'node:path';
-import type { Answer } from '../../cli/frame/answer.ts';
+import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand, caseFlags, planArg } from '../../cli/recover/case-command.ts';
 import { escapeControl } from '../../cli/frame/escape.ts';
 import { clientEnvironment } from '../../cli/cluster/client-environment.ts';
 import { toolProgram } from '../../cli/practice/lab-frame.ts';
-import { checkOverrides } from '../../cli/cluster/live-command.ts';
 import { writeError } from '../../cli/frame/output.ts';
 import { rehearseLines } from '../../cli/render/apply.ts';
 import { EXIT } from '../../engine/errors.ts';
-import { type Finding, finding } from '../../engine/model/finding.ts';
+import { finding } from '../../engine/model/finding.ts';
 import type { RehearsalReport } from '../../engine/model/verify-report.ts';
-import { REHEARSAL_FILE } from '../../engine/workflows/recover/case/case-results.ts';
-import { keepResult } from '../../engine/workflows/recover/case/case-results.ts';
+import { keepResult, REHEARSAL_FILE } from '../../engine/workflows/recover/case/case-results.ts';
 import { rehearse } from '../../engine/workflows/rehearsal/rehearse.ts';
 import { encryptionFlags, parseKeySource } from '../../cli/flags/encryption.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
@@ -47,7 +45,7 @@ offline checks passed but no server is available to run the copy.`;
 
   protected async execute(): Promise<Answer<RehearsalReport>> {
     const { args, flags } = await this.parse(RecoverRehearse);
-    const overrides = checkOverrides(this.globals.override, OVERRIDES['recover rehearse']);
+    const overrides = this.checkOverrides(OVERRIDES['recover rehearse']);
     const { plan, caseDir, name } = await this.openPlan(args.plan, flags.case, flags.data);
     const problem = await this.beginCase(flags.data);
     const report = await rehearse(plan, {
@@ -67,17 +65,10 @@ offline checks passed but no server is available to run the copy.`;
     const why = problem ?? `${caseDir} cannot be written`;
     if (!isKept && !this.globals.quiet)
       writeError(`The result is not kept: ${escapeControl(why)}. Name a case directory with --case\n`);
-    const findings: Finding[] =
-      report.verdict === 'fail'
-        ? [
-            finding('rehearsal-failed', 'error', report.detail, {
-              fix: `Do not apply the plan. Read the failed phase above, and review the plan: ${commandText('recover show')}`,
-            }),
-          ]
-        : [];
+    const fix = `Do not apply the plan. Read the failed phase above, and review the plan: ${commandText('recover show')}`;
     return {
       data: report,
-      findings,
+      findings: report.verdict === 'fail' ? [finding('rehearsal-failed', 'error', report.detail, { fix })] : [],
       exits: report.verdict === 'unverifiable' ? [EXIT.unverifiable] : [],
       next:
         report.verdict === 'fail'

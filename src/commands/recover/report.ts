@@ -1,7 +1,7 @@
 import crypto from 'node:crypto';
 import { Flags } from '@oclif/core';
 import { pickAgain, verifyCommand } from '../../cli/recover/after-apply.ts';
-import type { Answer } from '../../cli/frame/answer.ts';
+import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand, caseFlags, planArg } from '../../cli/recover/case-command.ts';
 import { escapeControl, escapeJson } from '../../cli/frame/escape.ts';
 import { showSize } from '../../cli/flags/measure.ts';

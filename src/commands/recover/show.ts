@@ -1,4 +1,4 @@
-import type { Answer } from '../../cli/frame/answer.ts';
+import type { Answer } from '../../cli/frame/base-command.ts';
 import { type OpenedPlan, caseFlags, planArg, PlanCommand } from '../../cli/recover/case-command.ts';
 import { planScreen } from '../../cli/render/plan.ts';
 import type { RecoveryPlan } from '../../engine/model/plan.ts';

@@ -1,10 +1,10 @@
 import fs from 'node:fs';
 import { pickAgain, verifyCommand, isLabMember } from '../../cli/recover/after-apply.ts';
-import type { Answer } from '../../cli/frame/answer.ts';
+import type { Answer } from '../../cli/frame/base-command.ts';
 import { type OpenedPlan, caseFlags, planArg, PlanCommand } from '../../cli/recover/case-command.ts';
 import { answerFor, locateDisks, elsewhereLines } from '../../cli/recover/disk-changes.ts';
 import { statusLines } from '../../cli/render/apply.ts';
-import { executeFlags } from '../../cli/frame/consent.ts';
+import { executeFlags } from '../../cli/frame/change-command.ts';
 import { EXIT, UsageError } from '../../engine/errors.ts';
 import type { RecoveryStatus } from '../../engine/model/apply-report.ts';
 import {

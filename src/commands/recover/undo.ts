@@ -1,9 +1,8 @@
 import path from 'node:path';
-import type { Answer } from '../../cli/frame/answer.ts';
+import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand, type OpenedPlan, caseFlags, planArg } from '../../cli/recover/case-command.ts';
-import { changeFlags } from '../../cli/frame/consent.ts';
+import { changeFlags } from '../../cli/frame/change-command.ts';
 import { DiskChanges, type DisksOfPlan, locateDisks } from '../../cli/recover/disk-changes.ts';
-import { checkOverrides } from '../../cli/cluster/live-command.ts';
 import { undoableLines, undoLines } from '../../cli/render/apply.ts';
 import { EXIT } from '../../engine/errors.ts';
 import type { UndoReport } from '../../engine/model/apply-report.ts';
@@ -60,7 +59,7 @@ If the disk has been moved or mounted elsewhere since, give the data directory w
 
   protected async execute(): Promise<Answer<UndoReport | UndoList>> {
     const { args, flags } = await this.parse(RecoverUndo);
-    const overrides = checkOverrides(this.globals.override, OVERRIDES['recover undo']);
+    const overrides = this.checkOverrides(OVERRIDES['recover undo']);
     if (args.plan === undefined && flags.data === undefined && !flags.execute) return this.list(findCase(flags.case));
     const { plan, caseDir, given, disks: meant } = await this.asked(args.plan, flags.data, flags.case);
     const undo = args.plan === undefined && flags.data === undefined ? undoCommand(plan, { case: flags.case }) : given;

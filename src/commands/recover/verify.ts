@@ -1,7 +1,7 @@
-import type { Answer } from '../../cli/frame/answer.ts';
+import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand, caseFlags, planArg } from '../../cli/recover/case-command.ts';
 import { durationFlag, textsFlag } from '../../cli/flags/common.ts';
-import { liveFlags } from '../../cli/cluster/live-flags.ts';
+import { liveFlags } from '../../cli/cluster/live-command.ts';
 import { verifyAnswer } from '../../cli/recover/verify-answer.ts';
 import type { VerifyReport } from '../../engine/model/verify-report.ts';
 

@@ -1,8 +1,8 @@
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
+import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand, stablePlanName, caseFlags, planArg } from '../../cli/recover/case-command.ts';
 import { escapeControl } from '../../cli/frame/escape.ts';
-import { liveFlags } from '../../cli/cluster/live-flags.ts';
+import { liveFlags } from '../../cli/cluster/live-command.ts';
 import {
   type RunbookFormat,
   runbookFormat,
@@ -17,7 +17,7 @@ import { writeNewFile } from '../../engine/workflows/recover/case/case-directory
 import type { Runbook } from '../../engine/workflows/runbook/runbook.ts';
 import { command, type Command, commandText, placeholder, shellCommand } from '../../engine/model/command.ts';
 import { planCommand } from '../../engine/workflows/recover/commands.ts';
-import { outputFlag, textFlag } from '../../cli/flags/common.ts';
+import { outputFlag, textFlag, type Values } from '../../cli/flags/common.ts';
 
 export interface RunbookReport {
   /** Null for the replacement of a member, which has no plan file. */
@@ -103,7 +103,7 @@ you to start the members.`;
     };
   }
 
-  private async make(word: string | undefined, flags: Parameters<typeof runbookOfRecovery>[2] & Given): Promise<Made> {
+  private async make(word: string | undefined, flags: Values<typeof RunbookRender.flags>): Promise<Made> {
     const { replace, 'hook-start': start } = flags;
     if (replace !== undefined) {
       if (word !== undefined)
@@ -129,12 +129,4 @@ you to start the members.`;
     const runbook = await runbookOfRecovery(plan, name, flags, start);
     return { planId: plan.planId, runbook, first: planCommand('recover rehearse', name) };
   }
-}
-
-interface Given {
-  readonly replace?: string | undefined;
-  readonly by?: string | undefined;
-  readonly address?: string | undefined;
-  readonly 'hook-start'?: string | undefined;
-  readonly case?: string | undefined;
 }

@@ -1,11 +1,10 @@
 import { Args, Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { ChangeCommand } from '../../cli/frame/change-command.ts';
-import { changeFlags } from '../../cli/frame/consent.ts';
+import type { Answer } from '../../cli/frame/base-command.ts';
+import { ChangeCommand, changeFlags } from '../../cli/frame/change-command.ts';
 import { textsFlag } from '../../cli/flags/common.ts';
 import { toolProgram } from '../../cli/practice/lab-frame.ts';
 import { runbookLines } from '../../cli/render/runbook.ts';
-import { openRunbook, type OpenedRunbook } from '../../cli/runbook/file.ts';
+import { openRunbook } from '../../cli/runbook/file.ts';
 import {
   parseAnswers,
   askOperator,
@@ -58,8 +57,7 @@ recorded in the journal.`;
 
   protected async execute(): Promise<Answer<RunbookRunReport>> {
     const { args, flags } = await this.parse(RunbookRun);
-    const opened = await openRunbook(args.runbook);
-    const { file, runbook, values, missing } = opened;
+    const { file, runbook, directory, values, missing } = await openRunbook(args.runbook);
     const { steps } = runbook;
     const { answer = [], skip = [], repeat = [] } = flags;
     const answers = parseAnswers(answer, steps);
@@ -74,12 +72,18 @@ recorded in the journal.`;
         step: flags.step,
         skip: skip.filter((id) => !isOver(done, id)),
       });
+    const answerWith = (report: RunbookReport, findings: Finding[], next: Command[]): Answer<RunbookRunReport> => ({
+      data: { file: args.runbook, ...report },
+      findings,
+      next,
+      screen: (style) => runbookLines(report, steps, style, findings),
+    });
     if (!flags.execute) {
       const open = missing.map((what) =>
         finding('not-filled-in', 'warn', what, { fix: `Write it in ${args.runbook}` }),
       );
       const standing = runbookReport(runbook, events);
-      return this.answer(args.runbook, opened, standing, open, standing.next === null ? [] : [again(events)]);
+      return answerWith(standing, open, standing.next === null ? [] : [again(events)]);
     }
     if (missing.length > 0)
       throw new UsageError(
@@ -97,7 +101,7 @@ recorded in the journal.`;
         journal,
         values,
         env: { PATH: pathWith(toolProgram(this.config.root), journal.directory) },
-        directory: opened.directory,
+        directory,
         oneStep: flags.step === true,
         skip,
         repeat,
@@ -113,31 +117,15 @@ recorded in the journal.`;
     }
     const standing = runbookReport(runbook, journal.events);
     const resume = again(journal.events);
-    if (failure === null)
-      return this.answer(args.runbook, opened, standing, [], standing.next === null ? [] : [resume]);
+    if (failure === null) return answerWith(standing, [], standing.next === null ? [] : [resume]);
     const isAsking = failure instanceof DeclinedError;
     const rule = isAsking ? 'not-answered' : failure instanceof RefusedError ? failure.rule : 'step-failed';
     const next = isAsking ? withFlags(resume, { answer: `${standing.next ?? ''}=<answer>` }) : resume;
     const findings = [finding(rule, 'error', failure.message, { fix: failure.hint })];
     return {
-      ...this.answer(args.runbook, opened, standing, findings, [next]),
+      ...answerWith(standing, findings, [next]),
       findingsDecide: false,
       exits: [isAsking ? EXIT.declined : EXIT.partial],
-    };
-  }
-
-  private answer(
-    file: string,
-    { runbook }: OpenedRunbook,
-    standing: RunbookReport,
-    findings: Finding[],
-    next: Command[],
-  ): Answer<RunbookRunReport> {
-    return {
-      data: { file, ...standing },
-      findings,
-      next,
-      screen: (style) => runbookLines(standing, runbook.steps, style, findings),
     };
   }
 }

@@ -1,6 +1,5 @@
 import { Args, Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { diffScreen } from '../../cli/render/snapshots.ts';
 import { scratchRoom } from '../../engine/places/unpack-room.ts';
 import { diffSnapshots, type SnapshotDiff } from '../../engine/workflows/snapshot/diff.ts';

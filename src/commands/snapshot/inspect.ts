@@ -1,13 +1,11 @@
-import { Args } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { inspectScreen } from '../../cli/render/snapshots.ts';
 import { EXIT } from '../../engine/errors.ts';
 import { scratchRoom } from '../../engine/places/unpack-room.ts';
 import { verifyAll } from '../../engine/workflows/snapshot/verify-all.ts';
 import type { SnapshotsData } from './verify.ts';
 import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
-import { givenFlags } from '../../cli/flags/common.ts';
+import { givenFlags, snapshotArg } from '../../cli/flags/common.ts';
 import { command } from '../../engine/model/command.ts';
 
 export default class SnapshotInspect extends BaseCommand<SnapshotsData> {
@@ -19,12 +17,7 @@ the whole file and nothing else. Exits 3 if the snapshot is damaged, and 11 if i
     '<%= config.bin %> <%= command.id %> raft/snapshots/2-1212-1795167984921 --json',
   ];
   static override strict = false;
-  static override args = {
-    snapshot: Args.string({
-      required: true,
-      description: 'Snapshot file, snapshot directory or data directory',
-    }),
-  };
+  static override args = { snapshot: snapshotArg };
   static override flags = encryptionFlags;
 
   protected async execute(): Promise<Answer<SnapshotsData>> {

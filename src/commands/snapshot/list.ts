@@ -1,7 +1,6 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { givenFlags, placeArg, walDirFlag } from '../../cli/flags/common.ts';
 import { notLocal, parseHostPath } from '../../cli/flags/host-paths.ts';
 import { listScreen } from '../../cli/render/snapshots.ts';

@@ -1,10 +1,9 @@
 import path from 'node:path';
 import { Args, Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { ChangeCommand } from '../../cli/frame/change-command.ts';
+import type { Answer } from '../../cli/frame/base-command.ts';
+import { ChangeCommand, changeFlags } from '../../cli/frame/change-command.ts';
 import { refuseCredentials } from '../../cli/cluster/client-environment.ts';
 import { withPartialResult } from '../../cli/frame/failure.ts';
-import { checkOverrides } from '../../cli/cluster/live-command.ts';
 import { BUMP_SUMMARY } from '../../cli/recover/plan-flags.ts';
 import { restoreLines } from '../../cli/render/restore.ts';
 import { RefusedError } from '../../engine/errors.ts';
@@ -16,9 +15,8 @@ import {
 } from '../../engine/workflows/recover/restore/restore.ts';
 import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
-import { givenFlags, textFlag, textsFlag } from '../../cli/flags/common.ts';
+import { countFlag, givenFlags, textFlag, textsFlag } from '../../cli/flags/common.ts';
 import { command, type Command, withFlags } from '../../engine/model/command.ts';
-import { changeFlags } from '../../cli/frame/consent.ts';
 
 export default class SnapshotRestore extends ChangeCommand<RestoreReport> {
   static override summary = 'Restore a snapshot into a new data directory';
@@ -47,14 +45,14 @@ hosts.`;
     name: textFlag('<name>', "etcd: the member's name (default: default)"),
     id: textFlag('<id>', "Consul: the server's id; embedded engine: the new member's id"),
     address: textsFlag('<address>', 'Where other members reach it: host:port, or a peer URL for etcd; may be repeated'),
-    'bump-revision': Flags.integer({ min: 0, helpValue: '<n>', summary: BUMP_SUMMARY }),
+    'bump-revision': countFlag(0, BUMP_SUMMARY),
     ...encryptionFlags,
     execute: changeFlags.execute,
   };
 
   protected async execute(): Promise<Answer<RestoreReport>> {
     const { args, flags } = await this.parse(SnapshotRestore);
-    const overrides = checkOverrides(this.globals.override, OVERRIDES['snapshot restore']);
+    const overrides = this.checkOverrides(OVERRIDES['snapshot restore']);
     const addresses = flags.address ?? [];
     for (const address of addresses) refuseCredentials(address);
     const preview = command(

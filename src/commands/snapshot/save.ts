@@ -1,9 +1,7 @@
 import path from 'node:path';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { escapeControl } from '../../cli/frame/escape.ts';
-import { readCluster } from '../../cli/cluster/live-command.ts';
-import { liveFlags } from '../../cli/cluster/live-flags.ts';
+import { readCluster, liveFlags } from '../../cli/cluster/live-command.ts';
 import { showSize } from '../../cli/flags/measure.ts';
 import { CorruptDataError, UsageError } from '../../engine/errors.ts';
 import { saveStream, withTime } from '../../engine/workflows/snapshot/save.ts';

@@ -1,7 +1,6 @@
-import { Args, Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
-import { durationFlag, givenFlags, textFlag } from '../../cli/flags/common.ts';
+import { Flags } from '@oclif/core';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
+import { durationFlag, givenFlags, snapshotArg, textFlag } from '../../cli/flags/common.ts';
 import { verifyScreen } from '../../cli/render/snapshots.ts';
 import { EXIT, type ExitCode, UsageError } from '../../engine/errors.ts';
 import type { SnapshotFileReport } from '../../engine/model/snapshot-file.ts';
@@ -35,12 +34,7 @@ encryption key is missing, or if you gave --max-age and its age is not known.`;
     '<%= config.bin %> <%= command.id %> backup.snap --against /var/lib/etcd --json',
   ];
   static override strict = false;
-  static override args = {
-    snapshot: Args.string({
-      required: true,
-      description: 'Snapshot file, snapshot directory or data directory',
-    }),
-  };
+  static override args = { snapshot: snapshotArg };
   static override flags = {
     'max-age': durationFlag({ summary: 'Exit 10 when the newest good snapshot is older than this' }),
     against: textFlag('<place>', 'Also check that it has the same cluster and history as this member'),

@@ -1,9 +1,7 @@
 import { Args } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { ChangeCommand } from '../../cli/frame/change-command.ts';
-import { changeFlags } from '../../cli/frame/consent.ts';
-import { withCluster } from '../../cli/cluster/live-command.ts';
-import { liveFlags } from '../../cli/cluster/live-flags.ts';
+import type { Answer } from '../../cli/frame/base-command.ts';
+import { ChangeCommand, changeFlags } from '../../cli/frame/change-command.ts';
+import { withCluster, liveFlags } from '../../cli/cluster/live-command.ts';
 import { upgradeReportLines } from '../../cli/render/upgrade.ts';
 import { planConnection, readUpgradePlan, refuseOtherCluster } from '../../cli/cluster/upgrade-file.ts';
 import { RefusedError } from '../../engine/errors.ts';

@@ -1,11 +1,8 @@
 import { randomUUID } from 'node:crypto';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { ChangeCommand } from '../../cli/frame/change-command.ts';
-import { changeFlags, consentTo, executeFlags } from '../../cli/frame/consent.ts';
-import { withCluster } from '../../cli/cluster/live-command.ts';
-import { liveFlags } from '../../cli/cluster/live-flags.ts';
+import type { Answer } from '../../cli/frame/base-command.ts';
+import { ChangeCommand, changeFlags, consentTo, executeFlags } from '../../cli/frame/change-command.ts';
+import { withCluster, liveFlags } from '../../cli/cluster/live-command.ts';
 import { head } from '../../cli/render/screen.ts';
-import type { Style } from '../../cli/render/style.ts';
 import { versionInUse } from '../../engine/workflows/upgrade/waits.ts';
 import { command, withFlags } from '../../engine/model/command.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
@@ -52,27 +49,23 @@ old-member if a member does not support the new features.`;
           featureLevel: level === null ? null : state === 'done' ? level.supported : level.current,
           nextLevel: state === 'preview' && level !== null ? level.supported : null,
         },
-        screen: screenOf(state, text),
+        screen: (style) => head(style, state.toUpperCase(), text, cluster.kind),
       });
-      const screenOf =
-        (state: UpgradeEnableReport['state'], text: string) =>
-        (style: Style): string[] =>
-          head(style, state.toUpperCase(), text, cluster.kind);
       if (raising === undefined || level === null || level.current >= level.supported)
         return answer('already', `every member runs ${version}, with all its features`);
       const change = `feature level ${level.current} to ${level.supported}; no member can go back to an older version`;
       const { clusterId } = await cluster.memberList({ timeoutMs });
+      const severe = 'no member can go back to an older version afterwards';
+      const preview = answer('preview', change);
       const consent = await consentTo({
-        execute: flags.execute,
-        confirm: flags.confirm,
+        ...flags,
         clusterId,
         isLab,
-        severe: 'no member can go back to an older version afterwards',
-        preview: screenOf('preview', change),
+        severe,
+        preview: (style) => preview.screen(style),
       });
       const again = command('upgrade enable', [], connection);
-      if (consent === 'preview')
-        return { ...answer('preview', change), next: [withFlags(again, executeFlags(clusterId, !isLab))] };
+      if (consent === 'preview') return { ...preview, next: [withFlags(again, executeFlags(clusterId, !isLab))] };
       this.changing(again);
       await raising.raise(level.supported, { changeId: randomUUID(), timeoutMs });
       return answer('done', `every member runs ${version}, with all its features`);

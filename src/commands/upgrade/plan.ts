@@ -1,10 +1,8 @@
 import crypto from 'node:crypto';
 import { Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
-import { checkOverrides, readCluster } from '../../cli/cluster/live-command.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
+import { readCluster, liveFlags } from '../../cli/cluster/live-command.ts';
 import { lastingEndpoints, lastingFlags } from '../../cli/cluster/lasting-connection.ts';
-import { liveFlags } from '../../cli/cluster/live-flags.ts';
 import { upgradePlanLines } from '../../cli/render/upgrade.ts';
 import { writeUpgradePlan } from '../../cli/cluster/upgrade-file.ts';
 import { snapshotOfPlan } from '../../cli/cluster/upgrade-snapshot.ts';
@@ -65,7 +63,7 @@ written without it and the command exits 11.`;
 
   protected async execute(): Promise<Answer<UpgradePlanReport>> {
     const { flags } = await this.parse(UpgradePlan);
-    const overrides = [...checkOverrides(this.globals.override, OVERRIDES['upgrade plan'])];
+    const overrides = [...this.checkOverrides(OVERRIDES['upgrade plan'])];
     const asked = flags.to.replace(/^v(?=\d)/, '');
     if (!FULL_VERSION.test(asked))
       throw new UsageError(`--to "${flags.to}" is not a version`, 'Write all three numbers: 3.5.16');

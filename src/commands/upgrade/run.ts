@@ -1,12 +1,10 @@
 import { createInterface, type Interface } from 'node:readline';
 import { Args, Flags } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { ChangeCommand } from '../../cli/frame/change-command.ts';
-import { changeFlags, consentTo, promptFor } from '../../cli/frame/consent.ts';
+import type { Answer } from '../../cli/frame/base-command.ts';
+import { ChangeCommand, changeFlags, consentTo, promptFor } from '../../cli/frame/change-command.ts';
 import { escapeControl } from '../../cli/frame/escape.ts';
-import { durationFlag } from '../../cli/flags/common.ts';
-import { withCluster } from '../../cli/cluster/live-command.ts';
-import { liveFlags } from '../../cli/cluster/live-flags.ts';
+import { countFlag, durationFlag } from '../../cli/flags/common.ts';
+import { withCluster, liveFlags } from '../../cli/cluster/live-command.ts';
 import { isTerminal, writeError } from '../../cli/frame/output.ts';
 import { showDuration } from '../../cli/flags/measure.ts';
 import { upgradeReportLines } from '../../cli/render/upgrade.ts';
@@ -23,6 +21,7 @@ import { upgradeReport, type UpgradeReport } from '../../engine/workflows/upgrad
 import { watchPresence } from '../../engine/workflows/upgrade/watch-presence.ts';
 import { command, commandText, withFlags } from '../../engine/model/command.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
+import { type Style } from '../../cli/render/style.ts';
 
 const ASK_MS = 10_000;
 const SETTLE_MS = 3 * 60_000;
@@ -49,11 +48,7 @@ id.`;
   static override args = { plan: Args.string({ required: true, description: 'File that upgrade plan wrote' }) };
   static override flags = {
     step: Flags.boolean({ summary: 'Upgrade one member, then stop' }),
-    members: Flags.integer({
-      helpValue: '<n>',
-      min: 1,
-      summary: 'Stop when this many members in total are upgraded',
-    }),
+    members: countFlag(1, 'Stop when this many members in total are upgraded'),
     'restart-timeout': durationFlag({
       summary: 'How long to wait for a member to come back (default 10m, or 4h if you restart it by hand)',
     }),
@@ -75,15 +70,10 @@ id.`;
         throw new RefusedError('aborted', 'this upgrade was aborted', `Plan again: ${commandText('upgrade plan')}`);
       // Servers of Consul that left, or have just joined, have no vote for a moment: that is waited for.
       const voters = Math.max(...[list.members, plan.members].map(votersIn));
-      const consent = await consentTo({
-        execute: flags.execute,
-        confirm: flags.confirm,
-        clusterId: plan.clusterId,
-        isLab,
-        severe:
-          voters < 3 && !isOver(shown) ? `with ${counted(voters, 'voter')} every restart stops the cluster` : null,
-        preview: (style) => upgradeReportLines(shown, plan, style),
-      });
+      const severe =
+        voters < 3 && !isOver(shown) ? `with ${counted(voters, 'voter')} every restart stops the cluster` : null;
+      const preview = (style: Style) => upgradeReportLines(shown, plan, style);
+      const consent = await consentTo({ ...flags, clusterId: plan.clusterId, isLab, severe, preview });
       if (consent === 'preview') return upgradeAnswer(shown, plan, list, isOver(shown) ? [] : [again]);
 
       const journal = UpgradeJournal.open(args.plan, plan.planId);

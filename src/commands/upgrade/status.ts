@@ -1,8 +1,6 @@
 import { Args } from '@oclif/core';
-import type { Answer } from '../../cli/frame/answer.ts';
-import { BaseCommand } from '../../cli/frame/base-command.ts';
-import { withCluster } from '../../cli/cluster/live-command.ts';
-import { liveFlags } from '../../cli/cluster/live-flags.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
+import { withCluster, liveFlags } from '../../cli/cluster/live-command.ts';
 import { upgradeAnswer, planConnection, readUpgradePlan, refuseOtherCluster } from '../../cli/cluster/upgrade-file.ts';
 import { UpgradeJournal } from '../../engine/workflows/upgrade/upgrade-journal.ts';
 import { upgradeReport, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';

@@ -3,7 +3,7 @@ import http from 'node:http';
 import http2 from 'node:http2';
 import https from 'node:https';
 import net, { type AddressInfo } from 'node:net';
-import { openCluster } from '../../../src/cli/cluster/live-flags.ts';
+import { openCluster } from '../../../src/cli/cluster/live-command.ts';
 import { EtcdClient } from '../../../src/engine/products/etcd/live/etcd-client.ts';
 import { METHODS } from '../../../src/engine/products/etcd/live/methods.ts';
 import { ClusterCertificates } from '../../helpers/cluster-certificates.ts';
