@@ -190,7 +190,7 @@ export class PartialError extends InspectorError {
   readonly exitCode = EXIT.partial;
 }
 
-/** What was built or is running was checked, and is not as planned; the message says what. */
+/** A check found that the built data or the running cluster differs from the plan. The message says how. */
 export class CheckFailedError extends InspectorError {
   readonly code = 'CHECK_FAILED';
   readonly exitCode = EXIT.findings;

@@ -12,7 +12,7 @@ export interface Scope {
   readonly partition?: string | null;
 }
 
-/** Where a cluster is and who the caller is. */
+/** The endpoints of a cluster and the credentials of the caller. */
 export interface Connection {
   /** At least one `host:port` or URL. */
   readonly endpoints: readonly string[];

@@ -7,7 +7,7 @@ export interface AppliedStep {
   kind: string;
   status: 'not-started' | 'done' | 'already' | 'failed';
   durationMs: number;
-  /** What it found or did, a few words. */
+  /** A few words on what was found or done. */
   detail: string;
 }
 
@@ -18,7 +18,7 @@ export interface AppliedStep {
 export interface FurtherDisks<T> {
   /** The others that lie on this host. */
   further?: Omit<T, keyof FurtherDisks<T>>[];
-  /** Those on other hosts, each with the command to type there. */
+  /** The members on other hosts, each with the command to run there. */
   elsewhere?: { label: string; command: string }[];
 }
 
@@ -28,13 +28,13 @@ export interface ApplyReport extends FurtherDisks<ApplyReport> {
   /** `partial`: it ended before its last step; it comes with an error, and the steps tell how far it came. */
   state: 'preview' | 'applied' | 'already-applied' | 'resumed' | 'partial';
   dataDir: string;
-  /** Where the result lies: the data directory, or what `--into` named. */
+  /** The location of the result: the data directory, or the directory given with `--into`. */
   result: string;
   backup: { id: string; path: string; sha256: string } | null;
   steps: AppliedStep[];
   /** The preflight checks, all of them, with what they found. */
   checks: CheckLine[];
-  /** What stands in the way, strongest first; empty when it can be applied. `exit` is 4 or 7. */
+  /** The reasons why the plan cannot be applied, most serious first; empty if it can. `exit` is 4 or 7. */
   refusals: ApplyRefusal[];
   neededBytes: number;
   freeBytes: number | null;
@@ -58,12 +58,12 @@ export interface UndoReport extends FurtherDisks<UndoReport> {
   steps: AppliedStep[];
   checks: CheckLine[];
   refusals: ApplyRefusal[];
-  /** Where what was there before the undo was set aside; null when nothing had to be. */
+  /** The directory to which the undo moved the data that it replaced; null if nothing had to be kept. */
   setAside: string | null;
   durationMs: number;
 }
 
-/** Where a recovery stands, from its journal. */
+/** The progress of a recovery, according to its journal. */
 export interface RecoveryStatus extends FurtherDisks<RecoveryStatus> {
   planId: string;
   dataDir: string;

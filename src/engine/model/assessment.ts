@@ -16,7 +16,7 @@ export interface Assessment {
   whyNotWhole: string | null;
   /** The remedy in one sentence, or empty if none is known. */
   whatHelps: string;
-  /** What is left to do if it is the last member and cannot be started. Null if its reader has no advice. */
+  /** Advice for the case that this is the last member and cannot be started. Null if the reader has none. */
   wayOut: string | null;
   /** How it counts for the proof that no committed entry is missing. */
   standing: Standing;

@@ -6,7 +6,7 @@ export interface Load {
   readonly durationMs: number;
 }
 
-/** What is measured. `runs` are rounds; for `election` they are kills. */
+/** The settings of a benchmark. `runs` counts rounds or, for `election`, how often the leader is killed. */
 export type BenchSettings = { readonly nodes: number; readonly runs: number } & (
   | ({ readonly kind: 'write'; readonly sizeBytes: number } & Load)
   | ({ readonly kind: 'read'; readonly consistency: 'linearizable' | 'stale'; readonly sizeBytes: number } & Load)
@@ -56,7 +56,7 @@ export interface BenchMachine {
 export interface BenchLimit {
   readonly figure: Figure;
   readonly limit: number;
-  /** Where the limit comes from a baseline: what was measured then. */
+  /** The value measured in the baseline, if the limit is derived from one. */
   readonly baseline?: number;
 }
 

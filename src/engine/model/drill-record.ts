@@ -35,7 +35,7 @@ export type FollowUp = z.output<typeof followUp>;
 const laneState = z.enum(['leader', 'voter', 'learner', 'down', 'rebuilding']);
 export type LaneState = z.output<typeof laneState>;
 
-/** What happened when, in milliseconds from `zeroAt`: enough to draw the run again. */
+/** The events of a run, in milliseconds from `zeroAt`. They are enough to draw its chart again. */
 const timeline = z.object({
   /** The fault, or the run's beginning where there is none. */
   zeroAt: moment,
@@ -45,7 +45,7 @@ const timeline = z.object({
   lanes: z.array(z.object({ member: z.string(), spans: z.array(z.object({ state: laneState, ...stretch })) })),
   /** Writes per bucket of `bucketMs`. */
   bucketMs: z.number().positive(),
-  /** What `writes` counts: `requests` where clients wrote nothing; left out: writes. */
+  /** What the field `writes` counts: `requests` if the clients wrote nothing, and writes by default. */
   counts: z.enum(['writes', 'requests']).optional(),
   writes: z.array(z.object({ atMs: time, acknowledged: count, failed: count })),
   ticks: z.array(
@@ -76,7 +76,7 @@ export type DrillStep = z.output<typeof step>;
 /** The check that no member of the operator's own cluster was left down. */
 export const STARTED_AGAIN = 'every member was started again';
 
-/** What `drill run` answers and keeps: the contract's fields first, then all that a report needs. */
+/** The result that `drill run` prints and stores. The documented fields come first, then those that reports need. */
 export const drillRecordSchema = z.object({
   drillId: z.string().regex(/^\d{4}-\d{2}-\d{2}-[0-9a-f]{4,16}$/),
   scenario: z.string(),

@@ -16,7 +16,7 @@ export interface HostAdvice {
   readonly parts: readonly string[] | null;
   /** The instruction for a log in a directory of its own, if the product supports that. */
   readonly separateLog?: string;
-  /** What has to change before it starts without data, and why. */
+  /** The settings to change before the server is started without data, and why. */
   readonly join: string;
 }
 

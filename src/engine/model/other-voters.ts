@@ -4,13 +4,13 @@ import type { StoreName } from './member-report.ts';
 export interface OtherVoter {
   readonly id: string;
   readonly name: string | null;
-  /** Where its fellow members reach it, as the disk has it. */
+  /** The voter's peer addresses, as stored in the data. */
   readonly addresses: readonly string[];
-  /** Where clients reach it, where the disk has that. */
+  /** The voter's client addresses, if the data contains them. */
   readonly clientAddresses: readonly string[];
 }
 
-/** Who is to be asked whether they live, and what is known of their cluster. */
+/** The voters to probe, and what is known about their cluster. */
 export interface OthersQuestion {
   readonly store: StoreName;
   readonly product: string | null;

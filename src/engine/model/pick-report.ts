@@ -25,7 +25,7 @@ export interface Divergence {
   onlyInB: IndexRange | null;
 }
 
-/** What one side holds from where two committed histories of a cluster part. */
+/** The entries of one side, starting at the index where two committed histories of a cluster diverge. */
 export interface CommittedHistory extends IndexRange {
   /** Labels of its disks. */
   members: string[];

@@ -60,7 +60,7 @@ export type Fence = z.output<typeof fence>;
 
 const join = z.strictObject({
   member: text,
-  /** Where the other members reach it. Absent if it is unknown, and in plans of earlier versions. */
+  /** The peer address of the member. Absent if it is unknown, and in plans of earlier versions. */
   address: text.exactOptional(),
   /** One setting per line, in the syntax of the server's configuration or command line. */
   settings: texts,
@@ -101,7 +101,7 @@ const loss = z.strictObject({
   safeTo: counter,
   /** Kept entries that may or may not have been committed. */
   inDoubt: z.strictObject({ from: counter, to: counter, entries: counter }).nullable(),
-  /** What the source may lack; `to` null when there is no upper bound. */
+  /** The range of entries that the source may lack. `to` is null if there is no upper bound. */
   missing: z.strictObject({ from: counter, to: maybeCounter }).nullable(),
 });
 

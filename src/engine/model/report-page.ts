@@ -27,7 +27,7 @@ export interface TrendPoint {
 /** The verdict on a recovery whose result this tool cannot query, and that no check of the operator's has proven. */
 export const APPLIED = 'APPLIED, not verified by this tool';
 
-/** What a report shows, of a drill or of a real recovery: HTML, Markdown, JUnit and the terminal all come from it. */
+/** The content of a drill or recovery report. HTML, Markdown, JUnit and terminal output are all rendered from it. */
 export interface ReportPage {
   kind: 'drill' | 'recovery';
   verdict: 'PASS' | 'FAIL' | 'COULD NOT RUN' | 'RECOVERED' | 'NOT RECOVERED' | typeof APPLIED;

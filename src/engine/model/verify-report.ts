@@ -27,7 +27,7 @@ export interface RehearsedPhase {
 export interface RehearsalReport {
   planId: string;
   verdict: 'pass' | 'fail' | 'unverifiable';
-  /** What started the result: `embedded engine`, `etcd 3.4.23`; null where no server could, and why in `detail`. */
+  /** The server that ran on the result, such as `etcd 3.4.23`. Null if none could; `detail` then gives the reason. */
   server: string | null;
   detail: string;
   phases: RehearsedPhase[];

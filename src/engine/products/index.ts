@@ -44,7 +44,7 @@ export function findProduct({ store, product }: { store: string; product: string
 export interface Readers {
   /** The reader of the first store that recognises `path`, or null. */
   readonly detectReader: (path: string, options?: ReadOptions) => StoreReader | null;
-  /** The same for a path that must hold Raft data. @throws {UnknownStoreError} When it does not. */
+  /** Returns the reader for a path that must hold Raft data. @throws {UnknownStoreError} If it does not. */
   readonly readerFor: (path: string, shown: string, options?: ReadOptions) => StoreReader;
 }
 

@@ -1,6 +1,6 @@
 /** The description of one refusal rule. The texts are Markdown. */
 export interface Rule {
-  /** What stands in the way. */
+  /** The reason for the refusal. */
   readonly cause: string;
   /** What to do about it. */
   readonly remedy: string;

@@ -81,7 +81,7 @@ export interface VerifyOptions {
   depth?: ContentDepth;
   /** Receives every record, at depth `restore` only. */
   records?: RecordSink | undefined;
-  /** Also collect what identifies the cluster of the snapshot, which takes longer. */
+  /** Whether to also find out which cluster the snapshot came from, which takes longer. */
   readsOrigin?: boolean;
   /** Provides space for unpacking. Without it, a packed snapshot is reported as unverifiable. */
   makeRoom?: MakeRoom;

@@ -57,7 +57,7 @@ export class NodeDisk implements Disk {
     }
   }
 
-  /** Also makes the new names durable: the directories above are fsynced. */
+  /** Creates the directory, and fsyncs its parents so that the new names are durable. */
   async makeDirectory(directory: string): Promise<void> {
     const full = await this.#inside(directory);
     const firstMade = await mkdir(full, { recursive: true, mode: 0o700 });

@@ -17,7 +17,7 @@ const NO_ROWS: Table = { get: () => null, range: () => [], put: () => undefined,
 export interface View {
   /** Distinguishes views of the same query. */
   readonly name: string;
-  /** Its answer has an `index`. */
+  /** A query whose answer has an `index`. */
   readonly question: JsonObject;
   /** The prefix of those rows' keys. Use `markOfRow` for a single row. */
   readonly mark: string;

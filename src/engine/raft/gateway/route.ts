@@ -18,7 +18,7 @@ export const duration = z
     );
   });
 
-/** How fresh an answer has to be. With `index`, that of the last answer, the call waits up to `wait` for a newer one. */
+/** Read options. If `index` is the index of the previous response, the call waits up to `wait` for a change. */
 export const reading = z.object({
   stale: queryFlag.default(false),
   index: z.coerce.number().int().min(0).default(0),
@@ -34,7 +34,7 @@ export interface Incoming<Query, Body> {
   readonly query: Query;
   readonly body: Body;
   readonly caller: Caller;
-  /** Asks the service's `mayCall` about this caller. @throws {HttpError} 403, when it refuses. */
+  /** Checks with the service's `mayCall` that this caller is authorized. @throws {HttpError} 403 if it is not. */
   readonly judge: (method: CallMethod, request: Uint8Array) => void;
   readonly token: string | undefined;
   readonly traceparent: string | undefined;
@@ -45,7 +45,7 @@ export interface Incoming<Query, Body> {
 export interface Reply {
   /** Default: 200. */
   readonly status?: number;
-  /** Index of the last change of what was asked for: `X-Index`, and `X-Consul-Index` beside it. */
+  /** The index at which the resource last changed. It is sent as `X-Index` and `X-Consul-Index`. */
   readonly index?: number;
   /** Sent as JSON. A Buffer is taken to be JSON already. */
   readonly body?: unknown;
@@ -57,7 +57,7 @@ export interface LeaderContact {
   readonly agoMs: number;
 }
 
-/** One method of the gateway. `path` names its parts as `:service`; the last one may be `*key`, and takes slashes too. */
+/** A gateway route. `path` may have parameters such as `:service`, and may end in `*key`, which matches slashes too. */
 export interface Route {
   readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE';
   readonly path: string;
@@ -82,16 +82,16 @@ export function route<Query = unknown, Body = null>(
 }
 
 /** Returns the named parts of a path, or null if it does not match the pattern. Both are split at their slashes. */
-export function match(wanted: readonly string[], given: readonly string[]): Record<string, string> | null {
+export function match(pattern: readonly string[], segments: readonly string[]): Record<string, string> | null {
   const params: Record<string, string> = {};
-  for (const [at, part] of wanted.entries()) {
+  for (const [at, part] of pattern.entries()) {
     if (part.startsWith('*')) {
-      const rest = given.slice(at).join('/');
+      const rest = segments.slice(at).join('/');
       return rest === '' ? null : { ...params, [part.slice(1)]: decodeURIComponent(rest) };
     }
-    const value = given[at];
+    const value = segments[at];
     if (value === undefined || (part.startsWith(':') ? value === '' : value !== part)) return null;
     if (part.startsWith(':')) params[part.slice(1)] = decodeURIComponent(value);
   }
-  return given.length === wanted.length ? params : null;
+  return segments.length === pattern.length ? params : null;
 }

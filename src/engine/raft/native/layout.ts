@@ -6,24 +6,25 @@ export const RAFT_DIRECTORY = 'raft';
 export const SNAPSHOT_DIRECTORY = 'snapshots';
 export const STATE_DIRECTORY = 'state';
 export const LOCK_FILE = 'LOCK';
+/** Reserves space that can be freed when the disk is full. */
 export const BALLAST_FILE = 'ballast';
-/** Digest of the initial members: see node/environment.ts. Not there in members that joined, or were made by 0.1.0. */
+/** Digest of the initial members (node/environment.ts). Absent if the member joined later or was created by 0.1.0. */
 export const FOUNDERS_FILE = 'founders';
 /** Exists only when the directory must not be started again. See fence-record.ts. */
 export const FENCE_FILE = 'FENCED';
 
-/** Beside `data.mdb` of `raft`, while a member runs and after it was killed: see wal-sectors.ts. */
+/** The write-ahead file (wal-sectors.ts), next to raft/data.mdb. It exists while a member runs and after a crash. */
 export const WAL_FILE = 'wal';
 
 /**
- * Newest version of the native format as a whole; the record `format` holds it. Only encryption needs version 2, and
- * only a write-ahead file version 3.
+ * Newest version of the embedded engine's on-disk format; the record `format` holds it. Version 2 is needed only for
+ * encryption, and version 3 only for a write-ahead file.
  */
 export const FORMAT_VERSION = 3;
 
-/** Sub-databases of the environment `raft`, besides the segments of the log. */
+/** Sub-databases of the LMDB environment `raft`, besides the segments of the log. */
 export const META_DATABASE = 'meta';
-/** Holds a second copy of the tail descriptor, in another tree and therefore in other pages. */
+/** Holds a second copy of the record of where the log ends (the tail descriptor), in a separate tree and pages. */
 export const TAIL_DATABASE = 'tail';
 
 /** Keys of `meta`, ASCII. */
@@ -32,17 +33,17 @@ export const META_KEY = {
   identity: key('identity'),
   hardState: key('hard-state'),
   tail: key('tail'),
-  incarnation: key('incarnation'),
+  incarnation: key('incarnation'), // How often the member has started.
   snapshots: key('snapshots'),
-  base: key('base'),
-  /** Only where a recovery made a new lineage of the store. */
+  base: key('base'), // The position before the first entry of the log.
+  /** The most recent recoveries. Absent if the store was never recovered. */
   recoveries: key('recoveries'),
 } as const;
 
 /** The only key of `tail`. */
 export const TAIL_COPY_KEY = key('tail-copy');
 
-/** Entries of one segment of the log. */
+/** The number of entries in a log segment. */
 export const SEGMENT_ENTRIES = 65_536;
 
 const SEGMENT_NAME = /^log-(\d{16})$/;
@@ -52,7 +53,7 @@ export function segmentStart(index: LogIndex): LogIndex {
   return index - ((index - 1) % SEGMENT_ENTRIES);
 }
 
-/** Name of the sub-database that begins at `start`: 16 digits, so that names order as numbers do. */
+/** Name of the sub-database that begins at `start`: 16 digits, so that names sort numerically. */
 export function segmentName(start: LogIndex): string {
   return `log-${String(start).padStart(16, '0')}`;
 }

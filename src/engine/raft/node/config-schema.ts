@@ -108,7 +108,7 @@ const encryption = z.union(
 );
 
 const tracing = z.strictObject({
-  /** Where spans go by OTLP over HTTP. Without it, traces show in the log alone. */
+  /** The collector that receives spans by OTLP over HTTP. Without one, traces appear only in the log. */
   otlp: z
     .string()
     .refine((text) => webUrl(text) !== null, 'must be a URL without a password, like http://collector:4318/v1/traces')
@@ -135,7 +135,7 @@ export const nodeConfigSchema = z
     ]),
     dataDir: z.string().min(1),
     listen: addressSchema,
-    /** What peers and clients dial. Default: the member's address in `initialMembers`, else `listen`. */
+    /** The address that peers and clients use. Default: the member's address in `initialMembers`, else `listen`. */
     advertise: addressSchema.optional(),
     initialMembers: z.union([z.array(listedMember).min(1).max(9), statefulSet]).optional(),
     /** True: starts empty and waits until a leader adds it. */

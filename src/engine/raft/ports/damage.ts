@@ -1,8 +1,8 @@
 import { EXIT, InspectorError } from '../../errors.ts';
 
 /**
- * A member's own data is damaged, and it must not run until it is repaired or replaced. `rule` is the rule of a
- * finding.
+ * A member's own data is damaged, and it must not run until it is repaired or replaced. `rule` is the id under which
+ * `inspect fsck` reports such damage.
  */
 export class StorageDamagedError extends InspectorError {
   readonly code = 'STORAGE_DAMAGED';
@@ -29,7 +29,7 @@ export class OlderDiskError extends StorageDamagedError {
     super(
       'older-disk',
       'raft',
-      `entries that ${memberId} acknowledged to ${leader} are gone: this disk, or a copy of it, is older than that`,
+      `entries that ${memberId} acknowledged to ${leader} are gone: the disk was rolled back or restored from an older copy`,
     );
   }
 }

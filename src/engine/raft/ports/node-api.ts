@@ -82,7 +82,7 @@ export interface MemberProgress extends Member {
   /** Null where this node does not know: it is not the leader. */
   readonly matchIndex: LogIndex | null;
   readonly lastContactMs: number | null;
-  /** Its log ends before entries that it acknowledged. It does not count until it is replaced under a new id. */
+  /** Whether the member lost entries that it acknowledged. If so, it does not count until replaced under a new id. */
   readonly hasAmnesia: boolean;
   readonly state: 'probe' | 'replicate' | 'snapshot' | 'self' | 'unknown';
   readonly version: string | null;

@@ -141,7 +141,7 @@ export class MemberMetrics implements NodeObserver {
     snapshots.writeIncrement = timed(save, snapshots.writeIncrement.bind(snapshots));
   }
 
-  /** The same for the calls of clients. */
+  /** Records metrics for the calls of clients. */
   measureCalls(node: NodeApi): void {
     const failed = this.counter(
       'raft_server_proposals_failed_total',

@@ -5,7 +5,7 @@ import { resourceFromAttributes } from '@opentelemetry/resources';
 import { BasicTracerProvider, BatchSpanProcessor, type SpanExporter } from '@opentelemetry/sdk-trace-base';
 
 const EXPORT_EVERY_MS = 1000;
-/** Also how long a collector that hangs can delay the stop of a member. */
+/** This timeout also limits how long a hanging collector can delay the shutdown of a member. */
 const EXPORT_TIMEOUT_MS = 2000;
 const propagator = new W3CTraceContextPropagator();
 

@@ -26,7 +26,7 @@ export class Backlog {
     else this.marks.push({ upTo: known, sinceMs: nowMs });
   }
 
-  /** What an earlier leader announced beyond `commit` may never be committed. */
+  /** Entries beyond `commit` that an earlier leader announced may never be committed. */
   cutAt(commit: LogIndex): void {
     for (const mark of this.marks) mark.upTo = Math.min(mark.upTo, commit);
   }
@@ -43,7 +43,7 @@ const MAX_READY_BACKLOG_MS = 5000;
 export class Vitals implements NodeObserver {
   readonly backlog = new Backlog();
   private state: RaftState | null = null;
-  /** What has to be applied before the member counts as caught up after its start. */
+  /** The index that must be applied before the member counts as caught up after its start. */
   private goal: LogIndex | null = null;
 
   stepped(before: RaftState, input: Input, after: RaftState): void {
@@ -78,7 +78,7 @@ type Status = NonNullable<ReturnType<Vitals['status']>>;
 type Peer = Status['members'][number];
 type Sample = readonly [value: number, labels?: Readonly<Record<string, string>>];
 
-/** What the gauges read beside the Raft state. */
+/** The values that the gauges report in addition to the Raft state. */
 export interface MemberFacts {
   readonly version: string;
   readonly dataDir: string;

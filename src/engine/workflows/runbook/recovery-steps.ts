@@ -213,7 +213,7 @@ function startAndVerify(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] 
     text: [hints.length === 0 ? 'Start it as usual.' : hints.map((hint) => `- ${mdText(hint)}`).join('\n')],
     ...startedBy(plan.source, words),
     expect: 'it leads alone within seconds',
-    otherwise: 'stop it, keep its log, and go to the way back',
+    otherwise: 'stop it, keep its log, and go to the section Rollback',
   };
   return [
     { ...start, pieces: [start, ...waitForLeader(words)] },
@@ -229,7 +229,7 @@ function startAndVerify(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] 
       commands: verifyCommands(plan, words),
       isResumable: true,
       expect: connection === null ? `one leader, ${source} alone, a write accepted and read back` : 'VERIFIED, exit 0',
-      otherwise: 'keep traffic away, stop the server, and go to the way back',
+      otherwise: 'keep traffic away, stop the server, and go to the section Rollback',
       gate: 'Is it verified, with a check of your own data? Who looked?',
     },
   ];

@@ -21,7 +21,7 @@ export interface RunbookRun {
   readonly skip: readonly string[];
   /** Steps to run again although they were interrupted at an unknown point. */
   readonly repeat: readonly string[];
-  /** Who answers, for the journal. */
+  /** The operator who answers the questions, as recorded in the journal. */
   readonly by: string;
   /** Asks the operator. Returns null if there is no terminal. */
   readonly ask: (step: FileStep, question: string) => Promise<string | null>;

@@ -11,7 +11,7 @@ export const WITH_CATCH_UP = '2h';
 /** What the commands of a runbook need in order to reach and change a running cluster. */
 export interface LiveWords {
   connection: ConnectionFlags;
-  /** What `--confirm` takes. */
+  /** The value for `--confirm`. */
   confirm: string;
   /** A timestamp in file names, so that the files of an earlier runbook are not mistaken for this one's. */
   made: string;

@@ -31,12 +31,12 @@ export const decodeJsonEntry: EntryDecoder = (entry) => {
     const text = (name: string): string | null => (typeof command[name] === 'string' ? command[name] : null);
     if (Array.isArray(command['expired'])) return plain('expire', `${command['expired'].length} leases`);
     const op = text('op');
-    if (op === null) throw new SyntaxError('no op');
+    if (op === null) throw new SyntaxError('the "op" field is missing');
     const key = ['job', 'key', 'id', 'check', 'prefix'].map(text).find((name) => name !== null) ?? null;
-    const of = ['service', 'runner', 'status'].flatMap((name) => text(name) ?? []).join(' ');
+    const detail = ['service', 'runner', 'status'].flatMap((name) => text(name) ?? []).join(' ');
     const value = command['value'] ?? command['payload'] ?? command['result'];
     const bytes = value === undefined || whyNotStorable(value) !== null ? null : Buffer.from(JSON.stringify(value));
-    return { op, key, valueBytes: bytes?.length ?? null, detail: of, ...(bytes === null ? {} : { value: bytes }) };
+    return { op, key, valueBytes: bytes?.length ?? null, detail: detail, ...(bytes === null ? {} : { value: bytes }) };
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
     return { ...plain('undecodable', error.message), undecodable: true };

@@ -63,7 +63,7 @@ export function movedEntry(value: Uint8Array, moves: Moves): Uint8Array {
   return data === null ? value : withLogData(value, log, data);
 }
 
-/** The same for raft-wal's own encoding. */
+/** Changes the server addresses in an entry that has raft-wal's own encoding. */
 export function movedBinaryEntry(payload: Uint8Array, moves: Moves): Uint8Array {
   const log = decodeBinaryLog(payload);
   if (typeof log === 'string') return payload;

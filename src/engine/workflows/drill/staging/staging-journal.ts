@@ -10,7 +10,7 @@ import { type RunEvent, RunJournal } from '../../steps/run-journal.ts';
 
 /** A member as it is passed to the operator's commands in their environment. */
 export interface HookedMember {
-  /** As `member list` shows it. */
+  /** The member's name, as `member list` shows it. */
   readonly name: string;
   readonly id: string;
 }

@@ -237,7 +237,7 @@ export async function removeKeys(
   });
 }
 
-/** Only for calls that are safe to repeat. */
+/** Retries a call. Use it only for calls that are safe to repeat. */
 async function withRetries<T>(call: () => Promise<T>): Promise<T> {
   for (let attempt = 1; ; attempt += 1) {
     try {

@@ -53,8 +53,9 @@ export interface VerifiedBackup {
 
 /**
  * Whether the backup may hold a hard link instead of a copy. That is safe only if no server can write to the file once
- * the swap has begun: a single file is swapped atomically, and a directory is protected by the start blocker. With
- * several files, an interrupted run leaves old ones in use, and a server would write into the backup.
+ * the swap has begun: a single file is swapped atomically, and a directory is protected by the file that keeps the
+ * server from starting. With several files, an interrupted run leaves old ones in use, and a server would write into
+ * the backup.
  */
 export function mayLink(plan: Pick<RecoveryPlan, 'changes' | 'swap'>, file: string): boolean {
   return (
@@ -64,8 +65,8 @@ export function mayLink(plan: Pick<RecoveryPlan, 'changes' | 'swap'>, file: stri
 }
 
 /**
- * Copies the data directory into `place`. Each file is named by its digest and read back, and the manifest is written
- * last. Complete copies from an interrupted run are kept.
+ * Copies the data directory into the backup directory `place`. Each file is named by its digest and read back, and the
+ * manifest is written last. Complete copies from an interrupted run are kept.
  * @throws {PartialError} If a copy differs from the plan, because the source changed or the disk is failing.
  */
 export async function makeBackup(
@@ -83,7 +84,7 @@ export async function makeBackup(
     if (file === undefined) throw sourceChangedError(path.join(dataDir, below), 'appeared while the backup was made');
     if (file !== null) {
       const kept = path.join(place, file.sha256);
-      await keepFile(path.join(dataDir, below), kept, mayLink(plan, below) ? 'link' : 'copy', ops);
+      await backUpFile(path.join(dataDir, below), kept, mayLink(plan, below) ? 'link' : 'copy', ops);
       progress?.((bytes += file.bytes), total, 'backup');
     }
     entries.push(toBackupEntry(below, dataDir, ops, file));
@@ -112,9 +113,10 @@ export async function verifyBackup(
   if (bytes === null) throw broken('the backup has no manifest');
   const sha256 = crypto.createHash('sha256').update(bytes).digest('hex');
   if (backup?.manifest != null && sha256 !== backup.manifest)
-    throw broken('the manifest of the backup is not the one that the journal names');
+    throw broken('the manifest does not match the digest in the journal');
   const manifest = parseManifest(bytes);
-  if (manifest === null || manifest.planId !== planId) throw broken('this is not the manifest of that backup');
+  if (manifest === null || manifest.planId !== planId)
+    throw broken('the manifest is invalid or belongs to another plan');
   for (const sum of new Set(manifest.entries.flatMap((entry) => entry.sha256 ?? []))) {
     const kept = path.join(place, sum);
     if (ops.facts(kept)?.kind !== 'file') throw broken(`file ${sum} is missing in the backup`);
@@ -140,13 +142,13 @@ export function readBackupSource(place: string, ops: FileOps): string | null {
 export async function restoreFrom(job: RecoveryJob, backup: VerifiedBackup, scope: readonly string[]): Promise<void> {
   const { staging, ops } = job;
   const { entries } = backup.manifest;
-  // This includes their parent directories.
-  const isMeant = (file: string): boolean =>
+  // Matches the paths in `scope` and their parent directories.
+  const isInScope = (file: string): boolean =>
     scope.some((named) => isInside(`/${file}`, `/${named}`) || isInside(`/${named}`, `/${file}`));
   removeStaging(job);
   ops.makeDirectory(staging, 0o700);
   for (const { path: below, kind, sha256 } of entries) {
-    if (below === '' || !isMeant(below)) continue;
+    if (below === '' || !isInScope(below)) continue;
     const to = path.join(staging, below);
     makeDirectories(ops, kind === 'directory' ? to : path.dirname(to), 0o700);
     if (sha256 !== null) await copyVerified(path.join(backup.path, sha256), to, sha256, ops);
@@ -171,18 +173,18 @@ export function restoreMetadata(root: string, entries: readonly BackupEntry[], o
 }
 
 /** The name of `kept` is the digest of its content. */
-async function keepFile(file: string, kept: string, how: 'copy' | 'link', ops: FileOps): Promise<void> {
+async function backUpFile(file: string, kept: string, how: 'copy' | 'link', ops: FileOps): Promise<void> {
   const isComplete = async (place: string): Promise<boolean> =>
     (await hashFile(place, ops)).sha256 === path.basename(kept);
   const isKept = ops.facts(kept)?.kind === 'file';
   // Two files can have the same content. If one of them stays in use, both need a copy instead of a link.
   const isShared = isKept && ops.facts(kept)?.inode === ops.facts(file)?.inode;
   if (isKept && !(isShared && how === 'copy') && (await isComplete(kept))) return;
-  const aside = `${kept}.part`;
-  removeTree(ops, aside);
-  if (how === 'copy' || !tryLink(file, aside, ops)) await copyFile(file, aside, ops);
-  if (!(await isComplete(aside))) throw sourceChangedError(file, 'changed while it was copied');
-  ops.rename(aside, kept);
+  const tempPath = `${kept}.part`;
+  removeTree(ops, tempPath);
+  if (how === 'copy' || !tryLink(file, tempPath, ops)) await copyFile(file, tempPath, ops);
+  if (!(await isComplete(tempPath))) throw sourceChangedError(file, 'changed while it was copied');
+  ops.rename(tempPath, kept);
 }
 
 function toBackupEntry(below: string, root: string, ops: FileOps, file: TreeFile | null = null): BackupEntry {

@@ -23,7 +23,7 @@ export function refuseInsideData(readers: Readers, caseDir: string, directories:
     throw new UsageError(`${caseDir} is a member's data directory, not a case directory`, hint);
 }
 
-/** The same check for a file named with `-o`. @throws {UsageError} */
+/** Refuses an output file (`-o`) inside a data directory. @throws {UsageError} */
 export function refuseFileInsideData(file: string, directories: readonly string[]): void {
   const data = directoryHolding(file, directories);
   if (data !== undefined)

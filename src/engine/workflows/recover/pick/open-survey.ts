@@ -10,7 +10,7 @@ import { decoderFor } from '../../inspect/decoders.ts';
 export interface SurveyedDisk {
   evidence: Evidence;
   reading: MemberReading | null;
-  /** Where the files are; null without a reading. */
+  /** The location of the files; null if the member was not read. */
   place: PlaceFiles | null;
 }
 
