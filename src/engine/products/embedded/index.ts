@@ -1,31 +1,93 @@
 import type { Product, ProductFamily, Store } from '../product.ts';
-import { client } from './client.ts';
 import { membership } from './membership.ts';
-import { drill, server } from './server-driver.ts';
-import { upgrade } from './upgrade.ts';
-import { health } from './health.ts';
 import { productRecovery, storeRecovery } from './recovery.ts';
 import { host } from './host.ts';
-import { snapshots } from './snapshot-formats.ts';
-import { reading, traits } from './store.ts';
+import { openWayBack, refuseDowngrade } from '../../live/upgrade-rules.ts';
 
 const store: Store = {
   name: 'native',
-  traits,
-  reading,
-  snapshots,
+  traits: {
+    hasRevisions: false, // its revision is that of the newest live key, so it falls when that key is deleted
+    alwaysSavesCommitIndex: false,
+    hasEntryTimes: true,
+    hasChainedChecksums: true,
+    hasEntriesInFileOrder: false,
+    hasHexIds: false,
+    lowersUuidsIn: [],
+    appliesMembershipOnAppend: false,
+    hasExactSnapshotMembers: true,
+    canChangeAddresses: false,
+    firstSharedIndex: () => 1,
+    isStateUnread: ({ state }) => state !== null && state.keys === null,
+    lastResort: 'snapshot-file',
+  },
+  reading: {
+    title: 'raft-inspector members: raft/ and state/ (LMDB environments), snapshots/',
+    logTitle: 'native',
+    looksFor: [
+      'raft/data.mdb with our format record',
+      'snapshots/ and state/ beside it',
+      'data.mdb of a raft/ directory alone',
+    ],
+    mainFiles: [/^raft\/data\.mdb$/],
+    findingEffects: {},
+    loadReader: async () => (await import('./disk/reader.ts')).nativeReader,
+    loadDecoders: async () => (await import('./disk/kv-commands.ts')).nativeDecoders,
+  },
+  snapshots: {
+    formats: { native: { product: 'native', isKeptByServer: true } },
+    schedule: () => ({ kept: 2, entries: 8192 }),
+    timeInName: () => null,
+    loadReader: async () => (await import('./snapshot.ts')).nativeSnapshotReader,
+  },
   recovery: storeRecovery,
 };
 
 const product: Product = {
   name: 'native',
   title: 'the embedded engine',
-  client,
+  client: {
+    localEndpoint: null,
+    variables: {},
+    endpointForms: [],
+    usesPeerAddress: true,
+    needsMutualTls: true,
+    token: 'renewable',
+    // This kind is assumed when no other is detected.
+    detect: () => Promise.resolve(null),
+    loadAskVoters: async () => (await import('./live/others.ts')).askNativeVoters,
+  },
   membership,
-  upgrade,
-  health,
-  server,
-  drill,
+  upgrade: {
+    stableMs: 1500,
+    stopsAfterHandover: false,
+    snapshotFormat: 'native',
+    judgeStep: refuseDowngrade,
+    wayBack: ({ from }) => openWayBack(`open: install ${from} again and restart, at any time`),
+    checkCluster: null,
+  },
+  health: {
+    waitsForEveryEndpoint: false,
+    parseVitals: null,
+    privilegedUser: null,
+    versionQuery: null,
+    certificateNamesHost: false,
+    addsMemberWhileOneIsDown: true,
+    joinsNewerCluster: true,
+    singleLearner: null,
+  },
+  server: {
+    binaryVariable: null,
+    prepareRehearsal: async (copy) => (await import('./server.ts')).prepareRehearsal(copy),
+    // Drills run on the practice cluster, which can also inject faults into links, disks and clocks.
+    openDrill: null,
+    openBench: async (tool) => (await import('./bench.ts')).openBench(tool),
+  },
+  drill: {
+    // With fast timing, the scenario's own limit applies.
+    electionMs: { fast: 0, calm: 5000 },
+    writesKeys: true,
+  },
   recovery: productRecovery,
   connect: async (connection) => (await import('./live/native-cluster.ts')).openNativeCluster(connection),
 };

@@ -1,31 +1,95 @@
 import type { Product, ProductFamily, Store } from '../product.ts';
-import { client } from './client.ts';
 import { membership } from './membership.ts';
-import { drill, server } from './server-driver.ts';
 import { upgrade } from './upgrade.ts';
 import { health } from './health.ts';
 import { productRecovery, storeRecovery } from './recovery.ts';
 import { host } from './host.ts';
-import { snapshots } from './snapshot-formats.ts';
-import { reading, traits } from './store.ts';
 
 const store: Store = {
   name: 'etcd',
-  traits,
-  reading,
-  snapshots,
+  traits: {
+    hasRevisions: true,
+    alwaysSavesCommitIndex: true,
+    hasEntryTimes: false,
+    hasChainedChecksums: false,
+    hasEntriesInFileOrder: true,
+    hasHexIds: true,
+    lowersUuidsIn: [],
+    appliesMembershipOnAppend: false,
+    hasExactSnapshotMembers: false,
+    canChangeAddresses: false,
+    firstSharedIndex: () => 1,
+    isStateUnread: ({ state }) => state !== null && state.hash === null,
+    lastResort: 'state-file',
+  },
+  reading: {
+    title: 'etcd 3.3 to 3.6: write-ahead log, .snap files, db (bbolt)',
+    logTitle: 'etcd WAL',
+    looksFor: ['member/wal/*.wal', 'member/snap/db', 'wal/*.wal beside data/member/snap', '<seq>-<index>.wal', 'db'],
+    mainFiles: [/(?:^|\/)snap\/db$/],
+    findingEffects: {
+      'wal-end-missing': { whyNotCounted: 'its newest log segment is full, and the next one is missing' },
+      'db-page-bad': { isStateLost: true },
+      'db-unreadable': { isStateLost: true },
+      'wal-repaired': { whyNotCounted: 'etcd cut intact entries off its log' },
+    },
+    loadReader: async () => (await import('./disk/reader.ts')).etcdReader,
+    async loadDecoders() {
+      const { decodeEtcdEntry } = await import('./disk/requests.ts');
+      return { byName: { etcd: decodeEtcdEntry }, forMember: () => decodeEtcdEntry };
+    },
+  },
+  snapshots: {
+    formats: {
+      'etcd-db': { product: 'etcd', isKeptByServer: false },
+      'etcd-snap': { product: 'etcd', isKeptByServer: true },
+    },
+    // etcd 3.6 lowered the default of --snapshot-count. The value that a server was started with is not in its data.
+    schedule(software) {
+      const [major = 0, minor = 0] = (software?.version ?? '').split('.').map(Number);
+      return { kept: 2, entries: major > 3 || (major === 3 && minor >= 6) ? 10_000 : 100_000 };
+    },
+    timeInName: () => null,
+    loadReader: async () => (await import('./snapshot/reader.ts')).etcdSnapshotReader,
+  },
   recovery: storeRecovery,
 };
 
 const product: Product = {
   name: 'etcd',
   title: 'etcd',
-  client,
+  client: {
+    localEndpoint: '127.0.0.1:2379',
+    variables: {
+      endpoints: ['ETCDCTL_ENDPOINTS'],
+      cacert: 'ETCDCTL_CACERT',
+      cert: 'ETCDCTL_CERT',
+      key: 'ETCDCTL_KEY',
+      user: 'ETCDCTL_USER',
+      password: 'ETCDCTL_PASSWORD',
+      discovery: 'ETCDCTL_DISCOVERY_SRV',
+    },
+    endpointForms: ['unix-socket'],
+    usesPeerAddress: false,
+    needsMutualTls: false,
+    token: 'none',
+    detect: async (connection) => (await import('./live/detect.ts')).detectOverGrpc(connection),
+    loadAskVoters: async () => (await import('./live/others.ts')).askEtcdVoters,
+  },
   membership,
   upgrade,
   health,
-  server,
-  drill,
+  server: {
+    binaryVariable: 'ETCD_BINARY',
+    prepareRehearsal: async (copy) => (await import('./rehearsal.ts')).prepareRehearsal(copy),
+    openDrill: async () => (await import('./drill.ts')).openDrill(),
+    openBench: async () => (await import('./bench.ts')).openBench(),
+  },
+  drill: {
+    // etcd waits for a second or more before it starts an election.
+    electionMs: { fast: 5000, calm: 5000 },
+    writesKeys: true,
+  },
   recovery: productRecovery,
   connect: async (connection) => (await import('./live/etcd-cluster.ts')).openEtcdCluster(connection),
 };

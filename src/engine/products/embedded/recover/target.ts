@@ -7,6 +7,7 @@ import { nativeReader } from '../disk/reader.ts';
 import { buildNative } from './build.ts';
 import { draftNative } from './draft.ts';
 import { readParameters } from './parameters.ts';
+import { type LogPosition } from '../../../raft/core/types.ts';
 
 export const nativeTarget: RecoveryTarget = {
   serves: () => true,
@@ -23,17 +24,14 @@ function checkNative(directory: string, outcome: PlannedOutcome, raw: Readonly<R
   const { startable, lastEntry, hardState } = report;
   const lineage = ({ clusterId, generation }: typeof report | PlannedOutcome): string =>
     `${clusterId ?? '?'}, generation ${generation ?? '?'}`;
+  const position = ({ term, index }: LogPosition): string => `${term}/${index}`;
   const intact = 'every record, the chain of hashes and the snapshots hold';
   const lines = [
     checkLine('can be started', startable.ok, startable.ok ? intact : startable.reason),
     compareLine('lineage', lineage(report), lineage(outcome)),
     compareLine('member', report.memberId ?? '?', outcome.memberId ?? '?'),
     compareLine('voters', report.confState?.voters.join(' ') ?? '?', outcome.voters.join(' ')),
-    compareLine(
-      'last entry',
-      `${lastEntry.term}/${lastEntry.index}`,
-      `${outcome.lastEntry.term}/${outcome.lastEntry.index}`,
-    ),
+    compareLine('last entry', position(lastEntry), position(outcome.lastEntry)),
     compareLine('commit index', String(hardState.commitIndex), String(outcome.commitIndex)),
     compareLine(
       'term',

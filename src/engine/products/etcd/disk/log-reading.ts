@@ -1,7 +1,7 @@
 import type { Progress, EntryRange, LogRecord } from '../../../model/reading.ts';
 import type { FileSource } from '../../../system/file-source.ts';
 import type { EtcdDb } from './db/index.ts';
-import { EntryHeader } from './entry-header.ts';
+import { EntryHeader } from './wal-frame.ts';
 import { LogSurvey, filePosition } from './log-survey.ts';
 import { makesRevision } from './member-writes.ts';
 import { walkWal, type WalEnds } from './wal-scan.ts';

@@ -1,7 +1,7 @@
 import type { LogIndex, LogPosition, Term } from '../../../raft/core/types.ts';
 import { type DamageReport, emptyLog, type LogReport, type TermRun } from '../../../model/member-report.ts';
 import { ProtobufError } from '../../../formats/protobuf.ts';
-import { EntryHeader } from './entry-header.ts';
+import { EntryHeader, RECORD, SERVER_MAX_RECORD_BYTES, type WalFrameReader } from './wal-frame.ts';
 import { makesRevision, readMemberWrite, type MemberWrite } from './member-writes.ts';
 import {
   decodeConfChange,
@@ -11,7 +11,6 @@ import {
   type StoredConfChange,
   type StoredHardState,
 } from './raft-messages.ts';
-import { RECORD, SERVER_MAX_RECORD_BYTES, type WalFrameReader } from './wal-frame.ts';
 import { type WalDamage, type WalEvent, walDamage } from './wal-scan.ts';
 import type { WalSegment } from './wal-segments.ts';
 

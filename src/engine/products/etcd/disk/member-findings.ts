@@ -1,9 +1,8 @@
 import type { MemberId } from '../../../raft/core/types.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { EtcdDb } from './db/index.ts';
-import type { MemberParts } from './member-parts.ts';
+import { type MemberParts, minorVersion } from './member-parts.ts';
 import { followMembership, type Membership, type MembershipSources } from './membership.ts';
-import { minorVersion } from './rolled-back.ts';
 
 /**
  * Compares the members according to raft and the v2 store with the `members` bucket of the db. Before 3.6 the bucket is

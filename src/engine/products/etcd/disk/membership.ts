@@ -4,8 +4,7 @@ import type { LoggedConfChange, LoggedMemberWrite } from './log-survey.ts';
 import { type StoredConfChange, type StoreMember, blankMember } from './raft-messages.ts';
 import type { SnapFile } from './snap-file.ts';
 import type { EtcdDb } from './db/index.ts';
-import type { MemberParts } from './member-parts.ts';
-import { minorVersion } from './rolled-back.ts';
+import { type MemberParts, minorVersion } from './member-parts.ts';
 
 /** The highest `--max-learners` that is tried. Each value costs one walk over the logged changes. */
 const MAX_LEARNERS = 8;

@@ -6,7 +6,7 @@ import { memberReport } from '../../../disk/member-report.ts';
 import { heldLock } from '../../../system/proc.ts';
 import type { Backend } from './backend.ts';
 import { type EtcdDb, membersByRole } from './db/index.ts';
-import type { MemberParts } from './member-parts.ts';
+import { type MemberParts, mayBeOutdated } from './member-parts.ts';
 import {
   droppedFindings,
   logFindings,
@@ -25,7 +25,6 @@ import { followMembership, type Membership, membershipSources, newestMinor } fro
 import { missingSnap, toSnapshotReport, type SnapFile } from './snap-file.ts';
 import { serverMinor, serverStart, withRefusal, oversizedFindings } from './server-start.ts';
 import { brokenFindings } from './wal-broken.ts';
-import { mayBeOutdated } from './rolled-back.ts';
 
 /**
  * Whether the log contains everything that the cluster ever wrote. After a restore it does not, because the restored

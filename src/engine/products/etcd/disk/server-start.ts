@@ -1,8 +1,7 @@
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
-import type { MemberParts } from './member-parts.ts';
+import { type MemberParts, isRolledBack, minorVersion } from './member-parts.ts';
 import { followMembership, membershipSources } from './membership.ts';
-import { isRolledBack, minorVersion } from './rolled-back.ts';
 import type { PageProblem } from '../../../formats/bbolt/check.ts';
 import { BRANCH_FLAG, FREELIST_FLAG, LEAF_FLAG } from '../../../formats/bbolt/page.ts';
 import type { Backend } from './backend.ts';

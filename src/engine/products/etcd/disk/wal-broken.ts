@@ -1,7 +1,7 @@
 import type { LogIndex, Term } from '../../../raft/core/types.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { TermRun } from '../../../model/member-report.ts';
-import { EntryHeader } from './entry-header.ts';
+import { EntryHeader } from './wal-frame.ts';
 import { walkWal } from './wal-scan.ts';
 import { listBroken, type WalSegment } from './wal-segments.ts';
 

@@ -312,12 +312,7 @@ class EtcdCluster implements LiveCluster {
   private async readState({ timeoutMs }: CallOptions): Promise<ClusterState> {
     const endsAt = performance.now() + timeoutMs;
     const { endpoints } = this.connection;
-    const { statuses: first, unread } = await readStatuses(
-      this.client,
-      endpoints,
-      Math.min(timeoutMs, STATUS_MS),
-      true,
-    );
+    const { statuses: first, unread } = await readStatuses(this.client, endpoints, timeoutMs, true);
     refuseMixed(first.map((status) => ({ ...status, memberIds: [], addresses: [] })));
     const clusterId = first[0]?.clusterId ?? '';
     const { leader } = findLeader(first);
@@ -337,7 +332,7 @@ class EtcdCluster implements LiveCluster {
     );
     // All URLs are tried, because some may not be reachable from this host.
     const urls = silent.flatMap((member) => member.clientUrls);
-    const leftMs = Math.max(1, Math.min(endsAt - performance.now(), STATUS_MS));
+    const leftMs = Math.max(1, endsAt - performance.now());
     const { statuses: more } = await readStatuses(this.client, urls, leftMs, false);
     const isListed = (id: string): boolean => members.some((member) => member.id === id);
     const isMember = (status: EtcdStatus): boolean => status.clusterId === clusterId && isListed(status.memberId);
@@ -411,7 +406,7 @@ async function readStatuses(
 ): Promise<{ statuses: EtcdStatus[]; unread: UnreadEndpoint[] }> {
   const answers = await Promise.allSettled(
     endpoints.map(async (endpoint) =>
-      toEtcdStatus(await client.call(endpoint, METHODS.status, {}, timeoutMs), endpoint),
+      toEtcdStatus(await client.call(endpoint, METHODS.status, {}, Math.min(timeoutMs, STATUS_MS)), endpoint),
     ),
   );
   const statuses = answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []));

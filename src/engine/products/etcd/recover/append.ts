@@ -35,7 +35,7 @@ import {
 } from './outcome.ts';
 import { type AppendParameters, appendSchema } from './parameters.ts';
 import { draftRebuild, refuseCutBelowFloor } from './rebuild.ts';
-import { dbFault, lastOversized } from './source-faults.ts';
+import { dbFault, lastOversized } from './rebuild-base.ts';
 import { type WalSegment } from '../disk/wal-segments.ts';
 
 /**

@@ -17,9 +17,8 @@ import type { MemberReading } from '../../../model/reading.ts';
 import type { LogIndex, LogPosition, MemberId, Term } from '../../../raft/core/types.ts';
 import { FileSource } from '../../../system/file-source.ts';
 import { syncDirectory } from '../../../system/new-file.ts';
-import type { MemberParts } from '../disk/member-parts.ts';
+import { type MemberParts, mayBeOutdated } from '../disk/member-parts.ts';
 import { etcdReader, readParts } from '../disk/reader.ts';
-import { mayBeOutdated } from '../disk/rolled-back.ts';
 import { snapName } from '../disk/snap-file.ts';
 import { SERVER_MAX_RECORD_BYTES } from '../disk/wal-frame.ts';
 import { segmentName } from '../disk/wal-segments.ts';
@@ -41,8 +40,7 @@ import {
   type TailEffect,
 } from './outcome.ts';
 import { type RebuildParameters, rebuildSchema } from './parameters.ts';
-import { rebuildBase, type RebuildBase } from './rebuild-base.ts';
-import { lastOversized } from './source-faults.ts';
+import { rebuildBase, type RebuildBase, lastOversized } from './rebuild-base.ts';
 import { type StoreMember } from '../disk/raft-messages.ts';
 
 /**

@@ -133,9 +133,7 @@ function scanIfIntact(bolt: BoltFile, compaction: Compaction, log: DamageLog, op
   }
 }
 
-interface State extends Omit<MvccState, 'revision'> {
-  revision: number | null;
-}
+type State = Pick<EtcdDb, keyof MvccState>;
 
 function readState(bolt: BoltFile, compaction: Compaction, log: DamageLog, options: EtcdDbOptions): State {
   const unknown: State = {
