@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { BoltFile } from '../../src/engine/formats/bbolt/file.ts';
 import { FileSource } from '../../src/engine/system/file-source.ts';
-import { boltCounter } from '../../src/engine/products/hashicorp/write/bolt-store.ts';
+import { boltCounter } from '../../src/engine/products/hashicorp/disk/stable-store.ts';
 import { rewriteBolt } from '../../src/engine/formats/bbolt/write/fresh-file.ts';
 import { ROOT } from './cli.ts';
 

@@ -1,10 +1,9 @@
 import { finding, type Finding } from '../../../model/finding.ts';
 import { showSize } from '../../../model/measure-words.ts';
-import type { ReadOptions } from '../../../model/reading.ts';
-import type { BoltFile } from '../../../formats/bbolt/file.ts';
+import { BoltFile } from '../../../formats/bbolt/file.ts';
 import type { FileSource } from '../../../system/file-source.ts';
 import type { ScannedLog } from './log-scan.ts';
-import type { LogFile } from './log-store.ts';
+import { type LogFile, type StoreRead, noteOpening } from './log-store.ts';
 import type { ServerStart } from './program.ts';
 import { helpText } from '../../../model/command.ts';
 
@@ -20,15 +19,13 @@ const GROWN_SHARE = 0.9;
 const ENTRY_FRAME_BYTES = 160;
 
 /**
- * Checks the structure of a Bolt file. One lost meta page may only be an unfinished last commit (`torn`). The other
- * meta page then holds either the previous transaction or the newest one.
+ * Opens a Bolt file of the store and checks its structure. One lost meta page may only be an unfinished last commit
+ * (`torn`). The other meta page then holds either the previous transaction or the newest one.
  */
-export function boltFindings(
-  source: FileSource,
-  bolt: BoltFile,
-  options: ReadOptions,
-  findings: Finding[],
-): { torn: boolean; damaged: boolean; opening: ServerStart | null; freeBytes: number | null } {
+export function openCheckedBolt(source: FileSource, read: StoreRead): { bolt: BoltFile; freeBytes: number | null } {
+  const { parts, findings, options } = read;
+  parts.files.push(source);
+  const bolt = BoltFile.open(source);
   const file = source.name;
   const lost = bolt.metas.filter((meta) => meta.problem !== null);
   findings.push(...lostMetaFindings(file, bolt));
@@ -38,15 +35,9 @@ export function boltFindings(
   const freelistAt = (bolt.current.freelistPage ?? 0) * bolt.pageSize;
   const reported = new Set([...lost.map((meta) => meta.page * bolt.pageSize), ...(isFreelistTold ? [freelistAt] : [])]);
   const problems = options.depth === 'log' ? [] : bolt.check().filter(({ byteOffset }) => !reported.has(byteOffset));
-  for (const { byteOffset, problem } of problems.slice(0, MAX_PROBLEMS)) {
-    findings.push(
-      finding('bolt-structure', 'warn', problem, {
-        file,
-        byteOffset,
-        fix: 'Do not let a server write to this file; recover from another member',
-      }),
-    );
-  }
+  const fix = 'Do not let a server write to this file; recover from another member';
+  for (const { byteOffset, problem } of problems.slice(0, MAX_PROBLEMS))
+    findings.push(finding('bolt-structure', 'warn', problem, { file, byteOffset, fix }));
   if (problems.length > MAX_PROBLEMS)
     findings.push(finding('bolt-structure', 'warn', `${problems.length - MAX_PROBLEMS} more problems`, { file }));
   const damaged = problems.length > 0 || bolt.truncated !== null || freelist !== null;
@@ -54,26 +45,21 @@ export function boltFindings(
   const freeBytes = bolt.current.freelistPage === null ? null : freeCount(source, bolt) * bolt.pageSize + behind;
   // The damaged pages may be ones that the server never reads.
   const unknown = damaged ? { starts: null, says: null } : null;
-  const opening = freelist === null ? unknown : { ...freelist, isReported: isFreelistTold };
-  return { torn: lost.length > 0, damaged, opening, freeBytes };
+  noteOpening(parts, freelist === null ? unknown : { ...freelist, isReported: isFreelistTold });
+  parts.torn ||= lost.length > 0;
+  parts.damaged ||= damaged;
+  return { bolt, freeBytes };
 }
 
 export function lostMetaFindings(file: string, bolt: BoltFile): Finding[] {
-  return bolt.metas
-    .filter((meta) => meta.problem !== null)
-    .map((meta) =>
-      finding(
-        'bolt-meta-lost',
-        'warn',
-        `meta page ${meta.page} cannot be used (${meta.problem}); transaction ` +
-          `${bolt.txid} of the other one was read, the newest may be lost`,
-        {
-          file,
-          byteOffset: meta.page * bolt.pageSize,
-          fix: 'Compare last entry and vote with the other members before trusting the newest transaction',
-        },
-      ),
-    );
+  const fix = 'Compare last entry and vote with the other members before trusting the newest transaction';
+  return bolt.metas.flatMap(({ page, problem }) => {
+    if (problem === null) return [];
+    const message =
+      `meta page ${page} cannot be used (${problem}); transaction ` +
+      `${bolt.txid} of the other one was read, the newest may be lost`;
+    return finding('bolt-meta-lost', 'warn', message, { file, byteOffset: page * bolt.pageSize, fix });
+  });
 }
 
 function freelistBroken(file: string, bolt: BoltFile, { starts, says }: ServerStart): Finding {

@@ -2,8 +2,10 @@ import { decode, type DecoderOptions } from '@msgpack/msgpack';
 import type { EntryDecoders } from '../../../disk/store.ts';
 import type { DecodedEntry, EntryDecoder, LogEntry } from '../../../model/reading.ts';
 import { ProtobufError, ProtobufReader, WIRE } from '../../../formats/protobuf.ts';
-import { chunkOf } from './chunk.ts';
-import { decodeServers, learnerIds, voterIds } from './configuration.ts';
+import { chunkOf } from './raft-log.ts';
+import { decodeServers, idsBySuffrage } from './configuration.ts';
+import { anyKey } from '../../../formats/msgpack-keys.ts';
+import { isRecord, tryParseJson } from '../../../model/is-record.ts';
 
 const MAX_NESTED = 128;
 
@@ -21,11 +23,9 @@ function decodeOwnEntry(entry: { kind: string; data: Uint8Array }): DecodedEntry
   if (entry.kind !== 'confChange') return plain(entry.kind);
   const servers = decodeServers(entry.data);
   if (servers === null) return undecodable('configuration', 'not a configuration');
-  const learners = learnerIds(servers);
-  return plain(
-    'configuration',
-    `voters ${voterIds(servers).join(' ')}${learners.length > 0 ? `, learners ${learners.join(' ')}` : ''}`,
-  );
+  const { voters, learners } = idsBySuffrage(servers);
+  const others = learners.length > 0 ? `, learners ${learners.join(' ')}` : '';
+  return plain('configuration', `voters ${voters.join(' ')}${others}`);
 }
 
 /** For programs whose commands are not known: raft's own entries, and sizes of the rest. */
@@ -35,9 +35,7 @@ export const decodeRaftEntry: EntryDecoder = (entry) =>
 type Fields = Record<string, unknown>;
 
 function fields(value: unknown): Fields | null {
-  return typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array)
-    ? (value as Fields)
-    : null;
+  return isRecord(value) && !(value instanceof Uint8Array) ? value : null;
 }
 
 function text(value: unknown): string | null {
@@ -52,7 +50,7 @@ export const decodeConsulEntry: EntryDecoder = (entry) => {
   const own = decodeOwnEntry(entry);
   if (own !== null) return own;
   const type = (entry.data[0] ?? 0) & ~IGNORE_UNKNOWN_FLAG;
-  const name = consulTypeName(type);
+  const name = CONSUL_TYPES[type] ?? null;
   const part = decodePart(entry, name);
   if (part !== null) return part;
   if (entry.data.length === 0) return undecodable('empty', 'no bytes');
@@ -151,14 +149,9 @@ const SIDER_OPS = new Set(['register', 'deregister', 'heartbeat', 'renew_ttl', '
 export const decodeSiderEntry: EntryDecoder = (entry) => {
   const own = decodeOwnEntry(entry);
   if (own !== null) return own;
-  let envelope: Fields | null;
-  try {
-    envelope = fields(
-      JSON.parse(Buffer.from(entry.data.buffer, entry.data.byteOffset, entry.data.byteLength).toString('utf8')),
-    );
-  } catch {
-    return undecodable('command', 'not JSON');
-  }
+  const json = tryParseJson(Buffer.from(entry.data.buffer, entry.data.byteOffset, entry.data.byteLength).toString());
+  if (json === undefined) return undecodable('command', 'not JSON');
+  const envelope = fields(json);
   const op = text(envelope?.['op']);
   if (envelope === null || op === null) return undecodable('command', 'no op');
   const data = fields(envelope['data']) ?? {};
@@ -264,23 +257,6 @@ const IGNORE_UNKNOWN_FLAG = 0x80;
 /** Types from here on belong to Consul Enterprise. */
 const FIRST_ENTERPRISE_TYPE = 64;
 
-function consulTypeName(type: number): string | null {
-  return CONSUL_TYPES[type] ?? null;
-}
-
-const PROTO = '__proto__';
-/** Replaces the key `__proto__` in a decoded value, because that key would change the object's prototype. */
-export const PROTO_KEY = `\0${PROTO}`;
-
-/** Decodes only keys of the length of `__proto__`, and leaves the others to the library. */
-const KEY_DECODER: NonNullable<DecoderOptions<undefined>['keyDecoder']> = {
-  canBeCached: (byteLength) => byteLength === PROTO.length,
-  decode: (bytes, offset, byteLength) => {
-    const key = Buffer.from(bytes.buffer, bytes.byteOffset + offset, byteLength).toString('utf8');
-    return key === PROTO ? PROTO_KEY : key;
-  },
-};
-
 /**
  * Decodes msgpack as the library does, and also maps that have a key `__proto__`: Go writes and reads it like any
  * other, and the library refuses it. Such a key comes out as `PROTO_KEY`.
@@ -290,6 +266,6 @@ export function decodeMsgpack(bytes: Uint8Array, options: DecoderOptions<undefin
   try {
     return decode(bytes, options);
   } catch {
-    return decode(bytes, { ...options, keyDecoder: KEY_DECODER }); // slower, so it is only the fallback
+    return decode(bytes, { ...options, keyDecoder: anyKey }); // slower, so it is only the fallback
   }
 }

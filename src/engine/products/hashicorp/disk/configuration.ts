@@ -73,8 +73,8 @@ export function voterIds(servers: readonly RaftServer[]): string[] {
   return servers.filter((s) => s.suffrage === 0).map((s) => s.id);
 }
 
-export function learnerIds(servers: readonly RaftServer[]): string[] {
-  return servers.filter((s) => s.suffrage !== 0).map((s) => s.id);
+export function idsBySuffrage(servers: readonly RaftServer[]): { voters: string[]; learners: string[] } {
+  return { voters: voterIds(servers), learners: servers.filter((s) => s.suffrage !== 0).map((s) => s.id) };
 }
 
 /** In raft protocol 2 and older, the id of a server is its address. */

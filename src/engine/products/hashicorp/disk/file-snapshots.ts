@@ -1,16 +1,15 @@
 import path from 'node:path';
-import { snapshotMetaSchema, type SnapshotMeta } from './snapshot-meta.ts';
-import type { LogIndex, LogPosition, Term } from '../../../raft/core/types.ts';
+import { snapshotMetaSchema, type SnapshotMeta, MAX_META_BYTES } from './snapshot-meta.ts';
+import type { LogIndex, Term, LogPosition } from '../../../raft/core/types.ts';
 import { UnreadableError } from '../../../errors.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { SnapshotReport } from '../../../model/member-report.ts';
 import type { Progress } from '../../../model/reading.ts';
 import { Crc64 } from '../../../formats/crc64.ts';
 import { FileSource, isDirectory, listDirectory, isFile } from '../../../system/file-source.ts';
-import { decodeServers, learnerIds, toServers, voterIds, type RaftServer } from './configuration.ts';
+import { decodeServers, type RaftServer, idsBySuffrage, toServers } from './configuration.ts';
 import { SNAPSHOT_NAME } from '../snapshot/name.ts';
 
-const MAX_META_BYTES = 4 << 20;
 /**
  * More snapshots than any program keeps. Each one is read in full for its checksum, so in a larger pile the search
  * stops at the newest intact ones.
@@ -19,15 +18,11 @@ const MAX_READ = 32;
 const ENOUGH_OF_A_PILE = 2;
 
 /** A snapshot on disk. `status` is `bad` if raft lists it but cannot restore it. */
-export interface FileSnapshot {
+export interface FileSnapshot extends Pick<SnapshotReport, 'term' | 'index' | 'bytes' | 'status'> {
   /** The name of the directory or file, which raft calls the ID. */
   id: string;
   /** Path below the member's directory. */
   file: string;
-  term: Term;
-  index: LogIndex;
-  bytes: number;
-  status: SnapshotReport['status'];
   servers: RaftServer[] | null;
   configurationIndex: LogIndex;
   mtimeMs: number;
@@ -119,15 +114,9 @@ function readOne(
     return null;
   }
   const snapshot: FileSnapshot = {
-    id,
-    file,
-    term: meta.Term,
-    index: meta.Index,
-    bytes: 0,
-    status: 'bad',
+    ...unlistedSnapshot(id, file, meta.Term, meta.Index),
     servers: serversInMeta(meta),
     configurationIndex: meta.Version >= 1 ? meta.ConfigurationIndex : meta.Index,
-    mtimeMs: 0,
     isListed: meta.Version <= 1,
   };
   const flaw = verify(directory, meta, snapshot, style, progress);
@@ -150,18 +139,10 @@ function inState(problem: string): Flaw {
 }
 
 function badSnapshot(snapshot: FileSnapshot, { file, problem }: Flaw): Finding {
-  return finding(
-    'snapshot-bad',
-    'error',
-    `snapshot ${snapshot.id} (index ${snapshot.index}) cannot be used: ${problem}`,
-    {
-      file: `${snapshot.file}/${file}`,
-      byteOffset: 0,
-      fix:
-        'Take the state from another snapshot or another member; keep this directory ' +
-        'until the cluster is healthy again',
-    },
-  );
+  const message = `snapshot ${snapshot.id} (index ${snapshot.index}) cannot be used: ${problem}`;
+  const fix =
+    'Take the state from another snapshot or another member; keep this directory until the cluster is healthy again';
+  return finding('snapshot-bad', 'error', message, { file: `${snapshot.file}/${file}`, byteOffset: 0, fix });
 }
 
 /** @returns A description of the problem if the file cannot be read. */
@@ -194,18 +175,13 @@ function withoutMeta(id: string, file: string, problem: string, findings: Findin
       fix: 'Restore meta.json from a copy, or take the state from another snapshot or member',
     }),
   );
-  return {
-    id,
-    file,
-    term: Number(term),
-    index: Number(index),
-    bytes: 0,
-    status: 'bad',
-    servers: null,
-    configurationIndex: 0,
-    mtimeMs: 0,
-    isListed: false,
-  };
+  return unlistedSnapshot(id, file, Number(term), Number(index));
+}
+
+/** A snapshot of which only the name and the position are known. */
+function unlistedSnapshot(id: string, file: string, term: Term, index: LogIndex): FileSnapshot {
+  const unread = { bytes: 0, servers: null, configurationIndex: 0, mtimeMs: 0 };
+  return { id, file, term, index, ...unread, status: 'bad', isListed: false };
 }
 
 function serversInMeta(meta: SnapshotMeta): RaftServer[] | null {
@@ -269,7 +245,7 @@ function completeStates(found: readonly FileSnapshot[], style: RqliteStyle, find
   }
 }
 
-function computeCrc(source: FileSource, progress: Progress | undefined): Buffer {
+export function computeCrc(source: FileSource, progress?: Progress): Buffer {
   const crc = new Crc64();
   let done = 0;
   for (const chunk of source.chunks()) {
@@ -304,14 +280,7 @@ export function isLogRestarted(snapshot: FileSnapshot, { first }: { first: LogPo
 
 export function toSnapshotReport(snapshot: FileSnapshot): SnapshotReport {
   const { file, term, index, bytes, status, servers } = snapshot;
-  return {
-    file,
-    term,
-    index,
-    bytes,
-    status,
-    confState: servers && { voters: voterIds(servers), learners: learnerIds(servers) },
-  };
+  return { file, term, index, bytes, status, confState: servers && idsBySuffrage(servers) };
 }
 
 /** The snapshot layouts of rqlite: `<id>.db` next to the directory (8 and 9), or files in it (10 and later). */
@@ -319,6 +288,13 @@ export type RqliteStyle = 'rqlite-8' | 'rqlite-10';
 
 const DATABASE = Buffer.from('SQLite format 3\0');
 const WAL_MAGICS: readonly number[] = [0x377f0682, 0x377f0683];
+const SQLITE_FILES = {
+  database: { isRight: (head: Buffer) => head.equals(DATABASE), wrong: 'is not an SQLite database' },
+  wal: {
+    isRight: (head: Buffer) => head.length >= 4 && WAL_MAGICS.includes(head.readUInt32BE(0)),
+    wrong: 'is not a log of SQLite pages',
+  },
+};
 
 /** The size of a snapshot's state, or why rqlite would refuse it. `needsFull` is set for an incremental snapshot. */
 export interface RqliteState {
@@ -339,7 +315,7 @@ export function rqliteState(directory: string, meta: SnapshotMeta, style: Rqlite
 function stateBeside(directory: string, { Size }: SnapshotMeta): RqliteState {
   const name = `${path.basename(directory)}.db`;
   const beside = path.join(path.dirname(directory), name);
-  const found = checkHeader(beside, name, isDatabase, 'is not an SQLite database');
+  const found = checkHeader(beside, 'database');
   // With an SQLite WAL next to it, the database grows at the next start and may be shorter now.
   const isShort = found.problem === null && found.bytes < Size && !isFile(`${beside}-wal`);
   const problem = isShort ? `${name} has ${found.bytes} bytes, meta.json says ${Size}` : found.problem;
@@ -352,10 +328,8 @@ function stateInside(directory: string): RqliteState {
   if (!hasDatabase && wals.length === 0)
     return { bytes: 0, mtimeMs: 0, problem: 'data.db: no such file', needsFull: false };
   const files = [
-    ...(hasDatabase
-      ? [checkHeader(path.join(directory, 'data.db'), 'data.db', isDatabase, 'is not an SQLite database')]
-      : []),
-    ...wals.map((name) => checkHeader(path.join(directory, name), name, isWal, 'is not a log of SQLite pages')),
+    ...(hasDatabase ? [checkHeader(path.join(directory, 'data.db'), 'database')] : []),
+    ...wals.map((name) => checkHeader(path.join(directory, name), 'wal')),
   ];
   return {
     bytes: files.reduce((sum, file) => sum + file.bytes, 0),
@@ -365,22 +339,11 @@ function stateInside(directory: string): RqliteState {
   };
 }
 
-function checkHeader(
-  file: string,
-  name: string,
-  isRight: (head: Buffer) => boolean,
-  wrong: string,
-): { bytes: number; mtimeMs: number; problem: string | null } {
+function checkHeader(file: string, kind: keyof typeof SQLITE_FILES): Omit<RqliteState, 'needsFull'> {
+  const name = path.basename(file);
+  const { isRight, wrong } = SQLITE_FILES[kind];
   if (!isFile(file)) return { bytes: 0, mtimeMs: 0, problem: `${name}: no such file` };
   using source = FileSource.open(file, name);
   const problem = isRight(source.read(0, DATABASE.length)) ? null : `${name} ${wrong}`;
   return { bytes: source.size, mtimeMs: source.mtimeMs, problem };
-}
-
-function isDatabase(head: Buffer): boolean {
-  return head.equals(DATABASE);
-}
-
-function isWal(head: Buffer): boolean {
-  return head.length >= 4 && WAL_MAGICS.includes(head.readUInt32BE(0));
 }

@@ -3,10 +3,8 @@ import { BoltFile } from '../../../formats/bbolt/file.ts';
 import { FileSource, isDirectory, isFile, listDirectory } from '../../../system/file-source.ts';
 import { META_FILE, parseSegmentFileName } from './raft-wal/meta.ts';
 import type { SnapshotStyle } from './file-snapshots.ts';
-import { isRqlite, isVault, markedProgram, rqliteSnapshots, type Program, holdsVaultLog } from './program.ts';
+import { isRqlite, isVault, markedProgram, rqliteSnapshots, holdsVaultLog, type Program } from './program.ts';
 import { SNAPSHOT_NAME } from '../snapshot/name.ts';
-
-export type { Program } from './program.ts';
 
 /** The locations of a member's parts. All other paths are relative to `root`, with forward slashes. */
 export interface RaftLayout {
@@ -30,6 +28,11 @@ export interface RaftLayout {
   vault: string | null;
   /** A second store next to the current one, which is never read. With `refuses`, the program does not start. */
   other: { file: string; kind: 'stale' | 'ignored' | 'refuses' } | null;
+}
+
+/** The path of `name` in a directory of a layout, which is '' or '.' for the root. */
+export function inDirectory(directory: string, name: string): string {
+  return directory === '' || directory === '.' ? name : `${directory}/${name}`;
 }
 
 const SPLIT_LOG = 'raft-log.db';
@@ -150,7 +153,7 @@ function rqliteLayout(root: string): RaftLayout | null {
 type Extras = Partial<Pick<RaftLayout, 'nodeId' | 'vault' | 'snapshots'>>;
 
 function withStore(root: string, below: string, program: Program, extras: Extras): RaftLayout | null {
-  const at = (name: string): string => (below === '' ? name : `${below}/${name}`);
+  const at = (name: string): string => inDirectory(below, name);
   const bolt = isFile(path.join(root, at(SINGLE)));
   const wal = [at('wal'), ...(below === '' ? ['.'] : [])].find((directory) =>
     isWalDirectory(path.join(root, directory)),
@@ -164,15 +167,8 @@ function withStore(root: string, below: string, program: Program, extras: Extras
     vault: extras.vault ?? null,
   } as const;
   if (!bolt && wal === undefined && !isRemainderOfKnownProgram(base)) return null;
-  if (!bolt && wal !== undefined) {
-    return {
-      ...base,
-      store: 'raft-wal',
-      log: wal,
-      stable: wal === '.' ? META_FILE : `${wal}/${META_FILE}`,
-      other: null,
-    };
-  }
+  if (!bolt && wal !== undefined)
+    return { ...base, store: 'raft-wal', log: wal, stable: inDirectory(wal, META_FILE), other: null };
   // Nomad opens raft.db by default and never looks at wal/, except in the middle of a change from one to the other.
   const isChanging = program === 'nomad' && isFile(path.join(root, at(MIGRATION_MARKER)));
   const other = wal === undefined ? null : ({ file: wal, kind: isChanging ? 'refuses' : 'ignored' } as const);
@@ -180,12 +176,8 @@ function withStore(root: string, below: string, program: Program, extras: Extras
 }
 
 /** Whether this is a known program's directory without its log, going by snapshots or the files of its first start. */
-function isRemainderOfKnownProgram({
-  program,
-  root,
-  raft,
-  snapshots,
-}: Pick<RaftLayout, 'program' | 'root' | 'raft' | 'snapshots'>): boolean {
+function isRemainderOfKnownProgram(layout: Pick<RaftLayout, 'program' | 'root' | 'raft' | 'snapshots'>): boolean {
+  const { program, root, raft, snapshots } = layout;
   if (program === 'hashicorp/raft') return false; // other services may give their log any name
   if (program === 'vault' || isFile(path.join(root, raft, 'peers.info'))) return true;
   return listDirectory(path.join(root, snapshots.directory)).some((name) => SNAPSHOT_NAME.test(name));
@@ -195,23 +187,13 @@ function isRemainderOfKnownProgram({
 function snapshotsBeside(root: string, below: string): string {
   if (below === '.' && !isDirectory(path.join(root, 'snapshots')) && isDirectory(path.join(root, '..', 'snapshots')))
     return '../snapshots';
-  return below === '' || below === '.' ? 'snapshots' : `${below}/snapshots`;
+  return inDirectory(below, 'snapshots');
 }
 
 function splitLayout(root: string): RaftLayout {
-  const stale = isFile(path.join(root, SINGLE)) ? ({ file: SINGLE, kind: 'stale' } as const) : null;
-  return {
-    program: 'hashicorp/raft',
-    root,
-    raft: '',
-    store: 'raft-boltdb',
-    log: SPLIT_LOG,
-    stable: SPLIT_STABLE,
-    snapshots: { directory: 'snapshots', style: 'checked' },
-    nodeId: isFile(path.join(root, 'node-id')) ? 'node-id' : null,
-    vault: null,
-    other: stale,
-  };
+  const other = isFile(path.join(root, SINGLE)) ? ({ file: SINGLE, kind: 'stale' } as const) : null;
+  const nodeId = isFile(path.join(root, 'node-id')) ? 'node-id' : null;
+  return { ...serviceLayout(root, SPLIT_LOG, SPLIT_STABLE), nodeId, other };
 }
 
 /** Accepts any Bolt file with both buckets, because other services choose their own file names. */
@@ -220,20 +202,14 @@ function unnamedBolt(root: string): RaftLayout | null {
     .filter((name) => name.endsWith('.db'))
     .slice(0, MAX_PROBED_FILES);
   const name = names.find((candidate) => holdsRaftBuckets(path.join(root, candidate)));
-  if (name === undefined) return null;
+  return name === undefined ? null : serviceLayout(root, name, name);
+}
+
+/** The layout of an unknown service that keeps its Bolt files and its snapshots directly in `root`. */
+function serviceLayout(root: string, log: string, stable: string): RaftLayout {
   const snapshots = { directory: 'snapshots', style: 'checked' } as const;
-  return {
-    program: 'hashicorp/raft',
-    root,
-    raft: '',
-    store: 'raft-boltdb',
-    log: name,
-    stable: name,
-    snapshots,
-    nodeId: null,
-    vault: null,
-    other: null,
-  };
+  const files = { log, stable, snapshots, nodeId: null, vault: null, other: null };
+  return { program: 'hashicorp/raft', root, raft: '', store: 'raft-boltdb', ...files };
 }
 
 function isWalDirectory(directory: string): boolean {

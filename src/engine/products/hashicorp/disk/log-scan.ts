@@ -1,7 +1,7 @@
 import type { LogIndex, LogPosition } from '../../../raft/core/types.ts';
 import { countEntry, emptyLog, type DamageReport, type LogReport } from '../../../model/member-report.ts';
 import type { LogDamage, LogEntry, LogRecord } from '../../../model/reading.ts';
-import { chunkOf } from './chunk.ts';
+import { chunkOf } from './raft-log.ts';
 import { decodeServers, type PlacedConfiguration } from './configuration.ts';
 
 const MAX_KEPT = 1000;

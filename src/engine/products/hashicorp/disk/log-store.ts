@@ -1,7 +1,11 @@
 import fs from 'node:fs';
-import type { EntryRange, LogRecord } from '../../../model/reading.ts';
+import type { FileSource } from '../../../system/file-source.ts';
+import type { EntryRange, LogRecord, ReadOptions } from '../../../model/reading.ts';
 import type { ServerStart } from './program.ts';
 import { lostStableState, type StableState } from './stable-store.ts';
+import type { RaftLayout } from './layout.ts';
+import { CorruptDataError, UnreadableError } from '../../../errors.ts';
+import type { Finding } from '../../../model/finding.ts';
 
 /** Access to an opened log. Each walk opens the files again, so nothing stays open between walks. */
 export interface LogStore {
@@ -28,7 +32,15 @@ export interface StoreParts {
   /** Something other than a log record is lost: a header, an index array, the segment list or pages. */
   damaged: boolean;
   /** The files that were read, for finding locks and modification times. */
-  files: StoreFile[];
+  files: Pick<FileSource, 'inode' | 'mtimeMs'>[];
+}
+
+/** A store that is being read, and what has been found so far. */
+export interface StoreRead {
+  layout: RaftLayout;
+  parts: StoreParts;
+  findings: Finding[];
+  options: ReadOptions;
 }
 
 export interface LogFile {
@@ -36,11 +48,6 @@ export interface LogFile {
   size: number;
   /** Null where the file does not list its free pages. */
   freeBytes: number | null;
-}
-
-export interface StoreFile {
-  inode: { major: number; minor: number; number: number };
-  mtimeMs: number;
 }
 
 /** The initial value, before anything is read. */
@@ -82,4 +89,10 @@ export function fileState(file: string): 'missing' | 'empty' | 'other' {
   } catch {
     return 'other'; // a loop of links, or not permitted
   }
+}
+
+/** What is wrong with a file that cannot be read, without its name, and where. */
+export function describeFailure(error: Error): { problem: string; byteOffset: number | null } {
+  if (error instanceof CorruptDataError) return error;
+  return { problem: error instanceof UnreadableError ? error.problem : error.message, byteOffset: null };
 }

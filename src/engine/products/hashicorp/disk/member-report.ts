@@ -2,26 +2,18 @@ import path from 'node:path';
 import crypto from 'node:crypto';
 import type { Finding } from '../../../model/finding.ts';
 import { emptyLog, type Health, type MemberReport } from '../../../model/member-report.ts';
-import type { MemberReading, ReadOptions } from '../../../model/reading.ts';
+import type { MemberReading, StoreReader } from '../../../model/reading.ts';
 import { toChanges, toConfState } from '../../../disk/configurations.ts';
 import { damageReport, memberReport } from '../../../disk/member-report.ts';
 import { heldLock } from '../../../system/proc.ts';
 import { grownFinding } from './bolt-findings.ts';
 import { idsAreAddresses, toStored } from './configuration.ts';
-import {
-  isLogRestarted,
-  isFromRecovery,
-  isUsable,
-  readFileSnapshots,
-  toSnapshotReport,
-  type FileSnapshot,
-} from './file-snapshots.ts';
-import { gossipFiles } from './gossip-files.ts';
-import { keystoreFiles } from './keystore-files.ts';
-import type { RaftLayout } from './layout.ts';
+import { isLogRestarted, isFromRecovery, isUsable, readFileSnapshots, toSnapshotReport } from './file-snapshots.ts';
+import { gossipFiles, keystoreFiles } from './key-files.ts';
+import { findLayout, type RaftLayout } from './layout.ts';
 import { configurationFindings, logFindings, fromRecovery, logMissing, otherStore } from './store-findings.ts';
 import { scanLog } from './log-scan.ts';
-import type { StoreParts } from './log-store.ts';
+import { type StoreRead, unreadParts } from './log-store.ts';
 import { termBehindLog, toHardState } from './stable-store.ts';
 import { readNodeId, unlistedIdFindings } from './node-id.ts';
 import { serverStart, type ServerStartFacts, startFindings, whyNotStartable, type StartFacts } from './startable.ts';
@@ -31,16 +23,27 @@ import { waitingPeers } from './waiting-peers.ts';
 import { UnreadableError } from '../../../errors.ts';
 import { FileSource } from '../../../system/file-source.ts';
 
-/** Builds the reading of a member from the parts of its store, for both raft-boltdb and raft-wal. */
-export function readMember(
-  layout: RaftLayout,
-  parts: StoreParts,
-  findings: Finding[],
-  options: ReadOptions,
-): MemberReading {
+/** The reader of raft-boltdb or raft-wal. They differ only in how the parts of the store are read. */
+export function storeReader(store: RaftLayout['store'], readParts: (reading: StoreRead) => void): StoreReader {
+  return {
+    store,
+    detect: (place) => findLayout(place)?.store === store,
+    read(place, options) {
+      const layout = findLayout(place);
+      if (layout?.store !== store) throw new UnreadableError(place, `holds no ${store} store`);
+      const reading: StoreRead = { layout, parts: unreadParts(), findings: [], options };
+      readParts(reading);
+      return readMember(reading);
+    },
+  };
+}
+
+function readMember({ layout, parts, findings, options }: StoreRead): MemberReading {
   const vault = layout.vault === null ? null : readVaultFile(layout, layout.vault, parts, options);
   findings.push(...(vault?.findings ?? []));
-  const snapshots = [...(vault?.snapshot ? [vault.snapshot] : []), ...readSnapshots(layout, findings, options)];
+  const { directory, style } = layout.snapshots;
+  const snapshots = readFileSnapshots(path.join(layout.root, directory), directory, style, findings, options.progress);
+  if (vault?.snapshot) snapshots.unshift(vault.snapshot);
   const scan = scanLog(parts.log?.records({}, false) ?? [], {
     snapshotIndex: snapshots.find(isUsable)?.index ?? 0,
     newestFile: parts.log?.newestFile ?? '',
@@ -72,11 +75,6 @@ export function readMember(
     records,
     storeDigest: () => digestOfStore(layout),
   };
-}
-
-function readSnapshots(layout: RaftLayout, findings: Finding[], options: ReadOptions): FileSnapshot[] {
-  const { directory, style } = layout.snapshots;
-  return readFileSnapshots(path.join(layout.root, directory), directory, style, findings, options.progress);
 }
 
 type Facts = Fit & StartFacts;

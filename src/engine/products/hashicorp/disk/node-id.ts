@@ -5,18 +5,15 @@ import { FileSource, isDirectory } from '../../../system/file-source.ts';
 import type { RaftServer } from './configuration.ts';
 import type { RaftLayout } from './layout.ts';
 import { fileState } from './log-store.ts';
-import { PROGRAM_NAMES, type ServerStart } from './program.ts';
+import { PROGRAM_NAMES, type Program, type StartEffect } from './program.ts';
 
 const MAX_ID_BYTES = 256;
 const UUID = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/;
 const UUID_BYTES = 36;
 
 /** The id of the server according to its file, spelled as the server spells it. */
-export interface NodeId {
+export interface NodeId extends StartEffect {
   id: string | null;
-  findings: Finding[];
-  /** Null if the start does not depend on the file. */
-  start: ServerStart | null;
 }
 
 const NONE: NodeId = { id: null, findings: [], start: null };
@@ -89,16 +86,7 @@ function choices(servers: readonly RaftServer[]): string {
 }
 
 function directoryInstead(file: string, program: 'consul' | 'nomad'): NodeId {
-  const says = program === 'consul' ? 'failed to setup node ID' : 'setting up server node ID failed';
-  const message = `${file} is a directory: ${PROGRAM_NAMES[program]} does not start: "${says}"`;
-  const findings = [
-    finding('node-id-invalid', 'error', message, {
-      file,
-      namesPlace: true,
-      fix: 'Put the file with the id in its place',
-    }),
-  ];
-  return { id: null, findings, start: { starts: false, says, isReported: true } };
+  return invalidId(file, program, 'is a directory', 'failed to setup node ID', 'Put the file with the id in its place');
 }
 
 function refused(file: string, program: 'consul' | 'nomad', text: string): NodeId {
@@ -109,11 +97,13 @@ function refused(file: string, program: 'consul' | 'nomad', text: string): NodeI
       : isCut
         ? 'encoding/hex: invalid byte'
         : 'uuid is improperly formatted';
-  const says = program === 'consul' ? why : 'setting up server node ID failed';
-  const message =
-    `${file} holds ${JSON.stringify(text.slice(0, 80))}, which is not a ` +
-    `UUID: ${PROGRAM_NAMES[program]} does not start: "${says}"`;
-  const fix = `Write the server's id into it, as the newest configuration names it`;
+  const how = `holds ${JSON.stringify(text.slice(0, 80))}, which is not a UUID`;
+  return invalidId(file, program, how, why, "Write the server's id into it, as the newest configuration names it");
+}
+
+function invalidId(file: string, program: Program, how: string, consulSays: string, fix: string): NodeId {
+  const says = program === 'consul' ? consulSays : 'setting up server node ID failed';
+  const message = `${file} ${how}: ${PROGRAM_NAMES[program]} does not start: "${says}"`;
   return {
     id: null,
     findings: [finding('node-id-invalid', 'error', message, { file, namesPlace: true, fix })],

@@ -2,12 +2,13 @@ import path from 'node:path';
 import { FileSource, isDirectory, isFile, listDirectory } from '../../../system/file-source.ts';
 import { InspectorError } from '../../../errors.ts';
 import { BoltFile } from '../../../formats/bbolt/file.ts';
-import { decodeBinaryLog, FRAME, FRAME_HEADER_BYTES, FrameWalker } from './raft-wal/frames.ts';
+import { decodeBinaryLog, FRAME, FrameWalker, framePayload } from './raft-wal/frames.ts';
 import { parseSegmentFileName } from './raft-wal/meta.ts';
 import { decodeMsgpackLog } from './msgpack-log.ts';
 import { LOG_TYPE } from './raft-log.ts';
 import { decodeVaultWrites, isEncryptedValue } from './vault-operations.ts';
 import { SNAPSHOT_NAME } from '../snapshot/name.ts';
+import type { Finding } from '../../../model/finding.ts';
 
 export type Program = 'consul' | 'nomad' | 'vault' | 'rqlite' | 'hashicorp/raft';
 
@@ -93,6 +94,12 @@ export interface ServerStart {
   isReported?: boolean;
 }
 
+/** What a file beside the log means for the next start. `start` is null if the start does not depend on the file. */
+export interface StartEffect {
+  findings: Finding[];
+  start: ServerStart | null;
+}
+
 const PROBED_ENTRIES = 64;
 
 /**
@@ -134,8 +141,7 @@ function* walCommands(raft: string): Generator<Uint8Array | null> {
   using source = FileSource.open(path.join(raft, 'wal', oldest), oldest);
   const walker = new FrameWalker(source);
   for (let frame = walker.next(); frame !== null; frame = walker.next()) {
-    const payload = frame.bytes.subarray(FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + frame.length);
-    const log = frame.type === FRAME.entry ? decodeBinaryLog(payload) : null;
+    const log = frame.type === FRAME.entry ? decodeBinaryLog(framePayload(frame)) : null;
     yield log !== null && typeof log !== 'string' && log.type === LOG_TYPE.command ? log.data : null;
   }
 }

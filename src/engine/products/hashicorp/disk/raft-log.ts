@@ -1,4 +1,5 @@
-import type { LogEntry } from '../../../model/reading.ts';
+import type { LogEntry, LogDamage } from '../../../model/reading.ts';
+import { ProtobufError, ProtobufReader, WIRE } from '../../../formats/protobuf.ts';
 
 /** One `raft.Log` as decoded from either store. Byte fields point into the buffer that was decoded. */
 export interface RaftLog {
@@ -12,14 +13,18 @@ export interface RaftLog {
   appendedAt: Uint8Array | null;
 }
 
+/** An entry that a recovery writes. */
+export type NewLog = Pick<RaftLog, 'index' | 'term' | 'type' | 'data'>;
+
 /** hashicorp/raft log.go, v1.7.3. Types 2 and 3 are those of raft protocol 1 and carry the complete new peer set. */
 export const LOG_TYPE = { command: 0, noop: 1, addPeer: 2, removePeer: 3, barrier: 4, configuration: 5 } as const;
 
 const KINDS = ['command', 'noop', 'confChange', 'confChange', 'barrier', 'confChange'] as const;
 
-/** Entry kind of a log type; raft itself panics on a type above 5. */
-function kindOfType(type: number): string {
-  return KINDS[type] ?? `unknown(${type})`;
+/** The record for entries that cannot be read. `lost` is their first and last index, or null where unknown. */
+export function toLogDamage(file: string, byteOffset: number, lost: (number | null)[], reason: string): LogDamage {
+  const [fromIndex = null, toIndex = null] = lost;
+  return { type: 'damage', fromIndex, toIndex, file, byteOffset, reason };
 }
 
 /** Converts a decoded record. `times` adds the leader's clock, which a pass that only counts does not need. */
@@ -28,7 +33,7 @@ export function toLogEntry(log: RaftLog, file: string, byteOffset: number, times
     type: 'entry',
     index: log.index,
     term: log.term,
-    kind: kindOfType(log.type),
+    kind: KINDS[log.type] ?? `unknown(${log.type})`, // raft itself panics on a type above 5
     file,
     byteOffset,
     bytes: log.data.length,
@@ -76,4 +81,33 @@ function toRfc3339(unixSeconds: bigint, nanos: number): string | null {
   const whole = new Date(seconds * 1000).toISOString().slice(0, 19);
   const fraction = nanos === 0 ? '' : `.${String(nanos).padStart(9, '0').replace(/0+$/, '')}`;
   return `${whole}${fraction}Z`;
+}
+
+/** The position of an entry within a command that was split into parts. */
+export interface Chunk {
+  /** The same for all parts of one command. */
+  operation: number;
+  /** Counts from 1. */
+  part: number;
+  parts: number;
+}
+
+/**
+ * A command over 512 KiB is logged in parts, each with a `ChunkInfo` in its extensions: 1 op_num, 2 sequence_num from
+ * 0, 3 num_chunks (go-raftchunking types/types.proto). Returns null for an unsplit command, and for other extensions.
+ */
+export function chunkOf({ extensions }: Pick<LogEntry, 'extensions'>): Chunk | null {
+  if (extensions === undefined) return null;
+  const numbers = [0, 0, 0, 0];
+  try {
+    for (const reader = new ProtobufReader(extensions); reader.next();) {
+      if (reader.wire === WIRE.varint && reader.field <= 3) numbers[reader.field] = reader.low;
+      else if (reader.field !== 4) return null;
+    }
+  } catch (error) {
+    if (error instanceof ProtobufError) return null;
+    throw error;
+  }
+  const [, operation = 0, sequence = 0, parts = 0] = numbers;
+  return parts > 0 && sequence < parts ? { operation, part: sequence + 1, parts } : null;
 }

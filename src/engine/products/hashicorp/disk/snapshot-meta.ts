@@ -1,7 +1,8 @@
 import { z } from 'zod';
-
 import { jsonConfigurationSchema } from './configuration.ts';
 
+/** The most that is read of a `meta.json`. */
+export const MAX_META_BYTES = 4 << 20;
 const counter = z.number().int().nonnegative().max(Number.MAX_SAFE_INTEGER);
 
 const META_KEYS: readonly string[] = [

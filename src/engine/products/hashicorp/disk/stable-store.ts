@@ -1,4 +1,4 @@
-import type { LogPosition, Term } from '../../../raft/core/types.ts';
+import type { Term, LogPosition } from '../../../raft/core/types.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { HardState } from '../../../model/member-report.ts';
 import type { BoltBucket } from '../../../formats/bbolt/bucket.ts';
@@ -52,26 +52,15 @@ export function readStableState(bucket: BoltBucket | null, order: 'big-endian' |
 export function toHardState(stable: StableState, file: string, findings: Finding[]): HardState {
   const { currentTerm, lastVoteTerm, lastVoteCandidate } = stable;
   if (lastVoteTerm !== null && lastVoteTerm > (currentTerm ?? 0)) {
-    findings.push(
-      finding(
-        'vote-after-term',
-        'warn',
-        `the last vote was in term ${lastVoteTerm}, the current term is ${currentTerm ?? 'not stored'}: a term write was lost`,
-        {
-          file,
-          fix: `Treat ${lastVoteTerm} as the current term`,
-        },
-      ),
-    );
+    const message = `the last vote was in term ${lastVoteTerm}, the current term is ${currentTerm ?? 'not stored'}: a term write was lost`;
+    const fix = `Treat ${lastVoteTerm} as the current term`;
+    findings.push(finding('vote-after-term', 'warn', message, { file, fix }));
     return { currentTerm: lastVoteTerm, votedFor: lastVoteCandidate, commitIndex: null };
   }
   const voted = lastVoteTerm !== null && lastVoteTerm === currentTerm;
   if (voted && !lastVoteCandidate) {
-    findings.push(
-      finding('vote-without-candidate', 'info', `a vote in term ${lastVoteTerm} is stored without its candidate`, {
-        file,
-      }),
-    );
+    const message = `a vote in term ${lastVoteTerm} is stored without its candidate`;
+    findings.push(finding('vote-without-candidate', 'info', message, { file }));
   }
   return { currentTerm: currentTerm ?? 0, votedFor: voted ? lastVoteCandidate || null : null, commitIndex: null };
 }
@@ -90,10 +79,13 @@ export function termBehindLog(
   const message =
     `the current term is ${currentTerm}, the last entry is of term ` +
     `${last.term}: term and vote are from an older copy than the log`;
-  return [
-    finding('term-behind-log', 'error', message, {
-      file,
-      fix: 'Do not start this member: it would lead in terms that were already used, and may vote twice',
-    }),
-  ];
+  const fix = 'Do not start this member: it would lead in terms that were already used, and may vote twice';
+  return [finding('term-behind-log', 'error', message, { file, fix })];
+}
+
+/** raft-boltdb stores keys and terms as big-endian u64. */
+export function boltCounter(value: number): Buffer {
+  const bytes = Buffer.alloc(8);
+  bytes.writeBigUInt64BE(BigInt(value));
+  return bytes;
 }

@@ -8,7 +8,7 @@ import type { ScannedLog } from './log-scan.ts';
 import type { VaultFile } from './vault-file.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
 import { startableFindings } from '../../../disk/member-report.ts';
-import { PROGRAM_NAMES, type Program, type ServerStart } from './program.ts';
+import { PROGRAM_NAMES, type ServerStart, type Program } from './program.ts';
 
 /** The facts that decide whether a server could start from these files. */
 export interface StartFacts {
@@ -89,12 +89,8 @@ function stableLost({ parts, scan, snapshots }: StartFacts): string | null {
  * the stored term, and would append lower terms after higher ones.
  */
 function termBehind({ parts, hardState, lastEntry, layout }: StartFacts): string | null {
-  if (
-    layout.program === 'hashicorp/raft' ||
-    parts.stable.currentTerm === null ||
-    hardState.currentTerm >= lastEntry.term
-  )
-    return null;
+  if (layout.program === 'hashicorp/raft' || parts.stable.currentTerm === null) return null;
+  if (hardState.currentTerm >= lastEntry.term) return null;
   return `its term and vote are of term ${hardState.currentTerm}, from an older copy than its log, which ends in term ${lastEntry.term}`;
 }
 
@@ -161,11 +157,7 @@ export function startFindings(
   ];
 }
 
-export interface ServerStartFacts {
-  layout: RaftLayout;
-  parts: StoreParts;
-  scan: ScannedLog;
-  snapshots: readonly FileSnapshot[];
+export interface ServerStartFacts extends Pick<StartFacts, 'layout' | 'parts' | 'scan' | 'snapshots' | 'vault'> {
   /** How the id file and the gossip files affect the start. Null if they do not. */
   beforeRaft: ServerStart | null;
   /** How an existing peers.json affects the start. Null if it does not. */
@@ -174,7 +166,6 @@ export interface ServerStartFacts {
   servers: readonly RaftServer[];
   /** The id in the server's file. If null, the server takes its id from an option or generates a new one. */
   nodeIdText: string | null;
-  vault: VaultFile | null;
 }
 
 /** How many of its newest snapshots a program keeps and tries. A service that embeds raft chooses its own number. */
@@ -199,17 +190,8 @@ const UNKNOWN: ServerStart = { starts: null, says: null };
  * @see hashicorp/raft api.go `NewRaft`, `restoreSnapshot` (v1.1.2 and v1.7.3); Consul agent/consul/server.go
  * `setupRaft` (1.8.7)
  */
-export function serverStart({
-  layout,
-  parts,
-  scan,
-  snapshots,
-  beforeRaft,
-  peers,
-  servers,
-  nodeIdText,
-  vault,
-}: ServerStartFacts): ServerStart {
+export function serverStart(facts: ServerStartFacts): ServerStart {
+  const { layout, parts, scan, snapshots, beforeRaft, peers, servers, nodeIdText, vault } = facts;
   const { program } = layout;
   if (beforeRaft !== null) return beforeRaft;
   if (layout.other?.kind === 'refuses') return { starts: false, says: null };

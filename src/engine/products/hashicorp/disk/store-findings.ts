@@ -51,18 +51,9 @@ export function otherStore({ other, program, log }: RaftLayout): Finding[] {
   if (other === null) return [];
   const { file, kind } = other;
   if (kind === 'stale') {
-    return [
-      finding(
-        'stale-store',
-        'warn',
-        `${file} beside ${log} is an older store that the server no longer uses; it was not read`,
-        {
-          file,
-          namesPlace: true,
-          fix: `Move ${file} away, so that it is not taken for the current log`,
-        },
-      ),
-    ];
+    const message = `${file} beside ${log} is an older store that the server no longer uses; it was not read`;
+    const fix = `Move ${file} away, so that it is not taken for the current log`;
+    return [finding('stale-store', 'warn', message, { file, namesPlace: true, fix })];
   }
   const why =
     kind === 'refuses'
@@ -71,25 +62,16 @@ export function otherStore({ other, program, log }: RaftLayout): Finding[] {
         ? 'Nomad opens it unless its configuration asks for the wal backend, with which it ' +
           'refuses to start while both are there'
         : `${PROGRAM_NAMES[program]} uses it while it exists`;
-  return [
-    finding('two-stores', 'warn', `both ${log} and ${file} are there; ${log} was read: ${why}`, {
-      file,
-      namesPlace: true,
-      fix: 'Find out which one the server last ran with, and move the other away',
-    }),
-  ];
+  const message = `both ${log} and ${file} are there; ${log} was read: ${why}`;
+  const fix = 'Find out which one the server last ran with, and move the other away';
+  return [finding('two-stores', 'warn', message, { file, namesPlace: true, fix })];
 }
 
 export function fromRecovery(usable: FileSnapshot): Finding {
-  return finding(
-    'snapshot-from-recovery',
-    'info',
+  const message =
     `snapshot ${usable.id} names one server at configuration index 1: the cluster began with it ` +
-      `alone, or a recovery removed the others. It proves nothing about the commits of an earlier cluster`,
-    {
-      file: usable.file,
-    },
-  );
+    `alone, or a recovery removed the others. It proves nothing about the commits of an earlier cluster`;
+  return finding('snapshot-from-recovery', 'info', message, { file: usable.file });
 }
 
 const MAX_PER_RULE = 20;
@@ -102,18 +84,11 @@ export function logFindings(scan: ScannedLog, log: LogStore, base: number, known
   return [
     ...damageFindings(scan, reported),
     ...holeFindings(scan, file, base),
-    ...scan.termDrops.slice(0, MAX_PER_RULE).map((d) =>
-      finding(
-        'term-falls',
-        'error',
-        `the term falls from ${d.before} to ${d.term} at entry ${d.index}: a stored term ` +
-          `was lost, or the log is corrupt`,
-        {
-          file,
-          fix: 'Do not recover from this member; compare it with the others first',
-        },
-      ),
-    ),
+    ...scan.termDrops.slice(0, MAX_PER_RULE).map(({ before, term, index }) => {
+      const message = `the term falls from ${before} to ${term} at entry ${index}: a stored term was lost, or the log is corrupt`;
+      const fix = 'Do not recover from this member; compare it with the others first';
+      return finding('term-falls', 'error', message, { file, fix });
+    }),
     ...scan.badConfigurations.slice(0, MAX_PER_RULE).map((c) =>
       finding('configuration-undecodable', 'error', `the configuration entry ${c.index} does not decode`, {
         ...c,
@@ -163,15 +138,8 @@ function gapBeforeLog({ first, last, damage }: ScannedLog, base: number): Hole[]
 function historyFinding(scan: ScannedLog, file: string): Finding[] {
   const { first, log } = scan;
   if (first === null || first.index >= log.firstIndex) return [];
-  return [
-    finding(
-      'log-history',
-      'info',
-      `entries ${first.index}..${log.firstIndex - 1} come before the newest unbroken ` +
-        `part of the log and are not counted`,
-      { file },
-    ),
-  ];
+  const message = `entries ${first.index}..${log.firstIndex - 1} come before the newest unbroken part of the log and are not counted`;
+  return [finding('log-history', 'info', message, { file })];
 }
 
 /** Reports problems and oddities in the configuration that raft would use. */
@@ -179,14 +147,10 @@ export function configurationFindings(configuration: PlacedConfiguration | null)
   if (configuration === null) return [];
   const problem = configurationProblem(configuration.servers);
   const found: Finding[] = [];
-  if (problem !== null)
-    found.push(
-      finding(
-        'configuration-invalid',
-        'error',
-        `the configuration at ${configuration.index} is refused by raft: ${problem}`,
-      ),
-    );
+  if (problem !== null) {
+    const message = `the configuration at ${configuration.index} is refused by raft: ${problem}`;
+    found.push(finding('configuration-invalid', 'error', message));
+  }
   if (idsAreAddresses(configuration.servers)) {
     found.push(finding('ids-are-addresses', 'info', 'server ids equal their addresses: raft protocol 2 or older'));
   }

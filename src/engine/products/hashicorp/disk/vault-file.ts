@@ -1,6 +1,6 @@
 import path from 'node:path';
 import zlib from 'node:zlib';
-import { CorruptDataError, InspectorError, UnreadableError } from '../../../errors.ts';
+import { InspectorError, UnreadableError } from '../../../errors.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { StateReport } from '../../../model/member-report.ts';
 import type { ReadOptions } from '../../../model/reading.ts';
@@ -12,7 +12,7 @@ import type { BoltBucket } from '../../../formats/bbolt/bucket.ts';
 import { lostMetaFindings } from './bolt-findings.ts';
 import type { FileSnapshot } from './file-snapshots.ts';
 import type { RaftLayout } from './layout.ts';
-import { danglingLink, fileState, type StoreParts } from './log-store.ts';
+import { danglingLink, fileState, type StoreParts, describeFailure } from './log-store.ts';
 import type { ServerStart } from './program.ts';
 import { checkVaultPages, DATA_BUCKET } from './vault-pages.ts';
 import { replayVaultLog, type VaultReplay } from './vault-replay.ts';
@@ -44,12 +44,7 @@ export interface VaultFile {
 
 /** Why the file cannot be used. */
 interface Loss {
-  rule:
-    | 'vault-state-missing'
-    | 'vault-state-unreadable'
-    | 'vault-state-damaged'
-    | 'vault-state-differs'
-    | 'vault-state-older';
+  rule: `vault-state-${'missing' | 'unreadable' | 'damaged' | 'differs' | 'older'}`;
   /** Completes "vault.db ". */
   what: string;
   details: { message: string; byteOffset: number | null }[];
@@ -106,16 +101,8 @@ function readContent(
   // A running server reuses pages while they are read, which looks like damage.
   if (bolt.movedOn()) {
     const message = `${file} changed while it was read, so its content was not checked`;
-    return {
-      ...sound,
-      findings: [
-        finding('state-not-read', 'warn', message, {
-          file,
-          namesPlace: true,
-          fix: 'Stop Vault and run the command again',
-        }),
-      ],
-    };
+    const fix = 'Stop Vault and run the command again';
+    return { ...sound, findings: [finding('state-not-read', 'warn', message, { file, namesPlace: true, fix })] };
   }
   if (pages.problems.length > 0)
     return lost(file, damaged(file, pages.problems, pages.stopsOpening), replay, sound.appliedIndex);
@@ -179,13 +166,8 @@ function lagFindings(file: string, lag: VaultLag | null): Finding[] {
   if (lag === null) return [];
   const applies = `Vault applies the rest after it is unsealed with the keys that were valid when ${file} was written`;
   const fix = lag.isFault ? `Use the newer ${file} or another member if there is one. Otherwise ${applies}` : applies;
-  return [
-    finding('vault-state-behind', lag.isFault ? 'error' : 'warn', `${file} ${lag.what}`, {
-      file,
-      namesPlace: true,
-      fix,
-    }),
-  ];
+  const severity = lag.isFault ? 'error' : 'warn';
+  return [finding('vault-state-behind', severity, `${file} ${lag.what}`, { file, namesPlace: true, fix })];
 }
 
 function older(file: string, { what }: VaultLag): Loss {
@@ -218,9 +200,8 @@ function emptiness(file: string, what: string): Loss {
 }
 
 function unreadable(file: string, error: InspectorError | ProtobufError): Loss {
-  const isCorrupt = error instanceof CorruptDataError;
-  const problem = isCorrupt || error instanceof UnreadableError ? error.problem : error.message;
-  const details = [{ message: `${file} cannot be read: ${problem}`, byteOffset: isCorrupt ? error.byteOffset : 0 }];
+  const { problem, byteOffset } = describeFailure(error);
+  const details = [{ message: `${file} cannot be read: ${problem}`, byteOffset: byteOffset ?? 0 }];
   const loss: Loss = { rule: 'vault-state-unreadable', what: 'cannot be read', details, starts: false };
   if (!(error instanceof UnreadableError)) return loss;
   const fix = `Find out why ${file} cannot be read, and check again. If it is lost, move it out of the directory`;

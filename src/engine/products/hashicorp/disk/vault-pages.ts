@@ -36,18 +36,14 @@ export function checkVaultPages(bolt: BoltFile, name: string, progress?: Progres
   // Without a stored list of free pages, which is Vault's default, bbolt walks the whole file when it opens it.
   const stopsOpening =
     bolt.current.freelistPage === null && faults.some(({ fault }) => fault === 'broken' || fault === 'outside');
+  const problems: BoltProblem[] = [...faults, ...content.zeroed];
   const { truncated } = bolt;
-  const cut =
-    truncated !== null && faults.length > 0
-      ? [
-          {
-            byteOffset: truncated.have,
-            problem: `the file is cut short (${truncated.have} of ${truncated.need} bytes)`,
-          },
-        ]
-      : [];
+  if (truncated !== null && faults.length > 0) {
+    const problem = `the file is cut short (${truncated.have} of ${truncated.need} bytes)`;
+    problems.unshift({ byteOffset: truncated.have, problem });
+  }
   return {
-    problems: [...cut, ...faults, ...content.zeroed],
+    problems,
     stopsOpening,
     keys: content.keys,
     hash: content.isComplete ? content.crc.toString(16).padStart(8, '0') : null,

@@ -1,7 +1,7 @@
 import zlib from 'node:zlib';
 import type { LogIndex, LogPosition } from '../../../raft/core/types.ts';
 import type { LogEntry, LogRecord } from '../../../model/reading.ts';
-import { chunkOf } from './chunk.ts';
+import { chunkOf } from './raft-log.ts';
 import { decodeVaultWrites, isEncryptedValue, type VaultWrite } from './vault-operations.ts';
 
 /** Vault keeps some ten thousand entries in its log, so these limits are only reached by unusual settings. */

@@ -5,6 +5,8 @@ import { FileSource } from '../../../system/file-source.ts';
 import { ProtobufError, ProtobufReader, WIRE } from '../../../formats/protobuf.ts';
 import type { RaftServer, Suffrage } from './configuration.ts';
 import type { FileSnapshot } from './file-snapshots.ts';
+import { bytesField, varintField } from '../../../formats/protobuf-writer.ts';
+import type { LogIndex, LogPosition } from '../../../raft/core/types.ts';
 
 /**
  * Reads vault.db as if it were a snapshot, without reading its data. The bucket `config` holds the last applied
@@ -75,4 +77,19 @@ function server(message: Uint8Array): RaftServer {
     if (reader.field === 3 && reader.wire === WIRE.bytes) found.address = text();
   }
   return found;
+}
+
+/** The value of `latest_config` in vault.db (Vault physical/raft/types.proto `ConfigurationValue`). */
+export function encodeVaultConfiguration(index: LogIndex, servers: readonly RaftServer[]): Buffer {
+  return Buffer.concat([
+    varintField(1, index),
+    ...servers.map(({ id, address, suffrage }) =>
+      bytesField(2, Buffer.concat([varintField(1, suffrage), bytesField(2, id), bytesField(3, address)])),
+    ),
+  ]);
+}
+
+/** The value of `latest_indexes` (`IndexValue`). */
+export function encodeVaultPosition({ term, index }: LogPosition): Buffer {
+  return Buffer.concat([varintField(1, term), varintField(2, index)]);
 }

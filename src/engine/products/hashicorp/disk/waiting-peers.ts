@@ -1,11 +1,12 @@
 import path from 'node:path';
 import { UnreadableError } from '../../../errors.ts';
-import { finding, type Finding, type Severity } from '../../../model/finding.ts';
+import { finding, type Severity } from '../../../model/finding.ts';
 import { FileSource, isDirectory, isFile } from '../../../system/file-source.ts';
 import { configurationProblem, idsAreAddresses, type RaftServer, voterIds } from './configuration.ts';
-import type { RaftLayout } from './layout.ts';
-import { PROGRAM_NAMES, type ServerStart } from './program.ts';
+import { inDirectory, type RaftLayout } from './layout.ts';
+import { PROGRAM_NAMES, type ServerStart, type StartEffect } from './program.ts';
 import { NOT_IN_CONFIGURATION } from './node-id.ts';
+import { tryParseJson } from '../../../model/is-record.ts';
 
 const MAX_BYTES = 1 << 20;
 
@@ -19,13 +20,7 @@ export interface PeersFacts {
   hasChunks: boolean;
 }
 
-/** The effect of an existing `peers.json` on the next start. `start` is null if it has none. */
-export interface WaitingPeers {
-  findings: Finding[];
-  start: ServerStart | null;
-}
-
-const NOTHING: WaitingPeers = { findings: [], start: null };
+const NOTHING: StartEffect = { findings: [], start: null };
 const UNKNOWN: ServerStart = { starts: null, says: null };
 
 function failsWith(says: string): ServerStart {
@@ -37,7 +32,7 @@ function report(
   severity: Severity,
   { file, message, fix }: Record<'file' | 'message' | 'fix', string>,
   start: ServerStart | null = null,
-): WaitingPeers {
+): StartEffect {
   return { findings: [finding(rule, severity, message, { file, namesPlace: true, fix })], start };
 }
 
@@ -48,10 +43,10 @@ function report(
  * @see Consul agent/consul/server.go and Nomad nomad/server.go `setupRaft`; Vault physical/raft/raft.go; rqlite
  * store/state.go `RecoverNode`
  */
-export function waitingPeers(layout: RaftLayout, facts: PeersFacts): WaitingPeers {
+export function waitingPeers(layout: RaftLayout, facts: PeersFacts): StartEffect {
   const { program, root, raft } = layout;
   if (program === 'hashicorp/raft') return NOTHING; // the library reads it only if the program asks it to
-  const file = raft === '' ? 'peers.json' : `${raft}/peers.json`;
+  const file = inDirectory(raft, 'peers.json');
   const isInTheWay = isDirectory(path.join(root, file));
   if (!isInTheWay && !isFile(path.join(root, file))) return misplaced(layout, file);
   const sentinel = file.replace(/json$/, 'info');
@@ -90,14 +85,14 @@ const PARSE_ERRORS = {
 } as const;
 type PeersProgram = keyof typeof PARSE_ERRORS;
 
-function refused(file: string, program: PeersProgram, says: string): WaitingPeers {
+function refused(file: string, program: PeersProgram, says: string): StartEffect {
   const message = `${PROGRAM_NAMES[program]} does not start while ${file} exists: "${says}"`;
   const fix = `Move ${file} away, or rewrite it: [{"id": "<server id>", "address": "<host>:<Raft port>"}]`;
   return report('peers-json-refused', 'error', { file, message, fix }, failsWith(says));
 }
 
 /** While it processes the file, Consul applies the log with a state machine that cannot reassemble a split command. */
-function refusedForChunks(file: string): WaitingPeers {
+function refusedForChunks(file: string): StartEffect {
   const says = 'failed to decode request: unexpected EOF';
   const message =
     `Consul panics at every start while ${file} exists, because a command of ` +
@@ -110,7 +105,7 @@ function refusedForChunks(file: string): WaitingPeers {
  * A list of addresses is the form of raft protocol 2. The protocol is a setting of the server, and the ids only show
  * which one it used before.
  */
-function listOfAddresses(file: string, program: PeersProgram, { servers }: PeersFacts): WaitingPeers {
+function listOfAddresses(file: string, program: PeersProgram, { servers }: PeersFacts): StartEffect {
   const says = `${PARSE_ERRORS[program]}: json: cannot unmarshal string into Go value of type raft.configEntry`;
   if (!idsAreAddresses(servers) || program === 'vault' || program === 'rqlite') return refused(file, program, says);
   const message =
@@ -120,7 +115,7 @@ function listOfAddresses(file: string, program: PeersProgram, { servers }: Peers
   return report('peers-json-form', 'warn', { file, message, fix }, UNKNOWN);
 }
 
-function checkServerList(file: string, program: PeersProgram, servers: RaftServer[], facts: PeersFacts): WaitingPeers {
+function checkServerList(file: string, program: PeersProgram, servers: RaftServer[], facts: PeersFacts): StartEffect {
   const problem = configurationError(servers, program);
   if (problem !== null) return refused(file, program, problem);
   if (facts.hasChunks && program === 'consul') return refusedForChunks(file);
@@ -143,7 +138,7 @@ function checkServerList(file: string, program: PeersProgram, servers: RaftServe
     return report('peers-json-unknown-ids', 'warn', { file, message, fix }, UNKNOWN);
   }
   const voters = voterIds(servers);
-  if (known.size > 0 && isOtherQuorum(voters, facts.servers)) return otherCluster(file, program, names, facts.servers);
+  if (known.size > 0 && isOtherQuorum(voters, facts.servers)) return otherCluster(file, program, names, facts);
   const message =
     `${file} is present: at its next start ${PROGRAM_NAMES[program]} commits ` +
     `its whole log and takes ${names} as the whole cluster`;
@@ -159,13 +154,8 @@ function isOtherQuorum(voters: readonly string[], servers: readonly RaftServer[]
  * The file is from a recovery that was started, or was never removed. If several servers each take themselves as the
  * whole cluster, all of them become leader.
  */
-function otherCluster(
-  file: string,
-  program: PeersProgram,
-  names: string,
-  servers: readonly RaftServer[],
-): WaitingPeers {
-  const now = servers.map(({ id }) => id).join(', ');
+function otherCluster(file: string, program: PeersProgram, names: string, facts: PeersFacts): StartEffect {
+  const now = facts.servers.map(({ id }) => id).join(', ');
   const message =
     `${file} is present: at its next start ${PROGRAM_NAMES[program]} commits its whole log and takes ` +
     `${names} as the whole cluster, which is ${now} by the newest configuration`;
@@ -193,7 +183,7 @@ function configurationError(servers: readonly RaftServer[], program: PeersProgra
 }
 
 /** Reports a file in a directory where the server does not look for it. */
-function misplaced({ root, raft, program }: RaftLayout, right: string): WaitingPeers {
+function misplaced({ root, raft, program }: RaftLayout, right: string): StartEffect {
   const others = ['peers.json', 'raft/peers.json', 'server/peers.json', 'server/raft/peers.json'];
   const file = others.find((other) => other !== right && isFile(path.join(root, other)));
   if (file === undefined || raft === '') return NOTHING;
@@ -219,12 +209,8 @@ function readPeersText(text: string): PeersText {
   // trim() would also remove a byte order mark, which Go does not treat as whitespace.
   const trimmed = text.replace(/^[ \t\r\n]+/, '');
   if (trimmed === '') return { kind: 'refused', says: 'EOF' };
-  let value: unknown;
-  try {
-    value = JSON.parse(firstValue(trimmed));
-  } catch {
-    return { kind: 'refused', says: '' };
-  }
+  const value = tryParseJson(firstValue(trimmed));
+  if (value === undefined) return { kind: 'refused', says: '' };
   if (value === null) return { kind: 'servers', servers: [] };
   if (!Array.isArray(value)) return mismatch(value, 'value of type []raft.configEntry');
   const items: unknown[] = value;

@@ -62,7 +62,7 @@ function hashEntry(hash: crypto.Hash, entry: LogEntry): void {
  * covers cannot be taken back, so they are always kept.
  * @throws {RefusedError} `log-incomplete`, `keep-to-outside`, `no-snapshot`, `nothing-kept`.
  */
-export function keptPart(reading: MemberReading, wanted: LogIndex): KeptPart {
+export function readKeptPart(reading: MemberReading, wanted: LogIndex): KeptPart {
   const { report } = reading;
   const snapshot = baseSnapshot(report);
   if (snapshot === null && report.snapshots.length > 0) {
@@ -88,6 +88,13 @@ export function keptPart(reading: MemberReading, wanted: LogIndex): KeptPart {
       'Give --in-doubt keep',
     );
   return walk(reading, keepTo, { term: snapshot?.term ?? 0, index: base });
+}
+
+/** `readKeptPart` and `refuseLeftBehind` in one step. */
+export function keptPart(reading: MemberReading, wanted: LogIndex, inDoubt: 'keep' | 'drop'): KeptPart {
+  const part = readKeptPart(reading, wanted);
+  refuseLeftBehind(part, inDoubt);
+  return part;
 }
 
 function walk(reading: MemberReading, keepTo: LogIndex, base: LogPosition): KeptPart {

@@ -1,15 +1,14 @@
 import path from 'node:path';
-import { z } from 'zod';
 import type { Decision, SourceDirectory } from '../../../disk/recovery-target.ts';
-import { insidePath, plannedRemoval, plannedWrite, writeText } from '../../../disk/target-kit.ts';
+import { plannedRemoval, plannedWrite } from '../../../disk/target-kit.ts';
 import { RefusedError } from '../../../errors.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import type { FileChange } from '../../../model/plan.ts';
 import { isFile, listDirectory } from '../../../system/file-source.ts';
-import { gossipFiles } from '../disk/gossip-files.ts';
-import { keystoreFiles } from '../disk/keystore-files.ts';
-import { findLayout, type RaftLayout } from '../disk/layout.ts';
+import { gossipFiles, keystoreFiles } from '../disk/key-files.ts';
+import { findLayout, inDirectory, type RaftLayout } from '../disk/layout.ts';
 import { baseSnapshot } from './kept-log.ts';
+import type { NodeIdFile } from './own-server.ts';
 
 /** The layout of the source; null if `dataDir` is not the member's outermost directory. */
 export function findSourceLayout(source: SourceDirectory): RaftLayout | null {
@@ -17,19 +16,19 @@ export function findSourceLayout(source: SourceDirectory): RaftLayout | null {
   return layout !== null && path.resolve(layout.root) === path.resolve(source.dataDir) ? layout : null;
 }
 
-/** @throws {RefusedError} `no-target` if the directory is not the member's outermost one. */
-export function requireLayout(source: SourceDirectory): RaftLayout {
+/**
+ * @throws {RefusedError} `no-target` if the directory is not the member's outermost one; `no-cluster-id` or
+ * `no-revision` for flags that these stores do not support; `two-stores`.
+ */
+export function requireLayout(source: SourceDirectory, decision: Decision): RaftLayout {
   const layout = findSourceLayout(source);
-  if (layout !== null) return layout;
-  throw new RefusedError(
-    'no-target',
-    `${source.dataDir} is not the directory of a whole member`,
-    'Name the data directory of the server itself',
-  );
-}
-
-/** @throws {RefusedError} `no-cluster-id` or `no-revision` for flags that these stores do not support; `two-stores`. */
-export function refuseImpossible(layout: RaftLayout, decision: Decision): void {
+  if (layout === null) {
+    throw new RefusedError(
+      'no-target',
+      `${source.dataDir} is not the directory of a whole member`,
+      'Name the data directory of the server itself',
+    );
+  }
   if (decision.newClusterId === 'new') {
     throw new RefusedError(
       'no-cluster-id',
@@ -47,17 +46,7 @@ export function refuseImpossible(layout: RaftLayout, decision: Decision): void {
       `Find out which one it last ran with, and move the other away`,
     );
   }
-}
-
-/** The program's `node-id` file, if the plan writes it. */
-export const nodeIdSchema = z
-  .strictObject({ file: insidePath, id: z.string().min(1) })
-  .nullable()
-  .default(null);
-export type NodeIdFile = z.output<typeof nodeIdSchema>;
-
-export function nodeIdFile({ nodeId }: RaftLayout, id: string | null): NodeIdFile {
-  return nodeId === null || id === null ? null : { file: nodeId, id };
+  return layout;
 }
 
 /**
@@ -68,10 +57,6 @@ export function nodeIdFile({ nodeId }: RaftLayout, id: string | null): NodeIdFil
 export function sideChanges(dataDir: string, layout: RaftLayout, report: MemberReport, node: NodeIdFile): FileChange[] {
   const id = node === null ? [] : [plannedWrite(dataDir, node.file, [`+ ${node.id}`])];
   return [...id, ...blockingSnapshots(layout, report).flatMap((name) => removals(dataDir, name))];
-}
-
-export function buildNodeId(into: string, node: NodeIdFile): void {
-  if (node !== null) writeText(path.join(into, node.file), node.id, 0o600);
 }
 
 /** A server does not list a directory without meta.json, so such a directory is not in the way. */
@@ -104,8 +89,7 @@ export function refuseObstacles(dataDir: string, layout: RaftLayout): void {
   if (gossip !== undefined) throw new RefusedError('gossip-files-refused', gossip.message, gossip.fix);
   const [key] = keystoreFiles({ ...layout, root: dataDir }).findings;
   if (key !== undefined) throw new RefusedError('keystore-refused', key.message, key.fix);
-  const { raft } = layout;
-  const names = [raft === '' ? 'peers.json' : `${raft}/peers.json`, 'raft/peers.json'];
+  const names = [inDirectory(layout.raft, 'peers.json'), 'raft/peers.json'];
   const found = names.find((name) => isFile(path.join(dataDir, name)));
   if (found === undefined) return;
   throw new RefusedError(

@@ -6,8 +6,8 @@ import { BoltFile } from '../../../formats/bbolt/file.ts';
 import type { FileChange } from '../../../model/plan.ts';
 import type { LogIndex, Term } from '../../../raft/core/types.ts';
 import { FileSource, isFile } from '../../../system/file-source.ts';
-import type { RaftLayout } from '../disk/layout.ts';
-import type { RaftLog } from '../disk/raft-log.ts';
+import { inDirectory, type RaftLayout } from '../disk/layout.ts';
+import type { NewLog } from '../disk/raft-log.ts';
 import { rewriteBoltStore } from '../write/bolt-store.ts';
 import { appendedAtForm, type AppendedAtForm, encodeMsgpackLog } from '../write/msgpack-bytes.ts';
 import { encodeBinaryLog, writeSegment } from '../write/wal-segment.ts';
@@ -35,6 +35,7 @@ export const logEditSchema = z.discriminatedUnion('store', [
   z.strictObject({ store: z.literal('raft-wal'), directory: insidePath, meta: insidePath, change: walChangeSchema }),
 ]);
 export type LogEdit = z.output<typeof logEditSchema>;
+type WalEdit = LogEdit & { store: 'raft-wal' };
 
 /**
  * Works out which files change when the log is cut after `keepTo`.
@@ -92,11 +93,7 @@ export function fileChanges(dataDir: string, edit: LogEdit, lines: ChangeLines):
   ];
 }
 
-function walChanges(
-  dataDir: string,
-  { directory, meta, change: wal }: LogEdit & { store: 'raft-wal' },
-  lines: ChangeLines,
-): FileChange[] {
+function walChanges(dataDir: string, { directory, meta, change: wal }: WalEdit, lines: ChangeLines): FileChange[] {
   const at = (name: string): string => inDirectory(directory, name);
   const segment = plannedWrite(dataDir, at(wal.segment.file), lines.log);
   const touchesMeta = wal.list !== null || lines.stable !== null;
@@ -111,18 +108,13 @@ function walChanges(
   return wal.list === null ? [...metaChanges, segment] : [segment, ...metaChanges, ...removed];
 }
 
-/** A segment's path below the data directory. */
-function inDirectory(directory: string, name: string): string {
-  return directory === '.' ? name : `${directory}/${name}`;
-}
-
 /** How the rewritten log ends. */
 export interface LogEnd {
   keepTo: LogIndex;
   coveredTo: LogIndex;
   /** The new current term. If it is null, a separate file that holds the term is not rewritten. */
   currentTerm: Term | null;
-  entry: (Pick<RaftLog, 'index' | 'term' | 'type' | 'data'> & { appendedAt: AppendedAtForm; unixMs: number }) | null;
+  entry: (NewLog & { appendedAt: AppendedAtForm; unixMs: number }) | null;
   /** New addresses for the servers in the log's configuration entries. */
   moves?: Moves;
 }
@@ -152,12 +144,8 @@ function buildBolt(dataDir: string, into: string, files: z.output<typeof storeFi
   rewriteBoltStore(from(files.log, files.logLost), path.join(into, files.log), files.log, edits);
 }
 
-function buildWal(
-  dataDir: string,
-  into: string,
-  { directory, meta, change: wal }: LogEdit & { store: 'raft-wal' },
-  { currentTerm, entry, moves }: LogEnd,
-): void {
+function buildWal(dataDir: string, into: string, { directory, meta, change: wal }: WalEdit, end: LogEnd): void {
+  const { currentTerm, entry, moves } = end;
   if (wal.list !== null || currentTerm !== null)
     rewriteWalMeta(path.join(dataDir, meta), path.join(into, meta), meta, wal.list, currentTerm);
   const { file, keepTo, ...segment } = wal.segment;

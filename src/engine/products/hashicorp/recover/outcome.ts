@@ -3,9 +3,10 @@ import { nameOf } from '../../../model/member-report.ts';
 import { retireWords } from '../../../model/old-members.ts';
 import type { Fence, Join, PlannedMember, PlannedOutcome } from '../../../model/plan.ts';
 import type { RaftServer } from '../disk/configuration.ts';
-import type { Program, RaftLayout } from '../disk/layout.ts';
+import type { RaftLayout } from '../disk/layout.ts';
 import { hostAdviceFor } from './host-advice.ts';
 import type { OwnServer } from './own-server.ts';
+import type { Program } from '../disk/program.ts';
 
 const SERF_LAN_PORT = 8301;
 const NOMAD_SERF_PORT = 4648;
@@ -36,11 +37,7 @@ function others(own: RaftServer, members: readonly PlannedMember[]): PlannedMemb
 }
 
 /** The settings for the members that are missing: those of the old configuration first, then new ones. */
-function joinsFor(
-  product: KnownProgram,
-  own: RaftServer,
-  decision: Pick<Decision, 'members' | 'targetMembers'>,
-): Join[] {
+function joinsFor(product: KnownProgram, own: RaftServer, decision: Decision): Join[] {
   const wanted = Math.max(0, decision.targetMembers - 1);
   const known = others(own, decision.members)
     .slice(0, wanted)
@@ -153,25 +150,23 @@ export function stripPort(address: string): string {
   return address.slice(0, address.lastIndexOf(':'));
 }
 
+type LogOutcome = Pick<PlannedOutcome, 'lastEntry' | 'commitIndex' | 'termAbove'>;
+
+export function plannedOutcome(memberId: string | null, voters: string[], end: LogOutcome): PlannedOutcome {
+  return { clusterId: null, memberId, generation: null, voters, ...end, revision: null, stateHash: null };
+}
+
 /** The parts of a draft that are the same for every target that makes a cluster of one. */
 export function clusterOfOne(
   layout: RaftLayout,
   decision: Decision,
   { old: own, server }: Pick<OwnServer, 'old' | 'server'>,
-  end: Pick<PlannedOutcome, 'lastEntry' | 'commitIndex' | 'termAbove'>,
-): Pick<TargetDraft, 'outcome' | 'newClusterId' | 'fences' | 'joins' | 'startHints'> {
+  end: LogOutcome,
+): Pick<TargetDraft, 'swap' | 'outcome' | 'newClusterId' | 'fences' | 'joins' | 'startHints'> {
   const product = identifyProgram(layout);
-  const voters = [server.id];
   return {
-    outcome: {
-      clusterId: null,
-      memberId: server.id,
-      generation: null,
-      voters,
-      ...end,
-      revision: null,
-      stateHash: null,
-    },
+    swap: { kind: 'files' },
+    outcome: plannedOutcome(server.id, [server.id], end),
     newClusterId: null,
     fences: fencesFor(product, own, decision.members),
     joins: joinsFor(product, own, decision),

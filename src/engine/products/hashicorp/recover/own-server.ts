@@ -1,20 +1,32 @@
 import path from 'node:path';
+import { z } from 'zod';
 import { type Decision, randomUuid } from '../../../disk/recovery-target.ts';
-import { readText } from '../../../disk/target-kit.ts';
+import { insidePath, readText, writeText } from '../../../disk/target-kit.ts';
 import { RefusedError } from '../../../errors.ts';
 import { idChoices, type MemberInfo, type MemberReport } from '../../../model/member-report.ts';
 import { isFile } from '../../../system/file-source.ts';
 import type { RaftServer } from '../disk/configuration.ts';
-import type { RaftLayout } from '../disk/layout.ts';
+import { inDirectory, type RaftLayout } from '../disk/layout.ts';
 
 type Voter = RaftServer & { suffrage: 0 };
+
+/** The program's `node-id` file, if the plan writes it. */
+export const nodeIdSchema = z
+  .strictObject({ file: insidePath, id: z.string().min(1) })
+  .nullable()
+  .default(null);
+export type NodeIdFile = z.output<typeof nodeIdSchema>;
+
+export function buildNodeId(into: string, node: NodeIdFile): void {
+  if (node !== null) writeText(path.join(into, node.file), node.id, 0o600);
+}
 
 /** The source server in its newest configuration (`old`) and in the planned one (`server`). */
 export interface OwnServer {
   old: Voter;
   server: Voter;
-  /** The id to write to the program's `node-id` file; null if that file is already right. */
-  nodeId: string | null;
+  /** Null if the program has no such file, or it is already right. */
+  nodeId: NodeIdFile;
   /** Notes for the reviewer of the plan. */
   notes: string[];
 }
@@ -38,14 +50,14 @@ export function ownServer(layout: RaftLayout, report: MemberReport, asked: State
       'Give host:port of the Raft port with --self-address',
     );
   const old: Voter = { id: member.id, address: member.addresses[0] ?? address, suffrage: 0 };
-  const id = idFor(layout, report, { old, address, asked });
+  const id = idFor(layout, report, old, address, asked);
   // If that file is missing or holds another id, the server would have another identity at its next start.
   const isNodeIdRight = !usesUuids(layout) || !isUuid(id) || storedNodeId(layout) === id;
   return {
     old,
     server: { id, address, suffrage: 0 },
-    nodeId: isNodeIdRight ? null : id,
-    notes: identityNotes(layout, report, { id, old, role: member.role }),
+    nodeId: isNodeIdRight || layout.nodeId === null ? null : { file: layout.nodeId, id },
+    notes: identityNotes(layout, report, id, old, member),
   };
 }
 
@@ -62,9 +74,7 @@ function findOwnMember(layout: RaftLayout, report: MemberReport, asked: StatedId
   const id = asked.serverId ?? report.memberId;
   if (id === null)
     throw new RefusedError('server-id-unknown', `${report.path} does not say which server it belongs to`, hint);
-  const isSame = usesUuids(layout)
-    ? (member: MemberInfo) => sameId(member.id, id)
-    : (member: MemberInfo) => member.id === id;
+  const isSame = (member: MemberInfo): boolean => (usesUuids(layout) ? sameId(member.id, id) : member.id === id);
   const member = members.find(isSame) ?? byAddress(layout, members, asked.selfAddress);
   if (member !== undefined) return member;
   // The server was renamed: its own file has the new id, and the operator gave the address.
@@ -87,11 +97,7 @@ function byAddress(
   return members.length === 1 ? members[0] : members.find(({ id }) => id === selfAddress);
 }
 
-function idFor(
-  layout: RaftLayout,
-  report: MemberReport,
-  { old, address, asked }: { old: Voter; address: string; asked: StatedIdentity },
-): string {
+function idFor(layout: RaftLayout, report: MemberReport, old: Voter, address: string, asked: StatedIdentity): string {
   if (!usesUuids(layout)) return old.id;
   if (detectRaftProtocol(layout, report, asked.raftProtocol) < 3) return address;
   const stated = [asked.serverId, old.id, storedNodeId(layout)].find((value) => isUuid(value ?? ''));
@@ -100,11 +106,7 @@ function idFor(
   return old.id === old.address ? randomUuid(asked.randomHex) : old.id;
 }
 
-function identityNotes(
-  layout: RaftLayout,
-  report: MemberReport,
-  { id, old, role }: { id: string; old: Voter; role: 'voter' | 'learner' },
-): string[] {
+function identityNotes(layout: RaftLayout, report: MemberReport, id: string, old: Voter, member: MemberInfo): string[] {
   const notes: string[] = [];
   if (!usesUuids(layout) && report.memberId !== null && report.memberId !== id) {
     notes.push(
@@ -120,7 +122,7 @@ function identityNotes(
         : 'The plan is for a server that is set to raft protocol 2, and names it by its ' +
             'address. One that runs protocol 3 waits forever: --raft-protocol 3.',
     );
-  if (role === 'learner') notes.push(`${old.id} was not a voter; the plan makes it one.`);
+  if (member.role === 'learner') notes.push(`${old.id} was not a voter; the plan makes it one.`);
   return notes;
 }
 
@@ -163,7 +165,7 @@ function storedNodeId({ root, nodeId }: Pick<RaftLayout, 'root' | 'nodeId'>): st
 export function detectRaftProtocol(layout: RaftLayout, report: MemberReport, asked: 2 | 3 | null): number {
   if (asked !== null) return asked;
   if (layout.program !== 'nomad') return FIRST_PROTOCOL_WITH_IDS;
-  const name = layout.raft === '' ? 'version' : `${layout.raft}/version`;
+  const name = inDirectory(layout.raft, 'version');
   if (isFile(path.join(layout.root, name))) {
     const stored = Number.parseInt(readText(layout.root, name, 16), 10);
     if (stored > 0) return stored;

@@ -1,13 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
-import type {
-  BuildRequest,
-  Decision,
-  RecoveryTarget,
-  SourceDirectory,
-  TargetDraft,
-} from '../../../disk/recovery-target.ts';
+import type { Decision, RecoveryTarget, SourceDirectory, TargetDraft } from '../../../disk/recovery-target.ts';
 import { checkLine, counter, insidePath, plannedWrite, readText, writeText } from '../../../disk/target-kit.ts';
 import { InspectorError, RefusedError } from '../../../errors.ts';
 import { BoltFile } from '../../../formats/bbolt/file.ts';
@@ -17,32 +11,14 @@ import type { FileChange } from '../../../model/plan.ts';
 import type { MemberReading } from '../../../model/reading.ts';
 import type { LogIndex } from '../../../raft/core/types.ts';
 import { FileSource, isFile } from '../../../system/file-source.ts';
-import { chunkOf } from '../disk/chunk.ts';
+import { chunkOf } from '../disk/raft-log.ts';
 import type { RaftServer } from '../disk/configuration.ts';
-import type { RaftLayout } from '../disk/layout.ts';
-import {
-  baseSnapshot,
-  hashKeptLog,
-  keptLogSchema,
-  keptPart,
-  type KeptPart,
-  lostTailNotes,
-  refuseLeftBehind,
-} from './kept-log.ts';
-import {
-  buildNodeId,
-  findSourceLayout,
-  nodeIdFile,
-  nodeIdSchema,
-  notStartableError,
-  refuseImpossible,
-  refuseObstacles,
-  requireLayout,
-  sideChanges,
-} from './layout-rules.ts';
+import { inDirectory, type RaftLayout } from '../disk/layout.ts';
+import { baseSnapshot, hashKeptLog, keptLogSchema, keptPart, type KeptPart, lostTailNotes } from './kept-log.ts';
+import { findSourceLayout, notStartableError, refuseObstacles, requireLayout, sideChanges } from './layout-rules.ts';
 import { buildLogEdit, fileChanges, logEditSchema, planLogEdit, positionSchema, serverSchema } from './log-edit.ts';
 import { clusterOfOne } from './outcome.ts';
-import { detectRaftProtocol, ownServer } from './own-server.ts';
+import { detectRaftProtocol, ownServer, nodeIdSchema, buildNodeId } from './own-server.ts';
 import { draftAddresses } from './raft-addresses.ts';
 import { checkResult, keptLogLine, lastEntryLine, pageLines } from './result-checks.ts';
 import { isStateLost } from './vault-rebuild.ts';
@@ -78,7 +54,15 @@ export const peersJsonTarget: RecoveryTarget = {
   async draft(source, decision) {
     return decision.newAddresses === null ? draftPeers(source, decision) : draftAddresses(source, decision);
   },
-  build: async (request) => buildPeers(request),
+  async build({ dataDir, into, parameters }) {
+    const { kept, file, sentinel, makesSentinel, text, coveredTo, cut, nodeId } = peersJsonSchema.parse(parameters);
+    buildNodeId(into, nodeId);
+    if (cut !== null)
+      buildLogEdit(dataDir, into, cut, { keepTo: kept.index, coveredTo, currentTerm: null, entry: null });
+    // The owner and mode are set later, from the files beside these, so that the server can read them.
+    if (sentinel !== null && makesSentinel) writeText(path.join(into, sentinel), PEERS_INFO, 0o600);
+    writeText(path.join(into, file), text, 0o600);
+  },
   async check(directory, outcome, parameters) {
     const planned = peersJsonSchema.parse(parameters);
     const pages = planned.cut === null ? [] : pageLines(directory, planned.cut);
@@ -92,38 +76,45 @@ export const peersJsonTarget: RecoveryTarget = {
 };
 
 function draftPeers(source: SourceDirectory, decision: Decision): TargetDraft {
-  const layout = requireLayout(source);
+  const layout = requireLayout(source, decision);
   const { report } = source.reading;
-  refuseImpossible(layout, decision);
   refuseUnready(source, layout);
   const { old, server, nodeId, notes } = ownServer(layout, report, decision);
   const rule = peersRule(layout);
   if (rule === null) throw new Error(`${layout.program} reads no peers.json`);
   refuseObstacles(source.dataDir, layout);
   const format = needsAddressList(layout, report, decision) ? 'addresses' : 'servers';
-  const part = keptPart(source.reading, decision.keepTo);
-  refuseLeftBehind(part, decision.inDoubt);
-  const parameters = peersParameters(source, { layout, rule, format, part, decision, server, nodeId });
+  const part = keptPart(source.reading, decision.keepTo, decision.inDoubt);
+  const isCut = part.lastStored > part.last.index;
+  if (isCut && !rule.mayCut) {
+    throw new RefusedError(
+      'drop-not-possible',
+      `${layout.program} commits its whole log when it reads ${rule.file}, and its log cannot be cut beside it`,
+      'Give --in-doubt keep',
+    );
+  }
+  const cut = isCut ? planLogEdit(layout, 'cut', part.last.index, part.lastStored, decision.now) : null;
+  const parameters: PeersJsonParameters = {
+    server,
+    kept: part.last,
+    keptLog: hashKeptLog(source.reading, part, cut),
+    file: rule.file,
+    sentinel: rule.sentinel,
+    makesSentinel: rule.sentinel !== null && !isFile(path.join(source.dataDir, rule.sentinel)),
+    text: peersJson(format, [server]),
+    coveredTo: part.base,
+    cut,
+    nodeId,
+  };
+  const { currentTerm } = report.hardState;
+  const end = { lastEntry: part.last, commitIndex: part.last.index, termAbove: currentTerm };
   return {
     kind: 'peers-json',
-    changes: [
-      ...sideChanges(source.dataDir, layout, report, parameters.nodeId),
-      ...peersChanges(source, parameters, part),
-    ],
-    swap: { kind: 'files' },
+    changes: [...sideChanges(source.dataDir, layout, report, nodeId), ...peersChanges(source, parameters, part)],
     keepTo: part.last.index,
     parameters,
-    notes: [
-      ...lostTailNotes(part),
-      ...notes,
-      ...peersNotes(layout, rule, parameters, decision, report.hardState.currentTerm),
-    ],
-    ...clusterOfOne(
-      layout,
-      decision,
-      { old, server },
-      { lastEntry: part.last, commitIndex: part.last.index, termAbove: report.hardState.currentTerm },
-    ),
+    notes: [...lostTailNotes(part), ...notes, ...peersNotes(layout, rule, parameters, decision, currentTerm)],
+    ...clusterOfOne(layout, decision, { old, server }, end),
   };
 }
 
@@ -144,43 +135,6 @@ function refuseUnready({ dataDir, reading }: SourceDirectory, { program }: RaftL
       'Finish or undo the migration first',
     );
   }
-}
-
-interface Facts {
-  layout: RaftLayout;
-  rule: PeersRule;
-  format: PeersFormat;
-  part: KeptPart;
-  decision: Decision;
-  server: PeersJsonParameters['server'];
-  nodeId: string | null;
-}
-
-function peersParameters(
-  source: SourceDirectory,
-  { layout, rule, format, part, decision, server, nodeId }: Facts,
-): PeersJsonParameters {
-  const isCut = part.lastStored > part.last.index;
-  if (isCut && !rule.mayCut) {
-    throw new RefusedError(
-      'drop-not-possible',
-      `${layout.program} commits its whole log when it reads ${rule.file}, and its log cannot be cut beside it`,
-      'Give --in-doubt keep',
-    );
-  }
-  const cut = isCut ? planLogEdit(layout, 'cut', part.last.index, part.lastStored, decision.now) : null;
-  return {
-    server,
-    kept: part.last,
-    keptLog: hashKeptLog(source.reading, part, cut),
-    file: rule.file,
-    sentinel: rule.sentinel,
-    makesSentinel: rule.sentinel !== null && !isFile(path.join(source.dataDir, rule.sentinel)),
-    text: peersJson(format, [server]),
-    coveredTo: part.base,
-    cut,
-    nodeId: nodeIdFile(layout, nodeId),
-  };
 }
 
 /** The log is cut first. peers.json comes last, because the server would delete it if the sentinel were missing. */
@@ -219,15 +173,6 @@ function peersNotes(
   return notes;
 }
 
-function buildPeers({ dataDir, into, parameters }: BuildRequest): void {
-  const { kept, file, sentinel, makesSentinel, text, coveredTo, cut, nodeId } = peersJsonSchema.parse(parameters);
-  buildNodeId(into, nodeId);
-  if (cut !== null) buildLogEdit(dataDir, into, cut, { keepTo: kept.index, coveredTo, currentTerm: null, entry: null });
-  // The owner and mode are set later, from the files beside these, so that the server can read them.
-  if (sentinel !== null && makesSentinel) writeText(path.join(into, sentinel), PEERS_INFO, 0o600);
-  writeText(path.join(into, file), text, 0o600);
-}
-
 function peersLines(directory: string, { file, sentinel, text, server }: PeersJsonParameters): CheckLine[] {
   const found = isFile(path.join(directory, file)) ? readText(directory, file, MAX_PEERS_BYTES) : null;
   const problem = `${file} is ${found === null ? 'missing' : 'not what was planned'}`;
@@ -255,7 +200,7 @@ export interface PeersRule {
  * commands, and panics on the first one (agent/consul/server.go `setupRaft`, 1.8.7).
  */
 function peersRule(layout: RaftLayout): PeersRule | null {
-  const at = (name: string): string => (layout.raft === '' ? name : `${layout.raft}/${name}`);
+  const at = (name: string): string => inDirectory(layout.raft, name);
   switch (layout.program) {
     case 'nomad':
       return { file: at('peers.json'), sentinel: at('peers.info'), afterwards: 'deleted', mayCut: true };

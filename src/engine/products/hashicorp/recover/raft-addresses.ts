@@ -1,12 +1,6 @@
 import path from 'node:path';
 import { z } from 'zod';
-import type {
-  BuildRequest,
-  Decision,
-  RecoveryTarget,
-  SourceDirectory,
-  TargetDraft,
-} from '../../../disk/recovery-target.ts';
+import type { Decision, RecoveryTarget, SourceDirectory, TargetDraft } from '../../../disk/recovery-target.ts';
 import { checkLine, counter, insidePath, plannedWrite, readText, writeText } from '../../../disk/target-kit.ts';
 import { RefusedError } from '../../../errors.ts';
 import { rewriteBolt, withKey } from '../../../formats/bbolt/write/fresh-file.ts';
@@ -15,30 +9,23 @@ import { isRecord, tryParseJson } from '../../../model/is-record.ts';
 import type { FileChange } from '../../../model/plan.ts';
 import type { MemberReading } from '../../../model/reading.ts';
 import { isFile, listDirectory } from '../../../system/file-source.ts';
-import { decodeServers, type RaftServer } from '../disk/configuration.ts';
+import { decodeServers, type RaftServer, toServers, voterIds } from '../disk/configuration.ts';
 import type { RaftLayout } from '../disk/layout.ts';
-import { snapshotMetaSchema } from '../disk/snapshot-meta.ts';
-import { readVaultState } from '../disk/vault-state.ts';
+import { snapshotMetaSchema, MAX_META_BYTES } from '../disk/snapshot-meta.ts';
+import { readVaultState, encodeVaultConfiguration } from '../disk/vault-state.ts';
 import { encodePeers } from '../write/msgpack-bytes.ts';
-import { MAX_META_BYTES, toMetaServer } from '../write/snapshot-files.ts';
-import { encodeVaultConfiguration } from '../write/vault-config.ts';
-import { hashLog, keptLogSchema, keptPart, type KeptPart, refuseLeftBehind } from './kept-log.ts';
-import { notStartableError, refuseImpossible, refuseObstacles, requireLayout } from './layout-rules.ts';
-import { buildLogEdit, fileChanges, type LogEdit, logEditSchema, planLogEdit } from './log-edit.ts';
+import { toMetaServer } from '../write/snapshot-files.ts';
+import { hashLog, keptLogSchema, keptPart, type KeptPart } from './kept-log.ts';
+import { notStartableError, refuseObstacles, requireLayout } from './layout-rules.ts';
+import { buildLogEdit, fileChanges, type LogEdit, logEditSchema, planLogEdit, serverSchema } from './log-edit.ts';
 import { type Moves, moveServer, resolveMoves } from './moved-servers.ts';
-import { identifyProgram, type KnownProgram, stripPort } from './outcome.ts';
+import { identifyProgram, type KnownProgram, stripPort, plannedOutcome } from './outcome.ts';
 import { checkResult, keptLogLine, lastEntryLine, pageLines, termLine } from './result-checks.ts';
 
 const schema = z.strictObject({
   moves: z.record(z.string().min(1), z.string().min(1)),
   /** The configuration in force afterwards. */
-  servers: z.array(
-    z.strictObject({
-      id: z.string().min(1),
-      address: z.string().min(1),
-      suffrage: z.union([z.literal(0), z.literal(1), z.literal(2)]),
-    }),
-  ),
+  servers: z.array(serverSchema.extend({ suffrage: z.union([z.literal(0), z.literal(1), z.literal(2)]) })),
   keptLog: keptLogSchema,
   last: counter,
   coveredTo: counter,
@@ -59,7 +46,13 @@ type Parameters = z.output<typeof schema>;
 export const raftAddressesTarget: RecoveryTarget = {
   serves: () => false, // the target of the store hands over to it when new addresses are given
   draft: async (source, decision) => draftAddresses(source, decision),
-  build: async (request) => buildAddresses(request),
+  async build({ dataDir, into, parameters }) {
+    const { moves, last, coveredTo, edit, metas, vault } = schema.parse(parameters);
+    if (vault !== null) buildVault(dataDir, into, vault, moves);
+    for (const name of metas) buildMeta(dataDir, into, name, moves);
+    if (edit !== null)
+      buildLogEdit(dataDir, into, edit, { keepTo: last, coveredTo, currentTerm: null, entry: null, moves });
+  },
   async check(directory, outcome, parameters) {
     const planned = schema.parse(parameters);
     return checkResult(directory, (reading) => [
@@ -73,8 +66,7 @@ export const raftAddressesTarget: RecoveryTarget = {
 };
 
 export function draftAddresses(source: SourceDirectory, decision: Decision): TargetDraft {
-  const layout = requireLayout(source);
-  refuseImpossible(layout, decision);
+  const layout = requireLayout(source, decision);
   refuseObstacles(source.dataDir, layout);
   const { report } = source.reading;
   if (!report.startable.ok)
@@ -83,27 +75,29 @@ export function draftAddresses(source: SourceDirectory, decision: Decision): Tar
       'Recover from the other members: then set the data of this one aside and let it join them again',
     );
   const moves = resolveMoves(layout, report, decision);
-  const part = keptPart(source.reading, report.lastEntry.index);
-  refuseLeftBehind(part, 'keep');
-  const parameters = addressParameters(source, layout, { moves, part, now: decision.now });
-  const { servers } = parameters;
+  const part = keptPart(source.reading, report.lastEntry.index, 'keep');
+  const servers = (report.confState?.members ?? []).map(({ id, addresses, role }): RaftServer =>
+    moveServer({ id, address: addresses[0] ?? '', suffrage: role === 'voter' ? 0 : 1 }, moves),
+  );
+  const parameters: Parameters = {
+    moves,
+    servers,
+    keptLog: hashLog(source.reading, 1, part.lastStored, 'confChange'),
+    last: part.lastStored,
+    coveredTo: part.base,
+    term: report.hardState.currentTerm,
+    edit: logEditFor(source, layout, part, decision.now),
+    metas: metasToMove(layout, moves),
+    vault: vaultMoves(layout, moves) ? layout.vault : null,
+  };
+  const end = { lastEntry: report.lastEntry, commitIndex: null, termAbove: report.hardState.currentTerm };
   return {
     kind: 'raft-addresses',
     changes: addressChanges(source, parameters),
     swap: { kind: 'files' },
     keepTo: report.lastEntry.index,
     parameters,
-    outcome: {
-      clusterId: null,
-      memberId: ownId(servers, moves, decision, report.memberId),
-      generation: null,
-      voters: servers.filter(({ suffrage }) => suffrage === 0).map(({ id }) => id),
-      lastEntry: report.lastEntry,
-      commitIndex: null,
-      termAbove: report.hardState.currentTerm,
-      revision: null,
-      stateHash: null,
-    },
+    outcome: plannedOutcome(ownId(servers, moves, decision.serverId ?? report.memberId), voterIds(servers), end),
     newClusterId: null,
     fences: [],
     joins: [],
@@ -113,28 +107,6 @@ export function draftAddresses(source: SourceDirectory, decision: Decision): Tar
       'No entry is added or cut: which of them are committed, the members agree on themselves when a majority is up.',
     ],
     startHints: movedHints(identifyProgram(layout), servers),
-  };
-}
-
-function addressParameters(
-  source: SourceDirectory,
-  layout: RaftLayout,
-  { moves, part, now }: { moves: Moves; part: KeptPart; now: Date },
-): Parameters {
-  const { report } = source.reading;
-  const servers = (report.confState?.members ?? []).map(({ id, addresses, role }): RaftServer =>
-    moveServer({ id, address: addresses[0] ?? '', suffrage: role === 'voter' ? 0 : 1 }, moves),
-  );
-  return {
-    moves,
-    servers,
-    keptLog: hashLog(source.reading, 1, part.lastStored, 'confChange'),
-    last: part.lastStored,
-    coveredTo: part.base,
-    term: report.hardState.currentTerm,
-    edit: logEditFor(source, layout, part, now),
-    metas: metasToMove(layout, moves),
-    vault: vaultMoves(layout, moves) ? layout.vault : null,
   };
 }
 
@@ -160,13 +132,7 @@ function firstConfigurationAfter(reading: MemberReading, index: number): number 
   return null;
 }
 
-function ownId(
-  servers: readonly RaftServer[],
-  moves: Moves,
-  { serverId }: Decision,
-  memberId: string | null,
-): string | null {
-  const id = serverId ?? memberId;
+function ownId(servers: readonly RaftServer[], moves: Moves, id: string | null): string | null {
   if (id === null) return null;
   const found = servers.find((server) => server.id.toLowerCase() === id.toLowerCase() || server.id === moves[id]);
   return found?.id ?? null;
@@ -179,14 +145,6 @@ function addressChanges({ dataDir }: SourceDirectory, { moves, edit, metas, vaul
     ...metas.map((name) => plannedWrite(dataDir, name, lines)),
     ...(edit === null ? [] : fileChanges(dataDir, edit, { log: lines, stable: null })),
   ];
-}
-
-function buildAddresses({ dataDir, into, parameters }: BuildRequest): void {
-  const { moves, last, coveredTo, edit, metas, vault } = schema.parse(parameters);
-  if (vault !== null) buildVault(dataDir, into, vault, moves);
-  for (const name of metas) buildMeta(dataDir, into, name, moves);
-  if (edit !== null)
-    buildLogEdit(dataDir, into, edit, { keepTo: last, coveredTo, currentTerm: null, entry: null, moves });
 }
 
 function serversLine({ report }: MemberReading, planned: readonly RaftServer[]): CheckLine {
@@ -217,11 +175,7 @@ function movedMeta(text: string, moves: Moves): string | null {
   const meta = snapshotMetaSchema.safeParse(stored);
   if (!meta.success) return null;
   const { Configuration, Peers } = meta.data;
-  const servers = (Configuration?.Servers ?? []).map(({ Suffrage, ID, Address }): RaftServer => ({
-    id: ID,
-    address: Address,
-    suffrage: Suffrage,
-  }));
+  const servers = toServers(Configuration?.Servers);
   const old = servers.length > 0 ? servers : Peers ? (decodeServers(Buffer.from(Peers, 'base64')) ?? []) : [];
   const now = old.map((server) => moveServer(server, moves));
   if (now.every(({ address }, at) => address === old[at]?.address)) return null;

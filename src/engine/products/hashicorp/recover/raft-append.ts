@@ -1,36 +1,12 @@
 import { z } from 'zod';
-import type {
-  BuildRequest,
-  Decision,
-  RecoveryTarget,
-  SourceDirectory,
-  TargetDraft,
-} from '../../../disk/recovery-target.ts';
+import type { Decision, RecoveryTarget, SourceDirectory, TargetDraft } from '../../../disk/recovery-target.ts';
 import { counter } from '../../../disk/target-kit.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import type { FileChange } from '../../../model/plan.ts';
 import { LOG_TYPE } from '../disk/raft-log.ts';
 import { encodeConfiguration } from '../write/msgpack-bytes.ts';
-import {
-  baseSnapshot,
-  hashKeptLog,
-  keptLogSchema,
-  keptPart,
-  type KeptPart,
-  lostTailNotes,
-  refuseLeftBehind,
-} from './kept-log.ts';
-import {
-  buildNodeId,
-  findSourceLayout,
-  nodeIdFile,
-  nodeIdSchema,
-  notStartableError,
-  refuseImpossible,
-  refuseObstacles,
-  requireLayout,
-  sideChanges,
-} from './layout-rules.ts';
+import { baseSnapshot, hashKeptLog, keptLogSchema, keptPart, type KeptPart, lostTailNotes } from './kept-log.ts';
+import { findSourceLayout, notStartableError, refuseObstacles, requireLayout, sideChanges } from './layout-rules.ts';
 import {
   buildLogEdit,
   fileChanges,
@@ -38,21 +14,13 @@ import {
   logEditSchema,
   planLogEdit,
   positionSchema,
-  serverSchema,
   storedTimeForm,
+  serverSchema,
 } from './log-edit.ts';
 import { clusterOfOne } from './outcome.ts';
-import { ownServer } from './own-server.ts';
+import { ownServer, nodeIdSchema, buildNodeId } from './own-server.ts';
 import { draftAddresses } from './raft-addresses.ts';
-import {
-  checkResult,
-  configurationLine,
-  keptLogLine,
-  lastEntryLine,
-  pageLines,
-  readResult,
-  termLine,
-} from './result-checks.ts';
+import { checkResult, configurationLine, keptLogLine, lastEntryLine, pageLines, termLine } from './result-checks.ts';
 import {
   buildVaultState,
   planVaultRebuild,
@@ -91,7 +59,15 @@ export const raftAppendTarget: RecoveryTarget = {
     refuseLostState(source.reading);
     return draftAddresses(source, decision);
   },
-  build: async (request) => buildAppend(request),
+  async build({ dataDir, into, parameters }) {
+    const { server, kept, coveredTo, term, appendedAt, unixMs, edit, nodeId, vault } =
+      raftAppendSchema.parse(parameters);
+    if (vault) buildVaultState(dataDir, into, vault, kept);
+    buildNodeId(into, nodeId);
+    const data = encodeConfiguration([server]);
+    const entry = { index: kept.index + 1, term, type: LOG_TYPE.configuration, data, appendedAt, unixMs };
+    buildLogEdit(dataDir, into, edit, { keepTo: kept.index, coveredTo, currentTerm: term, entry });
+  },
   async check(directory, outcome, parameters) {
     const { server, kept, keptLog, term, edit, vault } = raftAppendSchema.parse(parameters);
     return checkResult(directory, (reading) => [
@@ -106,14 +82,12 @@ export const raftAppendTarget: RecoveryTarget = {
 };
 
 function draftAppend(source: SourceDirectory, decision: Decision): TargetDraft {
-  const layout = requireLayout(source);
-  refuseImpossible(layout, decision);
+  const layout = requireLayout(source, decision);
   refuseObstacles(source.dataDir, layout);
   const { report } = source.reading;
   const { old, server, nodeId, notes } = ownServer(layout, report, decision);
   refuseUnstartable(report, decision);
-  const part = keptPart(source.reading, decision.keepTo);
-  refuseLeftBehind(part, decision.inDoubt);
+  const part = keptPart(source.reading, decision.keepTo, decision.inDoubt);
   // No surveyed member has seen this term, so the new entry cannot share its index and term with another one.
   const term = 1 + Math.max(report.hardState.currentTerm, decision.highestTerm, part.last.term, report.lastEntry.term);
   const edit = planLogEdit(layout, 'cut', part.last.index, part.lastStored, decision.now);
@@ -127,27 +101,22 @@ function draftAppend(source: SourceDirectory, decision: Decision): TargetDraft {
     appendedAt: storedTimeForm(layout),
     unixMs: decision.now.getTime(),
     edit,
-    nodeId: nodeIdFile(layout, nodeId),
+    nodeId,
     ...(vault && { vault }),
   };
+  const end = { lastEntry: { term, index: part.last.index + 1 }, commitIndex: null, termAbove: term };
   return {
     kind: 'raft-append',
     changes: [
-      ...sideChanges(source.dataDir, layout, report, parameters.nodeId),
+      ...sideChanges(source.dataDir, layout, report, nodeId),
       ...appendChanges(source, parameters, part),
       // Last, so that Vault cannot start with the old configuration and a state that includes the entries in doubt.
       ...(vault ? [vaultRebuildChange(source.dataDir, vault, part.last)] : []),
     ],
-    swap: { kind: 'files' },
     keepTo: part.last.index,
     parameters,
     notes: [...lostTailNotes(part), ...lostLogNotes(edit, part), ...notes, ...appendNotes(edit)],
-    ...clusterOfOne(
-      layout,
-      decision,
-      { old, server },
-      { lastEntry: { term, index: part.last.index + 1 }, commitIndex: null, termAbove: term },
-    ),
+    ...clusterOfOne(layout, decision, { old, server }, end),
   };
 }
 
@@ -199,19 +168,4 @@ function appendNotes(edit: LogEdit): string[] {
     notes.push(`${files.log} is rewritten without free pages: another size, the same entries.`);
   }
   return notes;
-}
-
-function buildAppend({ dataDir, into, parameters }: BuildRequest): void {
-  const { server, kept, coveredTo, term, appendedAt, unixMs, edit, nodeId, vault } = raftAppendSchema.parse(parameters);
-  if (vault) buildVaultState(readResult(dataDir), into, vault, kept);
-  buildNodeId(into, nodeId);
-  const entry = {
-    index: kept.index + 1,
-    term,
-    type: LOG_TYPE.configuration,
-    data: encodeConfiguration([server]),
-    appendedAt,
-    unixMs,
-  };
-  buildLogEdit(dataDir, into, edit, { keepTo: kept.index, coveredTo, currentTerm: term, entry });
 }

@@ -1,12 +1,6 @@
 import path from 'node:path';
 import { z } from 'zod';
-import type {
-  BuildRequest,
-  Decision,
-  RecoveryTarget,
-  SourceDirectory,
-  TargetDraft,
-} from '../../../disk/recovery-target.ts';
+import type { Decision, RecoveryTarget, SourceDirectory, TargetDraft } from '../../../disk/recovery-target.ts';
 import { checkLine, compareLine, counter, insidePath, plannedWrite, readText } from '../../../disk/target-kit.ts';
 import { RefusedError } from '../../../errors.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
@@ -16,11 +10,11 @@ import type { MemberReading } from '../../../model/reading.ts';
 import { listDirectory } from '../../../system/file-source.ts';
 import type { RaftLayout } from '../disk/layout.ts';
 import { SNAPSHOT_NAME } from '../snapshot/name.ts';
-import { snapshotMetaSchema } from '../disk/snapshot-meta.ts';
-import { MAX_META_BYTES, snapshotId, writeSnapshot } from '../write/snapshot-files.ts';
+import { snapshotMetaSchema, MAX_META_BYTES } from '../disk/snapshot-meta.ts';
+import { snapshotId, writeSnapshot } from '../write/snapshot-files.ts';
 import { hasOwnCodec, readWalList } from '../write/wal-store.ts';
-import { baseSnapshot, keptPart, type KeptPart, refuseLeftBehind } from './kept-log.ts';
-import { findSourceLayout, refuseImpossible, requireLayout } from './layout-rules.ts';
+import { baseSnapshot, type KeptPart, refuseLeftBehind, readKeptPart } from './kept-log.ts';
+import { findSourceLayout, requireLayout } from './layout-rules.ts';
 import { buildLogEdit, fileChanges, logEditSchema, planLogEdit, positionSchema, serverSchema } from './log-edit.ts';
 import { clusterOfOne } from './outcome.ts';
 import { ownServer } from './own-server.ts';
@@ -61,7 +55,12 @@ export const raftSnapshotTarget: RecoveryTarget = {
   async draft(source, decision) {
     return decision.newAddresses === null ? draftSnapshot(source, decision) : draftAddresses(source, decision);
   },
-  build: async (request) => buildSnapshot(request),
+  async build({ dataDir, into, parameters }) {
+    const { server, kept, from, into: name, crc, currentTerm, edit } = raftSnapshotSchema.parse(parameters);
+    const state = `${from}/state.bin`;
+    writeSnapshot(path.join(into, name), kept, [server], { file: path.join(dataDir, state), name: state, crc });
+    buildLogEdit(dataDir, into, edit, { keepTo: 0, coveredTo: kept.index, currentTerm, entry: null });
+  },
   async check(directory, outcome, parameters) {
     const planned = raftSnapshotSchema.parse(parameters);
     return checkResult(directory, (reading) => [
@@ -84,11 +83,10 @@ function keepsOwnCodec(layout: RaftLayout): boolean {
 }
 
 function draftSnapshot(source: SourceDirectory, decision: Decision): TargetDraft {
-  const layout = requireLayout(source);
-  refuseImpossible(layout, decision);
+  const layout = requireLayout(source, decision);
   const { report } = source.reading;
   const { server, notes } = ownServer(layout, report, decision);
-  const part = keptPart(source.reading, decision.keepTo);
+  const part = readKeptPart(source.reading, decision.keepTo);
   const snapshot = usableSnapshot(report, layout, part, decision.inDoubt);
   const edit = planLogEdit(layout, 'empty', part.last.index, part.lastStored, decision.now);
   const termAfter = Math.max(report.hardState.currentTerm, decision.highestTerm, part.last.term);
@@ -106,19 +104,14 @@ function draftSnapshot(source: SourceDirectory, decision: Decision): TargetDraft
     termAfter,
     edit,
   };
+  const end = { lastEntry: part.last, commitIndex: part.last.index, termAbove: termAfter };
   return {
     kind: 'raft-snapshot',
     changes: snapshotChanges(source, parameters, snapshot.index),
-    swap: { kind: 'files' },
     keepTo: part.last.index,
     parameters,
     notes: [...notes, 'The log becomes empty; the old snapshots stay until the server takes its next one.'],
-    ...clusterOfOne(
-      layout,
-      decision,
-      { old: server, server },
-      { lastEntry: part.last, commitIndex: part.last.index, termAbove: termAfter },
-    ),
+    ...clusterOfOne(layout, decision, { old: server, server }, end),
   };
 }
 
@@ -193,13 +186,6 @@ function snapshotChanges(
     plannedWrite(dataDir, `${into}/meta.json`, meta),
     ...fileChanges(dataDir, planned.edit, { log: logLines, stable: term }),
   ];
-}
-
-function buildSnapshot({ dataDir, into, parameters }: BuildRequest): void {
-  const { server, kept, from, into: name, crc, currentTerm, edit } = raftSnapshotSchema.parse(parameters);
-  const state = `${from}/state.bin`;
-  writeSnapshot(path.join(into, name), kept, [server], { file: path.join(dataDir, state), name: state, crc });
-  buildLogEdit(dataDir, into, edit, { keepTo: 0, coveredTo: kept.index, currentTerm, entry: null });
 }
 
 function snapshotLine({ report }: MemberReading, { into }: RaftSnapshotParameters): CheckLine {

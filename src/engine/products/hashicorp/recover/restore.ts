@@ -3,8 +3,7 @@ import { isIP } from 'node:net';
 import path from 'node:path';
 import type { Recipe, RestoreRequest } from '../../../disk/restore-recipe.ts';
 import { badSnapshotError, checkLine, writeText } from '../../../disk/target-kit.ts';
-import { UnreadableError, UsageError } from '../../../errors.ts';
-import { Crc64 } from '../../../formats/crc64.ts';
+import { UsageError, UnreadableError } from '../../../errors.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import { shellQuote } from '../../../model/shell-quote.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
@@ -17,6 +16,8 @@ import { snapshotId, writeSnapshot } from '../write/snapshot-files.ts';
 import { runSync } from '../../../system/process.ts';
 import { hostAdviceFor } from './host-advice.ts';
 import { addressProblem, isUuid } from './own-server.ts';
+import { CONSUL_HEADER } from '../snapshot/state-content.ts';
+import { computeCrc } from '../disk/file-snapshots.ts';
 
 /** The one server of the restored cluster. */
 export interface ConsulIdentity {
@@ -24,9 +25,6 @@ export interface ConsulIdentity {
   /** `host:port` of its Raft port. */
   readonly address: string;
 }
-
-/** Consul's state always begins with a msgpack map that holds the index of its last write. */
-const STATE_BEGINS = Buffer.from('\x81\xa9LastIndex', 'latin1');
 
 /** Consul has to listen at the address in its data, and does not start without `-bind` on a host with several. */
 function consulStart(address: string, into: string): string {
@@ -59,7 +57,7 @@ function isConsulSnapshot(directory: string): boolean {
   const state = path.join(directory, 'state.bin');
   if (!isFile(state)) return false;
   using source = FileSource.open(state);
-  return source.read(0, STATE_BEGINS.length).equals(STATE_BEGINS);
+  return source.read(0, CONSUL_HEADER.length).equals(CONSUL_HEADER);
 }
 
 /**
@@ -107,7 +105,7 @@ function buildConsul(
   writeSnapshot(path.join(raft, 'snapshots', snapshotId(position, now.getTime())), position, servers, {
     file: state,
     name: file,
-    crc: computeCrc(state),
+    crc: readCrc(state),
   });
   fs.rmSync(state);
   rewriteBoltStore(null, path.join(raft, 'raft.db'), 'raft.db', {
@@ -157,9 +155,7 @@ function unpackState(file: string, into: string, shown: string): void {
   }
 }
 
-function computeCrc(file: string): string {
+function readCrc(file: string): string {
   using source = FileSource.open(file);
-  const crc = new Crc64();
-  for (const chunk of source.chunks()) crc.update(chunk);
-  return crc.digest().toString('base64');
+  return computeCrc(source).toString('base64');
 }

@@ -13,8 +13,9 @@ import type { RaftLayout } from '../disk/layout.ts';
 import { DATA_BUCKET } from '../disk/vault-pages.ts';
 import { type LastWrite, replayVaultLog, VaultCommands } from '../disk/vault-replay.ts';
 import { findingEffects } from '../store.ts';
-import { encodeVaultConfiguration, encodeVaultPosition } from '../write/vault-config.ts';
+import { encodeVaultConfiguration, encodeVaultPosition } from '../disk/vault-state.ts';
 import { notStartableError } from './layout-rules.ts';
+import { readResult } from './result-checks.ts';
 
 /** The values of this many bytes are collected in one pass over the log. */
 const BATCH_BYTES = 64 << 20;
@@ -60,7 +61,8 @@ export function vaultRebuildChange(dataDir: string, { file, keys }: VaultRebuild
   return plannedWrite(dataDir, file, [`+ ${keys} keys, replayed from entries 1..${kept.index} of the log`]);
 }
 
-export function buildVaultState(source: MemberReading, into: string, { file }: VaultRebuild, kept: LogPosition): void {
+export function buildVaultState(dataDir: string, into: string, { file }: VaultRebuild, kept: LogPosition): void {
+  const source = readResult(dataDir);
   const { writes } = replayVaultLog(source.records({ to: kept.index }));
   const { index, servers } = newestConfiguration(source, kept);
   const config: BoltPair[] = [

@@ -2,11 +2,11 @@ import crypto from 'node:crypto';
 import { CorruptDataError } from '../../../errors.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import type { FileSource } from '../../../system/file-source.ts';
-import type { SnapshotMeta } from '../disk/snapshot-meta.ts';
-import type { ContentDepth, VerifyOptions } from '../../../disk/snapshots/reader.ts';
+import { type SnapshotMeta, MAX_META_BYTES } from '../disk/snapshot-meta.ts';
+import type { VerifyOptions } from '../../../disk/snapshots/reader.ts';
 import { blankReport, CheckList, concluded, SEALED_CHECK, type Verified } from '../../../disk/snapshots/check-list.ts';
 import { readUncompressed, readGzip } from '../../../formats/archives/gzip.ts';
-import { checkContent, contentVersion, MAX_META_BYTES, metaFields, parseMeta } from './snapshot-meta.ts';
+import { checkContent, contentVersion, metaFields, parseMeta } from './snapshot-meta.ts';
 import { StateCounter } from './state-content.ts';
 import type { StateContent } from './part-counter.ts';
 import { readTar, type EntrySink, type TarEntry } from '../../../formats/archives/tar.ts';
@@ -20,20 +20,18 @@ const SMALL_FILES: Readonly<Record<string, number>> = {
 const SUMS = 'SHA256SUMS';
 const SEALED = 'SHA256SUMS.sealed';
 
-type ContentOptions = { readonly depth: ContentDepth } & Pick<VerifyOptions, 'records'>;
-
 /** The files of an archive, hashed while they were read. */
-interface Contents {
-  small: Map<string, Buffer>;
-  digests: Map<string, string>;
-  stateBytes: number | null;
-  state: StateContent | null;
+class Contents {
+  readonly small = new Map<string, Buffer>();
+  readonly digests = new Map<string, string>();
+  stateBytes: number | null = null;
+  state: StateContent | null = null;
   /** The counts so far, for a state that was cut short. */
-  counter: StateCounter | null;
+  counter: StateCounter | null = null;
   /** The offset of each file's content in the compressed stream, for findings. */
-  offsets: Map<string, number>;
+  readonly offsets = new Map<string, number>();
   /** When the server wrote meta.json into the archive. */
-  writtenMs: number | null;
+  writtenMs: number | null = null;
 }
 
 /**
@@ -42,27 +40,17 @@ interface Contents {
  */
 export async function verifyArchive(source: FileSource, path: string, options: VerifyOptions = {}): Promise<Verified> {
   const list = new CheckList(source.name);
-  const contents: Contents = {
-    small: new Map(),
-    digests: new Map(),
-    stateBytes: null,
-    state: null,
-    counter: null,
-    offsets: new Map(),
-    writtenMs: null,
-  };
+  const contents = new Contents();
   const sampleSink = options.readsOrigin === true ? new VaultSampleSink() : undefined;
   const isPacked = source.read(0, 1)[0] === 0x1f;
   const reading = isPacked ? readGzip(source) : readUncompressed(source);
   let trailingBytes = 0;
   try {
-    const open = (entry: TarEntry) =>
-      openEntry(entry, contents, {
-        file: source.name,
-        at: reading.position(),
-        depth: options.depth ?? 'count',
-        records: options.records ?? sampleSink,
-      });
+    const open = (entry: TarEntry): EntrySink => {
+      admitEntry(entry, contents, source.name, reading.position());
+      if (entry.name !== 'state.bin') return smallSink(entry.name, contents);
+      return stateSink(contents, new StateCounter(options.depth, options.records ?? sampleSink));
+    };
     const chunks = reported(reading.chunks, () => options.progress?.(reading.position(), source.size, source.name));
     ({ trailingBytes } = await readTar(chunks, source.name, reading.position, open));
     if (isPacked) list.pass('archive', 'gzip and tar read to their ends');
@@ -83,7 +71,13 @@ export async function verifyArchive(source: FileSource, path: string, options: V
   if (contents.state !== null)
     checkContent(list, contents.state, meta, { file: source.name, byteOffset: contents.offsets.get('state.bin') ?? 0 });
   const origin = format === 'vault-archive' && sampleSink !== undefined ? vaultOrigin(sampleSink.samples) : {};
-  return { ...concluded(buildReport(path, format, source, contents, meta), list), origin };
+  const report = { ...blankReport(path, format, source.size), ...(meta && metaFields(meta)) };
+  report.parts = contents.state?.parts ?? [];
+  report.formatVersion = contentVersion(contents.state, meta);
+  // Vault has no time in the id of a snapshot.
+  const written = contents.writtenMs === null ? null : new Date(contents.writtenMs).toISOString();
+  report.takenAt ??= written;
+  return { ...concluded(report, list), origin };
 }
 
 async function* reported(chunks: AsyncIterable<Buffer>, report: () => void): AsyncGenerator<Buffer> {
@@ -93,53 +87,24 @@ async function* reported(chunks: AsyncIterable<Buffer>, report: () => void): Asy
   }
 }
 
-function buildReport(
-  path: string,
-  format: SnapshotFileReport['format'],
-  source: FileSource,
-  contents: Contents,
-  meta: SnapshotMeta | null,
-): SnapshotFileReport {
-  const blank = blankReport(path, format, source.size);
-  const { state, writtenMs } = contents;
-  // Vault has no time in the id of a snapshot.
-  const written = writtenMs === null ? null : new Date(writtenMs).toISOString();
-  return {
-    ...blank,
-    ...(meta === null ? {} : metaFields(meta)),
-    parts: state?.parts ?? [],
-    formatVersion: state === null ? (meta?.Version ?? null) : contentVersion(state, meta),
-    takenAt: (meta && metaFields(meta).takenAt) ?? written,
-  };
-}
-
 /** Refuses any file other than the four known ones, as the servers do. Nothing is ever written to disk. */
-function openEntry(
-  entry: TarEntry,
-  contents: Contents,
-  { file, at, ...content }: { file: string; at: number } & ContentOptions,
-): EntrySink {
+function admitEntry(entry: TarEntry, contents: Contents, file: string, at: number): void {
   const isState = entry.name === 'state.bin';
   const limit = isState ? Number.MAX_SAFE_INTEGER : SMALL_FILES[entry.name];
   const shown = JSON.stringify(entry.name.slice(0, 120));
   if (limit === undefined || !(isState || Object.hasOwn(SMALL_FILES, entry.name))) {
     const isOutside = entry.name.startsWith('/') || entry.name.split('/').includes('..');
-    throw new CorruptDataError(
-      file,
-      at,
-      isOutside ? `holds ${shown}, a path that leads outside` : `holds ${shown}, which no snapshot has`,
-    );
+    const why = isOutside ? 'a path that leads outside' : 'which no snapshot has';
+    throw new CorruptDataError(file, at, `holds ${shown}, ${why}`);
   }
   if (contents.offsets.has(entry.name)) throw new CorruptDataError(file, at, `holds ${shown} twice`);
   if (entry.size > limit) throw new CorruptDataError(file, at, `${shown} has ${entry.size} bytes, limit ${limit}`);
   contents.offsets.set(entry.name, at);
   if (entry.name === 'meta.json') contents.writtenMs = entry.modifiedMs;
-  return isState ? stateSink(contents, content) : smallSink(entry.name, contents);
 }
 
-function stateSink(contents: Contents, { depth, records }: ContentOptions): EntrySink {
+function stateSink(contents: Contents, counter: StateCounter): EntrySink {
   const hash = crypto.createHash('sha256');
-  const counter = new StateCounter(depth, records);
   contents.counter = counter;
   let bytes = 0;
   return {

@@ -1,5 +1,6 @@
 import type { JsonTrial } from './trial-restore.ts';
 import type { Part, PartCounter, StateContent } from './part-counter.ts';
+import { tryParseJson } from '../../../model/is-record.ts';
 
 const MAX_DEPTH = 512;
 const MAX_PARTS = 1000;
@@ -188,12 +189,7 @@ export class JsonCounter implements PartCounter {
 
 /** Unescapes a key. A key that was truncated stays as it is. */
 function unescaped(text: string): string {
-  if (!text.includes('\\')) return text;
-  try {
-    return JSON.parse(`"${text}"`) as string;
-  } catch {
-    return text;
-  }
+  return text.includes('\\') ? ((tryParseJson(`"${text}"`) as string | undefined) ?? text) : text;
 }
 
 function isSpace(byte: number): boolean {

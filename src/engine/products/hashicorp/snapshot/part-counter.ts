@@ -33,3 +33,7 @@ export interface PartCounter {
   write(chunk: Uint8Array): void;
   end(): StateContent;
 }
+
+export function countRecords({ parts }: StateContent): number {
+  return parts.reduce((sum, part) => sum + part.count, 0);
+}

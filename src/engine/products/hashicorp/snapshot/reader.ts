@@ -12,10 +12,13 @@ import { finding, type Finding } from '../../../model/finding.ts';
 import { type FileSource, isDirectory, isFile, listDirectory } from '../../../system/file-source.ts';
 import { findLayout } from '../disk/layout.ts';
 import { verifyArchive } from './archive.ts';
-import { verifyFileSnapshot } from './file-snapshot.ts';
-import { isRqliteSnapshot, verifyRqliteSnapshot } from './rqlite.ts';
-import { verifyVaultState } from './vault-state.ts';
+import { verifyFileSnapshot, isRqliteSnapshot, verifyRqliteSnapshot } from './file-snapshot.ts';
 import { SNAPSHOT_NAME } from './name.ts';
+import { CorruptDataError } from '../../../errors.ts';
+import { BoltFile } from '../../../formats/bbolt/file.ts';
+import { idsBySuffrage } from '../disk/configuration.ts';
+import { checkVaultPages } from '../disk/vault-pages.ts';
+import { readVaultState } from '../disk/vault-state.ts';
 
 /** Where snapshots are kept below a data directory: by Sider and others, Consul, Nomad, and rqlite from version 8. */
 const FOLDERS = ['snapshots', 'raft/snapshots', 'server/raft/snapshots', 'wsnapshots', 'rsnapshots'];
@@ -114,4 +117,40 @@ function skipped(rule: string, file: string, reason: string): Finding {
 /** A later snapshot never has a lower index. */
 function indexInName(directory: string): number {
   return Number(/^\d+-(\d{1,15})-/.exec(path.basename(directory))?.[1] ?? -1);
+}
+
+/**
+ * Verifies Vault's `vault.db`, which takes the place of its snapshots. bbolt pages have no checksums, so a file with a
+ * sound structure is still unverifiable.
+ */
+function verifyVaultState(source: FileSource, target: string): Verified {
+  const list = new CheckList(source.name);
+  const state = readVaultState(path.dirname(target), path.basename(target));
+  for (const { byteOffset, problem } of findPageProblems(source)) list.fail('pages', problem, byteOffset);
+  if (list.checks.length === 0) list.pass('pages', 'all pages reachable, none twice');
+  if (state === null)
+    list.unknown(
+      'position',
+      'does not say which entry it has applied',
+      'Is it a new server? inspect member shows what its log holds',
+    );
+  list.unknown(
+    'checksum',
+    'is the state of a Vault server, which carries no checksum',
+    'Save one that does: vault operator raft snapshot save',
+  );
+  const { term = null, index = null, servers = null } = state ?? {};
+  const confState = servers && idsBySuffrage(servers);
+  return concluded({ ...blankReport(target, 'vault-state', source.size), term, index, confState }, list);
+}
+
+function findPageProblems(source: FileSource): { byteOffset: number; problem: string }[] {
+  try {
+    const bolt = BoltFile.open(source);
+    const { problems } = checkVaultPages(bolt, source.name);
+    return (problems.length > 0 ? problems : bolt.fileProblems()).slice(0, 5);
+  } catch (error) {
+    if (!(error instanceof CorruptDataError)) throw error;
+    return [{ byteOffset: error.byteOffset, problem: error.problem }];
+  }
 }

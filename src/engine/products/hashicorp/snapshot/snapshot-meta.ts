@@ -2,13 +2,11 @@ import path from 'node:path';
 import { UnreadableError } from '../../../errors.ts';
 import { FileSource } from '../../../system/file-source.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
-import { decodeServers, learnerIds, toServers, voterIds } from '../disk/configuration.ts';
-import { snapshotMetaSchema, type SnapshotMeta } from '../disk/snapshot-meta.ts';
+import { decodeServers, idsBySuffrage, toServers } from '../disk/configuration.ts';
+import { snapshotMetaSchema, type SnapshotMeta, MAX_META_BYTES } from '../disk/snapshot-meta.ts';
 import type { CheckList } from '../../../disk/snapshots/check-list.ts';
-import type { TrialResult, StateContent } from './part-counter.ts';
+import { type TrialResult, type StateContent, countRecords } from './part-counter.ts';
 import { timeInName } from './name.ts';
-
-export const MAX_META_BYTES = 4 << 20;
 
 /** @returns Why it cannot be read, as a string. */
 export function parseMeta(bytes: Buffer): SnapshotMeta | string {
@@ -42,7 +40,7 @@ function confStateInMeta(meta: SnapshotMeta): SnapshotFileReport['confState'] {
       : meta.Peers
         ? decodeServers(Buffer.from(meta.Peers, 'base64'))
         : null;
-    return servers && { voters: voterIds(servers), learners: learnerIds(servers) };
+    return servers && idsBySuffrage(servers);
   } catch {
     return null;
   }
@@ -56,29 +54,15 @@ export function checkContent(
   where: { file: string; byteOffset: number },
 ): void {
   const { problem } = content;
-  const file = where.file;
+  const fail = (detail: string): void => list.fail('content', detail, where.byteOffset, { file: where.file });
   if (content.trial !== undefined) checkTrial(list, content.trial, meta, where);
-  if (problem !== null)
-    return list.fail('content', `state.bin ${problem.message} (its byte ${problem.byteOffset})`, where.byteOffset, {
-      file,
-    });
-  if (content.kind === 'opaque') {
-    list.pass('content', "state.bin is in a format of the program's own: held to its checksum only");
-    return;
-  }
-  const records = content.parts.reduce((sum, part) => sum + part.count, 0);
-  if (meta !== null && content.lastIndex !== null && content.lastIndex > meta.Index) {
-    return list.fail(
-      'content',
-      `state.bin has reached index ${content.lastIndex}, past the snapshot's ${meta.Index}`,
-      where.byteOffset,
-      { file },
-    );
-  }
-  list.pass(
-    'content',
-    content.kind === 'json' ? `${content.parts.length} parts, read to the end` : `${records} records, read to the end`,
-  );
+  if (problem !== null) return fail(`state.bin ${problem.message} (its byte ${problem.byteOffset})`);
+  if (content.kind === 'opaque')
+    return list.pass('content', "state.bin is in a format of the program's own: held to its checksum only");
+  if (meta !== null && content.lastIndex !== null && content.lastIndex > meta.Index)
+    return fail(`state.bin has reached index ${content.lastIndex}, past the snapshot's ${meta.Index}`);
+  const found = content.kind === 'json' ? `${content.parts.length} parts` : `${countRecords(content)} records`;
+  list.pass('content', `${found}, read to the end`);
   if (content.kind === 'json' && content.formatVersion === null) {
     list.note(
       'snapshot-format-version-missing',
@@ -107,8 +91,8 @@ function checkTrial(
 }
 
 /** The version of what was read: the state's own where it is JSON, else the one of meta.json. */
-export function contentVersion(content: StateContent, meta: SnapshotMeta | null): SnapshotFileReport['formatVersion'] {
-  return content.kind === 'json' ? content.formatVersion : (meta?.Version ?? null);
+export function contentVersion(content: StateContent | null, meta: SnapshotMeta | null): number | string | null {
+  return content?.kind === 'json' ? content.formatVersion : (meta?.Version ?? null);
 }
 
 /** Reads the meta.json of a snapshot directory. If that fails, records a failed check and returns null. */

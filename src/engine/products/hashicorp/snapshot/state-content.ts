@@ -1,13 +1,13 @@
 import { JsonCounter } from './json-counter.ts';
 import { RecordCounter } from './record-counter.ts';
-import type { RecordSink } from '../../../disk/snapshots/reader.ts';
+import type { RecordSink, ContentDepth } from '../../../disk/snapshots/reader.ts';
 import { StorageEntryCounter } from './vault-origin.ts';
 import { JsonTrial, RecordTrial } from './trial-restore.ts';
 import type { StateContent, PartCounter } from './part-counter.ts';
-import type { ContentDepth } from '../../../disk/snapshots/reader.ts';
 
 const OPAQUE: StateContent = { kind: 'opaque', parts: [], lastIndex: null, formatVersion: null, problem: null };
-const CONSUL_HEADER = Buffer.from('\x81\xa9LastIndex', 'latin1');
+/** Consul's state always begins with a msgpack map that holds the index of its last write. */
+export const CONSUL_HEADER = Buffer.from('\x81\xa9LastIndex', 'latin1');
 const DECIDING_BYTES = 16;
 
 /** Counts a state.bin of Consul, Nomad, Vault or JSON, chosen by its first bytes. Anything else is opaque. */

@@ -1,7 +1,8 @@
 import { decode } from '@msgpack/msgpack';
 import { anyKey } from '../../../formats/msgpack-keys.ts';
-import { type RecordSink } from '../../../disk/snapshots/reader.ts';
-import type { TrialResult, Part, StateContent } from './part-counter.ts';
+import type { RecordSink } from '../../../disk/snapshots/reader.ts';
+import { type TrialResult, type StateContent, countRecords } from './part-counter.ts';
+import { isRecord } from '../../../model/is-record.ts';
 
 /** The most bytes of one record or one JSON state that are decoded. Larger ones are only counted. */
 export const MAX_TRIAL_BYTES = 64 << 20;
@@ -26,8 +27,8 @@ export class RecordTrial {
       this.count++;
       this.records?.put(name, recordName(name, value), body);
       const index = (value as { ModifyIndex?: unknown } | null)?.ModifyIndex;
-      if (typeof index === 'bigint' || (typeof index === 'number' && Number.isSafeInteger(index)))
-        this.note(BigInt(index));
+      const isIndex = typeof index === 'bigint' || (typeof index === 'number' && Number.isSafeInteger(index));
+      if (isIndex && index > this.highest) this.highest = BigInt(index);
     } catch (error) {
       this.problem = `${name} record ${this.count + 1} cannot be decoded (${(error as Error).message})`;
     }
@@ -39,7 +40,7 @@ export class RecordTrial {
 
   end(content: StateContent): TrialResult {
     if (this.problem !== null) return { ok: false, detail: this.problem };
-    const counted = total(content.parts);
+    const counted = countRecords(content);
     if (content.problem !== null || counted !== this.count)
       return { ok: false, detail: `${this.count} records decoded, ${counted} counted` };
     return {
@@ -47,10 +48,6 @@ export class RecordTrial {
       detail: `${this.count} records decoded and recounted, the newest of index ${this.highest}`,
       newestIndex: this.highest,
     };
-  }
-
-  private note(index: bigint): void {
-    if (index > this.highest) this.highest = index;
   }
 }
 
@@ -85,13 +82,8 @@ export class JsonTrial {
         detail: `part ${JSON.stringify(wrong?.type ?? '?')} counts differently when it is parsed: a key stands twice`,
       };
     }
-    return {
-      ok: true,
-      detail: `${parts.size} parts rebuilt: ${[...parts]
-        .map(([name, count]) => `${count} ${name}`)
-        .join(', ')
-        .slice(0, 300)}`,
-    };
+    const counts = [...parts].map(([name, count]) => `${count} ${name}`).join(', ');
+    return { ok: true, detail: `${parts.size} parts rebuilt: ${counts.slice(0, 300)}` };
   }
 }
 
@@ -106,14 +98,10 @@ function emitParts(state: unknown, records: RecordSink): void {
 }
 
 function countedParts(state: unknown): Map<string, number> {
-  if (typeof state !== 'object' || state === null || Array.isArray(state)) return new Map();
+  if (!isRecord(state)) return new Map();
   const sizeOf = (value: unknown) =>
-    Array.isArray(value) ? value.length : typeof value === 'object' && value !== null ? Object.keys(value).length : 1;
+    Array.isArray(value) ? value.length : isRecord(value) ? Object.keys(value).length : 1;
   return new Map(Object.entries(state).map(([name, value]) => [name, sizeOf(value)]));
-}
-
-function total(parts: readonly Part[]): number {
-  return parts.reduce((sum, part) => sum + part.count, 0);
 }
 
 /** The fields that identify a record of Consul or Nomad. The first one that is present is used. */

@@ -1,5 +1,6 @@
-import { type BoltPair, type BucketEdit, rewriteBolt, withKey } from '../../../formats/bbolt/write/fresh-file.ts';
+import { type BucketEdit, rewriteBolt, withKey } from '../../../formats/bbolt/write/fresh-file.ts';
 import type { LogIndex, Term } from '../../../raft/core/types.ts';
+import { boltCounter } from '../disk/stable-store.ts';
 
 const LOGS = 'logs';
 const CONF = 'conf';
@@ -19,13 +20,6 @@ export interface BoltStoreEdits {
   currentTerm: Term | null;
 }
 
-/** raft-boltdb stores keys and terms as big-endian u64. */
-export function boltCounter(value: number): Buffer {
-  const bytes = Buffer.alloc(8);
-  bytes.writeBigUInt64BE(BigInt(value));
-  return bytes;
-}
-
 function decodeCounter(key: Uint8Array): number {
   return key.length === 8 ? Number(Buffer.from(key).readBigUInt64BE()) : Number.POSITIVE_INFINITY;
 }
@@ -37,7 +31,11 @@ function decodeCounter(key: Uint8Array): number {
  * @throws {RefusedError} `bucket-unreadable` when a page that is needed cannot be read.
  */
 export function rewriteBoltStore(from: string | null, into: string, name: string, edits: BoltStoreEdits): void {
-  rewriteBolt(from, into, name, { [LOGS]: logEdit(edits), [CONF]: stableEdit(edits.currentTerm) });
+  const term = edits.currentTerm;
+  rewriteBolt(from, into, name, {
+    [LOGS]: logEdit(edits),
+    [CONF]: { edit: (items) => (term === null ? items : withKey(items, CURRENT_TERM, boltCounter(term))) },
+  });
 }
 
 function logEdit({ keepTo, coveredTo, append, rewrite }: BoltStoreEdits): BucketEdit {
@@ -55,11 +53,5 @@ function logEdit({ keepTo, coveredTo, append, rewrite }: BoltStoreEdits): Bucket
     },
     isSpare: (last, after) =>
       (last !== null && decodeCounter(last) >= keepTo) || (after !== null && decodeCounter(after) - 1 <= coveredTo),
-  };
-}
-
-function stableEdit(term: Term | null): BucketEdit {
-  return {
-    edit: (items: Iterable<BoltPair>) => (term === null ? items : withKey(items, CURRENT_TERM, boltCounter(term))),
   };
 }

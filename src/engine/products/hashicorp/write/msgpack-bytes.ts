@@ -1,5 +1,5 @@
 import type { RaftServer } from '../disk/configuration.ts';
-import type { RaftLog } from '../disk/raft-log.ts';
+import type { RaftLog, NewLog } from '../disk/raft-log.ts';
 
 /**
  * How a store encodes `AppendedAt`, which hashicorp/raft has had since 1.3.0: not at all, as Go's binary time, as a
@@ -29,11 +29,7 @@ export function appendedAtForm(value: Uint8Array): AppendedAtForm {
  * Encodes a `raft.Log` as raft-boltdb does, with sorted keys. It uses the old msgpack spec, in which strings and bytes
  * are both raw and there is no `str8` or `bin`. The decoder is in ../disk/msgpack-log.ts.
  */
-export function encodeMsgpackLog(
-  log: Pick<RaftLog, 'index' | 'term' | 'type' | 'data'>,
-  form: AppendedAtForm,
-  unixMs: number,
-): Buffer {
+export function encodeMsgpackLog(log: NewLog, form: AppendedAtForm, unixMs: number): Buffer {
   const time = form === 'absent' ? [] : [APPENDED_AT, appendedAt(form, unixMs)];
   return Buffer.concat([
     Buffer.of(form === 'absent' ? FIVE_KEYS : SIX_KEYS),
@@ -90,47 +86,32 @@ export function encodePeers(servers: readonly RaftServer[]): Buffer {
   return Buffer.concat([arrayHeader(voters.length), ...voters.map(({ address }) => raw(address))]);
 }
 
-function arrayHeader(count: number): Buffer {
-  if (count < 16) return Buffer.of(0x90 | count);
-  const bytes = Buffer.alloc(3);
-  bytes.writeUInt8(0xdc, 0);
-  bytes.writeUInt16BE(count, 1);
+/** A tag that is followed by a big-endian number of `width` bytes. */
+function tagged(tag: number, width: 1 | 2 | 4 | 8, value: number): Buffer {
+  const bytes = Buffer.alloc(1 + width, tag);
+  if (width === 8) bytes.writeBigUInt64BE(BigInt(value), 1);
+  else bytes.writeUIntBE(value, 1, width);
   return bytes;
+}
+
+function arrayHeader(count: number): Buffer {
+  return count < 16 ? Buffer.of(0x90 | count) : tagged(0xdc, 2, count);
 }
 
 /** The raw type of the old spec: fixraw below 32 bytes, otherwise a length of two or four bytes. */
 function raw(value: string | Uint8Array): Buffer {
   const bytes = typeof value === 'string' ? Buffer.from(value) : value;
   if (bytes.length < 32) return Buffer.concat([Buffer.of(0xa0 | bytes.length), bytes]);
-  const header = Buffer.alloc(bytes.length < 0x1_0000 ? 3 : 5);
-  if (header.length === 3) {
-    header.writeUInt8(0xda, 0);
-    header.writeUInt16BE(bytes.length, 1);
-  } else {
-    header.writeUInt8(0xdb, 0);
-    header.writeUInt32BE(bytes.length, 1);
-  }
+  const header = bytes.length < 0x1_0000 ? tagged(0xda, 2, bytes.length) : tagged(0xdb, 4, bytes.length);
   return Buffer.concat([header, bytes]);
 }
 
 /** The shortest unsigned form, which every version of go-msgpack reads into any integer field. */
 function uint(value: number): Buffer {
   if (value < 0x80) return Buffer.of(value);
-  const bytes = Buffer.alloc(9);
-  if (value < 0x100) return Buffer.of(0xcc, value);
-  if (value < 0x1_0000) {
-    bytes.writeUInt8(0xcd, 0);
-    bytes.writeUInt16BE(value, 1);
-    return bytes.subarray(0, 3);
-  }
-  if (value < 0x1_0000_0000) {
-    bytes.writeUInt8(0xce, 0);
-    bytes.writeUInt32BE(value, 1);
-    return bytes.subarray(0, 5);
-  }
-  bytes.writeUInt8(0xcf, 0);
-  bytes.writeBigUInt64BE(BigInt(value), 1);
-  return bytes;
+  if (value < 0x100) return tagged(0xcc, 1, value);
+  if (value < 0x1_0000) return tagged(0xcd, 2, value);
+  return value < 0x1_0000_0000 ? tagged(0xce, 4, value) : tagged(0xcf, 8, value);
 }
 
 const UNIX_FROM_YEAR_1_SECONDS = 62_135_596_800;

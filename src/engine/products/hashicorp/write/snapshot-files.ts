@@ -8,9 +8,6 @@ import { FileSource } from '../../../system/file-source.ts';
 import type { RaftServer } from '../disk/configuration.ts';
 import { encodePeers } from './msgpack-bytes.ts';
 
-/** The most that is read of a `meta.json`. */
-export const MAX_META_BYTES = 4 << 20;
-
 /** A recovery writes this configuration index at any log position (hashicorp/raft api.go `RecoverCluster`). */
 const RECOVERY_CONFIGURATION_INDEX = 1;
 

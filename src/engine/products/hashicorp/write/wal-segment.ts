@@ -5,15 +5,22 @@ import { varint } from '../../../formats/protobuf-writer.ts';
 import type { LogIndex } from '../../../raft/core/types.ts';
 import { crc32c } from '../../../raft/native/crc32c.ts';
 import { FileSource } from '../../../system/file-source.ts';
-import type { RaftLog } from '../disk/raft-log.ts';
-import { FILE_HEADER_BYTES, FRAME, FRAME_HEADER_BYTES, FrameWalker, SEGMENT_MAGIC } from '../disk/raft-wal/frames.ts';
+import type { RaftLog, NewLog } from '../disk/raft-log.ts';
+import {
+  FILE_HEADER_BYTES,
+  FRAME,
+  FRAME_HEADER_BYTES,
+  FrameWalker,
+  SEGMENT_MAGIC,
+  framePayload,
+} from '../disk/raft-wal/frames.ts';
 import { goBinaryTime } from './msgpack-bytes.ts';
 
 const BATCH_BYTES = 1 << 20;
 const ALIGNMENT = 8;
 
 /** Encodes an entry without extensions in the library's own codec (raft-wal v0.4.2 codec.go `BinaryCodec`). */
-export function encodeBinaryLog(log: Pick<RaftLog, 'index' | 'term' | 'type' | 'data'>, unixMs: number): Buffer {
+export function encodeBinaryLog(log: NewLog, unixMs: number): Buffer {
   return Buffer.concat([
     varint(log.index),
     varint(log.term),
@@ -75,7 +82,7 @@ function copyEntries(
   let next = baseIndex;
   for (let frame = walker.next(); frame !== null && next <= to; frame = walker.next()) {
     if (frame.type !== FRAME.entry) continue;
-    const stored = frame.bytes.subarray(FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + frame.length);
+    const stored = framePayload(frame);
     const now = rewrite(stored);
     frames.frame(now === stored ? frame.bytes : encodeFrame(FRAME.entry, now.length, now));
     next++;

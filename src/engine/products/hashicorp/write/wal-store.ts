@@ -1,17 +1,21 @@
 import { z } from 'zod';
 import { counter, insidePath } from '../../../disk/target-kit.ts';
-import { CorruptDataError, RefusedError } from '../../../errors.ts';
+import { RefusedError, CorruptDataError } from '../../../errors.ts';
 import { BoltFile } from '../../../formats/bbolt/file.ts';
 import { rewriteBolt, withKey } from '../../../formats/bbolt/write/fresh-file.ts';
 import type { LogIndex, Term } from '../../../raft/core/types.ts';
 import { FileSource } from '../../../system/file-source.ts';
 import { BINARY_CODEC } from '../disk/raft-wal/frames.ts';
-import { readSegmentList, segmentFileName, type SegmentInfo } from '../disk/raft-wal/meta.ts';
+import {
+  readSegmentList,
+  segmentFileName,
+  type SegmentInfo,
+  META_BUCKET,
+  META_KEY,
+  STABLE_BUCKET,
+  tailRow,
+} from '../disk/raft-wal/meta.ts';
 
-const META_BUCKET = 'wal-meta';
-const META_KEY = 'm';
-const STABLE_BUCKET = 'stable';
-const UNSEALED = '0001-01-01T00:00:00Z';
 const USUAL_SEGMENT_BYTES = 64 << 20;
 
 /** The segment list of a `wal-meta.db`. `rows` are the stored objects, so that unknown fields are kept. */
@@ -91,12 +95,9 @@ export function planWalChange(list: WalList, last: LogIndex, keepTo: LogIndex, c
       firstKept: first,
     };
   }
-  return newTail(
-    list,
-    keepTo >= first && keepTo <= last ? segments.findIndex(({ MaxIndex, sealed }) => sealed && MaxIndex >= keepTo) : -1,
-    keepTo,
-    createTime,
-  );
+  const isInLog = keepTo >= first && keepTo <= last;
+  const at = isInLog ? segments.findIndex(({ MaxIndex, sealed }) => sealed && MaxIndex >= keepTo) : -1;
+  return newTail(list, at, keepTo, createTime);
 }
 
 /** Plans an empty log that continues after `keepTo`. This works with any encoding of the entries. */
@@ -114,17 +115,7 @@ function newTail(
   const baseIndex = keepTo + 1;
   const sizeLimit = segments.at(-1)?.SizeLimit ?? USUAL_SEGMENT_BYTES;
   const codec = segments.at(-1)?.Codec ?? BINARY_CODEC;
-  const row = {
-    ID: id,
-    BaseIndex: baseIndex,
-    MinIndex: baseIndex,
-    MaxIndex: 0,
-    Codec: codec,
-    IndexStart: 0,
-    CreateTime: createTime,
-    SealTime: UNSEALED,
-    SizeLimit: sizeLimit,
-  };
+  const row = tailRow(id, baseIndex, codec, createTime, sizeLimit);
   const kept = rows.slice(0, at + 1).map((row, n) => (n === at ? { ...row, MaxIndex: keepTo } : row));
   return {
     segment: { file: segmentFileName(baseIndex, id), baseIndex, id, codec, sizeLimit, keepTo: null },

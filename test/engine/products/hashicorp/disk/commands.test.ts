@@ -8,8 +8,8 @@ import {
   decodeVaultEntry,
   CONSUL_TYPES,
   decodeMsgpack,
-  PROTO_KEY,
 } from '../../../../../src/engine/products/hashicorp/disk/commands.ts';
+import { PROTO_KEY } from '../../../../../src/engine/formats/msgpack-keys.ts';
 import { raftBoltdbReader } from '../../../../../src/engine/products/hashicorp/disk/raft-boltdb/reader.ts';
 import { raftWalReader } from '../../../../../src/engine/products/hashicorp/disk/raft-wal/reader.ts';
 import { truthOf, unpackMember } from '../../../../helpers/corpus.ts';

@@ -5,7 +5,7 @@ import { InspectorError } from '../../../../../src/engine/errors.ts';
 import { copyMember } from '../../../../helpers/corpus.ts';
 import { Chance } from '../../../../helpers/mutations.ts';
 import { raftAppendTarget } from '../../../../../src/engine/products/hashicorp/recover/raft-append.ts';
-import { boltCounter } from '../../../../../src/engine/products/hashicorp/write/bolt-store.ts';
+import { boltCounter } from '../../../../../src/engine/products/hashicorp/disk/stable-store.ts';
 import { confItems, madeMember, splitMember, withSnapshot } from './made-members.ts';
 import { decisionFor, failed, recover, removeAll, sourceAt } from './recover-directory.ts';
 

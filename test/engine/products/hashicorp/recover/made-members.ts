@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { writeFreshBolt, type BoltPair } from '../../../../../src/engine/formats/bbolt/write/fresh-file.ts';
-import { boltCounter } from '../../../../../src/engine/products/hashicorp/write/bolt-store.ts';
+import { boltCounter } from '../../../../../src/engine/products/hashicorp/disk/stable-store.ts';
 import {
   type AppendedAtForm,
   encodeConfiguration,

@@ -35,6 +35,10 @@ export interface Frame {
   bytes: Buffer;
 }
 
+export function framePayload(frame: Frame): Buffer {
+  return frame.bytes.subarray(FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + frame.length);
+}
+
 /** Why a walk ended. `zeros` means that nothing more was written, and `cut` that the file ends inside a frame. */
 export type StopReason = 'end of file' | 'zeros' | 'cut' | 'bad header';
 

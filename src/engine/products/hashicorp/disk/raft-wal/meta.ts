@@ -1,10 +1,13 @@
 import { z } from 'zod';
 import type { BoltFile } from '../../../../formats/bbolt/file.ts';
+import { tryParseJson } from '../../../../model/is-record.ts';
+import { BINARY_CODEC } from './frames.ts';
 
 /** raft-wal v0.4.2 metadb/metadb.go; its README calls the bucket `wal-state`, the code does not. */
 export const META_FILE = 'wal-meta.db';
-const META_BUCKET = 'wal-meta';
-const META_KEY = 'm';
+export const META_BUCKET = 'wal-meta';
+export const META_KEY = 'm';
+export const STABLE_BUCKET = 'stable';
 const MAX_SEGMENTS = 1_000_000;
 const UNSEALED = '0001-01-01T00:00:00Z';
 
@@ -46,12 +49,8 @@ export function parseSegmentFileName(name: string): { baseIndex: number; id: num
 export function readSegmentList(bolt: BoltFile): SegmentInfo[] | string {
   const value = bolt.bucket(META_BUCKET)?.get(META_KEY) ?? null;
   if (value === null) return 'it holds no segment list';
-  let json: unknown;
-  try {
-    json = JSON.parse(value.toString('utf8'));
-  } catch {
-    return 'its segment list is not JSON';
-  }
+  const json = tryParseJson(value.toString('utf8'));
+  if (json === undefined) return 'its segment list is not JSON';
   const parsed = metaSchema.safeParse(json);
   if (!parsed.success)
     return `its segment list is not one: ${parsed.error.issues[0]?.path.join('.')} ${parsed.error.issues[0]?.message}`;
@@ -85,19 +84,13 @@ export function guessSegmentList(names: readonly string[]): SegmentInfo[] {
     while ((list.at(-1)?.BaseIndex ?? -1) >= baseIndex) list.pop();
     const before = list.at(-1);
     if (before) Object.assign(before, { MaxIndex: baseIndex - 1, sealed: true });
-    list.push({
-      ID: id,
-      BaseIndex: baseIndex,
-      MinIndex: baseIndex,
-      MaxIndex: 0,
-      Codec: 1,
-      IndexStart: 0,
-      CreateTime: '',
-      SealTime: UNSEALED,
-      SizeLimit: 0,
-      sealed: false,
-      file,
-    });
+    list.push({ ...tailRow(id, baseIndex, BINARY_CODEC, '', 0), sealed: false, file });
   }
   return list;
+}
+
+/** The item of the segment list for a segment that is still appended to. */
+export function tailRow(ID: number, BaseIndex: number, Codec: number, CreateTime: string, SizeLimit: number) {
+  const indexes = { BaseIndex, MinIndex: BaseIndex, MaxIndex: 0 };
+  return { ID, ...indexes, Codec, IndexStart: 0, CreateTime, SealTime: UNSEALED, SizeLimit };
 }

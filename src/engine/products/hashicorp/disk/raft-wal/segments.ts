@@ -1,7 +1,6 @@
 import { crc32c } from '../../../../raft/native/crc32c.ts';
 import type { FileSource } from '../../../../system/file-source.ts';
 import {
-  BINARY_CODEC,
   decodeBinaryLog,
   FILE_HEADER_BYTES,
   FRAME,
@@ -11,6 +10,8 @@ import {
   type Frame,
   type SegmentHeader,
   type StopReason,
+  framePayload,
+  BINARY_CODEC,
 } from './frames.ts';
 
 /** Consecutive batches with valid checksums. The n-th entry frame from `from` has the index `firstIndex` + n. */
@@ -135,7 +136,7 @@ class Surveyor {
       last.to = frame.end;
       last.entries += this.batchEntries;
     } else
-      this.push({
+      this.result.parts.push({
         kind: 'whole',
         from: this.batchStart,
         to: frame.end,
@@ -148,7 +149,7 @@ class Surveyor {
   private mismatch(frame: Frame): void {
     this.result.commitMismatches++;
     const torn = looksTorn(this.source, this.batchStart, frame.offset) && this.isLast(frame.end);
-    this.push({
+    this.result.parts.push({
       kind: 'broken',
       from: this.batchStart,
       to: frame.end,
@@ -182,13 +183,13 @@ class Surveyor {
     const found = this.result.parts.length < MAX_PARTS ? findNextBatch(this.source, offset) : null;
     const nothingPending = this.batchStart === offset;
     if (found === null && nothingPending && stopped !== 'bad header' && stopped !== 'cut') return false;
-    const index = found && this.indexAt(found.from);
+    const index = found === null ? null : this.indexAt(found);
     const torn =
       found === null && stopped !== 'bad header' && !(stopped === 'cut' && endsInCommit(this.source, offset));
-    this.push({
+    this.result.parts.push({
       kind: 'broken',
       from: this.batchStart,
-      to: found?.from ?? this.source.size,
+      to: found ?? this.source.size,
       firstIndex: this.nextIndex,
       entries: index !== null ? Math.max(0, index - this.nextIndex) : torn ? Math.max(this.batchEntries, 1) : null,
       cause: torn ? 'torn' : 'frames',
@@ -198,9 +199,9 @@ class Surveyor {
     });
     if (found === null) return false;
     this.batchEntries = 0;
-    this.beginBatch(found.from);
+    this.beginBatch(found);
     if (index !== null) this.nextIndex = index;
-    this.walker = new FrameWalker(this.source, found.from);
+    this.walker = new FrameWalker(this.source, found);
     return true;
   }
 
@@ -213,18 +214,10 @@ class Surveyor {
     const log = decodeBinaryLog(framePayload(frame));
     return typeof log === 'string' || log.index < this.nextIndex ? null : log.index;
   }
-
-  private push(part: SegmentPart): void {
-    this.result.parts.push(part);
-  }
 }
 
 function hex(crc: number): string {
   return crc.toString(16).padStart(8, '0');
-}
-
-export function framePayload(frame: Frame): Buffer {
-  return frame.bytes.subarray(FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + frame.length);
 }
 
 /** A torn write leaves sectors of zeros; entries of text, JSON or msgpack do not hold this many in a row. */
@@ -250,14 +243,14 @@ function looksTorn(source: FileSource, from: number, to: number): boolean {
  * word that could be one is tried, and the CRC rejects wrong guesses. The search is bounded, because data can imitate
  * them.
  */
-function findNextBatch(source: FileSource, offset: number): { from: number } | null {
+function findNextBatch(source: FileSource, offset: number): number | null {
   const budget = { candidates: MAX_CANDIDATES, bytes: MAX_WALKED_BYTES };
   let at = offset + (8 - (offset % 8)) * Number(offset % 8 !== 0);
   for (const chunk of source.chunks(at, source.size)) {
     for (let i = 0; i + FRAME_HEADER_BYTES <= chunk.length; i += 8) {
       if (chunk[i] !== FRAME.commit || chunk[i + 1] !== 0 || chunk[i + 2] !== 0 || chunk[i + 3] !== 0) continue;
       const from = at + i + FRAME_HEADER_BYTES;
-      if (isWholeBatch(source, from, budget)) return { from };
+      if (isWholeBatch(source, from, budget)) return from;
       if (--budget.candidates <= 0 || budget.bytes <= 0) return null;
     }
     at += chunk.length;
