@@ -48,14 +48,10 @@ export class CheckList {
   note(rule: string, severity: 'info' | 'warn', message: string, fix: string): void {
     this.findings.push(finding(rule, severity, `${this.file}: ${message}`, { file: this.file, namesPlace: true, fix }));
   }
-
-  verdict(): SnapshotFileReport['verdict'] {
-    return verdictFromChecks(this.checks);
-  }
 }
 
 /** A snapshot is bad if any check failed, and unverifiable if any check could not be made. */
-export function verdictFromChecks(checks: readonly CheckLine[]): SnapshotFileReport['verdict'] {
+function verdictFromChecks(checks: readonly CheckLine[]): SnapshotFileReport['verdict'] {
   if (checks.some((check) => check.ok === false)) return 'bad';
   return checks.length === 0 || checks.some(({ name, ok }) => ok === null && name !== SEALED_CHECK)
     ? 'unverifiable'
@@ -89,7 +85,16 @@ export function blankReport(path: string, format: SnapshotFileReport['format'], 
 }
 
 export function concluded(report: SnapshotFileReport, list: CheckList): Verified {
-  return { report: { ...report, verdict: list.verdict(), checks: list.checks }, findings: list.findings };
+  return {
+    report: { ...report, verdict: verdictFromChecks(list.checks), checks: list.checks },
+    findings: list.findings,
+  };
+}
+
+/** Adds a check to a finished report, and judges it again. */
+export function withCheck(report: SnapshotFileReport, check: CheckLine): SnapshotFileReport {
+  const checks = [...report.checks, check];
+  return { ...report, checks, verdict: verdictFromChecks(checks) };
 }
 
 /** The check that needs a key which was not given. */

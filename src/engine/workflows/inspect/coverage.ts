@@ -16,7 +16,6 @@ export function readableSpans(report: Covering): Span[] {
     if (range.tail === null || range.toIndex === null || range.tail.index <= range.toIndex) continue;
     spans.push({ from: range.toIndex + 1, to: range.tail.index });
   }
-  spans.sort((a, b) => a.from - b.from);
   const lost = report.damage.flatMap((range) =>
     range.fromIndex !== null && range.toIndex !== null ? [{ from: range.fromIndex, to: range.toIndex }] : [],
   );
@@ -30,10 +29,6 @@ export function showSpans(spans: readonly Span[], most = 3): string {
     .slice(0, most)
     .map((span) => (span.from === span.to ? String(span.from) : `${span.from}-${span.to}`));
   return `${shown.join(', ')}${spans.length > most ? `, ${spans.length - most} more` : ''}`;
-}
-
-export function holdsEntry(report: Covering, index: LogIndex): boolean {
-  return readableSpans(report).some((span) => span.from <= index && index <= span.to);
 }
 
 /** Whether the member can read every entry in a range. */

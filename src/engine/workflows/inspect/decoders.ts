@@ -3,6 +3,7 @@ import type { MemberReport } from '../../model/member-report.ts';
 import type { DecodedEntry, EntryDecoder, LogEntry } from '../../model/reading.ts';
 import { STORES, storeNamed } from '../../products/index.ts';
 import { runSync } from '../../system/process.ts';
+import { tryParseJson } from '../../model/is-record.ts';
 
 type Decodable = Pick<MemberReport, 'store' | 'software' | 'machine' | 'encryption'>;
 
@@ -43,12 +44,8 @@ export function commandDecoder(command: string, hint = 'Name a program'): EntryD
 }
 
 function parseDecoderOutput(entry: LogEntry, text: string): DecodedEntry {
-  let raw: unknown;
-  try {
-    raw = JSON.parse(text.split('\n')[0] ?? '');
-  } catch {
-    return undecoded(entry, 'the decoder printed no JSON');
-  }
+  const raw = tryParseJson(text.split('\n')[0] ?? '');
+  if (raw === undefined) return undecoded(entry, 'the decoder printed no JSON');
   const { op, key, valueBytes, detail } = (raw ?? {}) as Record<string, unknown>;
   if (typeof op !== 'string') return undecoded(entry, 'the decoder named no op');
   return {

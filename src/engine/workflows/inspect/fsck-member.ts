@@ -2,6 +2,7 @@ import type { LogIndex, Term } from '../../raft/core/types.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import type { EntryDecoder, LogEntry, MemberReading } from '../../model/reading.ts';
 import { isStateDamaged } from './verdict.ts';
+import type { MemberReport } from '../../model/member-report.ts';
 
 export const CHECKS = ['indexes', 'terms', 'checksums', 'hard state', 'vote', 'snapshots', 'state', 'content'] as const;
 export type CheckName = (typeof CHECKS)[number];
@@ -42,13 +43,8 @@ export class LogChecker {
     if (last !== null && entry.index !== last.index + 1 && !this.sawDamage) this.gap(last.index, entry);
     if (last !== null && entry.term < last.term) {
       this.falls += 1;
-      this.add(
-        'term-falls',
-        'error',
-        `entry ${entry.index} has term ${entry.term}, the one before it ${last.term}: terms never fall`,
-        entry,
-        'Do not use this member as a source',
-      );
+      const message = `entry ${entry.index} has term ${entry.term}, the one before it ${last.term}: terms never fall`;
+      this.add('term-falls', 'error', message, entry, 'Do not use this member as a source');
     }
     this.last = { index: entry.index, term: entry.term };
     this.sawDamage = false;
@@ -66,36 +62,20 @@ export class LogChecker {
       entry.index > before
         ? `entries ${before + 1} to ${entry.index - 1} are missing`
         : `index ${entry.index} comes after ${before}`;
-    this.add(
-      'index-gap',
-      'error',
-      words,
-      entry,
-      'Take the entries from another member: inspect member lists what each still holds',
-    );
+    const fix = 'Take the entries from another member: inspect member lists what each still holds';
+    this.add('index-gap', 'error', words, entry, fix);
   }
 
   private undecoded(entry: LogEntry): void {
     this.undecodable += 1;
-    if (this.undecodable <= LISTED_UNDECODABLE)
-      this.add(
-        'undecodable-entry',
-        'warn',
-        `entry ${entry.index} holds no operation that is known`,
-        entry,
-        'If another program wrote it, name its decoder: --decode',
-      );
+    if (this.undecodable > LISTED_UNDECODABLE) return;
+    const message = `entry ${entry.index} holds no operation that is known`;
+    this.add('undecodable-entry', 'warn', message, entry, 'If another program wrote it, name its decoder: --decode');
   }
 
   private add(rule: string, severity: Finding['severity'], message: string, entry: LogEntry, fix: string): void {
-    this.findings.push(
-      finding(rule, severity, message, {
-        file: entry.file,
-        byteOffset: entry.byteOffset,
-        member: this.reading.report.label,
-        fix,
-      }),
-    );
+    const { file, byteOffset } = entry;
+    this.findings.push(finding(rule, severity, message, { file, byteOffset, member: this.reading.report.label, fix }));
   }
 }
 
@@ -172,16 +152,7 @@ export function summariseChecks(
       ok: watch.falls === 0,
       detail: watch.falls === 0 ? `${report.log.termRuns.length} runs, never fall` : `fall ${watch.falls} times`,
     },
-    {
-      name: 'checksums',
-      ok: watch.damaged > 0 ? false : report.checked === 'checksums' ? true : null,
-      detail:
-        watch.damaged > 0
-          ? `${watch.damaged} damaged`
-          : report.checked === 'checksums'
-            ? `${watch.entries} entries`
-            : 'not throughout; structure is sound',
-    },
+    { name: 'checksums', ...checksumResult(report, watch) },
     {
       name: 'hard state',
       ok: fit === undefined,
@@ -214,18 +185,20 @@ export function summariseChecks(
             ? 'cannot be read'
             : 'stores no applied index',
     },
-    report.health === 'encrypted'
-      ? { name: 'content', ok: null, detail: 'encrypted' }
-      : {
-          name: 'content',
-          ok: decoded ? watch.undecodable === 0 : null,
-          detail: decoded
-            ? watch.undecodable === 0
-              ? 'all decoded'
-              : `${watch.undecodable} undecodable`
-            : 'no decoder',
-        },
+    { name: 'content', ...contentResult(report, watch, decoded) },
   ];
+}
+
+function checksumResult({ checked }: MemberReport, { damaged, entries }: LogChecker): Omit<Check, 'name'> {
+  if (damaged > 0) return { ok: false, detail: `${damaged} damaged` };
+  if (checked === 'checksums') return { ok: true, detail: `${entries} entries` };
+  return { ok: null, detail: 'not throughout; structure is sound' };
+}
+
+function contentResult({ health }: MemberReport, { undecodable }: LogChecker, decoded: boolean): Omit<Check, 'name'> {
+  if (health === 'encrypted') return { ok: null, detail: 'encrypted' };
+  if (!decoded) return { ok: null, detail: 'no decoder' };
+  return { ok: undecodable === 0, detail: undecodable === 0 ? 'all decoded' : `${undecodable} undecodable` };
 }
 
 function voterNames(reading: MemberReading): string[] {

@@ -5,6 +5,7 @@ import { type Check, summariseChecks, fitFindings, LogChecker } from './fsck-mem
 import { findFault } from './verdict.ts';
 import { lineageKey, voteFindings } from './votes.ts';
 import { firstComparedIndex } from './coverage.ts';
+import { membersKey } from './membership.ts';
 
 export interface FsckMember {
   label: string;
@@ -128,27 +129,16 @@ class LogComparer {
     const { index, term } = a.entry;
     const members = [a.reading.report.label, b.reading.report.label];
     if (sameServers(a.reading, b.reading, index)) {
-      this.findings.push(
-        finding(
-          'configuration-order',
-          'info',
-          `entry ${index} lists the same servers in another order on ${members.join(' and ')}, which is normal`,
-          {},
-        ),
-      );
+      const message = `entry ${index} lists the same servers in another order on ${members.join(' and ')}, which is normal`;
+      this.findings.push(finding('configuration-order', 'info', message));
       return;
     }
     if (this.conflicts.length >= LISTED_CONFLICTS) return;
     this.conflicts.push({ index, term, members });
     if (this.conflicts.length > 5) return;
-    this.findings.push(
-      finding(
-        'content-differs',
-        'error',
-        `entry ${term}/${index} differs between ${members.join(' and ')}: same index and term must be the same entry`,
-        { fix: 'Their histories differ, or one was edited: do not recover until you know why' },
-      ),
-    );
+    const message = `entry ${term}/${index} differs between ${members.join(' and ')}: same index and term must be the same entry`;
+    const fix = 'Their histories differ, or one was edited: do not recover until you know why';
+    this.findings.push(finding('content-differs', 'error', message, { fix }));
   }
 }
 
@@ -161,7 +151,7 @@ function sameServers(a: MemberReading, b: MemberReading, index: LogIndex): boole
     const found = reading.configurations.find(
       (configuration) => configuration.source === 'log' && configuration.index === index,
     );
-    return found ? JSON.stringify([[...found.voters].sort(), [...found.learners].sort()]) : null;
+    return found ? membersKey(found) : null;
   };
   const left = at(a);
   return left !== null && left === at(b);

@@ -24,23 +24,21 @@ export function describeMembership(
   configurations: readonly ConfigurationChange[],
 ): MembershipView {
   const { confState } = report;
-  const logged = configurations
-    .filter((configuration) => configuration.source === 'log' && configuration.effective)
-    .at(-1);
+  const logged = configurations.findLast(({ source, effective }) => source === 'log' && effective);
   const raw = [
-    ...(logged ? [{ where: 'log', index: logged.index, voters: logged.voters, learners: logged.learners }] : []),
+    ...(logged ? [{ where: 'log', ...logged }] : []),
     ...report.snapshots.flatMap((snapshot) =>
       snapshot.confState ? [{ where: snapshot.file, index: snapshot.index, ...snapshot.confState }] : [],
     ),
   ];
-  const key = (value: { voters: MemberId[]; learners: MemberId[] }): string =>
-    JSON.stringify([[...value.voters].sort(), [...value.learners].sort()]);
-  const places = raw.map((configuration) => ({
-    where: configuration.where,
-    index: configuration.index,
-    voters: configuration.voters,
-    learners: configuration.learners,
-    agrees: confState !== null && key(configuration) === key(confState),
-  }));
+  const places = raw.map(({ where, index, voters, learners }) => {
+    const agrees = confState !== null && membersKey({ voters, learners }) === membersKey(confState);
+    return { where, index, voters, learners, agrees };
+  });
   return { label: report.label, confState, places, history: [...configurations] };
+}
+
+/** Equal for configurations with the same voters and learners, in any order. */
+export function membersKey({ voters, learners }: Pick<StoredMembership, 'voters' | 'learners'>): string {
+  return JSON.stringify([voters.toSorted(), learners.toSorted()]);
 }

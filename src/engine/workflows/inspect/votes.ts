@@ -22,15 +22,11 @@ export function voteFindings(reports: readonly MemberReport[]): Finding[] {
         a.report.memberId === b.report.memberId &&
         lineageKey(a.report) === lineageKey(b.report);
       if (!isSame || a.term !== b.term || a.vote === b.vote) continue;
-      found.push(
-        finding(
-          'two-votes-in-term',
-          'error',
-          `member ${a.report.memberId} voted for ${a.vote} and for ${b.vote} in term ${a.term} ` +
-            `(${a.report.label}, ${b.report.label})`,
-          { fix: 'One of the two copies continued from an older state: keep only one of them' },
-        ),
-      );
+      const message =
+        `member ${a.report.memberId} voted for ${a.vote} and for ${b.vote} in term ${a.term} ` +
+        `(${a.report.label}, ${b.report.label})`;
+      const fix = 'One of the two copies continued from an older state: keep only one of them';
+      found.push(finding('two-votes-in-term', 'error', message, { fix }));
     }
   });
   const winners = new Map<string, Set<string>>();
@@ -44,15 +40,10 @@ export function voteFindings(reports: readonly MemberReport[]): Finding[] {
       winners.set(key, (winners.get(key) ?? new Set()).add(vote));
   }
   for (const [key, votes] of winners) {
-    if (votes.size > 1)
-      found.push(
-        finding(
-          'two-leaders-in-term',
-          'error',
-          `term ${key.slice(key.lastIndexOf(' ') + 1)} has two winners: ${[...votes].join(', ')}`,
-          { fix: 'The members belong to different clusters, or their hard states were edited' },
-        ),
-      );
+    if (votes.size <= 1) continue;
+    const message = `term ${key.slice(key.lastIndexOf(' ') + 1)} has two winners: ${[...votes].join(', ')}`;
+    const fix = 'The members belong to different clusters, or their hard states were edited';
+    found.push(finding('two-leaders-in-term', 'error', message, { fix }));
   }
   return found;
 }

@@ -29,53 +29,30 @@ export function checkAgainst(
 ): CheckLine {
   const member = reading.report;
   const { index, term } = snapshot;
-  const name = 'against';
-  if (index === null)
-    return { name, ok: null, detail: `the snapshot names no index, so it cannot be compared with ${member.label}` };
+  const { label, lastEntry, log } = member;
+  const result = (ok: boolean | null, detail: string): CheckLine => ({ name: 'against', ok, detail });
+  if (index === null) return result(null, `the snapshot names no index, so it cannot be compared with ${label}`);
   const stranger = otherProgram(snapshot, member) ?? otherCluster(snapshot, origin, member);
-  if (stranger !== null) return { name, ok: false, detail: stranger };
+  if (stranger !== null) return result(false, stranger);
   const known = termAt(member, index);
-  if (known !== null && term !== null && known !== term) {
-    return {
-      name,
-      ok: false,
-      detail: `index ${index} has term ${known} in ${member.label}, term ${term} in the snapshot: another history`,
-    };
-  }
+  if (known !== null && term !== null && known !== term)
+    return result(false, `index ${index} has term ${known} in ${label}, term ${term} in the snapshot: another history`);
   const sameness = compareChain(origin, index, reading) ?? origin.compareWithMember?.(directory) ?? null;
   if (sameness === 'other')
-    return {
-      name,
-      ok: false,
-      detail: `the content of the snapshot shows that it is not of the cluster and history of ${member.label}`,
-    };
+    return result(false, `the content of the snapshot shows that it is not of the cluster and history of ${label}`);
   const members = known === null ? null : otherMembers(snapshot, index, reading);
-  if (members !== null) return { name, ok: false, detail: members };
-  const { firstIndex, entries } = member.log;
-  if (entries > 0 && index < firstIndex - 1) {
-    return {
-      name,
-      ok: false,
-      detail:
-        `the log of ${member.label} begins at ${firstIndex}: entries ` +
-        `${index + 1}-${firstIndex - 1} would be missing`,
-    };
+  if (members !== null) return result(false, members);
+  if (log.entries > 0 && index < log.firstIndex - 1) {
+    const gap = `${index + 1}-${log.firstIndex - 1}`;
+    return result(false, `the log of ${label} begins at ${log.firstIndex}: entries ${gap} would be missing`);
   }
-  if (origin.contentProof !== undefined && sameness === null)
-    return {
-      name,
-      ok: null,
-      detail: `the ${origin.contentProof.stateFile} of ${member.label} does not show whether the snapshot is of its cluster`,
-    };
-  if (index > member.lastEntry.index) {
-    return {
-      name,
-      ok: true,
-      detail: `${index - member.lastEntry.index} entries ahead of ${member.label}, which would take it whole`,
-    };
-  }
+  const stateFile = origin.contentProof?.stateFile;
+  if (stateFile !== undefined && sameness === null)
+    return result(null, `the ${stateFile} of ${label} does not show whether the snapshot is of its cluster`);
+  if (index > lastEntry.index)
+    return result(true, `${index - lastEntry.index} entries ahead of ${label}, which would take it whole`);
   const agreed = known === null || term === null ? 'index fits' : 'index and term match';
-  return { name, ok: true, detail: `${agreed}; ${member.label} holds ${entriesPast(index, member)} entries past it` };
+  return result(true, `${agreed}; ${label} holds ${entriesPast(index, member)} entries past it`);
 }
 
 function termAt(member: MemberReport, index: LogIndex): Term | null {

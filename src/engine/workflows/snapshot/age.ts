@@ -1,6 +1,6 @@
 import { finding, type Finding } from '../../model/finding.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
-import { verdictFromChecks } from '../../disk/snapshots/check-list.ts';
+import { withCheck } from '../../disk/snapshots/check-list.ts';
 import { commandText } from '../../model/command.ts';
 
 /** How far the clock of a server may be ahead of the local one. */
@@ -37,7 +37,9 @@ export function judgeAge(reports: SnapshotFileReport[], target: string, maxAgeMs
   );
   if (doubtful.length > 0)
     return {
-      reports: reports.map((report) => (doubtful.includes(report) ? withUnknownAge(report) : report)),
+      reports: reports.map((report) =>
+        doubtful.includes(report) ? withCheck(report, { name: 'age', ok: null, detail: whyUnknown(report) }) : report,
+      ),
       findings: doubtful.map((report) =>
         finding('snapshot-age-unknown', 'warn', `${report.path}: the age is ${whyUnknown(report)}`, {
           file: report.path,
@@ -60,11 +62,6 @@ export function judgeAge(reports: SnapshotFileReport[], target: string, maxAgeMs
         `${seconds(Math.min(...ages))} old, limit ${seconds(maxAgeMs)}`;
   const fix = 'Take a new snapshot, and find out why the scheduled one did not run';
   return { reports, findings: [finding(TOO_OLD, 'warn', message, { fix })], isTooOld: true };
-}
-
-function withUnknownAge(report: SnapshotFileReport): SnapshotFileReport {
-  const checks = [...report.checks, { name: 'age', ok: null, detail: whyUnknown(report) }];
-  return { ...report, checks, verdict: verdictFromChecks(checks) };
 }
 
 function whyUnknown({ takenAt }: SnapshotFileReport): string {

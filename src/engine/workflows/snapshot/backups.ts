@@ -4,8 +4,7 @@ import type { Finding } from '../../model/finding.ts';
 import type { MemberReport } from '../../model/member-report.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { FileSource, isFile } from '../../system/file-source.ts';
-import { snapshotAge } from './age.ts';
-import type { SnapshotRow } from './cadence.ts';
+import { type SnapshotRow, toRows } from './cadence.ts';
 import { verifySnapshotPath, type Verification } from './index.ts';
 import type { VerifyOptions } from '../../disk/snapshots/reader.ts';
 import { readZipDirectory } from '../../formats/archives/zip.ts';
@@ -59,34 +58,11 @@ export async function listBackups(
   const reports = verification.reports.toSorted(
     (a, b) => (isTimed ? 0 : (b.index ?? -1) - (a.index ?? -1)) || timeOf(b).localeCompare(timeOf(a)),
   );
-  const rows = reports.map((report, at) => backupRow(report, reports[at + 1], target, nowMs));
-  return { rows, findings: verification.findings };
-}
-
-function backupRow(
-  report: SnapshotFileReport,
-  before: SnapshotFileReport | undefined,
-  target: string,
-  nowMs: number,
-): SnapshotRow {
-  const { path: file, verdict, term, index, bytes, takenAt, fileTime, entriesPast } = report;
-  const ms = takenAt === null ? null : Date.parse(takenAt);
-  const beforeMs = before?.takenAt == null ? null : Date.parse(before.takenAt);
-  return {
-    member: null,
-    path: file,
-    file: path.relative(target, file) || path.basename(file),
-    verdict,
-    term,
-    index,
-    bytes,
-    takenAt,
-    ...(fileTime === undefined ? {} : { fileTime }),
-    ageMs: snapshotAge(report, nowMs),
-    entriesPast,
-    intervalEntries: index === null || before?.index == null ? null : index - before.index,
-    intervalMs: ms === null || beforeMs === null ? null : ms - beforeMs,
-  };
+  const named = reports.map((report) => ({
+    ...report,
+    file: path.relative(target, report.path) || path.basename(report.path),
+  }));
+  return { rows: toRows(null, named, nowMs), findings: verification.findings };
 }
 
 /**

@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { finding, type Finding } from '../../model/finding.ts';
-import type { MemberReport, SnapshotReport } from '../../model/member-report.ts';
+import type { SnapshotReport, MemberReport } from '../../model/member-report.ts';
 import { entriesPast } from './against.ts';
 import { snapshotAge } from './age.ts';
 import { storeNamed } from '../../products/index.ts';
@@ -32,25 +32,36 @@ const LATE_FACTOR = 3;
 
 /** Lists the snapshots of a member, newest first. `root` is its directory if that is on this machine. */
 export function snapshotRows(member: MemberReport, root: string | null, nowMs: number): SnapshotRow[] {
-  const timed = member.snapshots.map((snapshot) => ({ snapshot, ...snapshotTimes(member, snapshot, root) }));
-  return timed.map(({ snapshot, takenAt: taken, fileTime }, at): SnapshotRow => {
-    const before = timed[at + 1];
-    const ms = taken === null ? null : Date.parse(taken);
-    const beforeMs = before?.takenAt ? Date.parse(before.takenAt) : null;
+  const facts = member.snapshots.map((snapshot) => ({
+    ...snapshot,
+    ...snapshotTimes(member, snapshot, root),
+    path: root === null ? member.path : path.join(root, snapshot.file),
+    verdict: snapshot.status,
+    entriesPast: entriesPast(snapshot.index, member),
+  }));
+  return toRows(member.label, facts, nowMs);
+}
+
+type RowFacts = Omit<SnapshotRow, 'member' | 'ageMs' | 'intervalEntries' | 'intervalMs'>;
+
+/** Adds the age of each snapshot and its distance from the next one in the list, which is the one before it. */
+export function toRows(member: string | null, snapshots: readonly RowFacts[], nowMs: number): SnapshotRow[] {
+  return snapshots.map(({ path, file, verdict, term, index, bytes, takenAt, fileTime, entriesPast }, at) => {
+    const before = snapshots[at + 1];
     return {
-      member: member.label,
-      path: root === null ? member.path : path.join(root, snapshot.file),
-      file: snapshot.file,
-      verdict: snapshot.status,
-      term: snapshot.term,
-      index: snapshot.index,
-      bytes: snapshot.bytes,
-      takenAt: taken,
+      member,
+      path,
+      file,
+      verdict,
+      term,
+      index,
+      bytes,
+      takenAt,
       ...(fileTime === undefined ? {} : { fileTime }),
-      ageMs: snapshotAge({ takenAt: taken }, nowMs),
-      entriesPast: entriesPast(snapshot.index, member),
-      intervalEntries: before === undefined ? null : snapshot.index - before.snapshot.index,
-      intervalMs: ms === null || beforeMs === null ? null : ms - beforeMs,
+      ageMs: snapshotAge({ takenAt }, nowMs),
+      entriesPast,
+      intervalEntries: index === null || before?.index == null ? null : index - before.index,
+      intervalMs: takenAt === null || !before?.takenAt ? null : Date.parse(takenAt) - Date.parse(before.takenAt),
     };
   });
 }

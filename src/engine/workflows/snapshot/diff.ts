@@ -3,14 +3,15 @@ import { UnreadableError, UsageError } from '../../errors.ts';
 import type { Finding } from '../../model/finding.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { verifySnapshotPath } from './index.ts';
-import type { RecordSink } from '../../disk/snapshots/reader.ts';
-import { ENCRYPTED_CHECK } from '../../disk/snapshots/check-list.ts';
+import type { RecordSink, VerifyOptions } from '../../disk/snapshots/reader.ts';
+import { ENCRYPTED_CHECK, type Verified } from '../../disk/snapshots/check-list.ts';
 import { commandText } from '../../model/command.ts';
-import type { VerifyOptions } from '../../disk/snapshots/reader.ts';
 
 /** The most records of each snapshot that are held in memory. Larger snapshots are read once per share of the keys. */
 const MAX_RECORDS = 500_000;
 const MAX_SHARES = 4096;
+
+type DiffOptions = VerifyOptions & { maxChanges: number; maxRecords?: number };
 
 export interface RecordChange {
   readonly type: string;
@@ -69,13 +70,10 @@ class Share implements RecordSink {
  * @throws {UsageError} When a path holds several snapshots, or the formats differ.
  * @throws {UnreadableError} When one is damaged.
  */
-export async function diffSnapshots(
-  older: string,
-  newer: string,
-  { maxChanges, maxRecords = MAX_RECORDS, ...options }: VerifyOptions & { maxChanges: number; maxRecords?: number },
-): Promise<SnapshotDiff> {
+export async function diffSnapshots(older: string, newer: string, options: DiffOptions): Promise<SnapshotDiff> {
+  const { maxRecords = MAX_RECORDS } = options;
   for (let shares = 1; ; shares *= 8) {
-    const diff = await diffInShares(older, newer, shares, maxRecords, maxChanges, options);
+    const diff = await diffInShares(older, newer, shares, options);
     if (diff !== null) return diff;
     if (shares >= MAX_SHARES) throw new RangeError(`more than ${MAX_SHARES * maxRecords} records`);
   }
@@ -86,9 +84,7 @@ async function diffInShares(
   older: string,
   newer: string,
   shares: number,
-  maxRecords: number,
-  maxChanges: number,
-  options: VerifyOptions,
+  { maxChanges, maxRecords = MAX_RECORDS, ...options }: DiffOptions,
 ): Promise<SnapshotDiff | null> {
   const parts = new Map<string, ChangedPart>();
   const changes: RecordChange[] = [];
@@ -130,11 +126,7 @@ async function diffInShares(
   return { older: first, newer: second, parts: byType, changes: changes.sort(byPlace).slice(0, maxChanges), findings };
 }
 
-async function read(
-  target: string,
-  records: RecordSink,
-  options: VerifyOptions,
-): Promise<{ readonly report: SnapshotFileReport; readonly findings: readonly Finding[] }> {
+async function read(target: string, records: RecordSink, options: VerifyOptions): Promise<Verified> {
   const { reports, findings } = await verifySnapshotPath(target, { ...options, depth: 'restore', records });
   const [report, ...others] = reports;
   if (report === undefined || others.length > 0)

@@ -63,11 +63,8 @@ export async function verifySnapshotPath(target: string, options: VerifyOptions 
 }
 
 /** Replaces the path of a temporary copy with the path that the operator gave. */
-function withPaths(
-  { reports, findings, origins = new Map() }: Verification,
-  copy: string,
-  given: string,
-): Verification {
+function withPaths(verification: Verification, copy: string, given: string): Verification {
+  const { reports, findings, origins = new Map<string, SnapshotOrigin>() } = verification;
   const shown = (file: string): string => path.join(given, path.relative(copy, file));
   return {
     reports: reports.map((report) => ({ ...report, path: shown(report.path) })),

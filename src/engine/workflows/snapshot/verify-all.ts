@@ -6,7 +6,7 @@ import type { MemberReading } from '../../model/reading.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { checkAgainst, type ComparedMember, entriesPast } from './against.ts';
 import { judgeAge } from './age.ts';
-import { verdictFromChecks } from '../../disk/snapshots/check-list.ts';
+import { withCheck } from '../../disk/snapshots/check-list.ts';
 import { verifySnapshotPath, type Verification } from './index.ts';
 import type { SnapshotOrigin } from '../../disk/snapshots/origin.ts';
 import { commandText } from '../../model/command.ts';
@@ -55,12 +55,8 @@ async function verifyOne(target: string, paths: number, options: VerifyAllOption
     return await verifySnapshotPath(target, options);
   } catch (error) {
     if (paths === 1 || !(error instanceof InspectorError)) throw error;
-    return {
-      reports: [],
-      findings: [
-        finding('snapshot-unreadable', 'error', error.message, { file: target, namesPlace: true, fix: error.hint }),
-      ],
-    };
+    const where = { file: target, namesPlace: true, fix: error.hint };
+    return { reports: [], findings: [finding('snapshot-unreadable', 'error', error.message, where)] };
   }
 }
 
@@ -106,8 +102,7 @@ function applyMemberVerdict(
   findings.push(
     reported ?? finding('snapshot-member', 'error', `${own.file}: ${detail}`, { file: own.file, namesPlace: true }),
   );
-  const checks = [...report.checks, { name: 'member', ok: false, detail }];
-  return { ...report, checks, verdict: verdictFromChecks(checks) };
+  return withCheck(report, { name: 'member', ok: false, detail });
 }
 
 function compareWithMember(
@@ -118,7 +113,6 @@ function compareWithMember(
 ): SnapshotFileReport {
   const member = against.reading.report;
   const check = checkAgainst(report, origin, against);
-  const checks = [...report.checks, check];
   if (check.ok === false) {
     findings.push(
       finding('snapshot-against', 'error', `${report.path}: ${check.detail}`, {
@@ -127,7 +121,7 @@ function compareWithMember(
       }),
     );
   }
-  return { ...report, checks, verdict: verdictFromChecks(checks), entriesPast: entriesPast(report.index, member) };
+  return { ...withCheck(report, check), entriesPast: entriesPast(report.index, member) };
 }
 
 /** How far above a snapshot its data directory can be, as in `<data>/raft/snapshots/<id>`. */

@@ -3,6 +3,7 @@ import { OutcomeUnknownError } from '../../../live/failures.ts';
 import { type HttpAnswer, NoAnswerError } from '../../../system/http.ts';
 import type { HashicorpApi } from './api.ts';
 import { commandText } from '../../../model/command.ts';
+import { isRecord, tryParseJson } from '../../../model/is-record.ts';
 
 const SHOWN_CHARACTERS = 200;
 const SEE_WHO_IS_UP = `See which members are up: ${commandText('member list')}`;
@@ -74,13 +75,7 @@ export function toNoAnswerFailure(
 
 /** The beginning of a plain-text body, or of the list that Vault returns under `errors`. */
 function errorText(body: string): string {
-  let text = body;
-  try {
-    const parsed: unknown = JSON.parse(body);
-    const errors = (parsed as { errors?: unknown } | null)?.errors;
-    if (Array.isArray(errors)) text = errors.join('; ');
-  } catch {
-    // Plain text, as Consul and Nomad answer.
-  }
+  const parsed = tryParseJson(body); // Consul and Nomad answer in plain text
+  const text = isRecord(parsed) && Array.isArray(parsed['errors']) ? parsed['errors'].join('; ') : body;
   return text.replaceAll(/\s+/g, ' ').trim().slice(0, SHOWN_CHARACTERS);
 }
