@@ -6,8 +6,7 @@ import { applyPlan } from '../../src/engine/workflows/recover/apply/apply.ts';
 import { OFFLINE_WORLD } from '../../src/engine/workflows/recover/apply/world.ts';
 import { surveyDisks } from '../../src/engine/workflows/recover/pick/open-survey.ts';
 import { pick } from '../../src/engine/workflows/recover/pick/pick.ts';
-import { makePlan } from '../../src/engine/workflows/recover/plan/make-plan.ts';
-import type { PlanRequest } from '../../src/engine/workflows/recover/plan/draft-disk.ts';
+import { makePlan, type PlanRequest } from '../../src/engine/workflows/recover/plan/make-plan.ts';
 
 /** Picks among the disks and plans, as `recover plan` does. */
 export async function planOf(places: readonly string[], over: Partial<PlanRequest> = {}): Promise<RecoveryPlan> {

@@ -3,8 +3,8 @@
  * Unicode direction overrides. A key can be anything that a client sent, so these must never reach a terminal or a
  * page.
  */
-// oxlint-disable-next-line no-control-regex -- control characters are what this file is about
 export const UNSAFE_CHARACTERS =
+  // oxlint-disable-next-line no-control-regex -- control characters are what this file is about
   /[\u0000-\u001f\u007f-\u009f\u2028\u2029\u200b-\u200f\u202a-\u202e\u2060-\u2069\ufeff]/g;
 
 const SHORT: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t', '\b': '\\b' };

@@ -29,10 +29,6 @@ export function canonicalJson(value: unknown): string {
   return `{${fields.join(',')}}`;
 }
 
-export function evidenceDigest(body: Omit<Evidence, 'digest'>): string {
-  return canonicalDigest(body);
-}
-
 /** SHA-256, lower-case hex, over the canonical form of all fields but `digest`. */
 export function canonicalDigest(body: object): string {
   const { digest: _, ...rest } = body as { digest?: string };
@@ -40,7 +36,7 @@ export function canonicalDigest(body: object): string {
 }
 
 export function sealEvidence(body: Omit<Evidence, 'digest'>): Evidence {
-  return { ...body, digest: evidenceDigest(body) };
+  return { ...body, digest: canonicalDigest(body) };
 }
 
 /** Whether text starts like an evidence file. This recognises a file, and does not validate it. */

@@ -2,7 +2,7 @@ import { readTextFile } from '../system/text-file.ts';
 import {
   type Evidence,
   EVIDENCE_VERSION,
-  evidenceDigest,
+  canonicalDigest,
   looksLikeEvidence as textLooksLikeEvidence,
 } from '../model/evidence.ts';
 import { readHead } from '../system/file-source.ts';
@@ -58,7 +58,7 @@ export async function parseEvidence(text: string, file: string): Promise<Evidenc
   const { store } = evidence.report;
   if (!STORES.some(({ name }) => name === store))
     throw invalid(`is evidence of the store ${JSON.stringify(store.slice(0, 80))}, which this version cannot read`);
-  if (evidenceDigest(evidence) !== evidence.digest)
+  if (canonicalDigest(evidence) !== evidence.digest)
     throw invalid('its content does not match its digest: it was changed after it was collected');
   return evidence;
 }

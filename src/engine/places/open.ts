@@ -76,7 +76,8 @@ function preferLocal(place: Place): Place {
   return isLocal ? localPlace(place.label, place.path) : place;
 }
 
-function toMember({ own: _, ...data }: Content, label: string, shown: string): OpenedMember {
+function toMember(content: Content, label: string, shown: string): OpenedMember {
+  const { own: _, ...data } = content;
   if (data.kind === 'reading') {
     data.reading.report.label = label;
     data.reading.report.path = shown;

@@ -1,5 +1,6 @@
 import fs from 'node:fs';
 import { runSync } from './process.ts';
+import { orElse } from './or-else.ts';
 
 /** The metadata of a file, as from `lstat`: links are not followed. */
 export interface FileFacts {
@@ -128,12 +129,8 @@ const SYSTEM: FileOps = {
     }
   },
   freeBytes(directory) {
-    try {
-      const { bavail, bsize } = fs.statfsSync(directory);
-      return bavail * bsize;
-    } catch {
-      return null;
-    }
+    const disk = orElse(() => fs.statfsSync(directory), null);
+    return disk === null ? null : disk.bavail * disk.bsize;
   },
 };
 

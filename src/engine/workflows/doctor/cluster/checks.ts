@@ -32,6 +32,20 @@ export interface ClusterFacts {
   readonly nowMs: number;
 }
 
+/** Returns all checks in the order of the report. `stored` holds those of the members' states and databases. */
+export function listChecks(facts: ClusterFacts, kind: ClusterKind, stored: readonly DoctorCheck[]): DoctorCheck[] {
+  const { last, replies } = facts;
+  const [leader, members, margin, alarms] = basicChecks(last, replies);
+  const setup = [...endpointCheck(last, replies), addressCheck(last), ...settingsCheck(last)];
+  const [version, conditions] = [versionCheck(last), conditionChecks(facts)];
+  // Without a leader, this is the order in which to fix them: each check matters only once those before it pass.
+  const checks =
+    last.leader === null
+      ? [leader, members, leaderlessChecks(facts, kind), setup, conditions, alarms, stored, version, margin]
+      : [leader, members, margin, progressChecks(facts), alarms, version, setup, stored, conditions];
+  return checks.flatMap((check) => check ?? []);
+}
+
 /** Checks a cluster without a leader: whether a majority answers, and whether elections are being held. */
 export function leaderlessChecks(facts: ClusterFacts, kind: ClusterKind): DoctorCheck[] {
   const majority = majorityCheck(facts, kind);
@@ -314,7 +328,7 @@ export function isAmong(urls: readonly string[], endpoint: string): boolean {
   return urls.some((url) => plain(url) === plain(endpoint));
 }
 
-export function versionCheck({ members }: MemberList): DoctorCheck {
+function versionCheck({ members }: MemberList): DoctorCheck {
   const name = 'version';
   const versions = [...new Set(members.flatMap(({ version }) => version ?? []))].toSorted();
   if (versions.length > 1)
@@ -323,7 +337,7 @@ export function versionCheck({ members }: MemberList): DoctorCheck {
 }
 
 /** For example, a member without `auth` or `mayCall` accepts requests that the others refuse. */
-export function settingsCheck({ unequalSettings }: MemberList): DoctorCheck[] {
+function settingsCheck({ unequalSettings }: MemberList): DoctorCheck[] {
   return unequalSettings === undefined ? [] : [warning('settings', unequalSettings.join('. '), UNEQUAL_SETTINGS_FIX)];
 }
 

@@ -6,18 +6,7 @@ import { MixedClustersError } from '../../../live/mixed-clusters.ts';
 import { productNamed } from '../../../products/index.ts';
 import { type Clock, REAL_CLOCK, waitUntil } from '../../../system/wait.ts';
 import { type DoctorCheck, overallState } from '../check.ts';
-import {
-  conditionChecks,
-  leaderlessChecks,
-  progressChecks,
-  addressCheck,
-  endpointCheck,
-  settingsCheck,
-  spaceCheck,
-  basicChecks,
-  stateCheck,
-  versionCheck,
-} from './checks.ts';
+import { listChecks, spaceCheck, stateCheck } from './checks.ts';
 import { hostCommands } from './host-commands.ts';
 import {
   shownCertificates,
@@ -109,22 +98,9 @@ async function takeSecondSample(
   const last = await cluster.memberList({ timeoutMs });
   const betweenMs = nowMs() - startedAt;
   const facts = { first, last, betweenMs, replies, majorityAnswers, vitals, certificates, nowMs: Date.now() };
-  const [leader, members, margin, alarms] = basicChecks(last, replies);
-  const rest = [...endpointCheck(last, replies), addressCheck(last), ...settingsCheck(last)];
-  const room = [...stateCheck(last, hashes, health.privilegedUser), ...spaceCheck(space)];
-  return {
-    list: last,
-    checks:
-      last.leader === null
-        ? // This is the order in which to fix them: each check matters only once those before it pass.
-          [leader, members, ...leaderlessChecks(facts, cluster.kind), ...rest, ...conditionChecks(facts), alarms]
-            .concat(room, versionCheck(last), margin)
-            .flatMap((check) => check ?? [])
-        : [leader, members, margin, ...progressChecks(facts), alarms, versionCheck(last)]
-            .concat(rest, room, conditionChecks(facts))
-            .flatMap((check) => check ?? []),
-    cures: planCures(last, space instanceof InspectorError ? null : space),
-  };
+  const stored = [...stateCheck(last, hashes, health.privilegedUser), ...spaceCheck(space)];
+  const cures = planCures(last, space instanceof InspectorError ? null : space);
+  return { list: last, checks: listChecks(facts, cluster.kind, stored), cures };
 }
 
 /** Throws a more useful error, which says for each endpoint why it does not answer or which cluster it belongs to. */

@@ -1,7 +1,7 @@
 import type { ClusterKind } from '../../../live/cluster.ts';
 import { joinSettings } from '../../membership/join-settings.ts';
 import { type LiveMember, type MemberList, toleranceOf } from '../../../live/member-list.ts';
-import { nextName } from '../join/checks.ts';
+import { nextName } from '../join/examine-join.ts';
 import { hostCommands, parseHost } from './host-commands.ts';
 import type { Command } from '../../../model/command.ts';
 

@@ -1,27 +1,336 @@
+import net from 'node:net';
+import os from 'node:os';
 import type { ClusterKind } from '../../../live/cluster.ts';
-import { type LiveMember, type MemberList } from '../../../live/member-list.ts';
+import { type LiveMember, type MemberList, nameOf, toleranceOf } from '../../../live/member-list.ts';
 import { UNREAD_FIX, unreadChecks } from '../../../live/unread-endpoints.ts';
-import { productNamed } from '../../../products/index.ts';
-import { type DoctorCheck, good, notKnown, overallState, warning } from '../check.ts';
+import { productNamed, loadReaders } from '../../../products/index.ts';
+import { type DoctorCheck, good, notKnown, overallState, warning, wrong, shellFix, unread } from '../check.ts';
 import { answersReads, type ClusterAccess } from '../cluster/examine.ts';
 import { fetchPage } from '../cluster/probes.ts';
 import { isAmong } from '../cluster/checks.ts';
 import { type CertificateFiles, checkCertificate } from '../host/certificates.ts';
 import { type Listener, listenersOn, overlaps } from '../host/ports.ts';
-import {
-  addressFacts,
-  type AddressFacts,
-  dial,
-  judgeAddress,
-  judgePort,
-  asPeerAddress,
-  judgeMembership,
-  nextName,
-  judgeExistingData,
-  readExistingData,
-  judgeVersion,
-  readBinaryVersion,
-} from './checks.ts';
+import { RefusedError, InspectorError, PermissionError } from '../../../errors.ts';
+import { planMembership } from '../../membership/plan.ts';
+import { shellQuote } from '../../../model/shell-quote.ts';
+import { compareVersions, majorMinor } from '../../../model/version.ts';
+import { judgeStep } from '../../upgrade/version-rules.ts';
+import { showList } from '../../../model/measure-words.ts';
+import { command, commandText, helpText } from '../../../model/command.ts';
+import { stoppableLookup } from '../../../live/lookup.ts';
+import { parseHost, isLoopback } from '../cluster/host-commands.ts';
+import { run } from '../../../system/process.ts';
+import { listDirectory } from '../../../system/file-source.ts';
+import { readPermitted } from '../../../system/permission.ts';
+import { setAsideCommand } from '../../../model/old-members.ts';
+
+/** The address of a new member, as this host resolves it. */
+export interface AddressFacts {
+  readonly host: string;
+  readonly port: number;
+  /** The IP addresses of the host; empty if its name does not resolve. */
+  readonly resolved: readonly string[];
+  /** Whether one of these is an address of this host. */
+  readonly isHere: boolean;
+}
+
+export async function addressFacts(address: string, timeoutMs: number): Promise<AddressFacts> {
+  const host = parseHost(address);
+  const resolved = net.isIP(host) === 0 ? await resolve(host, timeoutMs) : [host];
+  const own = Object.values(os.networkInterfaces()).flatMap((list) => (list ?? []).map((known) => known.address));
+  return {
+    host,
+    port: Number(/:(\d+)\/?$/.exec(address)?.[1] ?? 0),
+    resolved,
+    isHere: resolved.some((known) => own.includes(known) || isLoopback(known)),
+  };
+}
+
+function resolve(host: string, timeoutMs: number): Promise<string[]> {
+  return new Promise((settle) => {
+    stoppableLookup(AbortSignal.timeout(timeoutMs))(host, { all: true }, (error, found) =>
+      settle(error !== null || typeof found === 'string' ? [] : found.map(({ address }) => address)),
+    );
+  });
+}
+
+/** Checks whether the other members can reach a member at this address. */
+export function judgeAddress({ host, resolved }: AddressFacts, { members }: Pick<MemberList, 'members'>): DoctorCheck {
+  const name = 'address';
+  if (resolved.length === 0)
+    return wrong(
+      name,
+      `${host} does not resolve on this host`,
+      'Check its spelling, and the DNS or /etc/hosts of every member',
+    );
+  if (resolved.some((known) => known === '0.0.0.0' || known === '::'))
+    return wrong(
+      name,
+      `${host} is a wildcard address, which other members cannot connect to`,
+      'Give the address that the other members connect to',
+    );
+  const areLocal = members.every(({ addresses }) => addresses.every((known) => isLoopback(parseHost(known))));
+  const shown = resolved.includes(host) ? host : `${host} is ${resolved.join(', ')}`;
+  if (resolved.some(isLoopback) && !areLocal)
+    return wrong(
+      name,
+      `${shown}: the other members would connect to themselves`,
+      resolved.includes(host)
+        ? 'Give an address that the other members reach'
+        : `Take ${host} out of the 127.0.0.1 lines of /etc/hosts`,
+    );
+  if (areLocal && !resolved.some(isLoopback))
+    return warning(
+      name,
+      `${shown}, but the other members have loopback addresses, which it cannot reach`,
+      `Give them their real addresses first: ${helpText('member update')}`,
+    );
+  return good(name, areLocal ? `${shown}, this host like the others` : shown);
+}
+
+/** The result of a connection attempt. */
+export type Dialled = 'answers' | 'refuses' | 'silent';
+
+/** Connects once without sending anything. */
+export function dial({ resolved, port }: AddressFacts, timeoutMs: number): Promise<Dialled> {
+  return new Promise((settle) => {
+    const socket = net.connect({ host: resolved[0] ?? '', port, timeout: timeoutMs });
+    const end = (dialled: Dialled) => (): void => {
+      socket.destroy();
+      settle(dialled);
+    };
+    socket.once('connect', end('answers'));
+    socket.once('timeout', end('silent'));
+    socket.once('error', (error: NodeJS.ErrnoException) => end(error.code === 'ECONNREFUSED' ? 'refuses' : 'silent')());
+  });
+}
+
+/**
+ * Checks whether the port is free for the new member.
+ * @param seen The listeners on the port if the address is on this host (null if the system does not list them), and
+ * otherwise the result of connecting to it.
+ */
+export function judgePort({ host, port }: AddressFacts, seen: readonly Listener[] | Dialled | null): DoctorCheck {
+  const name = 'port';
+  const stop = 'Stop what listens there, or give the new member another port';
+  if (seen === null) return notKnown(name, 'this system does not list its listening sockets');
+  if (seen === 'answers') return wrong(name, `something answers at ${host}:${port} already`, stop);
+  if (seen === 'refuses') return good(name, `${host} is reached, and nothing listens on ${port} yet`);
+  if (seen === 'silent')
+    return warning(
+      name,
+      `${host}:${port} cannot be reached from here`,
+      'Check that the host is up and that no firewall blocks the port. The other members must reach it too',
+    );
+  const [first] = seen;
+  return first === undefined
+    ? good(name, `${port} is free on this host`)
+    : wrong(
+        name,
+        `${port} is taken by ${first.command ?? 'another process'}${first.pid === null ? '' : ` (pid ${first.pid})`}`,
+        stop,
+      );
+}
+
+/** The contents of the directory that a new member should start with. */
+export interface ExistingData {
+  readonly names: readonly string[];
+  /** Null if there is no Raft data. */
+  readonly member: {
+    readonly id: string | null;
+    readonly name: string | null;
+    readonly clusterId: string | null;
+  } | null;
+}
+
+/** Returns null if this user may not read the directory. */
+export async function readExistingData(directory: string): Promise<ExistingData | null> {
+  const { detectReader } = await loadReaders();
+  try {
+    const names = readPermitted(() => listDirectory(directory));
+    const reader = names.length === 0 ? null : detectReader(directory);
+    if (reader === null) return { names, member: null };
+    const { memberId, clusterId, name } = readPermitted(() => reader.read(directory, { depth: 'log' })).report;
+    return { names, member: { id: memberId, name, clusterId } };
+  } catch (error) {
+    if (error instanceof PermissionError) return null;
+    if (error instanceof InspectorError) return { names: ['damaged data'], member: null };
+    throw error;
+  }
+}
+
+/** A new member must start with an empty directory, or it would take the old data for its own. */
+export function judgeExistingData(
+  directory: string | null,
+  contents: ExistingData | null,
+  list: MemberList,
+): DoctorCheck {
+  const name = 'data';
+  if (directory === null) return notKnown(name, 'name the data directory of the new member with --data');
+  if (contents === null) return unread(name, 'this user may not read it; run this command as root');
+  if (contents.names.length === 0) return good(name, 'empty or absent, as it has to be');
+  const place = directory.replace(/\/+$/, '');
+  const away = shellFix(setAsideCommand(shellQuote(place), 'old'));
+  const { member } = contents;
+  if (member === null) return wrong(name, `not empty: ${contents.names.slice(0, 3).join(', ')}`, away);
+  const called = member.name ?? member.id ?? 'a member';
+  if (member.clusterId !== null && member.clusterId !== list.clusterId)
+    return wrong(name, `data of ${called}, of another cluster (${member.clusterId})`, away);
+  return list.members.some(({ id }) => id === member.id)
+    ? wrong(
+        name,
+        `data of ${called}, which is still a member and only needs to be started`,
+        `Start it with this data. To start from an empty directory instead: ${helpText('member replace')}`,
+      )
+    : wrong(name, `old data of ${called}, which was removed, so its server would exit at once`, away);
+}
+
+const ASK_MS = 5000;
+const MAX_BYTES = 64 * 1024;
+
+/** Asks a server binary for its version, by default the product's binary on PATH. Returns null if that fails. */
+async function readBinaryVersion(kind: ClusterKind, binary: string = kind): Promise<string | null> {
+  const query = productNamed(kind).health.versionQuery;
+  if (query === null) return null;
+  const { stdout } = await run(binary, [query.argument], { timeoutMs: ASK_MS, maxBytes: MAX_BYTES });
+  return query.pattern.exec(stdout)?.[1] ?? null;
+}
+
+/** Checks whether a server of this version can join. */
+export function judgeVersion(kind: ClusterKind, version: string | null, { members }: MemberList): DoctorCheck {
+  const name = 'version';
+  const [oldest] = members.flatMap((member) => member.version ?? []).toSorted(compareVersions);
+  if (version === null) return notKnown(name, 'name the server binary of the new member with --binary');
+  if (oldest === undefined) return notKnown(name, 'the members do not report their versions');
+  const take = `Install ${oldest}, the version that the cluster runs`;
+  if (majorMinor(version) === majorMinor(oldest)) return good(name, `${version}; the cluster runs ${oldest}`);
+  const detail = `${version}, and the cluster runs ${oldest}`;
+  const { title, health } = productNamed(kind);
+  if (compareVersions(version, oldest) < 0)
+    return health.joinsNewerCluster
+      ? warning(name, `${detail}: it may not read what newer servers wrote`, take)
+      : wrong(name, `${detail}: ${title} does not join a newer cluster`, take);
+  const [obstacle] = judgeStep(kind, oldest, version);
+  return obstacle === undefined
+    ? warning(name, `${detail}: versions should differ only during an upgrade`, take)
+    : wrong(name, obstacle.message, take);
+}
+
+/** The new member as it would be added. */
+export interface Newcomer {
+  readonly name: string;
+  readonly address: string;
+}
+
+/** Writes an address in the product's form. A peer URL without a scheme gets the scheme that the other members use. */
+export function asPeerAddress(kind: ClusterKind, address: string, { members }: Pick<MemberList, 'members'>): string {
+  const plain = address.replace(/^https?:\/\//i, '').replace(/\/$/, '');
+  if (!productNamed(kind).membership.hasPeerUrls) return plain;
+  const isSecure = members.some(({ addresses }) => addresses.some((known) => known.startsWith('https:')));
+  return /^https?:\/\//i.test(address) ? address.replace(/\/$/, '') : `http${isSecure ? 's' : ''}://${plain}`;
+}
+
+/** Returns the next name in a series, such as `n4` after `n1 n2 n3`, or else a name derived from the host. */
+export function nextName({ members, removedIds }: MemberList, host: string): string {
+  const taken = new Set([...members.flatMap(({ id, name }) => [id, name]), ...removedIds]);
+  const numbered = members.flatMap(({ name }) => {
+    const [, stem, number] = /^(.*?)(\d+)$/.exec(name) ?? [];
+    return stem === undefined ? [] : [{ stem, number: Number(number) }];
+  });
+  const stem = numbered[0]?.stem;
+  const isSeries =
+    members.length > 0 && numbered.length === members.length && numbered.every((one) => one.stem === stem);
+  const fromHost = /^[A-Za-z][A-Za-z0-9-]*/.exec(host)?.[0] ?? 'new';
+  let number = isSeries ? Math.max(...numbered.map((one) => one.number)) + 1 : 2;
+  let name = isSeries ? `${stem}${number}` : fromHost;
+  for (; taken.has(name); number += 1) name = `${isSeries ? stem : `${fromHost}-`}${number}`;
+  return name;
+}
+
+/**
+ * @param majorityAnswers Null if a read was not permitted.
+ * @param down The members that were asked and did not answer.
+ */
+export function judgeMembership(
+  kind: ClusterKind,
+  list: MemberList,
+  newcomer: Newcomer,
+  { majorityAnswers, down }: { majorityAnswers: boolean | null; down: readonly LiveMember[] },
+): DoctorCheck[] {
+  const cluster = judgeCluster(kind, list, majorityAnswers, down);
+  return list.leader === null ? [cluster] : [cluster, ...judgeRoom(kind, list, newcomer)];
+}
+
+function judgeCluster(
+  kind: ClusterKind,
+  list: MemberList,
+  majorityAnswers: boolean | null,
+  down: readonly LiveMember[],
+): DoctorCheck {
+  const name = 'cluster';
+  const settle = `Fix that first: ${commandText('doctor')}`;
+  if (list.leader === null) return wrong(name, 'there is no leader, so no member can be added', settle);
+  const leads = `${nameOf(list, list.leader)} leads`;
+  if (majorityAnswers === false) return wrong(name, `${leads}, and a majority does not answer`, settle);
+  const names = showList(down.map(({ id }) => nameOf(list, id)));
+  if (down.length > 0)
+    return !productNamed(kind).health.addsMemberWhileOneIsDown
+      ? wrong(name, `${names} ${down.length === 1 ? 'is' : 'are'} down: most releases then refuse a new member`, settle)
+      : warning(name, `${leads}, and ${names} ${down.length === 1 ? 'is' : 'are'} down`, settle);
+  return majorityAnswers === null
+    ? notKnown(name, `${leads}; whether a majority answers could not be tried`)
+    : good(name, `${leads}, and a majority answers`);
+}
+
+function judgeRoom(kind: ClusterKind, list: MemberList, { name, address }: Newcomer): DoctorCheck[] {
+  const { membership } = productNamed(kind);
+  const present = list.members.find(({ addresses }) => addresses.includes(address));
+  const free = good('name', `${name} is free`);
+  if (present?.hasStarted === false)
+    return [good('membership', 'added already, and not started yet: member add prints its settings'), free];
+  try {
+    // Only the names and addresses that are taken matter here, so every member is treated as healthy.
+    const members = list.members.map((member) => ({ ...member, healthy: true }));
+    if (!membership.joinsByItself) planMembership({ kind: 'add', id: name, name, address }, { ...list, members }, kind);
+  } catch (error) {
+    if (!(error instanceof RefusedError)) throw error;
+    const isName = error.rule === 'name-in-use' || error.rule === 'id-reused';
+    return [wrong(isName ? 'name' : 'membership', error.reason, error.hint)];
+  }
+  if (present !== undefined)
+    return [wrong('membership', `${nameOf(list, present.id)} is a member at ${address} already`, 'Nothing to join')];
+  return [judgeLearners(kind, list, { name, address }) ?? judgeMargin(list), free];
+}
+
+/** Returns null if the new member can join as a learner. */
+function judgeLearners(kind: ClusterKind, list: MemberList, { name, address }: Newcomer): DoctorCheck | null {
+  const { title, health } = productNamed(kind);
+  if (health.singleLearner === null) return null;
+  const oldest = list.members.flatMap(({ version }) => version ?? []).toSorted(compareVersions)[0];
+  if (oldest !== undefined && compareVersions(oldest, health.singleLearner.since) < 0) {
+    const detail = `${title} ${oldest} has no learners: the new member counts for the majority at once`;
+    return warning('membership', detail, shellFix(health.singleLearner.addVoterCommand(name, address)));
+  }
+  const learner = list.members.find(({ role }) => role === 'learner');
+  if (learner === undefined) return null;
+  const detail = `${nameOf(list, learner.id)} is still a learner, and ${title} allows only one at a time`;
+  return wrong('membership', detail, command('member promote', [nameOf(list, learner.id)]));
+}
+
+/** An even number of voters needs a larger majority, but does not survive more failures. */
+function judgeMargin({ members }: MemberList): DoctorCheck {
+  const { voters } = toleranceOf(members);
+  const after = voters + 1;
+  const survives = Math.ceil(after / 2) - 1;
+  const detail = `with it ${after} voters, of which ${survives === 0 ? 'none' : survives} may fail`;
+  return after % 2 === 0 && voters > 1
+    ? warning(
+        'membership',
+        `${detail}: no more than now`,
+        `Add one more member as well, or replace an existing one: ${helpText('member replace')}`,
+      )
+    : good('membership', detail);
+}
 
 /** The result of `doctor join`. */
 export interface JoinReport {

@@ -24,8 +24,16 @@ import {
   removeStaging,
   type Site,
 } from './staged.ts';
-import { isBelow, listDirectories } from './volumes.ts';
-import { findWorkArea, freeName, isNearWork, STAGING, type WorkArea, workFor } from './work-area.ts';
+import {
+  isBelow,
+  listDirectories,
+  findWorkArea,
+  freeName,
+  isNearWork,
+  STAGING,
+  type WorkArea,
+  workFor,
+} from './work-area.ts';
 import { type LocalWorld, REAL_WORLD } from './world.ts';
 
 /** The result of `recover fence`. */

@@ -8,8 +8,7 @@ import { otherFilesystem } from './build.ts';
 import { checkIntoTarget, findBuildDirectory } from './into.ts';
 import type { PlanProgress } from './journal.ts';
 import type { CheckOutcome } from './run-steps.ts';
-import { containingMount, realPlace } from './volumes.ts';
-import { isInside, isNearWork, refuseInside, workFor } from './work-area.ts';
+import { containingMount, realPlace, isInside, isNearWork, refuseInside, workFor } from './work-area.ts';
 import type { LocalWorld, RecoveryJob } from './world.ts';
 
 /** @throws {RefusedError} `process-running`, which names the process and how to stop it. */

@@ -1,4 +1,5 @@
 import path from 'node:path';
+import { z } from 'zod';
 import { DriftError, RefusedError } from '../../../errors.ts';
 import type { ApplyRefusal, ApplyReport } from '../../../model/apply-report.ts';
 import { command, type Command, commandText, withFlags } from '../../../model/command.ts';
@@ -9,12 +10,163 @@ import { undoCommand } from '../commands.ts';
 import { lintPlan } from '../plan/lint.ts';
 import { filesNow, hasExactFiles } from './build.ts';
 import { type ApplyStepId, Journal, type PlanProgress } from './journal.ts';
-import { checkOthersAreDown } from './others.ts';
 import { checkDestinations, checkFreeSpace, checkNotInUse, estimateSpace, type SpaceEstimate } from './place-checks.ts';
 import { type CheckOutcome, Checks } from './run-steps.ts';
 import { isSwapped, refuseMovedOn } from './swap.ts';
 import { listFirstFew, MOVED_ON } from './work-area.ts';
 import { type ApplyWorld, createJob, type LocalWorld, REAL_WORLD, type RecoveryJob } from './world.ts';
+import { showList } from '../../../model/measure-words.ts';
+import type { OtherVoter, VoterAnswer } from '../../../model/other-voters.ts';
+import { ownApi } from '../plan-product.ts';
+import { keepsVoters } from '../targets.ts';
+
+/** The timeout for asking all voters. The addresses of dead hosts often do not answer at all. */
+const ASK_MS = 2000;
+/** A longer member list from the network is ignored. */
+const MAX_VOTERS = 64;
+
+/** A voter, and what answered at its addresses. */
+type Asked = VoterAnswer & { readonly name: string };
+
+/**
+ * Asks the voters whether they are running. A member that is recovered in place would tell them that they were removed.
+ * They would stop permanently, and all writes that they acknowledged since would be lost.
+ * @param stage Whether this plan has begun to change the directory.
+ * @throws {RefusedError} `others-alive` while a majority of the voters runs. It cannot be overridden.
+ * @throws {RefusedError} `others-unidentified` while something answers at the addresses of a majority.
+ */
+export async function checkOthersAreDown(
+  job: RecoveryJob<ApplyWorld>,
+  stage: 'before' | 'begun' = 'before',
+): Promise<CheckOutcome> {
+  const { plan, dataDir, world } = job;
+  const voters = plan.cluster.members.filter((member) => member.role === 'voter');
+  const isOther = ({ id }: { id: string }): boolean =>
+    keepsVoters(plan) ? id !== plan.outcome.memberId : plan.fences.some((fence) => fence.id === id);
+  if (voters.length === 0) return { ok: null, detail: 'not checked, because the data does not list the voters' };
+  if (!voters.some(isOther)) return 'no other voter is known';
+  const known = await world.readClientAddresses(plan, dataDir);
+  // The source's own address is asked too: this directory may be a copy of a member that is running.
+  const onDisk = await ask(
+    job,
+    voters.map((voter) => ({ ...voter, clientAddresses: known.get(voter.id) ?? [] })),
+  );
+  if (usesNewAddresses(plan, onDisk)) return 'the running voters already use the new addresses of this plan';
+  const changed = changedVoters(onDisk);
+  const configurations = changed === undefined ? [onDisk] : [onDisk, await ask(job, changed)];
+  for (const asked of configurations) refuseLivingMajority(job, asked, stage);
+  const unidentified = configurations.find((asked) => isMajority(asked, 'lives', 'unidentified'));
+  if (unidentified !== undefined && !job.lifted.has('others-unidentified')) throw unidentifiedError(plan, unidentified);
+
+  const alive = onDisk.filter((voter) => voter.life === 'lives');
+  const [are, them] = alive.length === 1 ? ['is', 'it'] : ['are', 'them'];
+  const minority =
+    `${listNames(alive)} ${are} alive, ${alive.length} of ${voters.length} voters and no majority: ` +
+    `stop ${them} first${keepsVoters(plan) ? '' : `, this recovery removes ${them}`}`;
+  const found = [
+    ...(alive.length === 0 ? [] : [minority]),
+    ...onDisk.filter(({ life }) => life === 'unidentified' || life === 'foreign').map(describeUnknownServer),
+    ...(unidentified === undefined ? [] : ['accepted with --override others-unidentified']),
+  ];
+  if (found.length > 0) return { ok: null, detail: found.join('; ') };
+  return `no other voter answers (${listNames(onDisk.filter(isOther))})`;
+}
+
+async function ask({ plan, world }: RecoveryJob<ApplyWorld>, voters: readonly OtherVoter[]): Promise<Asked[]> {
+  const answers = await world.askOthers({
+    store: plan.store,
+    product: plan.product,
+    clusterId: plan.cluster.clusterId,
+    voters: voters.map(withoutLocalAddresses),
+    timeoutMs: ASK_MS,
+  });
+  return answers.map((answer) => ({ ...answer, name: voters.find(({ id }) => id === answer.id)?.name ?? answer.id }));
+}
+
+/** The new address of each server, by id, in the parameters of a plan that keeps the voters. */
+const MOVES = z.record(z.string(), z.string());
+
+/**
+ * Whether the running cluster already has the addresses that this plan gives. The plan was then applied on the other
+ * hosts first, and this member needs the same change to find them.
+ */
+function usesNewAddresses(plan: RecoveryPlan, onDisk: readonly Asked[]): boolean {
+  if (!keepsVoters(plan)) return false;
+  const moves = MOVES.safeParse(plan.parameters['moves']).data ?? {};
+  const isAtNewAddress = ({ id, addresses }: OtherVoter): boolean => addresses.includes(moves[id] ?? '');
+  const hasMoved = ({ id }: OtherVoter): boolean =>
+    plan.cluster.members.some((member) => member.id === id && !member.addresses.includes(moves[id] ?? ''));
+  const views = onDisk.map(({ voters = [] }) => voters).filter((voters) => voters.length > 0);
+  return views.length > 0 && views.every((voters) => voters.every(isAtNewAddress) && voters.some(hasMoved));
+}
+
+/** The voters that a running member reports, if they differ from those on disk. A majority of them may be serving. */
+function changedVoters(onDisk: readonly Asked[]): readonly OtherVoter[] | undefined {
+  const isSame = (voters: readonly OtherVoter[]): boolean =>
+    voters.length === onDisk.length && voters.every(({ id }) => onDisk.some((voter) => voter.id === id));
+  return onDisk
+    .map(({ voters = [] }) => voters)
+    .find((voters) => voters.length > 0 && voters.length <= MAX_VOTERS && !isSame(voters));
+}
+
+function isMajority(asked: readonly Asked[], ...lives: VoterAnswer['life'][]): boolean {
+  return asked.filter(({ life }) => lives.includes(life)).length > asked.length / 2;
+}
+
+function refuseLivingMajority(
+  { plan, shortId }: RecoveryJob,
+  asked: readonly Asked[],
+  stage: 'before' | 'begun',
+): void {
+  if (!isMajority(asked, 'lives')) return;
+  const alive = asked.filter(({ life }) => life === 'lives');
+  const who =
+    asked.length === 1
+      ? `${listNames(alive)} is alive and is now the only voter`
+      : `${listNames(alive)} are alive, a majority of the ${asked.length} voters`;
+  const undo = `First undo what was begun: ${commandText('recover undo', [shortId], { execute: true })}. `;
+  throw new RefusedError(
+    'others-alive',
+    `${who}: this cluster needs no recovery, and one on ${plan.source} could stop it permanently. Nothing changed.`,
+    `${stage === 'begun' ? undo : ''}Start ${plan.source} as it is, or replace it: ${commandText('member replace')}. ` +
+      'To build a separate cluster from it: recover apply --into <new directory>. ' +
+      'No --override lifts this while they answer',
+  );
+}
+
+function unidentifiedError(plan: RecoveryPlan, asked: readonly Asked[]): RefusedError {
+  const answering = asked
+    .filter(({ life }) => life === 'lives' || life === 'unidentified')
+    .map((voter) => (voter.life === 'lives' ? `${voter.name} is alive` : describeUnknownServer(voter)));
+  const identify =
+    ownApi(plan) === null
+      ? 'To identify them, add --cacert, --cert and --key. recover plan and recover bootstrap also read these ' +
+        "from the server's configuration with --from <file>"
+      : "To identify them, add --endpoint with a running server's HTTP API, and --cacert, --cert, --key and " +
+        '--token-file as far as it needs them';
+  return new RefusedError(
+    'others-unidentified',
+    `a majority of the ${asked.length} voters may be running: ${answering.join('; ')}. ` +
+      `If they are, a recovery on ${plan.source} could stop the cluster permanently. Nothing changed.`,
+    `${identify}. If you have checked that they do not belong to this cluster, add --override others-unidentified`,
+  );
+}
+
+function describeUnknownServer({ address, name, detail }: Asked): string {
+  return `something answers at ${address} (${name}), ${detail}`;
+}
+
+function listNames(voters: readonly Asked[]): string {
+  return showList(voters.map(({ name }) => name).sort());
+}
+
+const LOCAL = /^https?:\/\/(?:localhost|127\.|\[::1\])/i;
+
+/** Drops the localhost client URLs of a member on another host, because they would reach this host's server. */
+function withoutLocalAddresses(voter: OtherVoter): OtherVoter {
+  if (voter.addresses.some((address) => LOCAL.test(address))) return voter;
+  return { ...voter, clientAddresses: voter.clientAddresses.filter((url) => !LOCAL.test(url)) };
+}
 
 /** The result of all checks before an apply. */
 export interface PreflightResult extends Pick<ApplyReport, 'neededBytes' | 'freeBytes'> {

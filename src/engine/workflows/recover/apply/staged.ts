@@ -5,8 +5,7 @@ import { makeDirectories, removeTree, renameDurably, replaceDurably, syncPath } 
 import type { FileOps } from '../../../system/file-ops.ts';
 import { isStartBlocker, START_BLOCKER } from '../../../system/start-blocker.ts';
 import { hashFile } from '../../../system/tree.ts';
-import { listDirectories, workDirectoryIn } from './volumes.ts';
-import { freeName, STAGING, type WorkArea, workFor } from './work-area.ts';
+import { listDirectories, workDirectoryIn, freeName, STAGING, type WorkArea, workFor } from './work-area.ts';
 
 /** A work area, and the file operations to use in it. */
 export type Site = WorkArea & { readonly ops: FileOps };

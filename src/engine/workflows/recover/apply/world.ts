@@ -17,8 +17,14 @@ import { CASE_JOURNAL } from '../case/case-files.ts';
 import { memberOps } from '../plan/data-directory.ts';
 import { targetNamed } from '../targets.ts';
 import { Journal } from './journal.ts';
-import { type Machine, THIS_MACHINE } from './volumes.ts';
-import { type ApplyOptions, findPlanWorkArea, followLink, type WorkArea } from './work-area.ts';
+import {
+  type Machine,
+  THIS_MACHINE,
+  type ApplyOptions,
+  findPlanWorkArea,
+  followLink,
+  type WorkArea,
+} from './work-area.ts';
 
 /** Access to this machine, which is all that an undo needs. Tests replace it. */
 export type LocalWorld = Readonly<typeof REAL_WORLD>;

@@ -5,8 +5,7 @@ import { whichCluster } from './lineage.ts';
 import type { PickOutcome } from './pick-outcome.ts';
 import { showList } from '../../../model/measure-words.ts';
 import { storeNamed } from '../../../products/index.ts';
-import { hasCorruptAlarm, isNameless, isRunning, labels, type Survey } from './survey.ts';
-import { isSoleVoter, newestVoters } from './surveyed-member.ts';
+import { hasCorruptAlarm, isNameless, isRunning, labels, type Survey, isSoleVoter, newestVoters } from './survey.ts';
 import { commandText, helpText, placeholder } from '../../../model/command.ts';
 
 /** Returns what the operator should do next or could do to get a better answer, the most useful advice first. */

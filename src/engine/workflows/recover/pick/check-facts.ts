@@ -2,8 +2,7 @@ import { RefusedError } from '../../../errors.ts';
 import type { MemberInfo } from '../../../model/member-report.ts';
 import { type Finding, finding } from '../../../model/finding.ts';
 import type { OperatorFacts } from './facts.ts';
-import { isWhole } from './present-quorum.ts';
-import { isNameless, labels, type Survey } from './survey.ts';
+import { isWhole, isNameless, labels, type Survey } from './survey.ts';
 
 /** The findings about the operator's flags, which screens show separately. */
 export const FACT_RULES = ['dead-mismatch', 'id-not-used', 'id-unknown', 'voters-not-used'] as const;

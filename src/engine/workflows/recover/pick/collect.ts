@@ -28,16 +28,13 @@ export interface CollectOptions {
   now?: Date;
 }
 
-/** Returns the last index that the log is known to have had, including entries after damage. */
-function knownEnd(report: MemberReport): LogIndex {
-  return Math.max(report.log.lastIndex, ...report.damage.map((damage) => damage.tail?.index ?? 0));
-}
-
 /** Reads the log once from beginning to end, and keeps what is needed to choose a source. */
 export function collectEvidence(reading: MemberReading, options: CollectOptions): Evidence {
   const label = options.label ?? reading.report.label;
   const report = { ...reading.report, label };
-  const fingerprint = new FingerprintBuilder(knownEnd(report), firstComparedIndex(report) > 1);
+  // This is the last index that the log is known to have had, including entries after damage.
+  const knownEnd = Math.max(report.log.lastIndex, ...report.damage.map((damage) => damage.tail?.index ?? 0));
+  const fingerprint = new FingerprintBuilder(knownEnd, firstComparedIndex(report) > 1);
   const inDoubt = keptInDoubt(report);
   const doubt = inDoubt ? new DoubtBuilder(inDoubt.from, inDoubt.to, options.decode ?? null) : null;
   for (const record of reading.records()) {

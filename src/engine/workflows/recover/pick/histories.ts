@@ -2,8 +2,7 @@ import { comparePositions, quorumOf, type LogIndex, type LogPosition } from '../
 import type { CommittedHistory } from '../../../model/pick-report.ts';
 import { counted } from '../../../report/words.ts';
 import { findPair, type PairComparison } from './divergence.ts';
-import { labels, type Survey } from './survey.ts';
-import { newestVoters, type SurveyedMember, termAt } from './surveyed-member.ts';
+import { labels, type Survey, newestVoters, type SurveyedMember, termAt } from './survey.ts';
 
 /**
  * Finds two histories of one cluster that were both committed, or returns an empty list. Raft never produces them

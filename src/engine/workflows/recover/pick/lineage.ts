@@ -4,7 +4,7 @@ import type { OperatorFacts } from './facts.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import type { PairComparison } from './divergence.ts';
 import { type Ranking, rankMembers, type SeenPosition } from './rank.ts';
-import type { SurveyedMember } from './surveyed-member.ts';
+import type { SurveyedMember } from './survey.ts';
 
 /** Members that belong to one cluster. */
 export interface ClusterGroup {

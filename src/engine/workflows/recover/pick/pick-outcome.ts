@@ -2,7 +2,7 @@ import type { Finding } from '../../../model/finding.ts';
 import type { CommittedHistory, PickReport } from '../../../model/pick-report.ts';
 import type { PairComparison } from './divergence.ts';
 import type { ClusterGroup } from './lineage.ts';
-import type { LastResort } from './last-resort.ts';
+import type { LastResort } from './loss.ts';
 import type { ProofReport } from './proof.ts';
 import type { Ranking } from './rank.ts';
 import type { StateComparison } from './states.ts';

@@ -4,8 +4,7 @@ import type { IndexRange, LossProof } from '../../../model/pick-report.ts';
 import type { OperatorFacts } from './facts.ts';
 import type { Floor, Ranking } from './rank.ts';
 import type { StateComparison } from './states.ts';
-import type { Survey } from './survey.ts';
-import { lastHeld, termAt, type ConfigurationView, type SurveyedMember } from './surveyed-member.ts';
+import { lastHeld, termAt, type ConfigurationView, type Survey, type SurveyedMember } from './survey.ts';
 
 /** The operator's statements that the proof can use. */
 export interface Attestation {

@@ -1,6 +1,6 @@
 import { comparePositions, type LogIndex, type Term } from '../../../raft/core/types.ts';
 import type { DecidedBy } from '../../../model/pick-report.ts';
-import { termAt, type SurveyedMember } from './surveyed-member.ts';
+import { termAt, type SurveyedMember } from './survey.ts';
 
 /** An entry that was seen committed. `term` is the term of that entry, if it is known. */
 export interface SeenPosition {

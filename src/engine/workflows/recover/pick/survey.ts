@@ -1,13 +1,21 @@
 import path from 'node:path';
-import { comparePositions, type LogIndex, type MemberId } from '../../../raft/core/types.ts';
-import type { Assessment } from '../../../model/assessment.ts';
+import {
+  comparePositions,
+  type LogIndex,
+  type MemberId,
+  type LogPosition,
+  type Term,
+  quorumOf,
+} from '../../../raft/core/types.ts';
+import type { Assessment, Standing } from '../../../model/assessment.ts';
 import { assessMember } from '../../inspect/verdict.ts';
 import { canonicalJson, type Evidence } from '../../../model/evidence.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
-import type { MemberReport } from '../../../model/member-report.ts';
+import { type MemberReport, type TermRun, nameOf } from '../../../model/member-report.ts';
 import type { OperatorFacts } from './facts.ts';
 import { storeNamed } from '../../../products/index.ts';
-import { type ConfigurationView, newestVoters, type SurveyedMember } from './surveyed-member.ts';
+import type { NothingToRecover } from '../../../model/pick-report.ts';
+import { showList } from '../../../model/measure-words.ts';
 
 /** One member as the ranking and the proof see it, together with its evidence. */
 export interface Survey {
@@ -319,4 +327,155 @@ export function noteForcedAlone(inCluster: readonly Survey[]): void {
       snapshot !== null && member.last.term < snapshot.term && member.last.index <= snapshot.index;
     if (earlier.length > 0 && earlier.every(isCompacted)) survey.member.recoveredAt = 0;
   }
+}
+
+/** A configuration in a member's log or snapshot. `outgoing` is the old half of a joint configuration. */
+export interface ConfigurationView {
+  index: LogIndex;
+  voters: readonly MemberId[];
+  outgoing?: readonly MemberId[];
+}
+
+/**
+ * Everything that the ranking and the proof know about a stopped member. It is kept small so that the same code can be
+ * tested against millions of generated cases.
+ */
+export interface SurveyedMember {
+  label: string;
+  /** Its id in configurations. If this is unknown, the member never counts for the proof. */
+  serverId: MemberId | null;
+  /** The position by which it is ranked: its last entry, or else its newest usable snapshot. */
+  last: LogPosition;
+  /** Where its log is known to have ended, including unreadable parts. Equals `last` if everything is readable. */
+  end: LogPosition;
+  /** The highest index that its data proves committed. It is above `last` if the end of the log was lost. */
+  floor: LogIndex;
+  /** Null if it has no readable state machine. */
+  appliedIndex: LogIndex | null;
+  /** The last entry that the state machine and the log hold between them; set only if the log is damaged before it. */
+  heldTo?: LogPosition;
+  /** Set if its state has to be rebuilt from the log. Such a member loses a tie to one that still has its state. */
+  isStateLost?: boolean;
+  runs: readonly TermRun[];
+  /** The newest usable snapshot. */
+  snapshot: LogPosition | null;
+  /**
+   * The index of the snapshot that a recovery wrote, if any. It proves nothing about what the old cluster committed.
+   */
+  recoveredAt?: LogIndex | null;
+  /** Oldest first. */
+  configurations: readonly ConfigurationView[];
+  standing: Standing;
+  role: 'voter' | 'learner' | 'none' | 'unknown';
+  /** Why it can never be the source (another cluster, not startable, a learner); null for a candidate. */
+  barred: string | null;
+  findings: number;
+}
+
+export function newestVoters({ configurations }: SurveyedMember): readonly MemberId[] {
+  return configurations.at(-1)?.voters ?? [];
+}
+
+export function isSoleVoter(member: SurveyedMember): boolean {
+  const voters = newestVoters(member);
+  return voters.length === 1 && voters[0] === member.serverId;
+}
+
+/** The last entry that a recovery from this member keeps. */
+export function lastHeld({ heldTo, last }: SurveyedMember): LogPosition {
+  return heldTo ?? last;
+}
+
+/**
+ * Returns the term of the entry at `index`, or null if the member's data does not show it. The snapshot takes priority,
+ * because a leader's snapshot can be installed over a log from another branch. If the two disagree at the snapshot's
+ * index, the log's earlier entries say nothing about the entries that the snapshot covers.
+ */
+export function termAt(member: SurveyedMember, index: LogIndex): Term | null {
+  const { snapshot } = member;
+  if (snapshot?.index === index) return snapshot.term;
+  if (snapshot && index < snapshot.index && termInLog(member, snapshot.index) !== snapshot.term) return null;
+  return termInLog(member, index) ?? (member.last.index === index ? member.last.term : null);
+}
+
+function termInLog(member: SurveyedMember, index: LogIndex): Term | null {
+  for (let i = member.runs.length - 1; i >= 0; i--) {
+    const run = member.runs[i] as TermRun;
+    if (index > run.last) break;
+    if (index >= run.first) return run.term;
+  }
+  return null;
+}
+
+/** Whether a member that is started as it is would keep everything that it held, and agree with the others. */
+export function isWhole({ member, assessment, evidence, isApart }: Survey): boolean {
+  return (
+    assessment.isWhole &&
+    evidence.report.serverStarts !== false &&
+    // An unfinished last record was never acknowledged, and the server truncates it when it starts.
+    (member.standing === 'intact' || member.standing === 'torn') &&
+    member.barred === null &&
+    isApart !== true &&
+    evidence.report.running === null
+  );
+}
+
+/**
+ * Checks whether a majority of the voters in the source's current configuration is running or can be started as it is.
+ * The cluster then continues by itself, and nothing has to be recovered.
+ */
+export function presentQuorum(inCluster: readonly Survey[], source: Survey): NothingToRecover | null {
+  const { confState } = source.evidence.report;
+  const voters = confState?.voters ?? [];
+  if (voters.length === 0) return null;
+  const isVoter = ({ member }: Survey): boolean => member.serverId !== null && voters.includes(member.serverId);
+  // Of two copies of one server, one is old, and it is unknown which would be started.
+  const isSingle = ({ member }: Survey): boolean =>
+    inCluster.filter((other) => other.member.serverId === member.serverId).length === 1;
+  const found = inCluster.filter((survey) => isVoter(survey) && isSingle(survey));
+  const start = found.filter(isWhole);
+  const running = found.filter(isRunning);
+  if (start.length + running.length < quorumOf(voters.length)) return null;
+  const present = new Set([...start, ...running].map(({ member }) => member.serverId));
+  const parts = {
+    start: labels(start).sort(),
+    running: labels(running).sort(),
+    replace: voters.filter((id) => !present.has(id)).map((id) => nameOf(id, confState?.members)),
+  };
+  const unread = labels(start.filter(isStateUnread)).sort();
+  const doubt = unread.length === 0 ? '' : `. Only the log of ${showList(unread)} was read, not the state`;
+  const protocol = start.some(usesProtocol2)
+    ? '. The data was written with raft protocol 2: set raft_protocol = 2. With the default of 3, the cluster cannot keep a leader'
+    : '';
+  return { ...parts, statement: `${describeQuorum(parts, voters.length)}${doubt}${protocol}` };
+}
+
+/** With raft protocol 2, whether a Consul or Nomad server finds itself in its configuration depends on a setting. */
+function usesProtocol2({ evidence: { report, findings } }: Survey): boolean {
+  return report.serverStarts === null && findings.some(({ rule }) => rule === 'ids-are-addresses');
+}
+
+/** Whether the evidence was collected without reading the state, so that damage present would not show. */
+export function isStateUnread({ evidence }: Survey): boolean {
+  const { report } = evidence;
+  return (
+    storeNamed(report.store).traits.isStateUnread(report) &&
+    report.health !== 'damaged' &&
+    report.health !== 'unreadable'
+  );
+}
+
+function describeQuorum({ start, running }: Omit<NothingToRecover, 'statement'>, voters: number): string {
+  if (voters === 1)
+    return running.length > 0
+      ? `${running[0]} is the only voter, and it is running`
+      : `${start[0]} is the only voter, and it is intact: start it as it is`;
+  const majority = `a majority of the ${voters} voters`;
+  if (running.length === 0) return `${showList(start)} are intact, ${majority}: start them as they are`;
+  if (start.length === 0) return `${showList(running)} are running, ${majority}`;
+  const are = running.length === 1 ? 'is' : 'are';
+  return (
+    `${showList(running)} ${are} running. Start ${showList(start)} as ` +
+    `${start.length === 1 ? 'it is' : 'they are'}: together they are ${majority}`
+  );
 }

@@ -1,9 +1,15 @@
 import crypto from 'node:crypto';
-import { type Decision, randomUuid } from '../../../disk/recovery-target.ts';
+import {
+  type Decision,
+  randomUuid,
+  type RecoveryTarget,
+  type SourceDirectory,
+  type TargetDraft,
+} from '../../../disk/recovery-target.ts';
 import { RefusedError, UsageError } from '../../../errors.ts';
 import { commandText } from '../../../model/command.ts';
 import { idChoices, type MemberReport } from '../../../model/member-report.ts';
-import type { LossReport, RankedMember } from '../../../model/pick-report.ts';
+import type { LossReport, RankedMember, PickReport } from '../../../model/pick-report.ts';
 import {
   PLAN_FORMAT,
   PLAN_VERSION,
@@ -14,22 +20,21 @@ import {
   type RecoveryPlan,
   sealPlan,
   shortPlanId,
+  type FileFingerprint,
 } from '../../../model/plan.ts';
 import { type DirectoryUser, findDirectoryUsers } from '../../../places/directory-use.ts';
 import { findProduct, storeNamed } from '../../../products/index.ts';
 import { type MemberId, quorumOf } from '../../../raft/core/types.ts';
 import { findWorkArea } from '../apply/work-area.ts';
 import { checkDead } from '../pick/check-facts.ts';
-import { idNormalizer, normalizeFacts } from '../pick/facts.ts';
-import type { LastResort } from '../pick/last-resort.ts';
+import { idNormalizer, normalizeFacts, type OperatorFacts } from '../pick/facts.ts';
+import type { LastResort } from '../pick/loss.ts';
 import type { SurveyedDisk } from '../pick/open-survey.ts';
 import type { PickOutcome } from '../pick/pick-outcome.ts';
 import { examine } from '../pick/pick.ts';
-import { isWhole } from '../pick/present-quorum.ts';
-import { isNameless, type Survey } from '../pick/survey.ts';
-import { targetNamed } from '../targets.ts';
-import { findMainFile } from './data-directory.ts';
-import { draftDisk, type DraftedDisk, type PlanRequest } from './draft-disk.ts';
+import { isWhole, isNameless, labels, type Survey } from '../pick/survey.ts';
+import { targetNamed, chooseTarget } from '../targets.ts';
+import { findMainFile, findDataDirectory, memberOps, memberScope } from './data-directory.ts';
 import { operatorName } from './operator.ts';
 import { planNotes } from './plan-notes.ts';
 import {
@@ -42,6 +47,10 @@ import {
   refuseRunning,
   type UseOverride,
 } from './refusals.ts';
+import { MAX_PLAN_FILES } from '../../../model/plan-format.ts';
+import type { MemberReading } from '../../../model/reading.ts';
+import type { FileOps } from '../../../system/file-ops.ts';
+import { type FileProgress, fingerprintTree, listFiles } from '../../../system/tree.ts';
 
 /**
  * Plans a recovery without writing anything: the source, the last entry to keep, the changes to each file and the
@@ -270,13 +279,13 @@ function refuseMinority(inCluster: readonly Survey[], voters: readonly PlannedMe
   const whole = inCluster.filter((survey) => isWhole(survey) && voters.some(({ id }) => id === survey.member.serverId));
   if (new Set(whole.map((survey) => survey.member.serverId)).size >= quorumOf(voters.length)) return;
   const faulty = inCluster.find((survey) => !isWhole(survey) && survey.assessment.whatHelps !== '');
-  const nameless = inCluster.filter(isNameless);
+  const nameless = labels(inCluster.filter(isNameless));
   throw new RefusedError(
     'majority-missing',
     `new addresses help a majority of the ${voters.length} voters, and ` +
-      `${whole.length === 0 ? 'none was read whole' : `only ${whole.map((survey) => survey.member.label).join(', ')} was read whole`}`,
+      `${whole.length === 0 ? 'none was read whole' : `only ${labels(whole).join(', ')} was read whole`}`,
     nameless.length > 0
-      ? `Say which server each disk is: ${nameless.map(({ member }) => `--id ${member.label}=<server id>`).join(' ')}`
+      ? `Say which server each disk is: ${nameless.map((label) => `--id ${label}=<server id>`).join(' ')}`
       : faulty !== undefined
         ? `${faulty.member.label}: ${faulty.assessment.whyNotWhole}. ${faulty.assessment.whatHelps}`
         : 'Read the disks of the others too. If they are gone: recover plan with --self-address makes a cluster of one',
@@ -300,13 +309,11 @@ function assemblePlan(request: PlanRequest, parts: Parts): RecoveryPlan {
   const dataDir = originalDirectory(parts);
   const short = shortPlanId(decision);
   const by = request.by ?? operatorName();
+  const picked = request.report.source ?? ranked.label;
+  const behind = picked === ranked.label ? null : leftBehind(ranked.label, picked, parts.outcome);
   const notes = [
-    ...(ranked.label === request.report.source || request.report.source === null
-      ? []
-      : [
-          `${ranked.label} was chosen, the pick is ${request.report.source}`,
-          ...[leftBehind(ranked.label, request.report.source, parts.outcome)].filter((value) => value !== null),
-        ]),
+    ...(picked === ranked.label ? [] : [`${ranked.label} was chosen, the pick is ${picked}`]),
+    ...(behind === null ? [] : [behind]),
     ...planNotes({
       members: decision.members,
       loss,
@@ -412,18 +419,10 @@ function plannedSteps(draftedDisk: DraftedDisk, short: string): PlanStep[] {
   const touched = new Set(draft.changes.filter((change) => change.kind !== 'create').map((change) => change.path));
   const equal = files.filter((file) => !touched.has(file.path)).length;
   const { voters, lastEntry } = draft.outcome;
+  const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
+  const size = { files: files.length, bytes, allocatedBytes: allocated };
   return [
-    {
-      id: 'backup',
-      kind: 'backup',
-      target: at(short),
-      before: {
-        files: files.length,
-        bytes: files.reduce((sum, file) => sum + file.bytes, 0),
-        allocatedBytes: allocated,
-      },
-      after: null,
-    },
+    { id: 'backup', kind: 'backup', target: at(short), before: size, after: null },
     { id: 'build', kind: 'build', target: at('new'), before: null, after: { equal, changed: draft.changes.length } },
     {
       id: 'check',
@@ -446,4 +445,133 @@ function plannedSteps(draftedDisk: DraftedDisk, short: string): PlanStep[] {
 function programName({ software, store }: MemberReport): string | null {
   if (!storeNamed(store).recovery.reportsProgram) return null;
   return software === null || software.name.includes('/') ? null : software.name;
+}
+
+/** The input of planning: the surveyed members, the pick, and the operator's decisions. */
+export interface PlanRequest {
+  disks: SurveyedDisk[];
+  report: PickReport;
+  facts: OperatorFacts;
+  /** The facts in words, as the plan records them. */
+  factWords: string[];
+  /** The label of the source. The default is the one that the pick chose. */
+  source?: string;
+  inDoubt: 'keep' | 'drop';
+  newClusterId: 'auto' | 'keep' | 'new';
+  /** With 0 the revision is never raised. With null it is raised for Kubernetes data if it might go back. */
+  bumpRevision: number | null;
+  selfAddress: string | null;
+  /** The new address of each voter, by id, name or label. Null if the source becomes a cluster of one. */
+  newAddresses?: Readonly<Record<string, string>> | null;
+  /** See `Decision.raftProtocol`. */
+  raftProtocol?: 2 | 3 | null;
+  targetMembers: 3 | 5;
+  /** Rules the operator lifted. */
+  overrides: string[];
+  /** Version of the tool. */
+  tool: string;
+  /** The names or ids of the members that the operator declared permanently gone. */
+  dead: string[];
+  connection: RecoveryPlan['connection'];
+  quotaBytes?: number | null;
+  now?: Date;
+  randomHex?: (chars: number) => string;
+  /** `user@host`. */
+  by?: string;
+  progress?: FileProgress;
+  /** Chooses the target instead of the registry, for tests. */
+  targets?: (source: SourceDirectory) => RecoveryTarget;
+}
+
+/** A member's data directory, and the changes that are planned for it. */
+export interface DraftedDisk {
+  disk: SurveyedDisk;
+  source: SourceDirectory;
+  decision: Decision;
+  draft: TargetDraft;
+  files: FileFingerprint[];
+  /** See `RecoveryPlan.scope`; null: all of the directory. */
+  scope: string[] | null;
+  /** Bytes that its files take on disk. */
+  allocated: number;
+}
+
+/**
+ * Plans the changes to one data directory, and fingerprints each of its files.
+ * @param cutsAtSnapshot The log has to be given up, and only the newest snapshot is kept.
+ * @throws {RefusedError} If the target refuses it; `process-running` if its files change meanwhile.
+ */
+async function draftDisk(
+  request: PlanRequest,
+  disk: SurveyedDisk,
+  decision: Decision,
+  cutsAtSnapshot = false,
+): Promise<DraftedDisk> {
+  const source = await findSource(disk, request.disks);
+  const scope = await memberScope(source.dataDir, disk.evidence.report.store);
+  const ops = memberOps(scope === null ? {} : { scope }, source.dataDir);
+  const before = listing(source.dataDir, ops);
+  const target = request.targets?.(source) ?? (await chooseTarget(source, cutsAtSnapshot));
+  const draft = await target.draft(source, decision);
+  const files = await fingerprintTree(source.dataDir, { ops, progress: request.progress });
+  const { report, collectedAt } = disk.evidence;
+  refuseChanged(report, before, listing(source.dataDir, ops), collectedAt, decision.now);
+  return { disk, source, decision, draft, files, scope, allocated: before.allocatedBytes };
+}
+
+async function findSource(disk: SurveyedDisk, disks: readonly SurveyedDisk[]): Promise<SourceDirectory> {
+  const { report } = disk.evidence;
+  if (disk.reading === null || disk.place === null) {
+    const twin = disks.find(
+      (disk) =>
+        disk.reading !== null &&
+        report.memberId !== null &&
+        disk.evidence.report.memberId === report.memberId &&
+        disk.evidence.report.clusterId === report.clusterId,
+    );
+    const hint =
+      twin === undefined
+        ? `Run it where they are: ${commandText('recover plan', [report.path])}, with the evidence of the others as further places`
+        : `Leave that evidence out: ${twin.evidence.report.label} is of the same member, with its files`;
+    throw new RefusedError(
+      'evidence-only',
+      `${report.label} is known from evidence only, and a plan needs its files`,
+      hint,
+    );
+  }
+  return { dataDir: await findDataDirectory(report, disk.place), reading: disk.reading as MemberReading };
+}
+
+interface Listing {
+  allocatedBytes: number;
+  newestMs: number;
+  /** Equal listings mean that nothing was written meanwhile. */
+  key: string;
+}
+
+function listing(dataDir: string, ops: FileOps): Listing {
+  const files = listFiles(dataDir, ops);
+  if (files.length > MAX_PLAN_FILES)
+    throw new RefusedError(
+      'too-many-files',
+      `${dataDir} holds ${files.length} files, more than the ${MAX_PLAN_FILES} a plan lists`,
+      'Name the data directory of a single member',
+    );
+  return {
+    allocatedBytes: files.reduce((sum, file) => sum + file.facts.allocatedBytes, 0),
+    newestMs: Math.max(0, ...files.map((file) => Number(file.facts.mtimeNs / 1_000_000n))),
+    key: files.map(({ path, facts }) => `${path} ${facts.bytes} ${facts.inode} ${facts.mtimeNs}`).join('\n'),
+  };
+}
+
+/** Detects a running server that holds no lock, by changes to its files. @throws {RefusedError} `process-running`. */
+function refuseChanged(member: MemberReport, before: Listing, after: Listing, collectedAt: string, now: Date): void {
+  // A modification time in the future proves nothing, but one between the survey and now does.
+  const isNewer = after.newestMs > Date.parse(collectedAt) && after.newestMs <= now.getTime();
+  if (before.key === after.key && !isNewer) return;
+  throw new RefusedError(
+    'process-running',
+    `the files of ${member.label} changed while they were read: something writes to them`,
+    'Stop the server, or whatever copies into that directory, and plan again',
+  );
 }

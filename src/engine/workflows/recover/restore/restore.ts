@@ -1,3 +1,4 @@
+import path from 'node:path';
 import type { Recipe, Regrowth, RestoredMember, RestoreFacts, RestoreRequest } from '../../../disk/restore-recipe.ts';
 import { isWholeCopy } from '../../../disk/snapshots/check-list.ts';
 import { CheckFailedError, RefusedError, UsageError } from '../../../errors.ts';
@@ -14,7 +15,141 @@ import { type FileOps, REAL_FILES } from '../../../system/file-ops.ts';
 import { isDirectory } from '../../../system/file-source.ts';
 import { verifySnapshotPath } from '../../snapshot/index.ts';
 import { openPlainSnapshot, type PlainSnapshot } from '../../snapshot/unpack.ts';
-import { buildAtomically, cleanUpInterruptedRestore, refuseTaken } from './atomic-build.ts';
+import { DataLock } from '../../../raft/adapters/data-lock.ts';
+import { makeDirectories, removeTree, syncPath } from '../../../system/durable.ts';
+import {
+  chooseBuildDirectory,
+  possibleBuildDirectories,
+  listContent,
+  resumeMove,
+  moveIntoPlace,
+  readTargetState,
+  findUnmoved,
+} from '../../../system/settle.ts';
+import { listTree } from '../../../system/tree.ts';
+import { followLink } from '../apply/work-area.ts';
+
+/** The suffix of the directory in which the result is built. A killed run leaves nothing else. */
+const SUFFIX = '.restore';
+
+/**
+ * Creates a directory completely or not at all. `build` fills a temporary one on the same filesystem, which is synced,
+ * passed to `check` and renamed into place. An existing empty directory, such as a mount point, is filled instead, and
+ * its owner owns the new files. The remains of a killed run are finished or removed first.
+ * @throws {RefusedError} `not-empty` if the target holds anything.
+ */
+export async function buildAtomically<T>(
+  into: string,
+  build: (directory: string) => Promise<T>,
+  check: (directory: string, built: T) => Promise<void>,
+  ops: FileOps = REAL_FILES,
+): Promise<T> {
+  const target = followLink(path.resolve(into));
+  cleanUpInterruptedRestore(target, ops);
+  makeDirectories(ops, path.dirname(target), 0o755);
+  const isThere = ops.facts(target) !== null;
+  const home = chooseBuildDirectory(ops, target, SUFFIX);
+  const release = lockRestore(home, ops);
+  try {
+    const directory = path.join(home, path.basename(target));
+    const built = await build(directory);
+    if (isThere) giveTo(directory, target, ops);
+    for (const { path: below } of listTree(directory, ops)) syncPath(ops, path.join(directory, below));
+    syncPath(ops, directory);
+    await check(directory, built);
+    // Another process may have created or filled it meanwhile, and a rename would silently replace an empty directory.
+    if (!isThere && ops.facts(target) !== null) throw taken(target, ops);
+    refuseTaken(target, ops);
+    moveIntoPlace(ops, home, directory, target);
+    return built;
+  } finally {
+    // A complete result that was only partly moved is kept, so that the next run can finish the move.
+    if (findUnmoved(ops, home) === null) removeTree(ops, home);
+    release();
+    syncPath(ops, path.dirname(home));
+  }
+}
+
+/**
+ * Finishes or removes what a killed run left, and refuses a target that is not empty. Call it before the snapshot is
+ * verified, which can take a long time.
+ * @throws {RefusedError} `not-empty`, also if this call has just finished an earlier restore.
+ */
+function cleanUpInterruptedRestore(into: string, ops: FileOps = REAL_FILES): void {
+  const target = followLink(path.resolve(into));
+  for (const home of possibleBuildDirectories(target, SUFFIX)) {
+    if (ops.facts(home) === null) continue;
+    const release = lockRestore(home, ops);
+    try {
+      if (resumeMove(ops, home, target, SUFFIX))
+        throw new RefusedError(
+          'not-empty',
+          `${target} is now complete: this run finished the last step of an earlier one`,
+          `Check it: ${commandText('inspect member', [target])}. To restore another ` +
+            `snapshot, name another directory`,
+        );
+    } finally {
+      release();
+    }
+  }
+  refuseTaken(target, ops);
+}
+
+/** Gives the files to the owner of the empty target, who is the server's user and not the administrator. */
+function giveTo(directory: string, target: string, ops: FileOps): void {
+  const owner = ops.facts(target);
+  if (owner === null) return;
+  for (const { path: below, facts } of [{ path: '', facts: ops.facts(directory) }, ...listTree(directory, ops)]) {
+    if (facts === null || (facts.uid === owner.uid && facts.gid === owner.gid)) continue;
+    try {
+      ops.setOwner(path.join(directory, below), owner.uid, owner.gid);
+    } catch (error) {
+      // Only root can give files away. Any other user who may write here is assumed to run the server.
+      if ((error as NodeJS.ErrnoException).code !== 'EPERM') throw error;
+      return;
+    }
+  }
+}
+
+/**
+ * Keeps two runs from building in one place, where one could publish the other's unfinished files. A simulated disk has
+ * only one run and needs no lock.
+ * @throws {RefusedError} `restore-running`.
+ */
+function lockRestore(home: string, ops: FileOps): () => void {
+  try {
+    if (ops.facts(home) === null) ops.makeDirectory(home, 0o700);
+    if (ops !== REAL_FILES) return () => undefined;
+    const lock = DataLock.take(home);
+    return () => lock.release();
+  } catch (cause) {
+    const { code } = cause as NodeJS.ErrnoException;
+    // Another run has just created or removed the directory.
+    const isRace = code === 'EEXIST' || code === 'ENOENT';
+    if (!isRace && !(cause instanceof RefusedError)) throw cause;
+    throw new RefusedError(
+      'restore-running',
+      `another run is creating this directory, in ${home}`,
+      'Wait until it has ended, or stop it and run this again',
+      { cause },
+    );
+  }
+}
+
+/** @throws {RefusedError} `not-empty` unless the target is missing or an empty directory. */
+function refuseTaken(target: string, ops: FileOps = REAL_FILES): void {
+  if (readTargetState(ops, followLink(target), SUFFIX) === 'taken') throw taken(target, ops);
+}
+
+function taken(target: string, ops: FileOps): RefusedError {
+  const names = ops.facts(target)?.kind === 'directory' ? listContent(ops, target, SUFFIX) : [];
+  return new RefusedError(
+    'not-empty',
+    `${target} exists already${names.length === 0 ? '' : ` and holds ${names.slice(0, 3).join(', ')}`}`,
+    'Name a directory that is empty or does not exist: nothing is ever overwritten. ' +
+      'To use this one, keep its server from starting, and then move its contents to another directory',
+  );
+}
 
 /** The result of `snapshot restore`. */
 export interface RestoreReport extends RestoreFacts {

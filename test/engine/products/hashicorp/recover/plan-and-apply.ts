@@ -8,8 +8,7 @@ import { OFFLINE_WORLD } from '../../../../../src/engine/workflows/recover/apply
 import { comparePairs } from '../../../../../src/engine/workflows/recover/pick/divergence.ts';
 import { surveyDisks } from '../../../../../src/engine/workflows/recover/pick/open-survey.ts';
 import { examine } from '../../../../../src/engine/workflows/recover/pick/pick.ts';
-import { makePlan } from '../../../../../src/engine/workflows/recover/plan/make-plan.ts';
-import type { PlanRequest } from '../../../../../src/engine/workflows/recover/plan/draft-disk.ts';
+import { makePlan, type PlanRequest } from '../../../../../src/engine/workflows/recover/plan/make-plan.ts';
 import { type Truth, truthOf, unpackCase } from '../../../../helpers/corpus.ts';
 import { scratch } from './recover-directory.ts';
 

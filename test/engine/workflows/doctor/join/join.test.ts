@@ -15,7 +15,7 @@ import {
   judgeExistingData,
   readExistingData,
   judgeVersion,
-} from '../../../../../src/engine/workflows/doctor/join/checks.ts';
+} from '../../../../../src/engine/workflows/doctor/join/examine-join.ts';
 import { freePorts } from '../../../../../src/engine/raft/adapters/free-ports.ts';
 import { copyMember } from '../../../../helpers/corpus.ts';
 import { down, listOf, member } from '../../../../helpers/fake-live-cluster.ts';

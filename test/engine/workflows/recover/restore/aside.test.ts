@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { buildAtomically } from '../../../../../src/engine/workflows/recover/restore/atomic-build.ts';
+import { buildAtomically } from '../../../../../src/engine/workflows/recover/restore/restore.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 describe('a directory that two restores make at once', () => {

@@ -5,9 +5,8 @@ import { freePorts } from '../../../../../src/engine/raft/adapters/free-ports.ts
 import { etcdReader } from '../../../../../src/engine/products/etcd/disk/reader.ts';
 import { verifySnapshotPath } from '../../../../../src/engine/workflows/snapshot/index.ts';
 import { storeNamed } from '../../../../../src/engine/products/index.ts';
-import { buildAtomically } from '../../../../../src/engine/workflows/recover/restore/atomic-build.ts';
+import { buildAtomically, restoreSnapshot } from '../../../../../src/engine/workflows/recover/restore/restore.ts';
 import { etcdIds } from '../../../../../src/engine/products/etcd/recover/restore.ts';
-import { restoreSnapshot } from '../../../../../src/engine/workflows/recover/restore/restore.ts';
 import type { RestoreRequest } from '../../../../../src/engine/disk/restore-recipe.ts';
 import { consulBinary, consulPorts, startConsul } from '../../../../helpers/consul-server.ts';
 import { unpackCase } from '../../../../helpers/corpus.ts';
