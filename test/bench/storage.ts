@@ -2,7 +2,7 @@ import fs from 'node:fs/promises';
 import os from 'node:os';
 import path from 'node:path';
 import { LmdbKvStore } from '../../src/engine/raft/adapters/lmdb-kv-store.ts';
-import { initialise } from '../../src/engine/raft/storage/initialise.ts';
+import { initialise } from '../../src/engine/raft/storage/bootstrap.ts';
 import { LogStorage } from '../../src/engine/raft/storage/log-storage.ts';
 import { CONFIGURATION, entries, IDENTITY, write } from '../engine/raft/storage/storage-fixtures.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';

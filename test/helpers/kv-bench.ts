@@ -4,8 +4,10 @@ import {
   encodeKvCommand,
   type KvCommand,
   type KvResult,
-} from '../../src/engine/raft/native/kv-command.ts';
-import { decodeKvAnswer, encodeKvQuery, type KvPair } from '../../src/engine/raft/native/kv-query.ts';
+  decodeKvAnswer,
+  encodeKvQuery,
+  type KvPair,
+} from '../../src/engine/raft/native/kv-messages.ts';
 import { MemoryKvStore } from './memory-kv-store.ts';
 import { KvMachine } from './kv-machine.ts';
 

@@ -1,4 +1,4 @@
-import type { ByteSource } from '../../src/engine/raft/native/pages/byte-source.ts';
+import type { ByteSource } from '../../src/engine/raft/native/pages/page.ts';
 
 /** A source over bytes in memory. */
 export function memorySource(name: string, bytes: Uint8Array): ByteSource {

@@ -3,13 +3,17 @@ import { NEWEST_FEATURE_LEVEL, type Configuration } from '../../src/engine/raft/
 import { VirtualTime, HostClock } from './virtual-time.ts';
 import type { KvOperation, KvRange, KvReader, KvStore, KvView } from '../../src/engine/raft/ports/kv-store.ts';
 import type { Envelope, Transport } from '../../src/engine/raft/ports/transport.ts';
-import { decodeKvResult, encodeKvCommand, type KvResult } from '../../src/engine/raft/native/kv-command.ts';
-import { decodeKvAnswer, encodeKvQuery } from '../../src/engine/raft/native/kv-query.ts';
+import {
+  decodeKvResult,
+  encodeKvCommand,
+  type KvResult,
+  decodeKvAnswer,
+  encodeKvQuery,
+} from '../../src/engine/raft/native/kv-messages.ts';
 import type { ReadLevel } from '../../src/engine/raft/ports/node-api.ts';
 import type { NodeObserver, NodeOptions } from '../../src/engine/raft/runtime/contract.ts';
 import { RaftNode } from '../../src/engine/raft/runtime/node.ts';
-import { type NativeBootstrap, planNativeBootstrap } from '../../src/engine/raft/storage/bootstrap.ts';
-import { initialise } from '../../src/engine/raft/storage/initialise.ts';
+import { type NativeBootstrap, planNativeBootstrap, initialise } from '../../src/engine/raft/storage/bootstrap.ts';
 import { LogStorage } from '../../src/engine/raft/storage/log-storage.ts';
 import { SnapshotFileStore } from '../../src/engine/raft/storage/snapshot-files.ts';
 import { MemoryDisk } from './memory-disk.ts';

@@ -1,7 +1,7 @@
 import { systemClock, systemRng } from '../../src/engine/raft/adapters/system-clock.ts';
 import { META_DATABASE, META_KEY } from '../../src/engine/raft/native/layout.ts';
 import { decodeFormat } from '../../src/engine/raft/native/named-records.ts';
-import type { WalMark } from '../../src/engine/raft/native/wal-commits.ts';
+import type { WalMark } from '../../src/engine/raft/native/wal.ts';
 import type { Clock } from '../../src/engine/raft/ports/clock.ts';
 import type { KvReader } from '../../src/engine/raft/ports/kv-store.ts';
 import type { WriteAheadStore } from '../../src/engine/raft/storage/write-ahead-store.ts';

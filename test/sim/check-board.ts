@@ -3,7 +3,7 @@ import type { Input } from '../../src/engine/raft/core/input.ts';
 import type { Ready, Write } from '../../src/engine/raft/core/ready.ts';
 import type { RaftState } from '../../src/engine/raft/core/state.ts';
 import { decodeSessionCall } from '../../src/engine/raft/native/session-call.ts';
-import type { SessionCall } from '../../src/engine/raft/ports/session.ts';
+import type { SessionCall } from '../../src/engine/raft/ports/state-machine.ts';
 import type { KvOperation } from '../../src/engine/raft/ports/kv-store.ts';
 import type { Envelope } from '../../src/engine/raft/ports/transport.ts';
 import { ApplyChecks } from './checkers/apply-checks.ts';

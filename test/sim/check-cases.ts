@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import type { SnapshotPosition } from '../../src/engine/raft/core/message.ts';
-import { encodeKvResult } from '../../src/engine/raft/native/kv-command.ts';
+import { encodeKvResult } from '../../src/engine/raft/native/kv-messages.ts';
 import type { NamedSnapshot } from '../../src/engine/raft/ports/storage.ts';
 import type { Violation } from './world.ts';
 import { CheckBench, configurationOf, noop } from './check-bench.ts';

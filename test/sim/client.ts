@@ -1,6 +1,11 @@
 import { FEATURE_LEVELS } from '../../src/engine/raft/core/configuration.ts';
-import { decodeKvAnswer, encodeKvQuery } from '../../src/engine/raft/native/kv-query.ts';
-import { decodeKvResult, encodeKvCommand, type KvCommand } from '../../src/engine/raft/native/kv-command.ts';
+import {
+  decodeKvAnswer,
+  encodeKvQuery,
+  decodeKvResult,
+  encodeKvCommand,
+  type KvCommand,
+} from '../../src/engine/raft/native/kv-messages.ts';
 import { CallError, type ReadLevel } from '../../src/engine/raft/ports/node-api.ts';
 import type { RaftClient } from '../../src/engine/raft/client/raft-client.ts';
 import type { Calls } from './calls.ts';

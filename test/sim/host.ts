@@ -1,14 +1,14 @@
 import type { Configuration } from '../../src/engine/raft/core/configuration.ts';
 import type { Settings } from '../../src/engine/raft/core/settings.ts';
 import type { Role, RaftState } from '../../src/engine/raft/core/state.ts';
-import { decodeKvAnswer, encodeKvQuery } from '../../src/engine/raft/native/kv-query.ts';
+import { decodeKvAnswer, encodeKvQuery } from '../../src/engine/raft/native/kv-messages.ts';
 import { SNAPSHOT_DIRECTORY } from '../../src/engine/raft/native/layout.ts';
 import { SNAPSHOT_SUFFIX } from '../../src/engine/raft/native/snapshot-layout.ts';
 import { OlderDiskError, StorageDamagedError, StorageFailedError } from '../../src/engine/raft/ports/damage.ts';
 import type { Identity } from '../../src/engine/raft/ports/storage.ts';
 import type { NodeObserver, NodeOptions, NodePorts } from '../../src/engine/raft/runtime/contract.ts';
 import { RaftNode } from '../../src/engine/raft/runtime/node.ts';
-import { initialise } from '../../src/engine/raft/storage/initialise.ts';
+import { initialise } from '../../src/engine/raft/storage/bootstrap.ts';
 import { LogStorage } from '../../src/engine/raft/storage/log-storage.ts';
 import { SnapshotFileStore } from '../../src/engine/raft/storage/snapshot-files.ts';
 import type { CheckBoard } from './check-board.ts';

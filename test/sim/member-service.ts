@@ -1,5 +1,5 @@
 import type * as wire from '../../src/engine/raft/adapters/generated/raft_inspector/v1/client.ts';
-import { toPlain } from '../../src/engine/raft/adapters/grpc/bytes.ts';
+import { toPlain } from '../../src/engine/raft/native/bytes.ts';
 import { decodeChange, decodeLevel, encodeStatus } from '../../src/engine/raft/adapters/grpc/client-codec.ts';
 import { METHODS } from '../../src/engine/raft/adapters/grpc/client-methods.ts';
 import { toFailure } from '../../src/engine/raft/adapters/grpc/failure.ts';

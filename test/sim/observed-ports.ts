@@ -1,5 +1,5 @@
 import type { LogIndex } from '../../src/engine/raft/core/types.ts';
-import type { SessionCall } from '../../src/engine/raft/ports/session.ts';
+import type { SessionCall, Command, StateMachine, StateView } from '../../src/engine/raft/ports/state-machine.ts';
 import type {
   SnapshotFiles,
   SnapshotHead,
@@ -7,7 +7,6 @@ import type {
   SnapshotReader,
   SnapshotReceiver,
 } from '../../src/engine/raft/ports/snapshot-files.ts';
-import type { Command, StateMachine, StateView } from '../../src/engine/raft/ports/state-machine.ts';
 
 /** What is told of a state machine: where it is, and with what digest. */
 export interface MachineListener {

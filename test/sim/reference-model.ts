@@ -1,4 +1,4 @@
-import { decodeKvCommand } from '../../src/engine/raft/native/kv-command.ts';
+import { decodeKvCommand } from '../../src/engine/raft/native/kv-messages.ts';
 import { SessionModel } from './session-model.ts';
 
 /** What one command must do, by what the commands promise; written apart from the state machine it judges. */

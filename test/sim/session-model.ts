@@ -1,4 +1,4 @@
-import type { SessionCall } from '../../src/engine/raft/ports/session.ts';
+import type { SessionCall } from '../../src/engine/raft/ports/state-machine.ts';
 
 /** Sessions that a simulated cluster keeps: few, so that they end all the time. */
 export const MAX_SIM_SESSIONS = 3;

@@ -1,5 +1,5 @@
 import { RaftClient } from '../../src/engine/raft/client/raft-client.ts';
-import type { Timing } from '../../src/engine/raft/client/timing.ts';
+import type { Timing } from '../../src/engine/raft/client/retry.ts';
 import type { Cluster } from './cluster.ts';
 import type { Prng } from './prng.ts';
 import { wireTo } from './wire.ts';

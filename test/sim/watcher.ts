@@ -1,7 +1,7 @@
 import { KvClient } from '../../src/engine/raft/client/kv-client.ts';
 import type { RaftClient } from '../../src/engine/raft/client/raft-client.ts';
-import type { Timing } from '../../src/engine/raft/client/timing.ts';
-import type { KvEvent } from '../../src/engine/raft/native/kv-query.ts';
+import type { Timing } from '../../src/engine/raft/client/retry.ts';
+import type { KvEvent } from '../../src/engine/raft/native/kv-messages.ts';
 import { CallError } from '../../src/engine/raft/ports/node-api.ts';
 import type { Cluster } from './cluster.ts';
 

@@ -12,7 +12,7 @@ import {
   judgeBench,
 } from '../../engine/model/bench-record.ts';
 import { PRODUCTS } from '../../engine/products/index.ts';
-import { KV_MAX_VALUE_BYTES } from '../../engine/raft/native/kv-command.ts';
+import { KV_MAX_VALUE_BYTES } from '../../engine/raft/native/kv-messages.ts';
 import { type Answer, BaseCommand } from '../frame/base-command.ts';
 import { countFlag, durationFlag, outputFlag, sizeFlag, textFlag, type Values } from '../flags/common.ts';
 import { phaseLines, toolProgram } from './lab-frame.ts';

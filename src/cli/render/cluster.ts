@@ -12,7 +12,7 @@ import type { RunReport } from '../../engine/workflows/membership/run.ts';
 import { showUnread, UNREAD_FIX } from '../../engine/live/unread-endpoints.ts';
 import type { Finding } from '../../engine/model/finding.ts';
 import type { KvRead } from '../../engine/raft/client/kv-client.ts';
-import type { KvEvent } from '../../engine/raft/native/kv-query.ts';
+import type { KvEvent } from '../../engine/raft/native/kv-messages.ts';
 import { escapeBytes, escapeControl } from '../frame/escape.ts';
 import { showDuration } from '../flags/measure.ts';
 import { capitals, hang, head, paragraphs, shortList, shortTable, steps, table, unwrapped } from './screen.ts';

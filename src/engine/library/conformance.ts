@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import type { Machine } from '../raft/machines/memory/machine.ts';
 import { MemoryMachine } from '../raft/machines/memory/memory-machine.ts';
 import { encodeSessionCall } from '../raft/native/session-call.ts';
-import type { SessionCall } from '../raft/ports/session.ts';
+import type { SessionCall } from '../raft/ports/state-machine.ts';
 
 /** The input for the conformance tests of a state machine. */
 export interface ConformanceSample {

@@ -3,7 +3,7 @@ import type { Machine } from '../raft/machines/memory/machine.ts';
 import { MemoryMachine } from '../raft/machines/memory/memory-machine.ts';
 import { type NodeConfig, parseNodeConfig, readNodeConfig } from '../raft/node/config.ts';
 import { UNDECORATED } from '../raft/node/decorators.ts';
-import { fenceForGood } from '../raft/node/fence-for-good.ts';
+import { fenceForGood } from '../raft/node/environment.ts';
 import { initMember as initialise } from '../raft/node/init.ts';
 import type { Log } from '../raft/node/line-log.ts';
 import { Member } from '../raft/node/member.ts';

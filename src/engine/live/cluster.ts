@@ -2,7 +2,7 @@ import type { Finding } from '../model/finding.ts';
 import type { MembershipChange } from '../raft/core/configuration.ts';
 import type { KvClient, KvWatchOptions } from '../raft/client/kv-client.ts';
 import type { LogIndex, MemberId, Term } from '../raft/core/types.ts';
-import type { KvEvent } from '../raft/native/kv-query.ts';
+import type { KvEvent } from '../raft/native/kv-messages.ts';
 import type { LeaderView, LiveMember, MemberList } from './member-list.ts';
 
 /** The name of a product in the registry, as `--cluster-kind` takes it. */

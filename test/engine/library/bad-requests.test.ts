@@ -4,7 +4,7 @@ import { JsonClient } from '../../../src/engine/raft/client/json-client.ts';
 import type { ConfigurationChange } from '../../../src/engine/raft/core/configuration.ts';
 import { openEnvironment } from '../../../src/engine/raft/node/environment.ts';
 import { CallError } from '../../../src/engine/raft/ports/node-api.ts';
-import { initialise } from '../../../src/engine/raft/storage/initialise.ts';
+import { initialise } from '../../../src/engine/raft/storage/bootstrap.ts';
 import { askGateway, CALL, EmbeddedMembers, LINEARIZABLE } from '../../helpers/embedded-members.ts';
 import { until } from '../../helpers/until.ts';
 

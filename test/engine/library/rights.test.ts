@@ -5,7 +5,7 @@ import { initMember, startMember, type RunningMember } from '../../../src/engine
 import { freePorts } from '../../../src/engine/raft/adapters/free-ports.ts';
 import { KvClient } from '../../../src/engine/raft/client/kv-client.ts';
 import { RaftClient } from '../../../src/engine/raft/client/raft-client.ts';
-import { decodeKvCommand } from '../../../src/engine/raft/native/kv-command.ts';
+import { decodeKvCommand } from '../../../src/engine/raft/native/kv-messages.ts';
 import { ClusterCertificates } from '../../helpers/cluster-certificates.ts';
 import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 

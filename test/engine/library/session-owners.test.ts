@@ -5,11 +5,11 @@ import { METHODS } from '../../../src/engine/raft/adapters/grpc/client-methods.t
 import { contextOf } from '../../../src/engine/raft/adapters/grpc/credentials.ts';
 import { KvClient } from '../../../src/engine/raft/client/kv-client.ts';
 import { Link } from '../../../src/engine/raft/client/link.ts';
-import { realTiming } from '../../../src/engine/raft/client/timing.ts';
+import { realTiming } from '../../../src/engine/raft/client/retry.ts';
 import type { Machine } from '../../../src/engine/raft/machines/memory/machine.ts';
-import { encodeKvCommand } from '../../../src/engine/raft/native/kv-command.ts';
+import { encodeKvCommand } from '../../../src/engine/raft/native/kv-messages.ts';
 import { openEnvironment } from '../../../src/engine/raft/node/environment.ts';
-import { initialise } from '../../../src/engine/raft/storage/initialise.ts';
+import { initialise } from '../../../src/engine/raft/storage/bootstrap.ts';
 import { addLearner, CALL, EmbeddedMembers, LINEARIZABLE, type MemberConfig } from '../../helpers/embedded-members.ts';
 import { ISSUER, tokenIssuer } from '../../helpers/token-issuer.ts';
 import { until } from '../../helpers/until.ts';

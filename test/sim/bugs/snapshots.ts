@@ -123,7 +123,7 @@ export const SNAPSHOT_BUGS: PlantedBugs = {
     what: 'a received snapshot is not compared with its digest',
     edits: [
       edit(
-        'storage/snapshot-receiver.ts',
+        'storage/chunk-writer.ts',
         'if (bytes === manifest.bytes && sha256 === manifest.sha256) return',
         'if (bytes === manifest.bytes) return',
       ),

@@ -1,6 +1,6 @@
 import type { Entry } from '../../../src/engine/raft/core/entry.ts';
 import type { LogIndex } from '../../../src/engine/raft/core/types.ts';
-import { decodeKvResult } from '../../../src/engine/raft/native/kv-command.ts';
+import { decodeKvResult } from '../../../src/engine/raft/native/kv-messages.ts';
 import { decodeSessionAnswer, decodeSessionCall } from '../../../src/engine/raft/native/session-call.ts';
 import { bytesHash, contentHash } from '../content-hash.ts';
 import type { GroundTruth, MemberTruth, StepEvent } from '../ground-truth.ts';

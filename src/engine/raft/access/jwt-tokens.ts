@@ -1,7 +1,6 @@
 import { setTimeout } from 'node:timers/promises';
 import { errors, jwtVerify, type JWTVerifyGetKey, createLocalJWKSet, type JSONWebKeySet } from 'jose';
-import { expiredToken, type Grant, TokenError, type Tokens } from '../ports/tokens.ts';
-import type { CallMethod } from '../ports/caller.ts';
+import { expiredToken, type Grant, TokenError, type Tokens, type CallMethod } from '../ports/caller.ts';
 
 export const MAX_KEY_SET_BYTES = 1024 * 1024;
 const FRESH_MS = 60_000;

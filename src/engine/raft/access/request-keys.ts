@@ -1,8 +1,7 @@
 import { FieldError, type Fields, parseFields } from '../native/json-fields.ts';
-import { decodeKvCommand } from '../native/kv-command.ts';
-import { decodeKvQuery, decodeKvWatch } from '../native/kv-query.ts';
+import { decodeKvCommand, decodeKvQuery, decodeKvWatch } from '../native/kv-messages.ts';
 import type { MachineName } from '../native/machine-names.ts';
-import { ANY_KEY, type Tokens } from '../ports/tokens.ts';
+import { ANY_KEY, type Tokens } from '../ports/caller.ts';
 
 type KeyOf = Tokens['keyOf'];
 

@@ -9,7 +9,7 @@ import type {
 } from '@grpc/grpc-js';
 import { CallError, type NodeApi } from '../ports/node-api.ts';
 import type * as wire from './generated/raft_inspector/v1/client.ts';
-import { toPlain } from './grpc/bytes.ts';
+import { toPlain, asBuffer } from '../native/bytes.ts';
 import { CallGuard, type CallGuardOptions, type Permit } from './grpc/call-guard.ts';
 import { CallStream, type StreamedCalls } from './grpc/call-stream.ts';
 import { decodeChange, encodeStatus, decodeLevel } from './grpc/client-codec.ts';
@@ -17,7 +17,6 @@ import { METHODS, type ClientMethod } from './grpc/client-methods.ts';
 import { toStatus } from './grpc/failure.ts';
 import { LIMITS } from './grpc/limits.ts';
 import { crc32c } from '../native/crc32c.ts';
-import { asBuffer } from '../native/counter.ts';
 
 /** The number of events that may wait for a slow watcher. Beyond it the watch ends, and the client resumes it. */
 const MAX_WATCH_BACKLOG = 1_024;

@@ -10,17 +10,23 @@ import type { MemberId } from '../core/types.ts';
 import { PROTOCOL_VERSION, type Envelope, type Lane, type Transport, laneOf } from '../ports/transport.ts';
 import { GrpcService } from './grpc-service.ts';
 import { certificateEndsMs, contextOf, securityOf, type TlsMaterial } from './grpc/credentials.ts';
-import { type Dialer, buildIntroduction } from './grpc/dialer.ts';
-import { type Founders, NO_FOUNDERS, compareFounders, SUSPECT_FOUNDERS } from './grpc/founders.ts';
+import { type Dialer, buildIntroduction, OutgoingLane, DELIVER_PATH, type LaneOptions } from './grpc/lane.ts';
+import {
+  type Founders,
+  NO_FOUNDERS,
+  compareFounders,
+  SUSPECT_FOUNDERS,
+  NO_LINEAGE,
+  type OwnLineage,
+  findMismatch,
+} from './grpc/peer-match.ts';
 import { SERVER_OPTIONS } from './grpc/limits.ts';
 import { Listener, type RefusalObserver } from './grpc/listener.ts';
-import { NO_LINEAGE, type OwnLineage, findMismatch } from './grpc/peer-match.ts';
-import { OutgoingLane, DELIVER_PATH, type LaneOptions } from './grpc/lane.ts';
 import { DeliverResponse } from './generated/raft_inspector/v1/peer.ts';
 import { toStatus } from './grpc/failure.ts';
 import { decodeFrame, type Frame } from './grpc/peer-codec.ts';
 import { type CallRules, certifiedCaller, wrongVersion } from './grpc/call-guard.ts';
-import { asBuffer } from '../native/counter.ts';
+import { asBuffer } from '../native/bytes.ts';
 
 const LANES: readonly Lane[] = ['control', 'append', 'snapshot'];
 

@@ -1,6 +1,5 @@
 import { CallError, type Lineage, type NodeStatus } from '../ports/node-api.ts';
-import { checkLineageId, reportedLineageId } from './lineage-check.ts';
-import type { Link } from './link.ts';
+import { checkLineageId, reportedLineageId, type Link } from './link.ts';
 import type { Deadline } from './retry.ts';
 
 export interface Answered {

@@ -3,7 +3,7 @@ import type { Outcome } from '../adapters/grpc/client-methods.ts';
 import { fromFailure } from '../adapters/grpc/failure.ts';
 import { LIMITS } from '../adapters/grpc/limits.ts';
 import { CallError } from '../ports/node-api.ts';
-import type { Timing } from './timing.ts';
+import type { Timing } from './retry.ts';
 
 interface Waiting<Answer> {
   readonly resolve: (answer: Answer) => void;

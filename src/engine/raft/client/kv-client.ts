@@ -1,7 +1,20 @@
-import { decodeKvResult, encodeKvCommand } from '../native/kv-command.ts';
-import type { KvCommand, KvExpectation, KvFound, KvResult } from '../native/kv-command.ts';
-import { decodeKvAnswer, decodeKvEvents, encodeKvQuery, encodeKvWatch } from '../native/kv-query.ts';
-import type { KvAnswer, KvEvent, KvPair, KvQuery, KvWatch } from '../native/kv-query.ts';
+import {
+  decodeKvResult,
+  encodeKvCommand,
+  type KvCommand,
+  type KvExpectation,
+  type KvFound,
+  type KvResult,
+  decodeKvAnswer,
+  decodeKvEvents,
+  encodeKvQuery,
+  encodeKvWatch,
+  type KvAnswer,
+  type KvEvent,
+  type KvPair,
+  type KvQuery,
+  type KvWatch,
+} from '../native/kv-messages.ts';
 import { CallError } from '../ports/node-api.ts';
 import type { Answer, CallTime, RaftClient, ReadOptions } from './raft-client.ts';
 import { readAnswer } from './read-answer.ts';

@@ -1,20 +1,25 @@
 import type tls from 'node:tls';
-import { Client, Metadata, status } from '@grpc/grpc-js';
-import type { ChannelCredentials, ClientReadableStream, ServiceError } from '@grpc/grpc-js';
-import { toPlain } from '../adapters/grpc/bytes.ts';
+import {
+  Client,
+  Metadata,
+  status,
+  type ChannelCredentials,
+  type ClientReadableStream,
+  type ServiceError,
+} from '@grpc/grpc-js';
+import { toPlain, asBuffer } from '../native/bytes.ts';
 import { METHODS, type ClientMethod } from '../adapters/grpc/client-methods.ts';
 import { decodeStatus } from '../adapters/grpc/client-codec.ts';
 import { DialCredentials, type Security } from '../adapters/grpc/credentials.ts';
 import { FAILURE_KEY, fromStatus } from '../adapters/grpc/failure.ts';
 import { CHANNEL_OPTIONS } from '../adapters/grpc/limits.ts';
 import type * as wire from '../adapters/generated/raft_inspector/v1/client.ts';
-import type { SessionCall } from '../ports/session.ts';
+import type { SessionCall } from '../ports/state-machine.ts';
 import { CallError, type Lineage, type NodeStatus, type Applied } from '../ports/node-api.ts';
 import { PROTOCOL_VERSION } from '../ports/transport.ts';
 import { CallPipe } from './call-pipe.ts';
-import { checkLineageId, reportedLineageId } from './lineage-check.ts';
-import type { Timing } from './timing.ts';
-import { asBuffer } from '../native/counter.ts';
+import type { Timing } from './retry.ts';
+import { OF_OTHER_LINEAGE } from '../adapters/grpc/peer-match.ts';
 
 /** The transport for calls to one member. */
 export type Wire = Pick<Client, 'makeUnaryRequest' | 'makeBidiStreamRequest' | 'makeServerStreamRequest' | 'close'>;
@@ -332,4 +337,15 @@ export class Link {
       isJudged: this.options.isJudged,
     };
   }
+}
+
+/** Empty: the member's lineage has no id. Undefined: an empty member, which may still join any lineage. */
+export function reportedLineageId({ lineageId, term }: NodeStatus): string | undefined {
+  return lineageId ?? (term === 0 ? undefined : '');
+}
+
+/** @throws {CallError} `wrong-lineage`, when both ids are known and differ. */
+export function checkLineageId(known: Lineage | null, what: string, lineageId: string | undefined): void {
+  if (known?.lineageId === undefined || lineageId === undefined || lineageId === known.lineageId) return;
+  throw new CallError('failed', 'wrong-lineage', `${what} ${OF_OTHER_LINEAGE}`);
 }

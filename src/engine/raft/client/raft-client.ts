@@ -4,14 +4,21 @@ import { LIMITS } from '../adapters/grpc/limits.ts';
 import { METHODS } from '../adapters/grpc/client-methods.ts';
 import type { ConfigurationChange } from '../core/configuration.ts';
 import type { LogIndex, MemberId, Term } from '../core/types.ts';
-import type { SessionCall } from '../ports/session.ts';
+import type { SessionCall } from '../ports/state-machine.ts';
 import { CallError, type NodeStatus, type ReadLevel, type ReadToken, type Applied } from '../ports/node-api.ts';
 import { AddressBook, type Answered } from './address-book.ts';
-import { checkLineageId } from './lineage-check.ts';
-import { Link, type LinkContext, type Connect } from './link.ts';
-import { afterDoubtfulChange, afterDoubtfulCommand, Deadline, mayRetry, withRetries, type Verdict } from './retry.ts';
+import { checkLineageId, Link, type LinkContext, type Connect } from './link.ts';
+import {
+  afterDoubtfulChange,
+  afterDoubtfulCommand,
+  Deadline,
+  mayRetry,
+  withRetries,
+  type Verdict,
+  realTiming,
+  type Timing,
+} from './retry.ts';
 import { ClientSession, ofLeader } from './session.ts';
-import { realTiming, type Timing } from './timing.ts';
 import { watchFrom, type WatchOptions } from './watch.ts';
 import { crc32c } from '../native/crc32c.ts';
 

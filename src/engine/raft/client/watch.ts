@@ -2,8 +2,7 @@ import type { WatchResponse } from '../adapters/generated/raft_inspector/v1/clie
 import { METHODS } from '../adapters/grpc/client-methods.ts';
 import { CallError, type NodeStatus } from '../ports/node-api.ts';
 import type { Link } from './link.ts';
-import { backoffMs, mayRetry } from './retry.ts';
-import type { Timing } from './timing.ts';
+import { backoffMs, mayRetry, type Timing } from './retry.ts';
 
 export interface WatchOptions {
   /** The machine's request for events from an index on; null: from now on. */

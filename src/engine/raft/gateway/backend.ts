@@ -1,10 +1,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { decodeAnswer, encodeJson, type JsonObject, RefusedCommandError } from '../client/json-client.ts';
-import { Deadline, mayRetry, withRetries } from '../client/retry.ts';
-import { realTiming } from '../client/timing.ts';
+import { Deadline, mayRetry, withRetries, realTiming } from '../client/retry.ts';
 import type { RaftClient } from '../client/raft-client.ts';
 import type { Program, Table } from '../machines/table/program.ts';
-import { decodeKvEvents, encodeKvWatch } from '../native/kv-query.ts';
+import { decodeKvEvents, encodeKvWatch } from '../native/kv-messages.ts';
 import type { NodeApi } from '../ports/node-api.ts';
 import type { Reading, Incoming, LeaderContact, Reply } from './route.ts';
 

@@ -2,7 +2,7 @@ import { Ajv } from 'ajv';
 import { z } from 'zod';
 import { encodeJson, RefusedCommandError, type JsonObject } from '../client/json-client.ts';
 import { valueKey, type ConfigSchema, type ConfigVersion } from '../machines/config/config-program.ts';
-import { whyNotStorable } from '../native/storable-json.ts';
+import { whyNotStorable } from '../native/json-fields.ts';
 import { type Backend, markOfRow, type OnBehalf, type View } from './backend.ts';
 import { HttpError } from './http-server.ts';
 import { reading, type Incoming, route, type Route } from './route.ts';

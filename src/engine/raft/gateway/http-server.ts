@@ -4,9 +4,8 @@ import type { TLSSocket } from 'node:tls';
 import { z } from 'zod';
 import { type TlsMaterial, identityOf } from '../adapters/grpc/credentials.ts';
 import { RefusedCommandError } from '../client/json-client.ts';
-import type { Caller } from '../ports/caller.ts';
+import { type Caller, parseBearerToken } from '../ports/caller.ts';
 import { CallError } from '../ports/node-api.ts';
-import { parseBearerToken } from '../ports/tokens.ts';
 import { type LeaderContact, match, type Reply, route, type Route } from './route.ts';
 
 const MAX_BODY_BYTES = 1024 * 1024;

@@ -11,8 +11,15 @@ import { requestedRegistryKey, registryMarks, registryRoutes } from './registry-
 import { memberFieldsProblem } from '../core/member-fields.ts';
 import { route, type Route, type Incoming, type Reply } from './route.ts';
 import { wallClockAlarm } from '../adapters/wall-clock-alarm.ts';
-import type { Caller, CallMethod, MayCall } from '../ports/caller.ts';
-import { expiredToken, type Grant, TokenError, type Tokens } from '../ports/tokens.ts';
+import {
+  type Caller,
+  type CallMethod,
+  type MayCall,
+  expiredToken,
+  type Grant,
+  TokenError,
+  type Tokens,
+} from '../ports/caller.ts';
 import type { ConfigurationChange } from '../core/configuration.ts';
 
 const PROMOTE_MS = 30_000;

@@ -1,4 +1,4 @@
-import { pooledBytes } from './pooled-bytes.ts';
+import { pooledBytes } from './bytes.ts';
 
 const MAX_UINT32 = 0xffff_ffff;
 

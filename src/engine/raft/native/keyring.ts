@@ -6,7 +6,7 @@ import {
   type KeyObject,
   randomBytes,
 } from 'node:crypto';
-import { asBuffer } from './counter.ts';
+import { asBuffer } from './bytes.ts';
 import { decoded, undecodable, type Decoded } from './decoded.ts';
 
 export const KEY_BYTES = 32;

@@ -1,13 +1,8 @@
 import { createHash } from 'node:crypto';
 import { ByteBuilder, ByteCursor } from './byte-cursor.ts';
 import { crc32c } from './crc32c.ts';
-import { KV_MAX_KEY_BYTES, KV_MAX_VALUE_BYTES, type KvFound } from './kv-command.ts';
+import { KV_MAX_KEY_BYTES, KV_MAX_VALUE_BYTES, type KvFound, PLAIN_KEY_BYTES } from './kv-messages.ts';
 import { StorageDamagedError } from '../ports/damage.ts';
-
-/** The longest key that is stored unchanged. LMDB accepts only keys of less than 2 KB. */
-export const PLAIN_KEY_BYTES = 1024;
-/** The longest stored key, which is the start of a long key and its SHA-256. */
-export const MAX_PLACE_BYTES = PLAIN_KEY_BYTES + 32;
 
 const VERSION = 1;
 const PLAIN = 0; // id of the encryption key: none

@@ -1,6 +1,6 @@
 import { StorageDamagedError } from '../ports/damage.ts';
 import { ByteBuilder, ByteCursor } from './byte-cursor.ts';
-import { KV_MAX_KEY_BYTES, KV_MAX_VALUE_BYTES } from './kv-command.ts';
+import { KV_MAX_KEY_BYTES, KV_MAX_VALUE_BYTES } from './kv-messages.ts';
 
 const MAGIC: Uint8Array = Uint8Array.of(0x52, 0x49, 0x4b, 0x56);
 const HEAD_BYTES = MAGIC.length + 1;

@@ -1,5 +1,5 @@
 import type { LogIndex } from '../core/types.ts';
-import { asBuffer, COUNTER_BYTES, readCounter, writeCounter } from './counter.ts';
+import { asBuffer, COUNTER_BYTES, readCounter, writeCounter } from './bytes.ts';
 
 /** Directories and files below a member's data directory. */
 export const RAFT_DIRECTORY = 'raft';
@@ -13,7 +13,7 @@ export const FOUNDERS_FILE = 'founders';
 /** Exists only when the directory must not be started again. See fence-record.ts. */
 export const FENCE_FILE = 'FENCED';
 
-/** The write-ahead file (wal-sectors.ts), next to raft/data.mdb. It exists while a member runs and after a crash. */
+/** The write-ahead file (wal.ts), next to raft/data.mdb. It exists while a member runs and after a crash. */
 export const WAL_FILE = 'wal';
 
 /**

@@ -1,7 +1,7 @@
 import type { HardState } from '../core/entry.ts';
 import type { LogIndex, Term } from '../core/types.ts';
 import { CHAIN_BYTES } from './chain-hash.ts';
-import { readCounter, writeCounter } from './counter.ts';
+import { readCounter, writeCounter } from './bytes.ts';
 import { decoded, undecodable, type Decoded } from './decoded.ts';
 import { frameRecord, unframeRecord } from './record-frame.ts';
 

@@ -1,4 +1,4 @@
-import { asBuffer } from './counter.ts';
+import { asBuffer } from './bytes.ts';
 import { crc32c } from './crc32c.ts';
 import { decoded, undecodable, type Decoded } from './decoded.ts';
 

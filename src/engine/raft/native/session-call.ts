@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { Caller } from '../ports/caller.ts';
-import type { SessionAnswer, SessionCall } from '../ports/session.ts';
+import type { SessionAnswer, SessionCall } from '../ports/state-machine.ts';
 import { ByteBuilder, ByteCursor } from './byte-cursor.ts';
 
 const WITHOUT_OWNER = 1;

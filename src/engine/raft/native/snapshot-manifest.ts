@@ -1,8 +1,8 @@
 import type { SnapshotBase, SnapshotHead, SnapshotManifest } from '../ports/snapshot-files.ts';
-import { placedConfigurationFromJson, placedConfigurationToJson } from './configuration-json.ts';
 import { FieldError, type Fields, parseFields } from './json-fields.ts';
 import { MAX_ID_BYTES } from './position-records.ts';
 import { KEY_ID } from './keyring.ts';
+import { decodeConfiguration, encodeConfiguration, type PlacedConfiguration } from '../core/configuration.ts';
 
 /** Content bytes of a whole chunk. */
 export const CHUNK_BYTES = 1024 * 1024;
@@ -134,4 +134,28 @@ function baseFromJson(fields: Fields): SnapshotBase {
   });
   fields.end();
   return { id, patches };
+}
+
+/**
+ * A configuration inside a JSON record: `{index, configuration}`, where `configuration` is what a membership entry's
+ * payload holds.
+ */
+export function placedConfigurationToJson(placed: PlacedConfiguration): object {
+  return {
+    index: placed.index,
+    configuration: JSON.parse(Buffer.from(encodeConfiguration(placed.configuration)).toString('utf8')) as unknown,
+  };
+}
+
+/** @throws {FieldError} When the fields are not a configuration. */
+export function placedConfigurationFromJson(fields: Fields): PlacedConfiguration {
+  const index = fields.counter('index');
+  const raw = fields.value('configuration');
+  fields.end();
+  try {
+    return { index, configuration: decodeConfiguration(Buffer.from(JSON.stringify(raw))) };
+  } catch (error) {
+    if (error instanceof RangeError) throw new FieldError(error.message);
+    throw error;
+  }
 }

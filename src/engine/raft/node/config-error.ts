@@ -1,4 +1,4 @@
-import { EXIT, InspectorError } from '../../errors.ts';
+import { EXIT, InspectorError, RefusedError } from '../../errors.ts';
 
 /** A member's configuration file is invalid. `place` is the path inside the file, such as `timing.heartbeatMs`. */
 export class ConfigError extends InspectorError {
@@ -14,4 +14,24 @@ export class ConfigError extends InspectorError {
   ) {
     super(`${file}${place === '' ? '' : `, ${place}`}: ${problem}`, hint, options);
   }
+}
+
+/** Explains why a port is unavailable, with the setting that names it. Other errors are passed on. */
+export function toListenError(error: unknown, file: string, key: string, address: string): unknown {
+  const { code } = error as NodeJS.ErrnoException;
+  if (code === 'EADDRINUSE')
+    return new RefusedError(
+      'address-in-use',
+      `another process already listens on ${address}`,
+      `Stop it, or give this member another address: ${key} in its configuration`,
+      { cause: error },
+    );
+  if (!['EADDRNOTAVAIL', 'EACCES', 'ENOTFOUND', 'EAI_AGAIN'].includes(code ?? '')) return error;
+  return new ConfigError(
+    file,
+    key,
+    `cannot listen on ${address} (${code})`,
+    'Use an address of this machine and a port that this user may open',
+    { cause: error },
+  );
 }

@@ -274,3 +274,8 @@ export function textsAsWritten(value: unknown, spelled: unknown, depth = 0): unk
     }),
   );
 }
+
+export function splitAddress(address: string): { host: string; port: number } {
+  const at = address.lastIndexOf(':');
+  return { host: address.slice(0, at).replace(/^\[|\]$/g, ''), port: Number(address.slice(at + 1)) };
+}

@@ -14,21 +14,26 @@ import {
   FOUNDERS_FILE,
   indexKey,
   segmentName,
+  BALLAST_FILE,
 } from '../native/layout.ts';
-import { MAX_FENCE_BYTES, parseFence } from '../native/fence-record.ts';
-import { decodeIdentity, decodeSnapshotNames } from '../native/named-records.ts';
-import { checkBeforeOpen } from '../native/pages/check-before-open.ts';
-import { storedValue } from '../native/pages/stored-value.ts';
-import { StorageDamagedError } from '../ports/damage.ts';
+import { MAX_FENCE_BYTES, parseFence, encodeFence } from '../native/fence-record.ts';
+import { decodeIdentity, decodeSnapshotNames, decodeFormat, encodeFormat } from '../native/named-records.ts';
+import { checkBeforeOpen, storedValue } from '../native/pages/data-file.ts';
+import { StorageDamagedError, OlderDiskError } from '../ports/damage.ts';
 import type { KvReader, KvStore } from '../ports/kv-store.ts';
 import type { SnapshotFiles } from '../ports/snapshot-files.ts';
 import type { Identity } from '../ports/storage.ts';
-import { readMeta, readRecoveries } from '../storage/meta.ts';
+import { readMeta, readRecoveries, putMeta } from '../storage/meta.ts';
 import { readStore } from '../storage/stored-state.ts';
 import { WriteAheadStore } from '../storage/write-ahead-store.ts';
 import type { NodeConfig } from './config.ts';
-import { type Founders, NO_FOUNDERS } from '../adapters/grpc/founders.ts';
-import { decodeBatch } from '../native/batch-record.ts';
+import { type Founders, NO_FOUNDERS } from '../adapters/grpc/peer-match.ts';
+import { decodeBatch } from '../native/entry-record.ts';
+import { replaceDurably } from '../../system/durable.ts';
+import { REAL_FILES } from '../../system/file-ops.ts';
+import { shellQuote } from '../../model/shell-quote.ts';
+import { type Keyring, NO_KEY, NO_KEYS } from '../native/keyring.ts';
+import { readKeyring } from './key-source.ts';
 
 const DIGEST = /^[0-9a-f]{32}$/;
 
@@ -187,4 +192,96 @@ export function readFounders(dataDir: string, raft: KvReader): Founders {
   const entry = batch?.ok === true ? batch.value.entries[0]?.entry : undefined;
   if (entry?.kind !== 'confChange' || entry.index !== 1) return NO_FOUNDERS;
   return { digest: foundersDigest(decodeConfiguration(entry.payload)), isNoted: false };
+}
+
+/**
+ * Prevents a member whose disk was rolled back from starting again. A later leader might not know of the rollback, and
+ * would count its acknowledgements.
+ */
+export function fenceForGood(dataDir: string, error: Error): void {
+  if (!(error instanceof OlderDiskError)) return;
+  const fence = { why: error.message, clusterId: null, generation: null, planId: null, at: new Date().toISOString() };
+  try {
+    replaceDurably(REAL_FILES, path.join(dataDir, FENCE_FILE), encodeFence(fence), 0o600);
+  } catch {
+    // The member stops anyway, and the leader will tell it again.
+  }
+}
+
+export function readConfiguredKeys({ encryption, file }: NodeConfig): Keyring {
+  return encryption === undefined ? NO_KEYS : readKeyring(encryption, path.dirname(file));
+}
+
+/** The ids of all keys that a data directory may be encrypted with. `NO_KEY` stands for unencrypted data. */
+export function keysInUse(raft: KvReader): readonly string[] {
+  return readMeta(raft, 'format', decodeFormat).keys ?? [NO_KEY];
+}
+
+/** @throws {RefusedError} `wrong-key`, when some of the data could not be read. */
+export function checkKeys(raft: KvReader, keys: Keyring, { dataDir, file }: NodeConfig): void {
+  const missing = keys.lacking(keysInUse(raft));
+  if (missing.length === 0) return;
+  const given = keys.ids.length === 0 ? 'names no keys' : `leads to key ${keys.ids.join(', ')}`;
+  throw new RefusedError(
+    'wrong-key',
+    `${dataDir} needs encryption key ${missing.join(', ')}; ${file} ${given}`,
+    'Set encryption: {keyFile: <file>} or {keyCommand: <command>} to give every key that the data was written with',
+  );
+}
+
+/** Records a key in the directory before anything is written with it. */
+export async function noteKey(raft: KvStore, keys: Keyring): Promise<void> {
+  const [used, id] = [keysInUse(raft), keys.currentId ?? NO_KEY];
+  if (!used.includes(id)) await raft.transact([putMeta('format', encodeFormat([id, ...used]))]);
+}
+
+/**
+ * Loads a member's keys. It refuses to encrypt new data beside old unencrypted data, because LMDB keeps freed pages and
+ * the directory would only appear to be encrypted.
+ * @throws {RefusedError} `wrong-key` or `not-encrypted`, before anything is changed.
+ */
+export async function openKeys(raft: KvStore, config: NodeConfig): Promise<Keyring> {
+  const keys = readConfiguredKeys(config);
+  checkKeys(raft, keys, config);
+  if (keys.currentId === null) return keys;
+  if (keysInUse(raft).includes(NO_KEY))
+    throw new RefusedError(
+      'not-encrypted',
+      `${config.file} turns encryption on, and ${config.dataDir} holds unencrypted data`,
+      `Encrypt it first: raft-inspector node rekey --config ${shellQuote(config.file)}`,
+    );
+  await noteKey(raft, keys);
+  return keys.to('encrypt-all');
+}
+
+const CHUNK_BYTES = 1024 * 1024;
+
+/**
+ * Keeps a fully written file of `bytes` beside the data. Deleting it frees a full disk, so that the member can start
+ * again. If there is no room for it, the member starts anyway and logs that.
+ * @returns Whether the complete file exists now.
+ */
+export function keepBallast(dataDir: string, bytes: number): 'kept' | 'none-wanted' | 'no-room' {
+  const file = path.join(dataDir, BALLAST_FILE);
+  if (bytes === 0) return 'none-wanted';
+  const size = fs.statSync(file, { throwIfNoEntry: false })?.size ?? 0;
+  if (size === bytes) return 'kept';
+  const aside = `${file}.new`;
+  try {
+    const fd = fs.openSync(aside, 'w', 0o600);
+    try {
+      // Zeros would do on most file systems; some store them as holes.
+      const chunk = Buffer.alloc(Math.min(CHUNK_BYTES, bytes), 'ballast ');
+      for (let at = 0; at < bytes; at += chunk.length) fs.writeSync(fd, chunk, 0, Math.min(chunk.length, bytes - at));
+      fs.fsyncSync(fd);
+    } finally {
+      fs.closeSync(fd);
+    }
+    fs.renameSync(aside, file);
+    return 'kept';
+  } catch (error) {
+    fs.rmSync(aside, { force: true });
+    if (['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException).code ?? '')) return 'no-room';
+    throw error;
+  }
 }

@@ -8,12 +8,10 @@ import { isNotData, WORK_DIRECTORY } from '../../system/not-data.ts';
 import { moveIntoPlace, findUnmoved } from '../../system/settle.ts';
 import { FOUNDERS_FILE, RAFT_DIRECTORY, SNAPSHOT_DIRECTORY, STATE_DIRECTORY } from '../native/layout.ts';
 import type { Identity } from '../ports/storage.ts';
-import { initialise } from '../storage/initialise.ts';
-import { keepBallast } from './ballast.ts';
-import { foundersDigest, inEnvironment } from './environment.ts';
+import { initialise } from '../storage/bootstrap.ts';
+import { keepBallast, foundersDigest, inEnvironment, readConfiguredKeys } from './environment.ts';
 import { ConfigError } from './config-error.ts';
 import type { NodeConfig } from './config.ts';
-import { readConfiguredKeys } from './member-keys.ts';
 
 export interface Initialised {
   readonly dataDir: string;

@@ -2,15 +2,14 @@ import type { NodeObserver } from '../runtime/contract.ts';
 import type { MemberFacts } from '../telemetry/vitals.ts';
 import type { MemberMetrics } from '../telemetry/member-metrics.ts';
 import type { WriteTraces } from '../telemetry/write-traces.ts';
-import type { NodeConfig } from './config.ts';
+import { type NodeConfig, splitAddress } from './config.ts';
 import type { Log } from './line-log.ts';
-import { splitAddress, toListenError } from './listen.ts';
+import { toListenError } from './config-error.ts';
 import type { Input } from '../core/input.ts';
 import type { Ready } from '../core/ready.ts';
 import type { RaftState } from '../core/state.ts';
-import { OTHER_FOUNDERS, SUSPECT_FOUNDERS } from '../adapters/grpc/founders.ts';
+import { OTHER_FOUNDERS, SUSPECT_FOUNDERS, OTHER_LINEAGE, OTHER_MACHINE } from '../adapters/grpc/peer-match.ts';
 import { BAD_ADDRESS } from '../adapters/grpc/lane.ts';
-import { OTHER_LINEAGE, OTHER_MACHINE } from '../adapters/grpc/peer-match.ts';
 
 const QUIET_MS = 10_000;
 const MAX_KINDS = 256;

@@ -21,9 +21,9 @@ import { RaftNode } from '../runtime/node.ts';
 import { encryptedState } from '../storage/encrypted-state.ts';
 import { LogStorage } from '../storage/log-storage.ts';
 import { SnapshotFileStore } from '../storage/snapshot-files.ts';
-import { toStorageFailure } from '../storage/storage-failure.ts';
-import { keepBallast } from './ballast.ts';
+import { toStorageFailure } from '../ports/damage.ts';
 import {
+  keepBallast,
   readFounders,
   checkFence,
   checkIdentity,
@@ -31,14 +31,13 @@ import {
   checkSnapshots,
   openEnvironment,
   openLog,
+  openKeys,
 } from './environment.ts';
-import { ConfigError } from './config-error.ts';
-import type { NodeConfig } from './config.ts';
+import { ConfigError, toListenError } from './config-error.ts';
+import { type NodeConfig, splitAddress } from './config.ts';
 import { DataLock } from '../adapters/data-lock.ts';
 import type { Decorators } from './decorators.ts';
 import type { Log } from './line-log.ts';
-import { splitAddress, toListenError } from './listen.ts';
-import { openKeys } from './member-keys.ts';
 import { type Closers, openTelemetry } from './member-telemetry.ts';
 import type { OwnLineage } from '../adapters/grpc/peer-match.ts';
 import { decodeIdentity, encodeIdentity } from '../native/named-records.ts';

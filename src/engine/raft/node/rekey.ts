@@ -5,20 +5,29 @@ import { syncDirectory } from '../../system/new-file.ts';
 import { DataLock } from '../adapters/data-lock.ts';
 import { NodeDisk } from '../adapters/node-disk.ts';
 import { type Keyring, NO_KEY } from '../native/keyring.ts';
-import { RAFT_DIRECTORY, SNAPSHOT_DIRECTORY, STATE_DIRECTORY } from '../native/layout.ts';
+import { RAFT_DIRECTORY, SNAPSHOT_DIRECTORY, STATE_DIRECTORY, parseSegmentName } from '../native/layout.ts';
 import { encodeFormat } from '../native/named-records.ts';
-import { DATA_FILE } from '../native/pages/check-before-open.ts';
-import type { KvStore } from '../ports/kv-store.ts';
+import { DATA_FILE } from '../native/pages/data-file.ts';
+import type { KvStore, KvOperation, KvReader } from '../ports/kv-store.ts';
 import { encryptedState } from '../storage/encrypted-state.ts';
-import { putMeta } from '../storage/meta.ts';
-import { copyStore, rekeyedLog } from '../storage/store-copy.ts';
+import { putMeta, readMeta, required } from '../storage/meta.ts';
 import { SnapshotFileStore } from '../storage/snapshot-files.ts';
-import { toStorageFailure } from '../storage/storage-failure.ts';
+import { toStorageFailure } from '../ports/damage.ts';
 import { readStore } from '../storage/stored-state.ts';
 import { ConfigError } from './config-error.ts';
 import type { NodeConfig } from './config.ts';
-import { checkIdentity, checkInitialised, inEnvironment, inLog } from './environment.ts';
-import { checkKeys, keysInUse, readConfiguredKeys, noteKey } from './member-keys.ts';
+import {
+  checkIdentity,
+  checkInitialised,
+  inEnvironment,
+  inLog,
+  checkKeys,
+  keysInUse,
+  readConfiguredKeys,
+  noteKey,
+} from './environment.ts';
+import { decodeBatch, encodeBatch } from '../native/entry-record.ts';
+import { decodePosition } from '../native/position-records.ts';
 
 export interface Rekeyed {
   readonly dataDir: string;
@@ -148,4 +157,41 @@ function checkOwner(dataDir: string): void {
       `${dataDir} belongs to user ${uid}, and its new files would not`,
       `Run the command as that user: sudo -u '#${uid}'`,
     );
+}
+
+const COMMIT_BYTES = 8 * 1024 * 1024;
+const COMMIT_ROWS = 20_000;
+
+type Rows = Pick<KvReader, 'databases'> & { range(database: string): ReturnType<KvReader['range']> };
+
+/** Every row of `from`, in commits of bounded size. */
+async function copyStore(from: Rows, to: KvStore): Promise<void> {
+  const operations: KvOperation[] = [];
+  let bytes = 0;
+  for (const database of from.databases())
+    for (const [key, value] of from.range(database)) {
+      operations.push({ kind: 'put', database, key, value });
+      bytes += value.length;
+      if (bytes < COMMIT_BYTES && operations.length < COMMIT_ROWS) continue;
+      await to.transact(operations.splice(0));
+      bytes = 0;
+    }
+  if (operations.length > 0) await to.transact(operations);
+}
+
+/** The rows of a verified log store as `keys` would write them. To be read once, in order. */
+function rekeyedLog(raft: KvReader, keys: Keyring): Rows {
+  let { chainHash } = readMeta(raft, 'base', (bytes) => decodePosition('base', bytes));
+  return {
+    databases: () => raft.databases(),
+    *range(database) {
+      if (parseSegmentName(database) === null) return yield* raft.range(database);
+      for (const [key, value] of raft.range(database)) {
+        const entries = required(`raft/${database}`, decodeBatch(value, keys)).entries.map(({ entry }) => entry);
+        const { record, chain } = encodeBatch(entries, chainHash, keys);
+        chainHash = chain.at(-1) ?? chainHash;
+        yield [key, record];
+      }
+    },
+  };
 }

@@ -6,7 +6,7 @@ import { EXIT, type ExitCode, InspectorError } from '../../errors.ts';
 import { BALLAST_FILE } from '../native/layout.ts';
 import type { NodeConfig } from './config.ts';
 import { UNDECORATED, type Decorators } from './decorators.ts';
-import { fenceForGood } from './fence-for-good.ts';
+import { fenceForGood } from './environment.ts';
 import { LineLog } from './line-log.ts';
 import { Member } from './member.ts';
 

@@ -2,7 +2,7 @@ import type { ConfigurationChange, Member } from '../core/configuration.ts';
 import type { Refusal } from '../core/ready.ts';
 import type { Role } from '../core/state.ts';
 import type { Caller } from './caller.ts';
-import type { SessionCall } from './session.ts';
+import type { SessionCall } from './state-machine.ts';
 import type { LogIndex, LogPosition, MemberId, Term } from '../core/types.ts';
 
 export interface ProposeOptions {

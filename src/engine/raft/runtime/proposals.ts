@@ -3,7 +3,7 @@ import { FEATURE_LEVELS } from '../core/configuration.ts';
 import { termAt } from '../core/log.ts';
 import type { LogPosition, LogIndex, Term } from '../core/types.ts';
 import { decodeSessionAnswer, encodeSessionCall, ownerOf } from '../native/session-call.ts';
-import type { SessionAnswer } from '../ports/session.ts';
+import type { SessionAnswer } from '../ports/state-machine.ts';
 import { CallError, type ProposeOptions, type Applied } from '../ports/node-api.ts';
 import type { NodeOptions, NodePorts } from './contract.ts';
 import type { Driver } from './driver.ts';

@@ -1,12 +1,17 @@
-import { type Configuration, memberOf, withLineage, FEATURE_LEVELS } from '../core/configuration.ts';
-import type { HardState } from '../core/entry.ts';
+import {
+  type Configuration,
+  memberOf,
+  withLineage,
+  FEATURE_LEVELS,
+  encodeConfiguration,
+} from '../core/configuration.ts';
+import type { HardState, Entry } from '../core/entry.ts';
 import type { LogIndex, LogPosition, MemberId, Term } from '../core/types.ts';
 import { RefusedError } from '../../errors.ts';
-import { decodeBatch } from '../native/batch-record.ts';
-import type { ChainedEntry } from '../native/entry-record.ts';
+import { decodeBatch, type ChainedEntry } from '../native/entry-record.ts';
 import { indexKey, segmentName, segmentStart } from '../native/layout.ts';
 import { decodeFormat, decodeIdentity, decodeSnapshotNames, encodeIdentity } from '../native/named-records.ts';
-import { decodeHardState, decodePosition, encodeHardState } from '../native/position-records.ts';
+import { decodeHardState, decodePosition, encodeHardState, type ChainPosition } from '../native/position-records.ts';
 import {
   boundedMark,
   encodeRecoveries,
@@ -14,12 +19,53 @@ import {
   type RecoveryMark,
   type LineageMember,
 } from '../native/recovery-record.ts';
-import { StorageDamagedError } from '../ports/damage.ts';
-import type { KvOperation, KvReader } from '../ports/kv-store.ts';
+import { StorageDamagedError, toStorageFailure } from '../ports/damage.ts';
+import type { KvOperation, KvReader, KvStore } from '../ports/kv-store.ts';
 import type { Identity, NamedSnapshot } from '../ports/storage.ts';
 import { LogEdit } from './log-edit.ts';
-import { walkLog, type WalkedLog } from './log-walk.ts';
-import { putMeta, putTail, readMeta, required, readRecoveries } from './meta.ts';
+import { walkLog, type WalkedLog } from './stored-state.ts';
+import { putMeta, putTail, readMeta, required, readRecoveries, putStore } from './meta.ts';
+import { chainBytes, EMPTY_CHAIN } from '../native/chain-hash.ts';
+import type { SnapshotManifest } from '../ports/snapshot-files.ts';
+
+const EMPTY_LOG: ChainPosition = { index: 0, term: 0, chainHash: EMPTY_CHAIN };
+
+/**
+ * Initialises an empty environment in one commit. Every initial member of a new cluster gets the same committed first
+ * entry, with the initial configuration. A joining member gets `null`, and starts with an empty log and no vote.
+ * @throws {RefusedError} `not-empty` when the environment has any data.
+ */
+export async function initialise(
+  kv: KvStore,
+  identity: Identity,
+  configuration: Configuration | null,
+  keyId: string | null = null,
+): Promise<void> {
+  if (kv.databases().length > 0)
+    throw new RefusedError(
+      'not-empty',
+      'there is a store already',
+      'Choose another directory, or move the old one away: a member is set up once',
+    );
+  const edit = new LogEdit({ base: EMPTY_LOG, tail: EMPTY_LOG, firsts: [] }, () => []);
+  if (configuration !== null) edit.append([firstEntry(configuration)]);
+  const hardState = configuration === null ? { term: 0, vote: '', commit: 0 } : { term: 1, vote: '', commit: 1 };
+  const keys = keyId === null ? [] : [keyId];
+  const operations = [
+    ...edit.operations(),
+    ...putStore({ identity, keys, snapshots: [], hardState, base: EMPTY_LOG, tail: edit.tail }),
+  ];
+  try {
+    await kv.transact(operations);
+  } catch (error) {
+    throw toStorageFailure(error, 'setting up the store');
+  }
+}
+
+/** Entry 1 of a new cluster. Without a time, so that it is equal on every member. */
+function firstEntry(configuration: Configuration): Entry {
+  return { index: 1, term: 1, kind: 'confChange', wallClockMs: 0, payload: encodeConfiguration(configuration) };
+}
 
 /** The inputs of the edit besides the store. With the same inputs, equal stores give equal results. */
 export interface NativeBootstrap {
@@ -250,4 +296,89 @@ function unstartedRecovery(reader: KvReader): RecoveryMark | null {
   const tail = readMeta(reader, 'tail', (bytes) => decodePosition('tail', bytes));
   const { commit } = readMeta(reader, 'hardState', decodeHardState);
   return tail.index === mark.kept.index + 1 && commit < tail.index ? mark : null;
+}
+
+/** Describes the member that is created from a snapshot. */
+export interface NativeRestore {
+  readonly to: LineageMember & { readonly name: string };
+  readonly address: string;
+  /** Above the snapshot's, and above every other that was seen. */
+  readonly term: Term;
+  readonly wallClockMs: number;
+  readonly why: Pick<RecoveryMark, 'planId' | 'at' | 'source' | 'verdict' | 'proof' | 'statement' | 'facts'>;
+}
+
+/**
+ * Plans the store of a member that starts from a snapshot, as the only member of a new lineage. Its log starts after
+ * the snapshot with the recovery entry. The snapshot's members can never become members again.
+ * @throws {RefusedError} When the new member does not follow the snapshot.
+ */
+export function planNativeRestore(
+  manifest: SnapshotManifest,
+  restore: NativeRestore,
+): { readonly operations: KvOperation[]; readonly identity: Identity; readonly last: LogPosition } {
+  const { to, address, term, wallClockMs, why } = restore;
+  const chainHash = chainBytes(manifest.chainHash);
+  if (chainHash === null)
+    throw new RefusedError(
+      'bad-snapshot',
+      `the snapshot says the chain hash ${manifest.chainHash}`,
+      'Verify it: raft-inspector snapshot verify',
+    );
+  if (to.clusterId === manifest.clusterId && to.generation <= manifest.generation)
+    throw new RefusedError(
+      'old-generation',
+      `generation ${to.generation} does not follow generation ${manifest.generation} of the snapshot`,
+      `Ask for ${manifest.generation + 1} or later`,
+    );
+  if (term <= manifest.term)
+    throw new RefusedError(
+      'term-too-low',
+      `term ${term} is not above term ${manifest.term} of the snapshot`,
+      'Ask for a later one',
+    );
+  const { index, configuration } = manifest;
+  const kept: LogPosition = { term: manifest.term, index };
+  const { clusterId, generation, memberId, name } = to;
+  const identity: Identity = { clusterId, generation, memberId, name, machine: manifest.machine };
+  // It is unknown which of the members took the snapshot.
+  const from = {
+    clusterId: manifest.clusterId,
+    generation: manifest.generation,
+    memberId: configuration.configuration.members[0]?.id ?? to.memberId,
+  };
+  const mark = boundedMark({ ...why, from, to: { clusterId, generation, memberId }, floor: index, last: kept, kept });
+  const base = { ...kept, chainHash };
+  const edit = new LogEdit({ base, tail: base, firsts: [] }, () => []);
+  edit.append([
+    {
+      index: index + 1,
+      term,
+      kind: 'confChange',
+      wallClockMs,
+      payload: encodeRecoveryEntry(aloneAfter(configuration.configuration, to, address), mark),
+    },
+  ]);
+  return {
+    operations: [
+      ...edit.operations(),
+      ...putStore({
+        identity,
+        keys: manifest.keyId === undefined ? [] : [manifest.keyId],
+        snapshots: [manifest],
+        hardState: { term, vote: '', commit: index },
+        base,
+        tail: edit.tail,
+      }),
+      putMeta('recoveries', encodeRecoveries([mark])),
+    ],
+    identity,
+    last: { term, index: index + 1 },
+  };
+}
+
+function aloneAfter(before: Configuration, { memberId, name }: NativeRestore['to'], address: string): Configuration {
+  const used = new Set([...before.tombstones, ...before.members.map((member) => member.id)]);
+  if (used.has(memberId)) throw new RefusedError('id-reused', `the id ${memberId} was used before`, 'Name another');
+  return { ...before, members: [{ id: memberId, name, address, role: 'voter' }], tombstones: [...used], changes: [] };
 }

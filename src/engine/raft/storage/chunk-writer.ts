@@ -6,10 +6,15 @@ import {
   encodeChunk,
   encodeSnapshotEnd,
   encodeSnapshotHeader,
+  checkSnapshotHeader,
+  decodeChunk,
+  SNAPSHOT_HEADER_BYTES,
 } from '../native/snapshot-layout.ts';
-import { CHUNK_BYTES, MAX_MANIFEST_BYTES, underKey } from '../native/snapshot-manifest.ts';
+import { CHUNK_BYTES, MAX_MANIFEST_BYTES, underKey, chunkBytes } from '../native/snapshot-manifest.ts';
 import type { DiskFile } from '../ports/disk.ts';
-import type { SnapshotManifest } from '../ports/snapshot-files.ts';
+import type { SnapshotManifest, SnapshotReceiver } from '../ports/snapshot-files.ts';
+import { frameLength } from '../native/record-frame.ts';
+import { StorageDamagedError, StorageMisuseError } from '../ports/damage.ts';
 
 /** The verified part of what an earlier attempt wrote. */
 export interface ChunkProgress {
@@ -99,4 +104,127 @@ export class ChunkWriter {
   #write(content: Uint8Array): Promise<void> {
     return this.#file.write(chunkOffset(this.#chunks, this.#key?.id), encodeChunk(this.#chunks, content, this.#key));
   }
+}
+
+const FRAME_HEADER_BYTES = 8;
+
+/** The ways in which a receiver can finish with its file. */
+interface PartFile {
+  readonly file: DiskFile;
+  readonly path: string;
+  /** Renames the closed file to its final name, durably. */
+  publish(): Promise<void>;
+  remove(): Promise<void>;
+  /** The part no longer belongs to a transfer. */
+  release(): void;
+}
+
+/** A snapshot that is being received. After a crash, the chunks written so far are found by their checksums. */
+export class PartReceiver implements SnapshotReceiver {
+  #isOver = false;
+
+  private constructor(
+    readonly manifest: SnapshotManifest,
+    private readonly part: PartFile,
+    private readonly writer: ChunkWriter,
+  ) {}
+
+  static async over(part: PartFile, manifest: SnapshotManifest, key: ContentKey | null): Promise<PartReceiver> {
+    const header = await part.file.read(0, SNAPSHOT_HEADER_BYTES);
+    const isOurs = checkSnapshotHeader(header).ok;
+    const writer = isOurs
+      ? await ChunkWriter.resume(part.file, key, await findProgress(part.file, manifest, key))
+      : await ChunkWriter.begin(part.file, key);
+    return new PartReceiver(manifest, part, writer);
+  }
+
+  get offset(): number {
+    return this.writer.bytes;
+  }
+
+  async add(bytes: Uint8Array): Promise<void> {
+    this.#mustBeOpen();
+    if (this.offset + bytes.length > this.manifest.bytes) {
+      await this.#discard();
+      throw new StorageDamagedError(
+        'snapshot-content',
+        this.part.path,
+        `more than the ${this.manifest.bytes} bytes of its manifest arrived`,
+      );
+    }
+    await this.writer.add(bytes);
+  }
+
+  async finish(): Promise<SnapshotManifest> {
+    this.#mustBeOpen();
+    const { manifest } = this;
+    try {
+      await this.writer.end(({ bytes, sha256 }) => {
+        if (bytes === manifest.bytes && sha256 === manifest.sha256) return manifest;
+        throw new StorageDamagedError(
+          'snapshot-content',
+          this.part.path,
+          `${bytes} bytes with sha256 ${sha256} arrived, the manifest says ${manifest.bytes} and ${manifest.sha256}`,
+        );
+      });
+    } catch (error) {
+      if (error instanceof StorageDamagedError) await this.#discard();
+      throw error;
+    }
+    this.#isOver = true;
+    await this.part.file.close();
+    await this.part.publish();
+    this.part.release();
+    return manifest;
+  }
+
+  async abandon(): Promise<void> {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    try {
+      await this.writer.flushRest();
+    } finally {
+      this.part.release();
+      await this.part.file.close();
+    }
+  }
+
+  async #discard(): Promise<void> {
+    this.#isOver = true;
+    this.part.release();
+    await this.part.file.close();
+    await this.part.remove();
+  }
+
+  #mustBeOpen(): void {
+    if (this.#isOver) throw new StorageMisuseError('receiver-over', `${this.part.path} was finished or abandoned`);
+  }
+}
+
+/** Finds how far an earlier attempt got: whole chunks in order, and possibly a short one after them. */
+async function findProgress(
+  file: DiskFile,
+  manifest: SnapshotManifest,
+  key: ContentKey | null,
+): Promise<ChunkProgress> {
+  const hash = createHash('sha256');
+  let wholeChunks = 0;
+  for (; wholeChunks < manifest.chunks; wholeChunks++) {
+    const content = await readChunk(file, wholeChunks, key);
+    const wanted = chunkBytes(manifest, wholeChunks);
+    if (content === null || content.length > wanted) break;
+    // A short or last chunk is kept in memory, to be written again.
+    if (content.length < wanted || wholeChunks === manifest.chunks - 1) return { wholeChunks, rest: content, hash };
+    hash.update(content);
+  }
+  return { wholeChunks, rest: new Uint8Array(0), hash };
+}
+
+async function readChunk(file: DiskFile, number: number, key: ContentKey | null): Promise<Uint8Array | null> {
+  const stride = contentOverhead(key?.id) + CHUNK_BYTES;
+  const record = await file.read(chunkOffset(number, key?.id), stride);
+  const length = frameLength(record.subarray(0, FRAME_HEADER_BYTES), stride);
+  if (length === null || length > record.length) return null;
+  const content = decodeChunk(record.subarray(0, length), number, key);
+  return content.ok ? content.value : null;
 }

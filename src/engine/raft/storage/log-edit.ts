@@ -1,7 +1,6 @@
 import type { Entry } from '../core/entry.ts';
 import type { LogIndex } from '../core/types.ts';
-import { BATCH_BYTES, encodeBatch } from '../native/batch-record.ts';
-import { ENTRY_OVERHEAD_BYTES, type ChainedEntry } from '../native/entry-record.ts';
+import { BATCH_BYTES, encodeBatch, ENTRY_OVERHEAD_BYTES, type ChainedEntry } from '../native/entry-record.ts';
 import { type Keyring, NO_KEYS } from '../native/keyring.ts';
 import { indexKey, SEGMENT_ENTRIES, segmentName, segmentStart } from '../native/layout.ts';
 import type { ChainPosition } from '../native/position-records.ts';

@@ -6,14 +6,12 @@ import { type Keyring, NO_KEYS } from '../native/keyring.ts';
 import { indexKey, segmentName, segmentStart } from '../native/layout.ts';
 import { encodeSnapshotNames } from '../native/named-records.ts';
 import { encodeHardState, encodeIncarnation, encodePosition, type ChainPosition } from '../native/position-records.ts';
-import { StorageDamagedError, StorageMisuseError } from '../ports/damage.ts';
+import { StorageDamagedError, StorageMisuseError, toStorageFailure } from '../ports/damage.ts';
 import type { KvOperation, KvStore } from '../ports/kv-store.ts';
 import type { NamedSnapshot, Storage, StorageWrite, StoredState } from '../ports/storage.ts';
 import { batchAt, LogEdit, type LogExtent } from './log-edit.ts';
-import { readBatch } from './log-walk.ts';
+import { readBatch, readStore } from './stored-state.ts';
 import { putMeta, putTail } from './meta.ts';
-import { toStorageFailure } from './storage-failure.ts';
-import { readStore } from './stored-state.ts';
 
 /** Entries that one commit of a trim removes, unless it drops a whole segment. */
 const TRIM_ENTRIES = 2_000;

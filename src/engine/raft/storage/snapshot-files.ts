@@ -13,10 +13,12 @@ import {
   decodeTrailer,
   SNAPSHOT_HEADER_BYTES,
   TRAILER_BYTES,
+  SnapshotContent,
+  encodePatch,
+  type Piece,
 } from '../native/snapshot-layout.ts';
 import { type Keyring, NO_KEYS } from '../native/keyring.ts';
 import { SNAPSHOT_DIRECTORY } from '../native/layout.ts';
-import { SnapshotContent, encodePatch, type Piece } from '../native/snapshot-content.ts';
 import {
   asFull,
   indexOfSnapshot,
@@ -26,7 +28,7 @@ import {
   underKey,
   CHUNK_BYTES,
 } from '../native/snapshot-manifest.ts';
-import { StorageDamagedError, StorageMisuseError } from '../ports/damage.ts';
+import { StorageDamagedError, StorageMisuseError, toStorageFailure } from '../ports/damage.ts';
 import type { Disk, DiskFile } from '../ports/disk.ts';
 import type {
   SnapshotFiles,
@@ -35,9 +37,7 @@ import type {
   SnapshotReader,
   SnapshotReceiver,
 } from '../ports/snapshot-files.ts';
-import { ChunkWriter } from './chunk-writer.ts';
-import { PartReceiver } from './snapshot-receiver.ts';
-import { toStorageFailure } from './storage-failure.ts';
+import { ChunkWriter, PartReceiver } from './chunk-writer.ts';
 import { compareBytes, decodeRecord, placeOf } from '../native/kv-record.ts';
 import { type KvFrame, readKvStream, readStoredKvStream } from '../native/kv-stream.ts';
 import { required } from './meta.ts';

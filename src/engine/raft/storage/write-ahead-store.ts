@@ -1,14 +1,10 @@
 import { META_DATABASE, META_KEY, WAL_FILE } from '../native/layout.ts';
 import { decodeFormat, encodeFormat } from '../native/named-records.ts';
-import { type WalMark, contentSize, decodeWal, encodeCommit } from '../native/wal-commits.ts';
-import type { Clock, Rng, Timer } from '../ports/clock.ts';
-import { StorageFailedError, StorageDamagedError } from '../ports/damage.ts';
-import type { Disk, DiskFile } from '../ports/disk.ts';
-import type { KvOperation, KvPut, KvRange, KvStore, KvView, KvReader } from '../ports/kv-store.ts';
-import { putMeta, readMeta, required } from './meta.ts';
-import { toStorageFailure } from './storage-failure.ts';
-import { asBuffer } from '../native/counter.ts';
 import {
+  type WalMark,
+  contentSize,
+  decodeWal,
+  encodeCommit,
   blankWal,
   byteOffsetOf,
   FIRST_SECTOR,
@@ -16,7 +12,13 @@ import {
   sectorsFor,
   WAL_BYTES,
   WAL_SECTORS,
-} from '../native/wal-sectors.ts';
+} from '../native/wal.ts';
+import type { Clock, Rng, Timer } from '../ports/clock.ts';
+import { StorageFailedError, StorageDamagedError, toStorageFailure } from '../ports/damage.ts';
+import type { Disk, DiskFile } from '../ports/disk.ts';
+import type { KvOperation, KvPut, KvRange, KvStore, KvView, KvReader } from '../ports/kv-store.ts';
+import { putMeta, readMeta, required } from './meta.ts';
+import { asBuffer } from '../native/bytes.ts';
 
 /** The store catches up after this long, or when this share of the file is used. */
 const CHECKPOINT_MS = 500;

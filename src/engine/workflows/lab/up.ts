@@ -19,7 +19,7 @@ import type { LabStatus } from './orders.ts';
 import { commandText } from '../../model/command.ts';
 import { encodeJson } from '../../raft/client/json-client.ts';
 import { RaftClient } from '../../raft/client/raft-client.ts';
-import { encodeKvCommand } from '../../raft/native/kv-command.ts';
+import { encodeKvCommand } from '../../raft/native/kv-messages.ts';
 
 /** This key never exists, so deleting it is a write that leaves nothing behind. */
 const PROBE_KEY = 'raft-inspector/lab/probe';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { SignJWT, UnsecuredJWT } from 'jose';
 import { JwtTokens, judgeBy, KeySet } from '../../../../src/engine/raft/access/jwt-tokens.ts';
 import { requestKeys } from '../../../../src/engine/raft/access/request-keys.ts';
-import { encodeKvWatch } from '../../../../src/engine/raft/native/kv-query.ts';
+import { encodeKvWatch } from '../../../../src/engine/raft/native/kv-messages.ts';
 import { inSeconds, ISSUER, tokenIssuer } from '../../../helpers/token-issuer.ts';
 
 const tokensOf = (keys: KeySet): JwtTokens =>

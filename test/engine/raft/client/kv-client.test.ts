@@ -1,9 +1,7 @@
 import assert from 'node:assert/strict';
 import { KvClient } from '../../../../src/engine/raft/client/kv-client.ts';
 import { RaftClient } from '../../../../src/engine/raft/client/raft-client.ts';
-import { KV_MAX_KEY_BYTES } from '../../../../src/engine/raft/native/kv-command.ts';
-import { encodeKvAnswer } from '../../../../src/engine/raft/native/kv-query.ts';
-import type { KvEvent } from '../../../../src/engine/raft/native/kv-query.ts';
+import { KV_MAX_KEY_BYTES, encodeKvAnswer, type KvEvent } from '../../../../src/engine/raft/native/kv-messages.ts';
 import { CallError } from '../../../../src/engine/raft/ports/node-api.ts';
 import { FakeCluster, FakeNode } from '../../../helpers/fake-node.ts';
 import { MemoryKvStore } from '../../../helpers/memory-kv-store.ts';

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import { ClientSession } from '../../../../src/engine/raft/client/session.ts';
-import { realTiming } from '../../../../src/engine/raft/client/timing.ts';
+import { realTiming } from '../../../../src/engine/raft/client/retry.ts';
 import { CallError, type NodeStatus } from '../../../../src/engine/raft/ports/node-api.ts';
-import { MAX_OPEN_CALLS } from '../../../../src/engine/raft/ports/session.ts';
+import { MAX_OPEN_CALLS } from '../../../../src/engine/raft/ports/state-machine.ts';
 
 describe('the session of a client', () => {
   for (const timeouts of [

@@ -8,7 +8,7 @@ import {
   decodeKvEvents,
   encodeKvEvent,
   type KvEvent,
-} from '../../../../src/engine/raft/native/kv-query.ts';
+} from '../../../../src/engine/raft/native/kv-messages.ts';
 
 const key = Buffer.from('k');
 

@@ -2,8 +2,12 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { LmdbKvStore } from '../../../../src/engine/raft/adapters/lmdb-kv-store.ts';
-import { encodeKvCommand, type KvCommand } from '../../../../src/engine/raft/native/kv-command.ts';
-import { decodeKvAnswer, encodeKvQuery } from '../../../../src/engine/raft/native/kv-query.ts';
+import {
+  encodeKvCommand,
+  type KvCommand,
+  decodeKvAnswer,
+  encodeKvQuery,
+} from '../../../../src/engine/raft/native/kv-messages.ts';
 import { MemoryKvStore } from '../../../helpers/memory-kv-store.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 import { KvMachine } from '../../../helpers/kv-machine.ts';

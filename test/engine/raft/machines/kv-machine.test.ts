@@ -7,14 +7,12 @@ import {
   KV_MAX_KEY_BYTES,
   KV_MAX_VALUE_BYTES,
   type KvCommand,
-} from '../../../../src/engine/raft/native/kv-command.ts';
-import {
   decodeKvAnswer,
   decodeKvEvent,
   encodeKvQuery,
   encodeKvWatch,
   type KvEvent,
-} from '../../../../src/engine/raft/native/kv-query.ts';
+} from '../../../../src/engine/raft/native/kv-messages.ts';
 import { StorageDamagedError } from '../../../../src/engine/raft/ports/damage.ts';
 import { CallError } from '../../../../src/engine/raft/ports/node-api.ts';
 import { MemoryKvStore } from '../../../helpers/memory-kv-store.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
-import { decodeKvResult, encodeKvCommand, KV_MAX_VALUE_BYTES } from '../../../../src/engine/raft/native/kv-command.ts';
+import { decodeKvResult, encodeKvCommand, KV_MAX_VALUE_BYTES } from '../../../../src/engine/raft/native/kv-messages.ts';
 import { decodeSessionAnswer, encodeSessionCall } from '../../../../src/engine/raft/native/session-call.ts';
-import type { SessionAnswer, SessionCall } from '../../../../src/engine/raft/ports/session.ts';
+import type { SessionAnswer, SessionCall } from '../../../../src/engine/raft/ports/state-machine.ts';
 import { Bench, bytes, put } from '../../../helpers/kv-bench.ts';
 
 /** A bench whose commands come from client sessions. */

@@ -1,13 +1,18 @@
 import assert from 'node:assert/strict';
 import { createDecipheriv, createHmac } from 'node:crypto';
 import type { Entry } from '../../../../src/engine/raft/core/entry.ts';
-import { decodeBatch, encodeBatch } from '../../../../src/engine/raft/native/batch-record.ts';
+import {
+  decodeBatch,
+  encodeBatch,
+  decodeEntry,
+  encodeEntry,
+  storedBytes,
+} from '../../../../src/engine/raft/native/entry-record.ts';
 import { EMPTY_CHAIN } from '../../../../src/engine/raft/native/chain-hash.ts';
 import { keyForFile, decodeChunk, encodeChunk } from '../../../../src/engine/raft/native/snapshot-layout.ts';
 import { crc32c } from '../../../../src/engine/raft/native/crc32c.ts';
 import type { Decoded } from '../../../../src/engine/raft/native/decoded.ts';
 import { decodeRow, encodeRow } from '../../../../src/engine/raft/native/encrypted-row.ts';
-import { decodeEntry, encodeEntry, storedBytes } from '../../../../src/engine/raft/native/entry-record.ts';
 import { NO_KEYS } from '../../../../src/engine/raft/native/keyring.ts';
 import { sampleKey, sampleKeys } from '../../../helpers/sample-keys.ts';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
-import { encodeBatch } from '../../../../src/engine/raft/native/batch-record.ts';
+import { encodeBatch } from '../../../../src/engine/raft/native/entry-record.ts';
 import { chainHash, EMPTY_CHAIN } from '../../../../src/engine/raft/native/chain-hash.ts';
 import { encodeIdentity } from '../../../../src/engine/raft/native/named-records.ts';
 import { encodeRecoveries } from '../../../../src/engine/raft/native/recovery-record.ts';

@@ -8,8 +8,6 @@ import {
   encodeKvResult,
   type KvCommand,
   type KvResult,
-} from '../../../../src/engine/raft/native/kv-command.ts';
-import {
   decodeKvAnswer,
   decodeKvEvent,
   decodeKvQuery,
@@ -22,7 +20,7 @@ import {
   type KvEvent,
   type KvQuery,
   type KvWatch,
-} from '../../../../src/engine/raft/native/kv-query.ts';
+} from '../../../../src/engine/raft/native/kv-messages.ts';
 import { encodeRecord, decodeRecord } from '../../../../src/engine/raft/native/kv-record.ts';
 import { StorageDamagedError } from '../../../../src/engine/raft/ports/damage.ts';
 

@@ -1,9 +1,13 @@
 import assert from 'node:assert/strict';
-import { decodeBatch, encodeBatch, salvageBatch } from '../../../../src/engine/raft/native/batch-record.ts';
+import {
+  decodeBatch,
+  encodeBatch,
+  salvageBatch,
+  expectedChain,
+} from '../../../../src/engine/raft/native/entry-record.ts';
 import { chainHex, EMPTY_CHAIN } from '../../../../src/engine/raft/native/chain-hash.ts';
 import { crc32c } from '../../../../src/engine/raft/native/crc32c.ts';
 import type { Decoded } from '../../../../src/engine/raft/native/decoded.ts';
-import { expectedChain } from '../../../../src/engine/raft/native/entry-record.ts';
 import {
   indexKey,
   parseIndexKey,

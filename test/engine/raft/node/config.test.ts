@@ -7,7 +7,7 @@ import {
   encodeKvCommand,
   KV_MAX_KEY_BYTES,
   KV_MAX_VALUE_BYTES,
-} from '../../../../src/engine/raft/native/kv-command.ts';
+} from '../../../../src/engine/raft/native/kv-messages.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 const THREE = `

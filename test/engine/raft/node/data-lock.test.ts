@@ -9,7 +9,7 @@ import {
   type LockRecord,
   parseLockRecord,
 } from '../../../../src/engine/raft/native/lock-record.ts';
-import { keepBallast } from '../../../../src/engine/raft/node/ballast.ts';
+import { keepBallast } from '../../../../src/engine/raft/node/environment.ts';
 import { DataLock } from '../../../../src/engine/raft/adapters/data-lock.ts';
 import { thisHost } from '../../../../src/engine/raft/adapters/host-facts.ts';
 import { LineLog } from '../../../../src/engine/raft/node/line-log.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { decodeKvResult, encodeKvCommand } from '../../../../src/engine/raft/native/kv-command.ts';
-import type { SessionCall } from '../../../../src/engine/raft/ports/session.ts';
+import { decodeKvResult, encodeKvCommand } from '../../../../src/engine/raft/native/kv-messages.ts';
+import type { SessionCall } from '../../../../src/engine/raft/ports/state-machine.ts';
 import { MiniWorld } from '../../../helpers/mini-world.ts';
 
 const CALL = { timeoutMs: 2000 };

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { encodeBatch } from '../../../../src/engine/raft/native/batch-record.ts';
+import { encodeBatch } from '../../../../src/engine/raft/native/entry-record.ts';
 import { EMPTY_CHAIN } from '../../../../src/engine/raft/native/chain-hash.ts';
 import { indexKey, META_KEY } from '../../../../src/engine/raft/native/layout.ts';
 import { encodePosition, encodeHardState } from '../../../../src/engine/raft/native/position-records.ts';

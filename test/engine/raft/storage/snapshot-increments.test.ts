@@ -7,7 +7,7 @@ import { checkSnapshotFile } from '../../../../src/engine/products/embedded/disk
 import { NodeDisk } from '../../../../src/engine/raft/adapters/node-disk.ts';
 import { encodeRecord } from '../../../../src/engine/raft/native/kv-record.ts';
 import { frameOf, streamHead } from '../../../../src/engine/raft/native/kv-stream.ts';
-import { decodePatch, encodePatch } from '../../../../src/engine/raft/native/snapshot-content.ts';
+import { decodePatch, encodePatch } from '../../../../src/engine/raft/native/snapshot-layout.ts';
 import { StorageDamagedError } from '../../../../src/engine/raft/ports/damage.ts';
 import type { SnapshotHead, SnapshotManifest } from '../../../../src/engine/raft/ports/snapshot-files.ts';
 import { SnapshotFileStore } from '../../../../src/engine/raft/storage/snapshot-files.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import type { Entry } from '../../../../src/engine/raft/core/entry.ts';
 import type { KvStore } from '../../../../src/engine/raft/ports/kv-store.ts';
 import type { Storage, StoredState } from '../../../../src/engine/raft/ports/storage.ts';
-import { initialise } from '../../../../src/engine/raft/storage/initialise.ts';
+import { initialise } from '../../../../src/engine/raft/storage/bootstrap.ts';
 import { LogStorage } from '../../../../src/engine/raft/storage/log-storage.ts';
 import type { KvBed } from './kv-conformance.ts';
 import { CONFIGURATION, entries, entry, IDENTITY, newStorage, plain, snapshotAt, write } from './storage-fixtures.ts';

@@ -3,7 +3,7 @@ import type { Entry } from '../../../../src/engine/raft/core/entry.ts';
 import type { EntryKind } from '../../../../src/engine/raft/core/types.ts';
 import type { KvStore } from '../../../../src/engine/raft/ports/kv-store.ts';
 import type { Identity, NamedSnapshot, StorageWrite } from '../../../../src/engine/raft/ports/storage.ts';
-import { initialise } from '../../../../src/engine/raft/storage/initialise.ts';
+import { initialise } from '../../../../src/engine/raft/storage/bootstrap.ts';
 import { LogStorage } from '../../../../src/engine/raft/storage/log-storage.ts';
 
 export const IDENTITY: Identity = { clusterId: 'c-1', generation: 1, memberId: 'n1', name: 'first', machine: 'kv' };

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { encodeFormat } from '../../../../src/engine/raft/native/named-records.ts';
-import { SECTOR_BYTES, WAL_BYTES, WAL_SECTORS } from '../../../../src/engine/raft/native/wal-sectors.ts';
+import { SECTOR_BYTES, WAL_BYTES, WAL_SECTORS } from '../../../../src/engine/raft/native/wal.ts';
 import type { Clock } from '../../../../src/engine/raft/ports/clock.ts';
 import type { Disk } from '../../../../src/engine/raft/ports/disk.ts';
 import type { KvOperation, KvReader, KvStore } from '../../../../src/engine/raft/ports/kv-store.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { decodeFormat, encodeFormat } from '../../../../src/engine/raft/native/named-records.ts';
-import { byteOffsetOf, SECTOR_BYTES, WAL_BYTES } from '../../../../src/engine/raft/native/wal-sectors.ts';
+import { byteOffsetOf, SECTOR_BYTES, WAL_BYTES } from '../../../../src/engine/raft/native/wal.ts';
 import type { KvOperation, KvRange, KvReader } from '../../../../src/engine/raft/ports/kv-store.ts';
 import { putMeta, readMeta } from '../../../../src/engine/raft/storage/meta.ts';
 import { WriteAheadStore } from '../../../../src/engine/raft/storage/write-ahead-store.ts';

@@ -5,7 +5,7 @@ import { UnreachableError, UsageError } from '../../../../src/engine/errors.ts';
 import type { KvAccess } from '../../../../src/engine/live/cluster.ts';
 import { OutcomeUnknownError } from '../../../../src/engine/live/failures.ts';
 import type { MemberList } from '../../../../src/engine/live/member-list.ts';
-import type { KvExpectation, KvFound } from '../../../../src/engine/raft/native/kv-command.ts';
+import type { KvExpectation, KvFound } from '../../../../src/engine/raft/native/kv-messages.ts';
 import { runUpgrade } from '../../../../src/engine/workflows/upgrade/run-upgrade.ts';
 import { readMembersAtStart } from '../../../../src/engine/workflows/upgrade/waits.ts';
 import type { UpgradeRun } from '../../../../src/engine/workflows/upgrade/upgrade-run.ts';

@@ -8,7 +8,7 @@ import {
   STATE_DIRECTORY,
   WAL_FILE,
 } from '../../../raft/native/layout.ts';
-import { DATA_FILE } from '../../../raft/native/pages/check-before-open.ts';
+import { DATA_FILE } from '../../../raft/native/pages/data-file.ts';
 import { openLmdb } from '../../../raft/native/pages/lmdb-file.ts';
 import { InspectorError } from '../../../errors.ts';
 import { FileSource, isDirectory, isFile } from '../../../system/file-source.ts';

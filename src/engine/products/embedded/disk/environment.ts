@@ -1,10 +1,8 @@
 import path from 'node:path';
 import type { HardState } from '../../../raft/core/entry.ts';
 import { META_KEY, TAIL_COPY_KEY } from '../../../raft/native/layout.ts';
-import type { PageDamage } from '../../../raft/native/pages/byte-source.ts';
-import { hasMoved, openLmdb, type LmdbView } from '../../../raft/native/pages/lmdb-file.ts';
-import type { BadMeta } from '../../../raft/native/pages/meta.ts';
-import { laterValues } from '../../../raft/native/pages/later-pages.ts';
+import type { PageDamage, BadMeta } from '../../../raft/native/pages/page.ts';
+import { hasMoved, openLmdb, type LmdbView, laterValues } from '../../../raft/native/pages/lmdb-file.ts';
 import { decodeHardState, decodePosition, type ChainPosition } from '../../../raft/native/position-records.ts';
 import { FileSource } from '../../../system/file-source.ts';
 

@@ -2,9 +2,9 @@ import type { EntryDecoders } from '../../../disk/store.ts';
 import { isBuiltIn } from '../../../raft/native/machine-names.ts';
 import { decodeConfiguration, learnersOf, votersOf } from '../../../raft/core/configuration.ts';
 import type { DecodedEntry, EntryDecoder } from '../../../model/reading.ts';
-import { decodeKvCommand, type KvCommand } from '../../../raft/native/kv-command.ts';
+import { decodeKvCommand, type KvCommand } from '../../../raft/native/kv-messages.ts';
 import { recoveryOf, type RecoveryMark } from '../../../raft/native/recovery-record.ts';
-import { whyNotStorable } from '../../../raft/native/storable-json.ts';
+import { whyNotStorable } from '../../../raft/native/json-fields.ts';
 
 /** Decodes entries of the kv state machine into operation, key and sizes. Values appear only in `value`. */
 export const decodeNativeEntry: EntryDecoder = ({ kind, data }) => {

@@ -1,7 +1,6 @@
 import type { LogIndex } from '../../../raft/core/types.ts';
 import type { LogDamage } from '../../../model/reading.ts';
-import { decodeBatch, salvageBatch } from '../../../raft/native/batch-record.ts';
-import type { PlacedEntry, StoredEntry } from '../../../raft/native/entry-record.ts';
+import { decodeBatch, salvageBatch, type PlacedEntry, type StoredEntry } from '../../../raft/native/entry-record.ts';
 import type { Keyring } from '../../../raft/native/keyring.ts';
 import { parseIndexKey, parseSegmentName, SEGMENT_ENTRIES } from '../../../raft/native/layout.ts';
 import type { Lost } from '../../../raft/native/pages/tree-walk.ts';

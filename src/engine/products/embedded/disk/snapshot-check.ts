@@ -5,8 +5,8 @@ import type { SnapshotManifest } from '../../../raft/ports/snapshot-files.ts';
 import type { Decoded } from '../../../raft/native/decoded.ts';
 import { type Keyring, NO_KEYS } from '../../../raft/native/keyring.ts';
 import { BODY_OFFSET } from '../../../raft/native/record-frame.ts';
-import { SnapshotContent } from '../../../raft/native/snapshot-content.ts';
 import {
+  SnapshotContent,
   checkSnapshotHeader,
   decodeManifestRecord,
   decodeTrailer,

@@ -3,7 +3,7 @@ import { RaftClient } from '../../../raft/client/raft-client.ts';
 import type { MembershipChange } from '../../../raft/core/configuration.ts';
 import type { MemberId } from '../../../raft/core/types.ts';
 import { RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
-import { encodeKvQuery } from '../../../raft/native/kv-query.ts';
+import { encodeKvQuery } from '../../../raft/native/kv-messages.ts';
 import { CallError, type NodeStatus } from '../../../raft/ports/node-api.ts';
 import type {
   CallOptions,

@@ -1,7 +1,7 @@
 import type { OthersQuestion, OtherVoter, VoterAnswer } from '../../../model/other-voters.ts';
 import { contextOf, type Security } from '../../../raft/adapters/grpc/credentials.ts';
 import { Link } from '../../../raft/client/link.ts';
-import { realTiming } from '../../../raft/client/timing.ts';
+import { realTiming } from '../../../raft/client/retry.ts';
 import type { PemTexts } from '../../../live/connection.ts';
 import type { OthersAccess } from '../../../live/client-conventions.ts';
 import { isPortOpen } from '../../../live/probes.ts';

@@ -10,7 +10,7 @@ import { NO_CONFIGURATION } from '../../../raft/core/configuration.ts';
 import { chainHex } from '../../../raft/native/chain-hash.ts';
 import type { StoredEntry } from '../../../raft/native/entry-record.ts';
 import { RAFT_DIRECTORY, SNAPSHOT_DIRECTORY, WAL_FILE } from '../../../raft/native/layout.ts';
-import { checkBeforeOpen, DATA_FILE } from '../../../raft/native/pages/check-before-open.ts';
+import { checkBeforeOpen, DATA_FILE } from '../../../raft/native/pages/data-file.ts';
 import type { ChainPosition } from '../../../raft/native/position-records.ts';
 import { encodeRecoveries } from '../../../raft/native/recovery-record.ts';
 import { SNAPSHOT_SUFFIX } from '../../../raft/native/snapshot-layout.ts';

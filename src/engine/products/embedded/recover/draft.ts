@@ -11,7 +11,7 @@ import { memberFieldsProblem } from '../../../raft/core/member-fields.ts';
 import type { LogIndex, MemberId } from '../../../raft/core/types.ts';
 import { FENCE_FILE, STATE_DIRECTORY } from '../../../raft/native/layout.ts';
 import { isBuiltIn } from '../../../raft/native/machine-names.ts';
-import { DATA_FILE } from '../../../raft/native/pages/check-before-open.ts';
+import { DATA_FILE } from '../../../raft/native/pages/data-file.ts';
 import { recoveredId } from '../../../raft/storage/bootstrap.ts';
 import { LOG_STORE_FILE, stateSnapshotFile, WRITE_AHEAD_FILE } from './build.ts';
 import type { NativeParameters } from './parameters.ts';

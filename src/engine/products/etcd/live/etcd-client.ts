@@ -9,7 +9,7 @@ import {
   type ChannelCredentials,
   type ServiceError,
 } from '@grpc/grpc-js';
-import { toPlain } from '../../../raft/adapters/grpc/bytes.ts';
+import { toPlain, asBuffer } from '../../../raft/native/bytes.ts';
 import { type ConnectionTrouble, connectionTrouble } from '../../../raft/adapters/grpc/connection-trouble.ts';
 import { unusableCertificates } from '../../../live/failures.ts';
 import type { PemTexts } from '../../../live/connection.ts';
@@ -17,7 +17,6 @@ import { isPortOpen } from '../../../live/probes.ts';
 import { type EtcdMethod, METHODS } from './methods.ts';
 import { commandText, placeholder } from '../../../model/command.ts';
 import { UsageError } from '../../../errors.ts';
-import { asBuffer } from '../../../raft/native/counter.ts';
 
 /** A client endpoint of an etcd member. */
 export interface EtcdEndpoint {

@@ -1,6 +1,6 @@
 import { RefusedError, UsageError } from '../../../errors.ts';
 import type { KeyValue, PutResponse } from '../generated/raft_inspector/etcd/v3/etcd.ts';
-import type { KvExpectation, KvFound } from '../../../raft/native/kv-command.ts';
+import type { KvExpectation, KvFound } from '../../../raft/native/kv-messages.ts';
 import type { KvRead, KvSwapped, KvWatchOptions, KvWritten } from '../../../raft/client/kv-client.ts';
 import type { ReadOptions } from '../../../raft/client/raft-client.ts';
 import type { CallOptions, KvAccess, KvPut } from '../../../live/cluster.ts';

@@ -1,7 +1,7 @@
 import { RefusedError, UsageError } from '../../../errors.ts';
 import { isRecord } from '../../../model/is-record.ts';
 import type { KvRead, KvSwapped, KvWritten } from '../../../raft/client/kv-client.ts';
-import type { KvExpectation, KvFound } from '../../../raft/native/kv-command.ts';
+import type { KvExpectation, KvFound } from '../../../raft/native/kv-messages.ts';
 import type { CallOptions, KvAccess } from '../../../live/cluster.ts';
 import type { HttpAnswer, HttpRequest } from '../../../system/http.ts';
 

@@ -1,8 +1,17 @@
 import type { ServerSurfaceCall } from '@grpc/grpc-js/build/src/server-call.js';
-import type { Caller, CallMethod, MayCall } from '../../ports/caller.ts';
+import {
+  type Caller,
+  type CallMethod,
+  type MayCall,
+  ANY_KEY,
+  parseBearerToken,
+  expiredToken,
+  type Grant,
+  TokenError,
+  type Tokens,
+} from '../../ports/caller.ts';
 import { CallError } from '../../ports/node-api.ts';
-import type { SessionCall } from '../../ports/session.ts';
-import { ANY_KEY, parseBearerToken, expiredToken, type Grant, TokenError, type Tokens } from '../../ports/tokens.ts';
+import type { SessionCall } from '../../ports/state-machine.ts';
 import { PROTOCOL_VERSION } from '../../ports/transport.ts';
 import type { RequestHeader } from '../generated/raft_inspector/v1/client.ts';
 import { wallClockAlarm } from '../wall-clock-alarm.ts';

@@ -1,13 +1,13 @@
 import { performance } from 'node:perf_hooks';
+import type tls from 'node:tls';
 import { Client, Metadata, type ClientDuplexStream, type ServiceError } from '@grpc/grpc-js';
 import type { Envelope, Lane, PeerBody } from '../../ports/transport.ts';
 import { DeliverResponse } from '../generated/raft_inspector/v1/peer.ts';
-import { type Identity, DialCredentials } from './credentials.ts';
-import { type Dialer, buildIntroduction } from './dialer.ts';
+import { type Identity, DialCredentials, type Security } from './credentials.ts';
 import { CHANNEL_OPTIONS, LIMITS } from './limits.ts';
 import { fromStatus } from './failure.ts';
 import { encodeFrame, estimateSize, type FrameHead } from './peer-codec.ts';
-import { findMismatch } from './peer-match.ts';
+import { findMismatch, type Founders, type Introduction, type OwnLineage } from './peer-match.ts';
 
 interface Queued {
   readonly envelope: Envelope;
@@ -393,4 +393,29 @@ function describeRefusal(error: Error): string | null {
   if (!('code' in error && 'metadata' in error)) return null;
   const { rule } = fromStatus(error as ServiceError, 'none', 'peer');
   return rule === 'unreachable' || rule === 'timeout' ? null : `peer:${rule}`;
+}
+
+/** What every outgoing connection of a member needs to know. */
+export interface Dialer {
+  readonly security: Security;
+  /** Null without TLS; replaced when the certificate is renewed. */
+  context: tls.SecureContext | null;
+  readonly self: Omit<FrameHead, 'to'>;
+  readonly founders: Founders;
+  /** The name of the state machine. If it is undefined, it is not compared. */
+  readonly machine: string | undefined;
+  readonly lineage: OwnLineage;
+  /** The address to dial for a peer. The practice cluster uses this to insert its proxies. */
+  address(id: string, address: string): string;
+  /** Where this member can be dialled, `host:port`. */
+  advertised(): string;
+}
+
+export function buildIntroduction({
+  self,
+  founders,
+  machine,
+  lineage,
+}: Dialer): Required<Introduction> & Dialer['self'] {
+  return { ...self, founders, machine, lineageId: lineage.id ?? undefined };
 }

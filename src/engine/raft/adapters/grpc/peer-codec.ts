@@ -3,10 +3,9 @@ import type { AppendReply, AppendRequest, VoteRequest } from '../../core/message
 import type { EntryKind } from '../../core/types.ts';
 import type { Envelope, Lane, PeerBody, SnapshotAck, TracedEntry, SnapshotChunk } from '../../ports/transport.ts';
 import * as wire from '../generated/raft_inspector/v1/peer.ts';
-import { toPlain } from './bytes.ts';
+import { toPlain, asBuffer } from '../../native/bytes.ts';
 import { LIMITS } from './limits.ts';
 import type { Introduction } from './peer-match.ts';
-import { asBuffer } from '../../native/counter.ts';
 
 /** A frame is not part of this protocol, or exceeds its limits. Only the stream that carried it is ended. */
 class MalformedFrameError extends Error {

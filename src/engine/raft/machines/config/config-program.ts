@@ -1,5 +1,4 @@
-import type { Fields } from '../../native/json-fields.ts';
-import { whyNotStorable } from '../../native/storable-json.ts';
+import { type Fields, whyNotStorable } from '../../native/json-fields.ts';
 import {
   jsonProgram,
   Page,

@@ -6,8 +6,6 @@ import {
   type KvExpectation,
   type KvFound,
   type KvResult,
-} from '../../native/kv-command.ts';
-import {
   decodeKvQuery,
   encodeKvAnswer,
   KV_MAX_RANGE_BYTES,
@@ -15,7 +13,7 @@ import {
   type KvAnswer,
   type KvPair,
   type KvQuery,
-} from '../../native/kv-query.ts';
+} from '../../native/kv-messages.ts';
 import { compareBytes } from '../../native/kv-record.ts';
 import type { Program, Table, TableReader } from '../table/program.ts';
 

@@ -4,8 +4,7 @@ import { compareBytes, decodeRecord, encodeRecord, type KvRecord } from '../../n
 import { KvStateHash } from '../../native/kv-state-hash.ts';
 import { StorageDamagedError } from '../../ports/damage.ts';
 import { CallError } from '../../ports/node-api.ts';
-import type { SessionAnswer, SessionCall } from '../../ports/session.ts';
-import type { Command, StateMachine, StateView } from '../../ports/state-machine.ts';
+import type { SessionAnswer, SessionCall, Command, StateMachine, StateView } from '../../ports/state-machine.ts';
 import { SessionTable, type SessionRows } from '../table/session-table.ts';
 import type { Machine } from './machine.ts';
 

@@ -1,5 +1,5 @@
 import { ByteCursor } from '../../native/byte-cursor.ts';
-import { decodeKvEvent, encodeKvEvent, encodeKvEvents, type KvEvent, type KvWatch } from '../../native/kv-query.ts';
+import { decodeKvEvent, encodeKvEvent, encodeKvEvents, type KvEvent, type KvWatch } from '../../native/kv-messages.ts';
 import { startsWith } from '../../native/kv-record.ts';
 import { CallError } from '../../ports/node-api.ts';
 

@@ -1,8 +1,7 @@
 import { ByteBuilder, ByteCursor } from '../../native/byte-cursor.ts';
 import type { KvStateHash } from '../../native/kv-state-hash.ts';
-import { MAX_OPEN_CALLS, type SessionAnswer, type SessionCall } from '../../ports/session.ts';
+import { MAX_OPEN_CALLS, type SessionAnswer, type SessionCall, type Command } from '../../ports/state-machine.ts';
 import { decodeSessionCall, encodeSessionAnswer, readOwner } from '../../native/session-call.ts';
-import type { Command } from '../../ports/state-machine.ts';
 import type { LayeredState } from './layered-state.ts';
 
 /** The number of sessions that a cluster keeps. Beyond it, the least recently used one ends. */

@@ -1,10 +1,17 @@
-import { decodeKvWatch, type KvWatch, type KvEvent } from '../../native/kv-query.ts';
+import {
+  decodeKvWatch,
+  type KvWatch,
+  type KvEvent,
+  KV_MAX_KEY_BYTES,
+  KV_MAX_VALUE_BYTES,
+  MAX_PLACE_BYTES,
+  PLAIN_KEY_BYTES,
+} from '../../native/kv-messages.ts';
 import { KvStateHash } from '../../native/kv-state-hash.ts';
-import type { SessionAnswer, SessionCall } from '../../ports/session.ts';
+import type { SessionAnswer, SessionCall, Command, StateMachine, StateView, Lease } from '../../ports/state-machine.ts';
 import { StorageDamagedError } from '../../ports/damage.ts';
 import type { KvOperation, KvStore, KvView } from '../../ports/kv-store.ts';
 import { CallError } from '../../ports/node-api.ts';
-import type { Command, StateMachine, StateView, Lease } from '../../ports/state-machine.ts';
 import { MAX_SESSIONS, SessionTable } from './session-table.ts';
 import type { Program, TableReader, Table } from './program.ts';
 import { EventRing } from './event-ring.ts';
@@ -18,18 +25,8 @@ import {
   STATE_KEY,
   type StateRecord,
 } from '../../native/kv-state-record.ts';
-import {
-  startsWith,
-  afterPrefix,
-  compareBytes,
-  type KvRecord,
-  MAX_PLACE_BYTES,
-  PLAIN_KEY_BYTES,
-  decodeRecord,
-  placeOf,
-} from '../../native/kv-record.ts';
-import { KV_MAX_KEY_BYTES, KV_MAX_VALUE_BYTES } from '../../native/kv-command.ts';
-import { pooledCopy } from '../../native/pooled-bytes.ts';
+import { startsWith, afterPrefix, compareBytes, type KvRecord, decodeRecord, placeOf } from '../../native/kv-record.ts';
+import { pooledCopy } from '../../native/bytes.ts';
 import { END_OF_SESSIONS, frameOf, readStoredKvStream, streamHead } from '../../native/kv-stream.ts';
 
 /** Limits on what is kept in memory. */

@@ -1,7 +1,19 @@
-import type { ByteSource, PageDamage } from './byte-source.ts';
-import type { TreeHead } from './layout.ts';
-import { isSound, readMetas, type BadMeta, type Meta, type MetaPage } from './meta.ts';
-import { isDamage, readPage } from './page.ts';
+import {
+  type ByteSource,
+  type PageDamage,
+  type TreeHead,
+  isSound,
+  readMetas,
+  type BadMeta,
+  type Meta,
+  type MetaPage,
+  isDamage,
+  readPage,
+  PAGE,
+  PAGE_HEADER_BYTES,
+  u64,
+  leafNode,
+} from './page.ts';
 import { PageSet, TreeWalk, type Lost, type Pair, type SubTree, type TreeItem } from './tree-walk.ts';
 
 /** A named database of one view. */
@@ -198,4 +210,32 @@ export function hasMoved(view: LmdbView): boolean {
       .map((meta) => meta.transaction),
   );
   return newest !== view.meta.transaction;
+}
+
+/** A small value found in a page that the view does not reach. */
+interface LaterValue {
+  readonly key: Buffer;
+  readonly value: Buffer;
+  readonly byteOffset: number;
+}
+
+/**
+ * Yields the values in leaf pages that were written after the view's transaction, for use when a meta page is lost. It
+ * reads the header of every page, and the values may belong to a commit that never finished.
+ */
+export function* laterValues(view: LmdbView): Generator<LaterValue, void, void> {
+  const { source, meta } = view;
+  const later = { ...meta, transaction: meta.transaction + 1, lastPage: Math.ceil(source.size / meta.pageBytes) };
+  const header = Buffer.alloc(PAGE_HEADER_BYTES);
+  for (let number = 2; (number + 1) * meta.pageBytes <= source.size; number++) {
+    if (source.readInto(header, number * meta.pageBytes) < PAGE_HEADER_BYTES) return;
+    if (u64(header, 0) !== number || header.readUInt16LE(18) !== PAGE.leaf || u64(header, 8) !== later.transaction)
+      continue;
+    const page = readPage(source, later, number);
+    if (isDamage(page)) continue;
+    for (let i = 0; i < page.nodes; i++) {
+      const node = leafNode(page, i);
+      if (!isDamage(node) && node.flags === 0) yield { key: node.key, value: node.inline, byteOffset: node.byteOffset };
+    }
+  }
 }

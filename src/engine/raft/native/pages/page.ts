@@ -1,15 +1,189 @@
-import type { ByteSource, PageDamage } from './byte-source.ts';
-import {
-  BIG_VALUE_BYTES,
-  MAX_VALUE_BYTES,
-  NODE,
-  NODE_HEADER_BYTES,
-  PAGE,
-  PAGE_HEADER_BYTES,
-  TREE_BYTES,
-  u64,
-} from './layout.ts';
-import type { Meta } from './meta.ts';
+/**
+ * Layout of a data.mdb file, data version 2, little-endian, 64 bit (LMDB 1.0 line as shipped in npm lmdb 3.5.6:
+ * liblmdb/mdb.c, MDB_page_header, MDB_meta, MDB_db, MDB_node, MDB_ovpage). docs/formats/lmdb.md shows it byte by byte.
+ *
+ *     page   | 0 number u64 | 8 transaction u64 | 16 pad u16 | 18 flags u16 | 20 lower u16 | 22 upper u16 | 24 content
+ *            overflow pages have at 20 the count of pages u32; only the first of them has a header
+ *     meta   | 24 magic u32 | 28 version u32 | 32 address u64 | 40 map size u64 | 48 free tree | 96 main tree |
+ *            | 144 last page u64 | 152 transaction u64 | 160 boot id u64 |
+ *     tree   | 0 pad u32 | 4 flags u16 | 6 depth u16 | 8 branch pages u64 | 16 leaf pages u64 |
+ *            | 24 overflow pages u64 | 32 entries u64 | 40 root u64 |
+ *            the pad of the free tree in a meta page is the page size
+ *     node   | 0 value bytes u32 | 4 flags u16 | 6 key bytes u16 | 8 key | value |
+ *            in a branch, bytes 0 to 5 are the child's page number
+ *     big    | 0 page u64 | 8 transaction u64 | 16 pages u64 |            value of a node with flag 1
+ */
+export const PAGE_HEADER_BYTES = 24;
+const META_BYTES = 168;
+const TREE_BYTES = 48;
+const NODE_HEADER_BYTES = 8;
+const BIG_VALUE_BYTES = 24;
+
+const MAGIC = 0xbeefc0de;
+const DATA_VERSION = 2;
+
+export const PAGE = { branch: 0x01, leaf: 0x02, overflow: 0x04, meta: 0x08 } as const;
+export const NODE = { bigValue: 0x01, subTree: 0x02, duplicates: 0x04 } as const;
+
+/** mdb.c: MAX_PAGESIZE; the smallest is that of mdb_env_set_pagesize. */
+const MIN_PAGE_BYTES = 256;
+const MAX_PAGE_BYTES = 0x10000;
+/** mdb.c: CURSOR_STACK. No tree is deeper. */
+export const MAX_DEPTH = 32;
+/** lmdb.h: a value's size is 32 bits; more than this is never allocated for one. */
+const MAX_VALUE_BYTES = 256 * 1024 * 1024;
+
+/**
+ * An unsigned 64-bit field as a number; Infinity when it is not a safe integer (P_INVALID, all ones, is one of those).
+ */
+export function u64(bytes: Buffer, at: number): number {
+  const high = bytes.readUInt32LE(at + 4);
+  return high > 0x1fffff ? Infinity : high * 0x1_0000_0000 + bytes.readUInt32LE(at);
+}
+
+/** Root and size of one B+ tree; `root` null when it is empty. */
+export interface TreeHead {
+  readonly flags: number;
+  readonly depth: number;
+  readonly entries: number;
+  readonly root: number | null;
+}
+
+const INVALID_PAGE = 0xffff_ffff_ffff_ffffn;
+
+/** Decodes 48 bytes from `at`. An invalid root is returned as Infinity, which the tree walk then rejects. */
+export function decodeTreeHead(bytes: Buffer, at: number): TreeHead {
+  return {
+    flags: bytes.readUInt16LE(at + 4),
+    depth: bytes.readUInt16LE(at + 6),
+    entries: u64(bytes, at + 32),
+    root: bytes.readBigUInt64LE(at + 40) === INVALID_PAGE ? null : u64(bytes, at + 40),
+  };
+}
+
+/** A file that can be read at any offset. Sizes and offsets are in bytes. */
+export interface ByteSource {
+  /** The name of the file in messages. */
+  readonly name: string;
+  /** The size when the file was opened. Nothing beyond it is read. */
+  readonly size: number;
+  /** Fills `into` from `offset`; returns the bytes read, fewer only at the end of the file. */
+  readInto(into: Uint8Array, offset: number): number;
+}
+
+/** An inconsistency in a file. `byteOffset` is the start of the page or node. */
+export interface PageDamage {
+  readonly byteOffset: number;
+  readonly problem: string;
+}
+
+/** One of the two meta pages: the start of one transaction's view. */
+export interface Meta {
+  /** 0 or 1: transaction N writes page N mod 2. */
+  readonly page: 0 | 1;
+  readonly byteOffset: number;
+  readonly transaction: number;
+  readonly pageBytes: number;
+  /** Highest page number in use. */
+  readonly lastPage: number;
+  readonly free: TreeHead;
+  readonly main: TreeHead;
+}
+
+/** A meta page that cannot be used. */
+export interface BadMeta {
+  readonly page: 0 | 1;
+  readonly byteOffset: number;
+  readonly problem: string;
+}
+
+export type MetaPage = Meta | BadMeta;
+
+const STABLE_ATTEMPTS = 16;
+
+export function isSound(meta: MetaPage): meta is Meta {
+  return !('problem' in meta);
+}
+
+/** Both meta pages, read until two readings agree: a writer may be replacing one of them meanwhile. */
+export function readMetas(source: ByteSource): readonly [MetaPage, MetaPage] {
+  let before = rawMetas(source);
+  for (let attempt = 0; attempt < STABLE_ATTEMPTS; attempt++) {
+    const after = rawMetas(source);
+    if (before.every(({ bytes }, i) => bytes.equals(after[i]?.bytes ?? Buffer.alloc(0)))) break;
+    before = after;
+  }
+  return [decodeMeta(source, before[0], 0), decodeMeta(source, before[1], 1)];
+}
+
+interface RawMeta {
+  readonly byteOffset: number;
+  readonly bytes: Buffer;
+}
+
+function rawMetas(source: ByteSource): readonly [RawMeta, RawMeta] {
+  const first = rawMeta(source, 0);
+  const said =
+    first.bytes.length === META_BYTES && first.bytes.readUInt32LE(24) === MAGIC ? first.bytes.readUInt32LE(48) : 0;
+  if (isPageSize(said)) return [first, rawMeta(source, said)];
+  return [first, searchSecond(source)];
+}
+
+/** If page 0 is destroyed, tries each page size until it finds a second meta page that states that size. */
+function searchSecond(source: ByteSource): RawMeta {
+  for (let size = MIN_PAGE_BYTES; size <= MAX_PAGE_BYTES; size *= 2) {
+    const raw = rawMeta(source, size);
+    if (raw.bytes.length === META_BYTES && raw.bytes.readUInt32LE(24) === MAGIC && raw.bytes.readUInt32LE(48) === size)
+      return raw;
+  }
+  return rawMeta(source, 4096);
+}
+
+function rawMeta(source: ByteSource, byteOffset: number): RawMeta {
+  const bytes = Buffer.alloc(META_BYTES);
+  return { byteOffset, bytes: bytes.subarray(0, source.readInto(bytes, byteOffset)) };
+}
+
+function isPageSize(bytes: number): boolean {
+  return bytes >= MIN_PAGE_BYTES && bytes <= MAX_PAGE_BYTES && (bytes & (bytes - 1)) === 0;
+}
+
+function decodeMeta(source: ByteSource, { byteOffset, bytes }: RawMeta, page: 0 | 1): MetaPage {
+  const bad = (problem: string): BadMeta => ({ page, byteOffset, problem: `meta page ${page} ${problem}` });
+  if (bytes.length < META_BYTES) return bad(`is cut: the file ends at byte ${source.size}`);
+  if ((bytes.readUInt16LE(18) & PAGE.meta) === 0) return bad('is not marked as one');
+  if (bytes.readUInt32LE(24) !== MAGIC) return bad('lacks the magic number');
+  const version = bytes.readUInt32LE(28) & 0xffff;
+  if (version !== DATA_VERSION) return bad(`says data version ${version}, this tool reads ${DATA_VERSION}`);
+  if (u64(bytes, 0) !== page) return bad(`says it is page ${u64(bytes, 0)}`);
+  const meta: Meta = {
+    page,
+    byteOffset,
+    transaction: u64(bytes, 152),
+    pageBytes: bytes.readUInt32LE(48),
+    lastPage: u64(bytes, 144),
+    free: decodeTreeHead(bytes, 48),
+    main: decodeTreeHead(bytes, 96),
+  };
+  return metaProblem(meta, u64(bytes, 40)) === null ? meta : bad(metaProblem(meta, u64(bytes, 40)) ?? '');
+}
+
+function metaProblem(meta: Meta, mapBytes: number): string | null {
+  if (!isPageSize(meta.pageBytes)) return `says a page size of ${meta.pageBytes} bytes`;
+  if (!Number.isFinite(meta.transaction)) return 'has an impossible transaction number';
+  // Both say 0 in a file that was never written to.
+  if (meta.transaction !== 0 && meta.transaction % 2 !== meta.page)
+    return `says transaction ${meta.transaction}, which belongs on the other one`;
+  if (!Number.isFinite(meta.lastPage) || meta.lastPage < 1) return 'has an impossible last page';
+  if ((meta.lastPage + 1) * meta.pageBytes > mapBytes)
+    return `says last page ${meta.lastPage}, beyond its map of ${mapBytes} bytes`;
+  if (meta.main.flags !== 0) return `says its main tree has flags ${meta.main.flags}`;
+  for (const tree of [meta.free, meta.main]) {
+    if (tree.root !== null && (tree.root < 2 || tree.root > meta.lastPage))
+      return `names root page ${tree.root}, of pages up to ${meta.lastPage}`;
+  }
+  return null;
+}
 
 /** A branch or leaf page with a valid header. Its nodes are checked one by one. */
 export interface TreePage {

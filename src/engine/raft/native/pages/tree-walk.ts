@@ -1,7 +1,18 @@
-import type { ByteSource } from './byte-source.ts';
-import { decodeTreeHead, MAX_DEPTH, NODE, type TreeHead } from './layout.ts';
-import type { Meta } from './meta.ts';
-import { branchNode, isDamage, leafNode, readBigValue, readPage, type LeafNode, type TreePage } from './page.ts';
+import {
+  type ByteSource,
+  decodeTreeHead,
+  MAX_DEPTH,
+  NODE,
+  type TreeHead,
+  type Meta,
+  branchNode,
+  isDamage,
+  leafNode,
+  readBigValue,
+  readPage,
+  type LeafNode,
+  type TreePage,
+} from './page.ts';
 
 /** A key and its value, as stored. Both are views of a buffer that is not reused. */
 export interface Pair {

@@ -9,8 +9,8 @@ import {
   type NativeBootstrap,
   planNativeBootstrap,
   recoveredId,
+  initialise,
 } from '../../../../../src/engine/raft/storage/bootstrap.ts';
-import { initialise } from '../../../../../src/engine/raft/storage/initialise.ts';
 import { LogStorage } from '../../../../../src/engine/raft/storage/log-storage.ts';
 import { lmdbBed, memoryBed } from '../../../raft/storage/beds.ts';
 import { identityOf, threeMembers } from '../../../../helpers/native-writer.ts';

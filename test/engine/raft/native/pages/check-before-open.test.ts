@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { LmdbKvStore } from '../../../../../src/engine/raft/adapters/lmdb-kv-store.ts';
-import { checkBeforeOpen } from '../../../../../src/engine/raft/native/pages/check-before-open.ts';
+import { checkBeforeOpen } from '../../../../../src/engine/raft/native/pages/data-file.ts';
 import { openLmdb } from '../../../../../src/engine/raft/native/pages/lmdb-file.ts';
 import { writeSample } from '../../../../helpers/lmdb-sample.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';

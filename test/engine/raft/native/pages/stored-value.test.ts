@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { META_DATABASE, META_KEY } from '../../../../../src/engine/raft/native/layout.ts';
 import { decodeIdentity } from '../../../../../src/engine/raft/native/named-records.ts';
-import { storedValue } from '../../../../../src/engine/raft/native/pages/stored-value.ts';
+import { storedValue } from '../../../../../src/engine/raft/native/pages/data-file.ts';
 import { ROOT } from '../../../../helpers/cli.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 

@@ -1,7 +1,6 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import type { ByteSource } from './byte-source.ts';
-import { descriptorSource } from './descriptor-source.ts';
+import type { ByteSource } from './page.ts';
 import { openLmdb } from './lmdb-file.ts';
 
 export const DATA_FILE = 'data.mdb';
@@ -51,4 +50,43 @@ function checkSource(source: ByteSource, bad: (problem: string, byteOffset: numb
   if (badMeta !== undefined) return bad(badMeta.problem, badMeta.byteOffset);
   const damage = view?.firstDamage() ?? null;
   return damage === null ? { ok: true } : bad(damage.problem, damage.byteOffset);
+}
+
+/**
+ * Reads one value from the newest transaction of an LMDB environment, or null if it is missing or unreadable. It takes
+ * no lock and creates no file, so another process may have the environment open.
+ */
+export function storedValue(directory: string, database: string, key: Uint8Array): Uint8Array | null {
+  const file = path.join(directory, DATA_FILE);
+  let fd: number;
+  try {
+    fd = fs.openSync(file, fs.constants.O_RDONLY | fs.constants.O_NONBLOCK);
+  } catch {
+    return null;
+  }
+  try {
+    const stat = fs.fstatSync(fd);
+    if (!stat.isFile() || stat.size === 0) return null;
+    const found = openLmdb(descriptorSource(fd, file, stat.size)).views[0]?.get(database, Buffer.from(key));
+    return found !== undefined && 'value' in found ? Uint8Array.from(found.value) : null;
+  } finally {
+    fs.closeSync(fd);
+  }
+}
+
+/** Reads from an open file, which the caller closes. */
+function descriptorSource(fd: number, name: string, size: number): ByteSource {
+  return {
+    name,
+    size,
+    readInto(into, offset) {
+      let done = 0;
+      while (done < into.length) {
+        const read = fs.readSync(fd, into, done, into.length - done, offset + done);
+        if (read === 0) break;
+        done += read;
+      }
+      return done;
+    },
+  };
 }
