@@ -11,7 +11,7 @@ export interface CompletionData {
 
 export default class Autocomplete extends BaseCommand<CompletionData> {
   static override summary = 'Print a completion script for your shell';
-  static override description = `The script completes commands, flags, flag values, and the names of drills and plans.
+  static override description = `The script completes commands, flags, flag values, drill names and recovery plan ids.
 It does not run this tool, so completion is fast.`;
   static override examples = [
     'source <(<%= config.bin %> autocomplete bash)',

@@ -35,7 +35,7 @@ const store: Store = {
     honorsFenceFile: false,
     reportsProgram: false,
     findDataRoot: (place) => Promise.resolve(place),
-    findScope: () => Promise.resolve(null),
+    findMemberFiles: () => Promise.resolve(null),
     checkFence: () => Promise.resolve(),
     restoreRecipe: () => Promise.resolve(null),
   },

@@ -27,15 +27,15 @@ export const liveFlags = {
       '$ETCDCTL_ENDPOINTS, $CONSUL_HTTP_ADDR, $NOMAD_ADDR, $VAULT_ADDR)',
   ),
   profile: text('<name>', 'Name of a cluster in your configuration file (default: $RAFT_INSPECTOR_PROFILE)'),
-  lab: text('<dir>', 'Directory of a practice cluster, instead of endpoints and certificates'),
+  lab: text('<dir>', 'Connect to the practice cluster in this directory; needs no endpoints or certificates'),
   'cluster-kind': Flags.string({
     helpGroup: 'CLUSTER',
     options: CLUSTER_KINDS,
     summary: 'Type of the cluster (default: detected)',
   }),
-  region: text('<name>', 'Region of a Nomad cluster (default: $NOMAD_REGION, else that of the endpoint)'),
+  region: text('<name>', 'Region of a Nomad cluster (default: $NOMAD_REGION, else the region of the endpoint)'),
   ...certificates,
-  'token-file': text('<file>', 'File with the token (default: RAFT_INSPECTOR_TOKEN, or that of Consul, Nomad, Vault)'),
+  'token-file': text('<file>', 'Token file (default: RAFT_INSPECTOR_TOKEN, or the token variable of the product)'),
 };
 
 export type LiveFlagValues = Values<typeof liveFlags>;

@@ -85,11 +85,11 @@ export const globalFlags = {
     summary: 'Output format (default table)',
   }),
   'no-color': toggle('No colours (NO_COLOR and TERM=dumb do the same)'),
-  quiet: toggle('No progress and no next steps on stderr', { exclusive: ['verbose'] }),
+  quiet: toggle('Do not print progress or suggested next steps to stderr', { exclusive: ['verbose'] }),
   verbose: toggle('Show long lists in full, and a stack trace when the tool itself fails'),
   yes: toggle('Skip the question before the last restart of an upgrade', { hidden: true }),
   override: texts('<rule-id>', 'Override the refusal with this rule id, if the command allows it; may be repeated'),
-  'no-wait': toggle('Return before the effect was observed', { hidden: true }),
+  'no-wait': toggle('Do not wait for the change to take effect', { hidden: true }),
   timeout: durationFlag({ helpGroup, summary: 'Give up after this long (exit 6): 250ms, 5s, 2m' }),
   redact: Flags.option({ options: ['none', 'values', 'all'] as const, default: 'values' as Redaction })({
     helpGroup,

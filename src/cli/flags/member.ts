@@ -14,7 +14,7 @@ export const addressArg = Args.string({
 export const newMemberFlags = {
   data: textFlag(
     '<dir>',
-    'Data directory of the new member, if on this machine; it must be empty or not exist (not-empty)',
+    'Data directory of the new member, if on this machine; refused with not-empty if it contains files',
   ),
   name: textFlag('<name>', 'Name of the new member (default: its id)'),
 };

@@ -13,7 +13,7 @@ const ROOT_HELP = `Read, rescue, operate and drill Raft clusters.
   Backups            snapshot save         snapshot verify    snapshot restore
   Before an upgrade  upgrade plan          upgrade run        upgrade status
   Every quarter      drill run             drill report       drill history
-  Practise           lab up                kv put             lab partition
+  Practice cluster   lab up                kv put             lab partition
   Your shell         autocomplete          version
 
 Inspecting never changes anything. Changes to data, members and leaders are

@@ -33,12 +33,12 @@ import { loadReaders, type Readers } from '../../engine/products/index.ts';
 
 /** `--case`, of every command that belongs to a recovery. */
 export const caseFlags = {
-  case: textFlag('<dir>', 'Case directory (default: ./case-<first 8 characters of the cluster id>)'),
+  case: textFlag('<dir>', 'Case directory, for plans and results (default: ./case-<first 8 characters of cluster id>)'),
 };
 
 /** The optional plan of `recover show`, `apply` and the like. */
 export const planArg = Args.string({
-  description: "Plan file, or the start of a plan's id (default: the only plan of the case)",
+  description: "Plan file, or the start of a plan's id (default: the only plan in the case directory)",
 });
 
 /** `--backup-dir`, of every command that applies a plan. */

@@ -35,14 +35,14 @@ export const factFlags = {
   acked: texts('<term:index>', 'Term and index of a write that a client saw acknowledged; may be repeated'),
   restored: texts(
     '<label>',
-    'Mark this data as an old or restored copy: it can be the source, but proves nothing about loss',
+    'Treat the data of this member as an old or restored copy: it can be the source, but proves nothing about loss',
   ),
   attest: texts(
     'no-membership-change',
-    'Confirm that no membership change was started after the newest one in the data',
+    'Declare that the data contains the latest membership change, and that no later one was started',
     ['no-membership-change'],
   ),
-  voters: count(1, 'Number of voters, if no configuration can be read'),
+  voters: count(1, 'Number of voters, if the membership cannot be read from the data'),
   dead: text('<a,b>', 'Members that will not come back'),
   id: texts('<label>=<server id>', 'The server that this data belongs to, if the data does not say'),
 };

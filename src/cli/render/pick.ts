@@ -19,7 +19,7 @@ interface Part {
   to?: number | null;
   /** `=` known, `~` in doubt, `-` never committed, `x` lost, `?` unknown. */
   fill: '=' | '~' | '-' | 'x' | '?';
-  /** Its label, optionally followed by a shorter one for narrow screens. */
+  /** The label, optionally followed by a shorter one for narrow screens. */
   texts: readonly string[];
   /** Fill characters on each side of the text when there is room. */
   half: number;

@@ -4,7 +4,8 @@ import { durationFlag } from '../../cli/flags/common.ts';
 export default class BenchElection extends BenchCommand {
   static override summary = 'Measure how long writes pause when the leader is killed';
   static override description = `Kills the leader with SIGKILL, waits for the next acknowledged write, and restarts the
-member. With --against etcd, etcd uses the same election timeouts as the embedded engine, 150 to 300 ms.`;
+member. With --against etcd, etcd uses the same election timeouts (150 to 300 ms) as the embedded engine, this tool's
+own Raft implementation.`;
   static override examples = ['<%= config.bin %> <%= command.id %> --members 5 --runs 100'];
   static override flags = {
     members: membersFlag(['3', '5', '7'], '3'),

@@ -2,7 +2,7 @@ import { BenchCommand, benchFlags, membersFlag, runsFlag } from '../../cli/pract
 import { durationFlag, sizeFlag } from '../../cli/flags/common.ts';
 
 export default class BenchSnapshot extends BenchCommand {
-  static override summary = 'Measure how long it takes to save the state and trim the log';
+  static override summary = 'Measure how long a snapshot and log compaction take';
   static override description = `Fills the state with 16 KiB values. Each member needs five times --size of free disk
 space.`;
   static override examples = ['<%= config.bin %> <%= command.id %> --size 1GB --scratch /var/lib'];

@@ -25,7 +25,7 @@ directory. It always removes the file and changes nothing else. Use --no-write t
     '<%= config.bin %> <%= command.id %> --from /etc/kubernetes/manifests/etcd.yaml',
   ];
   static override args = {
-    directory: Args.string({ description: 'Data directory of the member (default: that of the server on this host)' }),
+    directory: Args.string({ description: 'Data directory (default: the one that the server on this host uses)' }),
   };
   static override flags = {
     from: textFlag(

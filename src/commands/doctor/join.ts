@@ -15,7 +15,7 @@ const { text } = flagsIn('NEW MEMBER');
 export default class DoctorJoin extends BaseCommand<JoinReport> {
   static override summary = 'Check whether a new member can join, before you start it';
   static override description = `Checks that the other members can reach the address, that the cluster has a healthy
-majority and room for another member, and that the name and address are not in use. It then prints the member add
+majority and can accept another member, and that the name and address are not in use. It then prints the member add
 command to run.
 
 If you run it on the new member's host, it also checks the port, data directory, version and clock there.
@@ -29,7 +29,7 @@ cannot join, and 11 if an endpoint or the data directory could not be read.`;
   static override args = {
     address: Args.string({
       required: true,
-      description: 'Address at which the other members will reach it: host:port, or a peer URL for etcd',
+      description: 'Peer address of the new member: host:port, or a peer URL for etcd',
     }),
   };
   static override flags = {

@@ -40,7 +40,7 @@ file that explains every field, or writes it to the file given with -o.`;
       aliases: ['engine'],
       options: ENGINES,
       default: PRACTICE_ENGINE,
-      summary: 'Servers to run the drill on; the limits in the file are set for them',
+      summary: 'Product to run the drill on; also determines the limits in the file',
     })(),
   };
 

@@ -22,7 +22,7 @@ HTML report is a single printable file without scripts, and includes the trend o
   static override args = {
     record: Args.string({
       required: true,
-      description: 'Record of a drill, or the directory that drill run --output wrote',
+      description: 'Result file of a drill run, or the directory that drill run --output wrote',
     }),
   };
   static override flags = {

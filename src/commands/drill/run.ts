@@ -24,13 +24,13 @@ By default the members run the embedded engine. With engine: etcd or engine: con
 servers, started from ETCD_BINARY, CONSUL_BINARY or PATH.
 
 With --endpoint, --hook-stop and --hook-start, the drill runs on your own staging cluster. It shows what it will do,
-asks for the cluster id, and then stops and starts members with your commands. It writes only to its own keys, and
-writes nothing to Nomad and Vault.
+asks for the cluster id, and then stops and starts members with your commands. It writes only to its own keys, and on
+Nomad or Vault it writes nothing at all.
 
 No other cluster is touched. Ctrl-C stops the processes that the drill started and restarts your members.
 
-Exits 0 if the drill passed, 3 if a check failed, 8 if one of your members is still down, 10 if an objective was missed,
-and 11 if the drill could not run.`;
+Exits 0 if the drill passed, 3 if a check failed, 8 if one of your members is still down, 10 if an objective such as the
+RTO was missed, and 11 if the drill could not run.`;
   static override examples = [
     '<%= config.bin %> drill run quorum-loss-3 --output results',
     '<%= config.bin %> drill run drills/quorum-loss.yaml --output results --history drills/history',

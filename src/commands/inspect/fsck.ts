@@ -30,7 +30,7 @@ warning when you use --fail-on warn.`;
     'fail-on': Flags.option({ options: ['warn', 'error'] as const, default: 'error' as const })({
       summary: 'Lowest severity that causes exit 3',
     }),
-    decode: textFlag('<name or command>', 'Decoder for entries (default: chosen by the store)'),
+    decode: textFlag('<name or command>', 'Decoder for entries (default: chosen from the data format)'),
   };
 
   protected async execute(): Promise<Answer<FsckReport>> {

@@ -33,11 +33,11 @@ store, unless you add --decode. Memory use does not grow with the size of the lo
     tail: countFlag(1, 'Show only the last n entries'),
     decode: textFlag(
       '<name or command>',
-      'Decoder: etcd, consul, sider, or a program that reads an entry and prints a line of JSON',
+      'Decoder: etcd, consul, sider (a service registry), or a program that reads an entry and prints a line of JSON',
     ),
     from: textFlag(
       '<index|file>',
-      'Read the data directory from a static pod manifest, systemd unit or server configuration; a number means --from-index',
+      'Take the path of the data directory from a static pod manifest, systemd unit or server configuration; --from <number> is short for --from-index',
     ),
   };
 

@@ -9,7 +9,7 @@ import { describeMembership, type MembershipView } from '../../engine/workflows/
 import { command } from '../../engine/model/command.ts';
 
 export default class InspectMembership extends BaseCommand<MembershipView> {
-  static override summary = 'Show the membership stored in log, snapshot and state';
+  static override summary = 'Show the membership in log, snapshot and state machine';
   static override description = `If the log, the snapshot and the state machine disagree, each version is shown and the
 difference is reported as a finding.`;
   static override examples = ['<%= config.bin %> inspect membership n1 --history'];

@@ -9,7 +9,7 @@ import { type Timeline, type TimelineSource, buildTimeline } from '../../engine/
 import { command } from '../../engine/model/command.ts';
 
 export default class InspectTimeline extends BaseCommand<Timeline> {
-  static override summary = 'Show logs side by side: terms, snapshots, splits';
+  static override summary = 'Show logs side by side: terms, snapshots, divergence';
   static override description = `Draws one row per member over the same range of indexes, so that you can see where the
 logs diverge. Membership changes and damage are marked too.`;
   static override examples = ['<%= config.bin %> inspect timeline n1 n2 n3'];

@@ -7,15 +7,15 @@ import { command } from '../../engine/model/command.ts';
 interface KvPutReport {
   key: string;
   revision: number;
-  /** Whether the key was there before; null for a user who may write and not read. */
+  /** Whether the key was there before; null for a user with write but not read permission. */
   existed: boolean | null;
   bytes: number;
 }
 
 export default class KvPut extends BaseCommand<KvPutReport> {
   static override summary = 'Write a key';
-  static override description = `Writes immediately, without --execute, and returns when a majority has the write on
-disk. The revision is the index of its log entry.
+  static override description = `Writes immediately (no --execute is needed) and returns when a majority has the write
+on disk. The revision is the index of its log entry.
 
 Exit 6 with the error code OUTCOME_UNKNOWN means that the write was sent but no answer came. Read the key to see whether
 the write took effect.`;

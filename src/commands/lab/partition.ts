@@ -33,7 +33,7 @@ them all. Clients connect to members directly and are not affected.`;
     }),
     groups: textFlag('<a,b/c>', 'Let members reach only the others in their group'),
     bridge: textFlag('<id>', 'Split the other members in two (or into --groups); only this member reaches both sides'),
-    'one-way': textsFlag('<a:b>', 'Block messages from a to b'),
+    'one-way': textsFlag('<a:b>', 'Block messages from member a to member b'),
     mode: Flags.option({ options: ['cut', 'stall'] as const })({ summary: 'How links break (default cut)' }),
     delay: durationFlag({ summary: 'Delay to add in each direction' }),
     jitter: durationFlag({ summary: 'Random extra delay, up to this much' }),

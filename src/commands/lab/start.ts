@@ -15,16 +15,17 @@ export interface LabStartReport extends LabStatus {
 
 export default class LabStart extends BaseCommand<LabStartReport> {
   static override summary = 'Start a stopped member, or add a new one';
-  static override description = `For a new id, it creates certificates, a configuration and links, and the member then
-waits for member add.
+  static override description = `For a new id, it creates certificates, a configuration and network proxies to the other
+members. The member then waits for member add.
 
-A member that recover apply produced, in place or inside the lab directory, gets its new id and runs alone. If you then
-start the old members, you can see that they are refused.`;
+After recover apply (in place, or into the lab directory), the recovered member starts under its new id as a one-member
+cluster. If you then start the old members, you can see that they are refused.`;
   static override examples = ['<%= config.bin %> lab start n2', '<%= config.bin %> lab start n4 --dir ./lab'];
   static override args = {
     id: Args.string({
       required: true,
-      description: 'Member to start; an unknown id means a recovered member in the lab, or else a new one',
+      description:
+        'Member to start; an unknown id starts the recovered member with that id if there is one, and otherwise creates a member',
     }),
   };
   static override flags = { dir: labDirFlag };

@@ -32,10 +32,10 @@ export default class LeaderStepdown extends ChangeCommand<StepdownData> {
 up-to-date voter becomes leader.
 
 It also measures how long the cluster was unavailable: it reads every 5 ms during the change and reports the longest
-gap. Writes are delayed for as long as reads.
+gap. Writes are unavailable for the same time.
 
-Refusals (exit 4): target-lagging if the target is more than --max-lag behind (--override lifts this), transfer-target,
-no-leader.`;
+Refusals (exit 4): target-lagging if the new leader is more than --max-lag behind (you can override this),
+transfer-target if it is down or not a voter, and no-leader.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> --lab ./lab',
     '<%= config.bin %> <%= command.id %> --to n2 --execute --lab ./lab --json',
@@ -46,7 +46,7 @@ no-leader.`;
       min: 0,
       default: MAX_LAG_ENTRIES,
       helpValue: '<entries>',
-      summary: 'Refuse a target that is further behind than this',
+      summary: 'Refuse a new leader that is more than this many entries behind',
     }),
     ...changeFlags,
     ...liveFlags,

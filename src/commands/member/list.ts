@@ -25,9 +25,9 @@ const WATCH_MS = 2000;
 const SHORTEST_WATCH_MS = 200;
 
 export default class MemberList extends StreamCommand<List | null> {
-  static override summary = 'Show members, leader, lag, and how many can fail';
-  static override description = `A member counts as down if the leader has not heard from it for 1.5 s. Without a
-leader, it is down if it does not answer. You get a warning if the cluster cannot lose another member.
+  static override summary = 'Show members, leader, lag and failure tolerance';
+  static override description = `A member counts as down if the leader has not heard from it for 1.5 s. If there is no
+leader, a member counts as down when it does not answer. You get a warning if the cluster cannot lose another member.
 
 --watch refreshes every 2 s, or at the interval that you give, as in --watch=500ms. End it with q, Ctrl-C or --timeout.
 When the output is a pipe, each refresh prints one line of JSON.

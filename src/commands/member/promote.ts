@@ -10,8 +10,8 @@ export default class MemberPromote extends MembershipCommand {
 entries behind, the command waits up to --timeout for it to catch up. If it is far behind, the change is refused (exit
 4, learner-lagging).
 
-If the cluster could not lose another member afterwards, you must confirm with the cluster id. Exits 0 if the member is
-already a voter.`;
+If one more failure would then cost the cluster its majority, you must confirm with the cluster id. Exits 0 if the
+member is already a voter.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> n4 --lab ./lab',
     '<%= config.bin %> <%= command.id %> n4 --execute --lab ./lab --json',

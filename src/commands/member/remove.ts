@@ -23,7 +23,7 @@ If the cluster could not lose another member afterwards, you must confirm with t
 already removed.
 
 Refusals (exit 4): margin-lost if the remaining healthy voters would not be a majority, last-voter, unknown-member,
-change-pending, and member-up with --if-down.`;
+change-pending, and member-up (only if --if-down is given).`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> n2 --lab ./lab',
     '<%= config.bin %> <%= command.id %> n2 --execute --confirm 55c00990 --endpoint 10.0.0.11:7001',

@@ -48,8 +48,8 @@ Optional:
 In Kubernetes, initialMembers can be {dns: {service: shop.default.svc, name: shop, port: 7000, replicas: 3}}. timing
 also takes {heartbeatMs, electionMinMs, electionMaxMs}.
 
-A recovery increases the cluster's generation. A member that joins afterwards must give that generation instead of
-initialMembers, in its configuration or with --generation.`;
+A recovery increases the cluster's generation. A member that joins afterwards must omit initialMembers, and set the
+generation in its configuration or with --generation.`;
   static override examples = ['<%= config.bin %> <%= command.id %> --config n1.yaml'];
   static override flags = {
     config: Flags.string({ required: true, helpValue: '<file>', summary: 'Configuration of the member (YAML)' }),

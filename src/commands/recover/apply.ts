@@ -32,7 +32,7 @@ confirm with the cluster id.
 
 Nothing is changed until every check has passed, and the result is read back before it replaces the data. The command
 first contacts the other voters at the addresses stored in the data. It refuses to change data in place if a majority of
-them is running, or answers but cannot be identified.
+them is still running. An address that answers but cannot be identified counts as running.
 
 A plan for several data directories (recover plan --new-address) is applied to all of them on this host, or to none.
 

@@ -45,8 +45,8 @@ export default class RecoverBootstrap extends CaseCommand<BootstrapReport> {
   static override description = `Use this command when only one data directory is left. Without --execute, it previews
 the plan and shows anything that blocks it. With --execute, you must confirm with the cluster id.
 
-If you have more than one data directory, use recover pick and recover plan instead. A second one can often prove that
-no write is lost.
+If you have more than one data directory, use recover pick and recover plan instead. A second data directory can often
+prove that no write is lost.
 
 After an interruption, run recover apply to continue with the plan that was written. recover undo restores the original
 data.`;

@@ -31,7 +31,7 @@ export default class RecoverCollect extends CaseCommand<CollectReport> {
 accept them in place of data directories.
 
 The file contains no values. It contains the top-level prefixes of keys, and one full key if exactly one entry is in
-doubt. It is not written next to the data unless you ask for that with -o.`;
+doubt (may or may not be committed). It is not written next to the data unless you ask for that with -o.`;
   static override examples = [
     '<%= config.bin %> recover collect /var/lib/etcd',
     '<%= config.bin %> recover collect n1 n2 -o evidence',

@@ -15,7 +15,7 @@ export interface LintReport {
 }
 
 export default class RecoverLint extends PlanCommand<LintReport> {
-  static override summary = 'Check that a plan file is complete and unedited';
+  static override summary = 'Check that a plan file is complete and unmodified';
   static override description = `Checks only the plan; recover apply checks whether the data still matches it. Exits 3
 if the plan has a problem, and 4 if it was edited or written by a newer version.`;
   static override examples = ['<%= config.bin %> recover lint', '<%= config.bin %> recover lint plan.json --json'];

@@ -44,7 +44,7 @@ Exits 0 if a source was found, 9 if there is none, and 10 if the loss is worse t
     'max-loss': Flags.string({
       options: ['none', 'possible', 'unknown'],
       helpValue: '<verdict>',
-      summary: 'Exit 10 when the expected loss is worse than this',
+      summary: 'Exit 10 if the data-loss verdict is worse than this (best to worst: none, possible, unknown, certain)',
     }),
     ...placeFlags,
     ...factFlags,

@@ -34,13 +34,13 @@ export default class RecoverPlan extends CaseCommand<RecoveryPlan> {
   static override description = `Picks the source in the same way as recover pick, and works out every change to its
 files. Do not edit the plan, because recover apply rejects a modified file. Create a new plan instead.
 
-Entries in doubt are kept unless you add --in-doubt drop. Entries that are known to be committed are never dropped.
+Entries that may or may not have been committed ("in doubt") are kept unless you add --in-doubt drop. Entries that are
+known to be committed are never dropped.
 
-For Kubernetes data, the revision is bumped unless it is proven that no write is lost. Use --bump-revision 0 to turn
-that off.
+For Kubernetes data, the revision is raised if any write may have been lost. Use --bump-revision 0 to turn that off.
 
-A refusal (exit 4) names its rule. You can lift certain-loss, other-source and quorum-present, each with its own
---override.`;
+A refusal (exit 4) names its rule. You can override certain-loss (committed writes will be lost), other-source (the
+source is not the best member) and quorum-present (a majority is intact), each with its own --override.`;
   static override examples = [
     '<%= config.bin %> recover plan n1',
     '<%= config.bin %> recover plan n1 n2.tgz case-8c6d8b45/evidence/n3.json --dead n4,n5',

@@ -22,8 +22,8 @@ export default class RecoverRehearse extends CaseCommand<RehearsalReport> {
   static override description = `The source is only read. The copy is made in a temporary directory, and its server
 listens only on loopback. Both are removed afterwards.
 
-For the embedded engine, this tool is the server. For etcd, you need an etcd binary of the same minor version as the
-data, from --binary, ETCD_BINARY or PATH.
+For the embedded engine, no separate server binary is needed. For etcd, you need an etcd binary of the same minor
+version as the data, from --binary, ETCD_BINARY or PATH.
 
 The result is stored in the case directory, where recover apply and recover verify use it.
 

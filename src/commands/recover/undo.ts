@@ -33,9 +33,10 @@ interface UndoList {
 type Asked = { plan: RecoveryPlan; given: ToolCommand<'recover undo'>; caseDir: string | null; disks: DisksOfPlan };
 
 export default class RecoverUndo extends CaseCommand<UndoReport | UndoList> {
-  static override summary = 'Restore the data as it was before apply';
+  static override summary = 'Restore the data as it was before recover apply';
   static override description = `Without a plan, lists the plans that can be undone. The backup is verified, restored in
-the work directory, and then renamed into place. File names, contents, modes, owners and times are all restored.
+the work directory (usually next to the data, ending in .ri), and then renamed into place. File names, contents, modes,
+owners and times are all restored.
 
 If a server may have accepted writes since the plan was applied, the command refuses (exit 7), because those writes
 would be lost. With --override ${MOVED_ON}, it restores the original anyway and keeps the current data in the work

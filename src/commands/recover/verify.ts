@@ -6,7 +6,7 @@ import { verifyAnswer } from '../../cli/recover/verify-answer.ts';
 import type { VerifyReport } from '../../engine/model/verify-report.ts';
 
 export default class RecoverVerify extends CaseCommand<VerifyReport> {
-  static override summary = 'Check the running cluster against the plan';
+  static override summary = 'Check that the recovered cluster matches the plan';
   static override description = `Waits up to 30s for a leader. --timeout changes that and also limits the whole run. It
 compares the state with the plan or the rehearsal, then writes a key under raft-inspector/verify/, reads it back and
 deletes it.

@@ -52,7 +52,7 @@ recorded in the journal.`;
     step: Flags.boolean({ summary: 'Run one step, then stop' }),
     answer: textsFlag('<step>=<text>', 'Answer the question of a step; may be repeated'),
     skip: textsFlag('<step>', 'Skip a step that you did by hand; may be repeated'),
-    repeat: textsFlag('<step>', 'Run a step again that was interrupted; may be repeated'),
+    repeat: textsFlag('<step>', 'Rerun an interrupted step; may be repeated'),
   };
 
   protected async execute(): Promise<Answer<RunbookRunReport>> {

@@ -30,7 +30,7 @@ export default class SnapshotSave extends BaseCommand<SnapshotSaveReport> {
   static override description = `Writes a new file and never overwrites one. The file gets its final name only after it
 has been fully verified, so a file with that name is always complete.
 
-For etcd, the time is recorded in bytes of the snapshot that etcd does not use, so that its age is still known after it
+For etcd, the creation time is stored in an unused part of the snapshot file, so that its age is still known after it
 is copied.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> -o backup.snap --lab ./lab',

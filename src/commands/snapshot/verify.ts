@@ -37,7 +37,7 @@ encryption key is missing, or if you gave --max-age and its age is not known.`;
   static override args = { snapshot: snapshotArg };
   static override flags = {
     'max-age': durationFlag({ summary: 'Exit 10 when the newest good snapshot is older than this' }),
-    against: textFlag('<place>', 'Also check that it has the same cluster and history as this member'),
+    against: textFlag('<place>', 'Also check that the snapshot has the same cluster id and log history as this member'),
     'trial-restore': Flags.boolean({ summary: 'Also decode the whole content, as a restore would' }),
     ...encryptionFlags,
   };

@@ -24,8 +24,8 @@ export default class UpgradeEnable extends ChangeCommand<UpgradeEnableReport> {
   static override description = `This is the last step of an upgrade. etcd, Consul, Nomad and Vault enable new features
 automatically, so for them the command only checks that they have done so.
 
-The embedded engine waits for this command. Without --execute, it only previews the change. You must confirm with the
-cluster id, because no member can go back to the old version afterwards.
+The embedded engine enables new features only when you run this command. Without --execute, it only previews the change.
+You must confirm with the cluster id, because no member can go back to the old version afterwards.
 
 Refusals (exit 4): member-down; version-mixed if a member runs another version or still behaves like the old one;
 old-member if a member does not support the new features.`;

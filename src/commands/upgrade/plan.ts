@@ -33,7 +33,7 @@ const TIMEOUT_MS = 10_000;
 export default class UpgradePlan extends BaseCommand<UpgradePlanReport> {
   static override summary = 'Plan a rolling upgrade, or a rolling restart';
   static override description = `Checks the cluster and writes a plan file. The plan lists the order of the members (the
-leader last), the checks that were made, and up to which point you can go back to the old version. Nothing in the
+leader last), the checks that were made, and the last point at which you can go back to the old version. Nothing in the
 cluster is changed.
 
 --hook-restart is your command for upgrading and restarting one member. It runs through sh -c once for each member, with
@@ -41,11 +41,11 @@ RAFT_INSPECTOR_MEMBER, RAFT_INSPECTOR_MEMBER_ID, RAFT_INSPECTOR_FROM_VERSION and
 it, upgrade run tells you which member to restart and waits for it.
 
 --snapshot is a snapshot that you have just taken with snapshot save. It is fully verified and must belong to this
-cluster. The plan records its size and hash. You need it to go back once reinstalling the old version no longer works.
+cluster. The plan records its size and hash. You need the snapshot to roll back after a downgrade has become impossible.
 
 Refusals (exit 4): version-skipped, version-older, auth-on, root-needed, no-leader, member-down, alarm, snapshot-unfit.
-You can lift patch-too-old, bad-release and state-differs with --override. If an endpoint could not be read, the plan is
-written without it and the command exits 11.`;
+docs/refusals.md explains each rule. --override accepts patch-too-old, bad-release and state-differs. If an endpoint
+could not be read, the plan is written without it and the command exits 11.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> --to 3.5.16 --endpoint https://10.0.0.11:2379',
     `<%= config.bin %> <%= command.id %> --to 3.5.16 --endpoint 10.0.0.11:2379 --hook-restart './restart.sh'`,

@@ -19,7 +19,7 @@ export interface StoreRecovery {
    */
   findDataRoot(place: string): Promise<string | null>;
   /** The member's files and directories, if the program keeps other things in `dataDir` too; otherwise null. */
-  findScope(dataDir: string): Promise<string[] | null>;
+  findMemberFiles(dataDir: string): Promise<string[] | null>;
   /**
    * Called before a fence moves data whose member id could not be read.
    * @throws {RefusedError} If the server could still start as the old member afterwards.
@@ -93,5 +93,5 @@ export interface ProductRecovery {
 }
 
 /** Shell commands that present a data directory and a separate WAL directory as one directory. */
-export const MOUNT_BOTH =
+export const BIND_MOUNT_DATA_AND_WAL =
   'mkdir -p both/data both/wal && mount --bind <data directory> both/data && mount --bind <WAL directory> both/wal';

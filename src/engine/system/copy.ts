@@ -13,7 +13,7 @@ const ZEROS = Buffer.alloc(HOLE_BYTES);
 export async function copyFile(from: string, to: string, ops: FileOps = REAL_FILES): Promise<void> {
   const facts = ops.facts(from);
   if (ops.clone(from, to)) {
-    keepFacts(to, facts, ops);
+    setMetadata(to, facts, ops);
     syncPath(ops, to);
     return;
   }
@@ -37,12 +37,12 @@ export async function copyFile(from: string, to: string, ops: FileOps = REAL_FIL
   } finally {
     ops.close(source);
   }
-  keepFacts(to, facts, ops);
+  setMetadata(to, facts, ops);
   syncPath(ops, to);
 }
 
 /** Sets the mode, owner and mtime of a file or directory. */
-export function keepFacts(
+export function setMetadata(
   file: string,
   facts: Pick<FileFacts, 'mode' | 'uid' | 'gid' | 'mtimeNs'> | null,
   ops: FileOps = REAL_FILES,

@@ -17,7 +17,7 @@ export const storeRecovery: StoreRecovery = {
     const found = (await import('./disk/data-dir.ts')).findNativeDir(place);
     return found === null || found.state === null ? null : found.root;
   },
-  findScope: () => Promise.resolve(null),
+  findMemberFiles: () => Promise.resolve(null),
   checkFence: () => Promise.resolve(),
   async restoreRecipe({ format }, request, from) {
     return format === 'native' ? (await import('./recover/restore.ts')).nativeRecipe(request, from) : null;

@@ -26,7 +26,7 @@ export const storeRecovery: StoreRecovery = {
   honorsFenceFile: false,
   reportsProgram: true,
   findDataRoot: async (place) => (await dataDirectory()).findDataRoot(place),
-  findScope: () => Promise.resolve(null),
+  findMemberFiles: () => Promise.resolve(null),
   checkFence: async (dataDir) => (await dataDirectory()).refuseFenceWithoutLog(dataDir),
   async restoreRecipe(snapshot, request, from) {
     if (snapshot.format !== 'etcd-db') return null;

@@ -46,7 +46,7 @@ export const storeRecovery: StoreRecovery = {
   honorsFenceFile: false,
   reportsProgram: true,
   findDataRoot,
-  findScope,
+  findMemberFiles,
   checkFence: () => Promise.resolve(),
   async restoreRecipe(snapshot, request, from) {
     if (snapshot.format !== 'consul-archive' && snapshot.format !== 'file-snapshot') return null;
@@ -65,7 +65,7 @@ async function findDataRoot(place: string): Promise<string | null> {
 }
 
 /** A Nomad agent also keeps its jobs' files in the data directory, and a Consul agent its services. */
-async function findScope(dataDir: string): Promise<string[] | null> {
+async function findMemberFiles(dataDir: string): Promise<string[] | null> {
   const layout = (await import('./disk/layout.ts')).findLayout(dataDir);
   if (layout === null || (layout.program !== 'consul' && layout.program !== 'nomad')) return null;
   const raft = path.posix.dirname(layout.log);

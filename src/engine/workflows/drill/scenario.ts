@@ -30,10 +30,10 @@ export interface ScenarioResult {
 /** One drill: what it breaks, and which conditions must hold. */
 export interface Scenario {
   readonly name: string;
-  /** Its topic in the catalogue. */
+  /** The topic under which the catalogue lists the scenario. */
   readonly topic: string;
   readonly title: string;
-  /** Its duration on an idle machine, as shown in the catalogue. */
+  /** How long the scenario takes on an idle machine, as shown in the catalogue. */
   readonly seconds: number;
   readonly nodes: 3 | 5;
   /** Whether it can run with more members than `nodes`. */

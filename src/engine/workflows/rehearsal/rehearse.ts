@@ -10,7 +10,7 @@ import type { RecoveryPlan } from '../../model/plan.ts';
 import type { Progress } from '../../model/reading.ts';
 import type { RehearsalReport, RehearsedPhase } from '../../model/verify-report.ts';
 import { findProduct } from '../../products/index.ts';
-import { copyFile, keepFacts } from '../../system/copy.ts';
+import { copyFile, setMetadata } from '../../system/copy.ts';
 import type { FileOps } from '../../system/file-ops.ts';
 import { isTimeUp } from '../../system/time-limit.ts';
 import { listTree } from '../../system/tree.ts';
@@ -222,7 +222,7 @@ async function copyTree(from: string, to: string, ops: FileOps, progress: Progre
     progress?.(done, bytes, `copy ${below}`);
   }
   for (const { path: below, facts } of entries)
-    if (facts.kind === 'directory') keepFacts(path.join(to, below), facts, ops);
+    if (facts.kind === 'directory') setMetadata(path.join(to, below), facts, ops);
   return `${files.length} files, ${showSize(bytes)}`;
 }
 

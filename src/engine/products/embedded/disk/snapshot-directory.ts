@@ -23,7 +23,7 @@ export interface MemberSnapshot {
   readonly mtimeMs: number;
   readonly manifest: SnapshotManifest | null;
   readonly named: NamedSnapshot | null;
-  /** Its key was not given. */
+  /** Whether the snapshot is encrypted with a key that was not given. */
   readonly isLocked?: boolean;
   readonly problem: { readonly byteOffset: number; readonly problem: string } | null;
 }

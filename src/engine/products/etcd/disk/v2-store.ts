@@ -13,15 +13,15 @@ export interface V2Store {
 const HEX_ID = /^[0-9a-f]{1,16}$/;
 /** More members than any cluster has. Any further ones are ignored. */
 const MAX_MEMBERS = 10_000;
-/** The path to the cluster's own data. User keys of the v2 API are stored next to `0`. */
+/** The path to the cluster's own data. User keys of the v2 API are stored in siblings of the node named `0`. */
 const CLUSTER = ['Root', 'Children', '0', 'Children'];
 /** `members/<id>/raftAttributes` is the deepest path of interest. Each level is a name, then `Children` or `Value`. */
 const MAX_DEPTH = CLUSTER.length + 6;
 
 /**
- * Extracts the members, removed members and cluster version from the store's JSON. That arrives in chunks and may be
- * larger than memory, because it holds the last thousand events and all keys of the v2 API. Member ids appear only as
- * hex in names, never as numbers.
+ * Extracts the members, removed members and cluster version from the store's JSON. The JSON arrives in chunks and may
+ * be larger than memory, because it holds the last thousand events and all keys of the v2 API. Member ids appear only
+ * as hex in names, never as numbers.
  * @see etcd v3.5.30, server/etcdserver/api/v2store/store.go (Save), membership/storev2.go
  */
 export class V2StoreReader {
@@ -30,7 +30,7 @@ export class V2StoreReader {
   private version: string | null = null;
   private readonly json = new JsonStrings(
     (key, depth) => (depth < CLUSTER.length ? key === CLUSTER[depth] : depth < MAX_DEPTH),
-    (path, value) => this.note(path.slice(CLUSTER.length), value),
+    (path, value) => this.recordValue(path.slice(CLUSTER.length), value),
   );
 
   push(chunk: Buffer): void {
@@ -43,19 +43,19 @@ export class V2StoreReader {
     return { members: [...this.members.values()], removed: [...this.removed], version: this.version };
   }
 
-  private note([place, kind, id, , part, last]: readonly string[], value: string | null): void {
+  private recordValue([place, kind, id, , part, last]: readonly string[], value: string | null): void {
     if (place === 'version' && kind === 'Value') this.version = value || null;
     if (kind !== 'Children' || id === undefined || !HEX_ID.test(id)) return;
     if (place === 'removed_members' && this.removed.size < MAX_MEMBERS) this.removed.add(id);
     if (place !== 'members') return;
-    const member = this.memberOf(id);
+    const member = this.getOrAddMember(id);
     if (member === undefined || last !== 'Value' || value === null) return;
     const { name, clientUrls, peerUrls, isLearner } = memberFacts(tryParseJson(value));
     if (part === 'raftAttributes') Object.assign(member, { peerUrls, isLearner });
     if (part === 'attributes') Object.assign(member, { name, clientUrls });
   }
 
-  private memberOf(id: MemberId): StoreMember | undefined {
+  private getOrAddMember(id: MemberId): StoreMember | undefined {
     const known = this.members.get(id);
     if (known || this.members.size >= MAX_MEMBERS) return known;
     const member = blankMember(id);

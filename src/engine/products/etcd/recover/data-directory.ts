@@ -1,6 +1,6 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { MOUNT_BOTH, type RecoveredEndpoint } from '../../../disk/recovery-description.ts';
+import { BIND_MOUNT_DATA_AND_WAL, type RecoveredEndpoint } from '../../../disk/recovery-description.ts';
 import { InspectorError, RefusedError } from '../../../errors.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
 import { isDirectory } from '../../../system/file-source.ts';
@@ -29,7 +29,8 @@ export function refuseFenceWithoutLog(dataDir: string): void {
   throw new RefusedError(
     'no-data-directory',
     `${dataDir} has no write-ahead log: with a separate --wal-dir, etcd would still start as the old member`,
-    'If the log is lost, move the data away by hand. Otherwise fence one directory that has both parts:\n' + MOUNT_BOTH,
+    'If the log is lost, move the data away by hand. Otherwise fence one directory that has both parts:\n' +
+      BIND_MOUNT_DATA_AND_WAL,
   );
 }
 

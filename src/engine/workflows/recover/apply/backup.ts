@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { CorruptDataError, PartialError } from '../../../errors.ts';
 import { tryParseJson } from '../../../model/is-record.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
-import { copyFile, keepFacts } from '../../../system/copy.ts';
+import { copyFile, setMetadata } from '../../../system/copy.ts';
 import { makeDirectories, readSmallFile, removeTree, replaceDurably, syncPath } from '../../../system/durable.ts';
 import type { FileOps } from '../../../system/file-ops.ts';
 import { hashFile, listTree, type TreeFile } from '../../../system/tree.ts';
@@ -167,7 +167,7 @@ export function restoreMetadata(root: string, entries: readonly BackupEntry[], o
     const was = { ...entry, mtimeNs: BigInt(entry.mtimeNs) };
     const kept = ['mode', 'uid', 'gid', 'mtimeNs'] as const;
     if (now?.kind !== entry.kind || kept.every((key) => now[key] === was[key])) continue;
-    keepFacts(place, was, ops);
+    setMetadata(place, was, ops);
     syncPath(ops, place);
   }
 }

@@ -1,5 +1,5 @@
 import fs from 'node:fs';
-import { MOUNT_BOTH } from '../../../disk/recovery-description.ts';
+import { BIND_MOUNT_DATA_AND_WAL } from '../../../disk/recovery-description.ts';
 import { RefusedError } from '../../../errors.ts';
 import type { MemberReport, StoreName } from '../../../model/member-report.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
@@ -24,7 +24,7 @@ export async function findDataDirectory(
       'no-data-directory',
       `${report.path} is a part of a member's data, not a data directory`,
       'Name the directory the server is started with. If its WAL is elsewhere, name one directory that has both, as ' +
-        `data/ and wal/. Copies work; to recover the originals in place, use bind mounts:\n${MOUNT_BOTH}`,
+        `data/ and wal/. Copies work; to recover the originals in place, use bind mounts:\n${BIND_MOUNT_DATA_AND_WAL}`,
     );
   }
   return fs.realpathSync(root);
@@ -36,7 +36,7 @@ export async function findDataDirectory(
  */
 export async function memberScope(dataDir: string, store: StoreName | null): Promise<string[] | null> {
   for (const { recovery } of store === null ? STORES : [storeNamed(store)]) {
-    const scope = await recovery.findScope(dataDir);
+    const scope = await recovery.findMemberFiles(dataDir);
     if (scope !== null) return scope;
   }
   return null;
