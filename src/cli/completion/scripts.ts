@@ -32,7 +32,7 @@ export function buildVocabulary(
   return commands
     .filter((command) => !command.hidden)
     .map((command): CommandWords => {
-      const [argument = '', { options = undefined } = {}] = Object.entries(command.args)[0] ?? [];
+      const [argument = '', { options } = {}] = Object.entries(command.args)[0] ?? [];
       return {
         name: command.id.replaceAll(':', ' '),
         summary: firstLine(command.summary),
