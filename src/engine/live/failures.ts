@@ -21,6 +21,14 @@ export function unlessUnreachable<T>(call: Promise<T>): Promise<T | null> {
   });
 }
 
+/** Resolves to null if the call fails with an expected error. A bug is passed on. */
+export function unlessFailed<T>(call: Promise<T>): Promise<T | null> {
+  return call.catch((error: unknown) => {
+    if (error instanceof InspectorError) return null;
+    throw error;
+  });
+}
+
 /** The advice for each rule under which a cluster refuses a request. */
 const HINTS: Readonly<Partial<Record<RuleId, string>>> = {
   'change-pending': 'One change at a time: wait until member list shows no pending change, then run it again',

@@ -6,11 +6,8 @@ export type Tone = 'good' | 'bad' | 'caution';
 
 /** Returns the colour of a verdict. A page never uses colour without the word. */
 export function verdictTone(verdict: ReportPage['verdict']): Tone {
-  return verdict === 'PASS' || verdict === 'RECOVERED'
-    ? 'good'
-    : verdict === 'COULD NOT RUN' || verdict === APPLIED
-      ? 'caution'
-      : 'bad';
+  if (verdict === 'PASS' || verdict === 'RECOVERED') return 'good';
+  return verdict === 'COULD NOT RUN' || verdict === APPLIED ? 'caution' : 'bad';
 }
 
 /** Shown in place of a figure that could not be measured. */

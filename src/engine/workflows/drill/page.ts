@@ -51,13 +51,10 @@ function describeFailure({ verdict, problem, steps, objectives, checks }: DrillR
   if (verdict === 'pass') return null;
   const missed = objectives.find((objective) => !objective.ok);
   const check = checks.find(({ ok }) => ok === false);
-  const found =
-    check !== undefined
-      ? `Check failed: ${check.name}${check.detail === '' ? '' : `, ${check.detail}`}.`
-      : missed !== undefined
-        ? `${missedWords(missed)}.`
-        : 'No reason was recorded.';
-  return { text: problem ?? found, step: steps.find((step) => !step.ok)?.n ?? null };
+  const ofCheck = check && `Check failed: ${check.name}${check.detail === '' ? '' : `, ${check.detail}`}.`;
+  const ofObjective = missed && `${missedWords(missed)}.`;
+  const text = problem ?? ofCheck ?? ofObjective ?? 'No reason was recorded.';
+  return { text, step: steps.find((step) => !step.ok)?.n ?? null };
 }
 
 function buildTiles(record: DrillRecord, before: DrillRecord | null): ReportTile[] {

@@ -30,12 +30,9 @@ export function openDrill(word: string, seed: string | undefined): DrillSource {
     const text = readDrill(word);
     const file = parseDrill(text, word, (name) => scenarioNamed(name).load);
     // Paths in a drill file are relative to that file.
-    const backup = file.backup === undefined ? undefined : path.resolve(path.dirname(word), file.backup);
-    return {
-      file: { ...file, ...(backup === undefined ? {} : { backup }), ...(seed === undefined ? {} : { seed }) },
-      text,
-      name: word,
-    };
+    if (file.backup !== undefined) file.backup = path.resolve(path.dirname(word), file.backup);
+    if (seed !== undefined) file.seed = seed;
+    return { file, text, name: word };
   }
   const file = drillSchema.parse({ scenario: word, load: scenarioNamed(word).load, seed });
   return { file, text: drillTemplate(word), name: null };

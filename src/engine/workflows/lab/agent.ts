@@ -325,17 +325,9 @@ function send(message: FromMember): void {
 }
 
 function toSelfReport(status: NodeStatus): MemberSelfReport {
-  return {
-    role: displayRole(status),
-    term: status.term,
-    leader: status.leader,
-    commitIndex: status.commitIndex,
-    appliedIndex: status.appliedIndex,
-    firstIndex: status.firstIndex,
-    lastIndex: status.lastEntry.index,
-    stateHash: status.stateHash,
-    eventLoopDelayMs: status.eventLoopDelayMs,
-  };
+  const { term, leader, commitIndex, appliedIndex, firstIndex, lastEntry, stateHash, eventLoopDelayMs } = status;
+  const indexes = { commitIndex, appliedIndex, firstIndex, lastIndex: lastEntry.index };
+  return { role: displayRole(status), term, leader, ...indexes, stateHash, eventLoopDelayMs };
 }
 
 function toMemberError(error: Error): MemberError {

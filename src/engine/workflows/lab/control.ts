@@ -25,7 +25,6 @@ export async function labDown(
   const lab = readLabFile(dir);
   const { supervisor } = lab;
   let before = stoppedStatus(dir, lab);
-  const wasRunning = supervisor !== null;
   if (supervisor !== null && isLabRunning(dir)) {
     before = await giveOrder(dir, { kind: 'down' });
     await waitUntilExited([supervisor.pid]);
@@ -36,7 +35,7 @@ export async function labDown(
     writeLabFile(dir, { ...lab, supervisor: null, members: lab.members.map((member) => ({ ...member, pid: null })) });
   }
   if (purge === 'purge') fs.rmSync(dir, { recursive: true, force: true });
-  return { before, wasRunning, isPurged: purge === 'purge' };
+  return { before, wasRunning: supervisor !== null, isPurged: purge === 'purge' };
 }
 
 async function waitUntilExited(pids: readonly number[]): Promise<void> {

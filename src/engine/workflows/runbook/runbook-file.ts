@@ -95,24 +95,22 @@ export function placeholderIn(command: string): string | null {
 
 /** The steps as a file for `runbook run`, before it is written as YAML. */
 export function toRunbookFile(runbook: Runbook, { id, directory }: { id: string; directory: string }): object {
-  const blanks = blanksIn(runbook);
+  const values = blanksIn(runbook).map(({ name, what, isOptional }) => [name, isOptional ? '' : `<${what}>`]);
   return {
     format: RUNBOOK_FORMAT,
     id,
     title: plainText(runbook.title),
     directory,
-    ...(blanks.length === 0
-      ? {}
-      : {
-          values: Object.fromEntries(blanks.map(({ name, what, isOptional }) => [name, isOptional ? '' : `<${what}>`])),
-        }),
+    ...(values.length > 0 && { values: Object.fromEntries(values) }),
     steps: stepsToRun(runbook).map(fileStep),
   };
 }
 
 function fileStep({ id, title, text, commands = [], wait, gate, isDone, timeout, ...step }: RunbookStep): object {
   const words = plainText(text.join('\n\n')).trim();
-  const given = {
+  const fields = {
+    id,
+    title: plainText(title),
     text: words === '' ? undefined : words,
     run: commands.length > 1 ? commands : commands[0],
     wait,
@@ -122,9 +120,5 @@ function fileStep({ id, title, text, commands = [], wait, gate, isDone, timeout,
     timeout,
     resumable: step.isResumable,
   };
-  return {
-    id,
-    title: plainText(title),
-    ...Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined)),
-  };
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 }

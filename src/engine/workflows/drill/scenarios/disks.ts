@@ -8,7 +8,7 @@ import { CouldNotRunError } from '../stage/stage.ts';
 import type { Write } from '../traffic.ts';
 import { loseMajority } from './quorum-loss.ts';
 import { ENCRYPTED_CHECK } from '../../../disk/snapshots/check-list.ts';
-import { InspectorError } from '../../../errors.ts';
+import { unlessFailed } from '../../../live/failures.ts';
 import { findProduct, SNAPSHOT_FORMATS } from '../../../products/index.ts';
 import { freePorts } from '../../../raft/adapters/free-ports.ts';
 import { restoreSnapshot } from '../../recover/restore/restore.ts';
@@ -92,10 +92,8 @@ async function fromSnapshot(stage: LabStage, archive: string, outage: Outage, ad
  */
 async function readSnapshotClusterId({ kind }: DrillStage, backup: string): Promise<string | null> {
   if (fs.statSync(backup, { throwIfNoEntry: false })?.isFile() !== true) return null;
-  const verified = await verifySnapshotPath(backup, { readsOrigin: true }).catch((error: unknown) => {
-    if (error instanceof InspectorError) return null; // It may still be an archive of a data directory.
-    throw error;
-  });
+  // A file that is not a snapshot may still be an archive of a data directory.
+  const verified = await unlessFailed(verifySnapshotPath(backup, { readsOrigin: true }));
   const [report, ...others] = verified?.reports ?? [];
   if (report?.path !== backup || others.length > 0 || SNAPSHOT_FORMATS.get(report.format)?.product !== kind)
     return null;

@@ -32,10 +32,8 @@ export class RetriedJobs {
     readonly count = 20,
     prefix = 'retried-jobs/',
   ) {
-    this.clients = Array.from(
-      { length: count },
-      () => new RaftClient({ endpoints, clusterId, tls, dial, name: 'drill', exactlyOnce: true }),
-    );
+    const options = { endpoints, clusterId, tls, dial, name: 'drill', exactlyOnce: true };
+    this.clients = Array.from({ length: count }, () => new RaftClient(options));
     this.runners = this.clients.map((client, at) =>
       (machine === 'jobs' ? jobRunner : kvRunner)(client, `${prefix}${at}`),
     );

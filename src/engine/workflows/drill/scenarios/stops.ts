@@ -67,7 +67,7 @@ async function run(stage: ClusterStage, order: readonly Stopped[]): Promise<Scen
   let election: number | null = null;
   for (const stopped of order) {
     const { ids, pauseMs, awayMs } = await absence(stage, stopped);
-    words.push(`${ids.join(', ')} (${stopped === 'majority' ? 'the majority' : `the ${stopped}`})`);
+    words.push(`${ids.join(', ')} (the ${stopped})`);
     pauses.push(pauseMs);
     if (stopped === 'leader') election = awayMs;
   }

@@ -1,5 +1,6 @@
 import os from 'node:os';
 import { InspectorError } from '../../../errors.ts';
+import { unlessFailed } from '../../../live/failures.ts';
 import type { ClusterKind, LiveCluster } from '../../../live/cluster.ts';
 import type { Tool } from '../../../live/servers/child-server.ts';
 import type { MemberState } from '../../../live/servers/driver.ts';
@@ -287,11 +288,8 @@ export abstract class ClusterStage {
   private async sample(): Promise<void> {
     for (; this.isUp; await sleep(SAMPLE_MS)) {
       const askedMs = this.nowMs();
-      const statuses = await this.statuses().catch((error: unknown) => {
-        // A busy cluster is asked again in the next round.
-        if (error instanceof InspectorError) return null;
-        throw error;
-      });
+      // A busy cluster is asked again in the next round.
+      const statuses = await unlessFailed(this.statuses());
       if (statuses === null || !this.isUp) continue;
       const atMs = this.nowMs();
       this.recorder.samples.push({

@@ -1,4 +1,5 @@
-import { CheckFailedError, InspectorError } from '../../../errors.ts';
+import { CheckFailedError } from '../../../errors.ts';
+import { unlessFailed } from '../../../live/failures.ts';
 import type { ClusterKind, LiveCluster } from '../../../live/cluster.ts';
 import { STARTED_AGAIN } from '../../../model/drill-record.ts';
 import { type LiveMember, memberOf, type MemberList, nameOf } from '../../../live/member-list.ts';
@@ -85,11 +86,7 @@ export class StagingStage extends ClusterStage {
     await super.waitUntilDown(ids, GONE_MS).catch(async (error: unknown) => {
       if (!(error instanceof TooLateError)) throw error;
       const names = ids.join(', ');
-      const isSilent = await this.statuses().then(
-        () => false,
-        () => true,
-      );
-      if (isSilent)
+      if ((await this.statuses().catch(() => null)) === null)
         throw new CouldNotRunError(`without ${names} no endpoint answers: name every server with --endpoint`, {
           cause: error,
         });
@@ -234,10 +231,7 @@ export class StagingStage extends ClusterStage {
     const { cluster, journal } = this.staging;
     const doubtful = journal.stopped().filter(({ member }) => !this.wereGone.has(member.name));
     if (doubtful.length === 0) return;
-    const list = await cluster.memberList({ timeoutMs: ASK_MS }).catch((error: unknown) => {
-      if (!(error instanceof InspectorError)) throw error;
-      return null;
-    });
+    const list = await unlessFailed(cluster.memberList({ timeoutMs: ASK_MS }));
     for (const { member } of doubtful)
       if (list !== null && memberOf(list, member.id)?.healthy === true) journal.noteStarted(member);
   }
